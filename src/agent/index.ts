@@ -7,4 +7,5 @@ export { startAgent } from "./agent-loop.ts";
 export type { ProbeResult, Probes } from "./health/health.ts";
 export type { Listener, SocketLook, SocketOwner } from "./health/sockets.ts";
 export { type ImagesAhead, startImagesAhead } from "./images-ahead.ts";
+export type { Incident } from "./incident.ts";
 export { firstClientPort, holderOf, ownerOf } from "./network/task-network.ts";

@@ -10,11 +10,10 @@ import type { ApiBackend } from "../features/services/handlers.ts";
 import { onChange } from "../lib/coalesce.ts";
 import type { Clock, NodeId, ReadableCell, ServiceKey } from "../lib/index.ts";
 import { type ClusterState, type Observations, rulesOf, type Token } from "../model/state/index.ts";
-import type { Submit } from "../node/base.ts";
+import type { Submit } from "../node/context.ts";
 import { newSecret } from "../node/pki/tokens.ts";
 import { isPortTaken } from "../proxy/controller/io/machine-ports.ts";
 import type { RaftStatus } from "../raft/index.ts";
-import type { Explanations } from "../scheduler/index.ts";
 import { encodeToken } from "../transport/index.ts";
 
 /** Watchers see a burst of changes as one. */
@@ -143,19 +142,4 @@ function pendingOf({
   if (leader === self || leader === undefined) return pending.get();
   const report = observations.get().reports.get(leader);
   return new Map((report?.pending ?? []).map(({ service, reasons }) => [service, reasons]));
-}
-
-/** Those that wait for nothing but another task's end need no words. */
-export function sentencesOf(explanations: Explanations): Map<ServiceKey, readonly string[]> {
-  const sentences = new Map<ServiceKey, readonly string[]>();
-  for (const [key, pending] of explanations) {
-    const stuck = pending.filter(({ cause }) => cause !== "waiting_for_stop");
-    if (stuck.length > 0) {
-      sentences.set(
-        key,
-        stuck.map(({ message }) => message),
-      );
-    }
-  }
-  return sentences;
 }

@@ -6,7 +6,7 @@ import { CodedError, codeOf, messageOf } from "../lib/index.ts";
 import { returnFreedMemory } from "../lib/io/freed-memory.ts";
 import { outliveHabitualSignals } from "../lib/io/signals.ts";
 import { systemClock } from "../lib/io/system.ts";
-import type { DaemonOptions } from "../node/base.ts";
+import type { DaemonOptions } from "../node/context.ts";
 import { makeLogger, OwnLog } from "../node/log-output.ts";
 import type { Settings } from "../node/settings.ts";
 import { startDaemon } from "./start-daemon.ts";

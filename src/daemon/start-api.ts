@@ -1,75 +1,41 @@
 import { mkdir } from "node:fs/promises";
-import type { ContainerRuntime } from "../agent/runtime/index.ts";
 import { ApiError } from "../api/contract/index.ts";
 import type { OpenConsole } from "../api/server/io/console-upgrade.ts";
 import { startApiServer } from "../api/server/io/server.ts";
 import { consoleDeed, notingDeeds } from "../api/server/server.ts";
 import type { AuditWitness } from "../features/audit/io/audit-witness.ts";
 import { startAudit } from "../features/audit/io/start-audit.ts";
-import type { ExplainScaling } from "../features/autoscale/io/start-scaling.ts";
 import { startDebugging } from "../features/diagnostics/debug/io/start-debugging.ts";
 import { Doctor } from "../features/diagnostics/doctor/io/doctor.ts";
 import { startInquiries } from "../features/diagnostics/network/io/start-inquiries.ts";
 import { ClusterEvents } from "../features/events/io/cluster-events.ts";
 import type { EventRecorder } from "../features/events/io/event-recorder.ts";
 import { Consoles } from "../features/exec/io/consoles.ts";
-import type { Firewall } from "../features/firewall/io/start-firewall.ts";
 import { TaskLogs } from "../features/logs/task-logs.ts";
-import type { Measuring } from "../features/metrics/io/start-figures.ts";
 import { startMetrics } from "../features/metrics/io/start-metrics.ts";
 import { startIntents } from "../features/offline-queue/io/start-intents.ts";
 import { type ApiBackend, makeHandlers } from "../features/services/handlers.ts";
-import type { Upgrades } from "../features/upgrade/io/start-upgrades.ts";
 import { startLive } from "../features/watch/io/start-live.ts";
-import type { ReadableCell, ServiceKey } from "../lib/index.ts";
-import { systemClock as clock } from "../lib/io/system.ts";
-import { type Observations, type PortProblem, withoutAdminRemedy } from "../model/state/index.ts";
-import type { Base, Submit } from "../node/base.ts";
+import { withoutAdminRemedy } from "../model/state/index.ts";
 import { Recovery } from "../node/consensus/recovery.ts";
+import type { NodeContext } from "../node/context.ts";
 import { shareSocket } from "../node/operators.ts";
 import { pathsOf, systemDataDirectory } from "../node/paths.ts";
-import type { Trust } from "../node/pki/start-trust.ts";
 import { TokenAccess } from "../node/pki/token-access.ts";
-import type { TokenTime } from "../node/pki/token-time.ts";
-import type { ProxyClient } from "../proxy/io/control/proxy-client.ts";
-import type { RaftRunner } from "../raft/index.ts";
-import type { Libp2pNetwork } from "../transport/io/libp2p-network.ts";
 import { caFingerprint, validityOf } from "../transport/io/pki/credentials.ts";
 import { BrowserDoor } from "../ui/server/io/browser-door.ts";
 import { makeBackend } from "./backend.ts";
-import type { Supplies } from "./start-supplies.ts";
+import type { Features } from "./start-features.ts";
 
 /** Answers people and tools: over the local socket, and over the one port to whoever has a token. */
 export async function startApi(
-  base: Base,
-  parts: {
-    readonly network: Libp2pNetwork;
-    readonly raft: RaftRunner;
-    readonly observations: ReadableCell<Observations>;
-    readonly runtime: ContainerRuntime;
-    readonly proxy: ProxyClient;
-    readonly supplies: Supplies;
-    readonly figures: Measuring;
-    readonly firewall: Firewall;
-    readonly upgrades: Upgrades;
-    readonly trust: Trust;
-    readonly tokenTime: TokenTime;
-    readonly pending: ReadableCell<ReadonlyMap<ServiceKey, readonly string[]>>;
-    /** Of the log's copies, and of this machine. */
-    readonly warnings: () => readonly string[];
-    /** Of these, what `skein doctor` does not find out by itself. */
-    readonly troubles: () => readonly string[];
-    readonly portProblems: ReadableCell<readonly PortProblem[]>;
-    readonly submit: Submit;
-    readonly explainScaling: ExplainScaling;
-    readonly events: EventRecorder;
-    readonly audit: AuditWitness;
-    readonly starting: AsyncDisposableStack;
-  },
+  context: NodeContext,
+  parts: Features & { readonly events: EventRecorder; readonly audit: AuditWitness },
 ): Promise<ReturnType<typeof makeBackend>> {
-  const { self, store, paths, credentials, version, logger } = base;
-  const { network, raft, observations, runtime, trust, pending, submit, starting } = parts;
-  const { tokenTime, supplies } = parts;
+  const { self, store, paths, credentials, version, logger } = context;
+  const { network, raft, observations, runtime, trust, tokenTime, submit, clock, resources } =
+    context;
+  const { pending } = parts;
   const events = new ClusterEvents({
     self,
     network,
@@ -79,7 +45,7 @@ export async function startApi(
     clock,
     logger: logger.child({ part: "events" }),
   });
-  const names = startInquiries(base, parts);
+  const names = startInquiries(context, parts.events);
   const doctor = new Doctor({
     self,
     version,
@@ -93,14 +59,11 @@ export async function startApi(
     credentials: () => trust.credentials.get(),
     clock,
   });
-  const audit = startAudit(base, parts);
-  const changes = startIntents(base, { ...parts, noteDeed: audit.note });
-  const live = startLive(base, {
+  const audit = startAudit(context, parts.audit);
+  const changes = startIntents(context, parts.events, audit.note);
+  const live = startLive(context, {
     backend: () => backend,
-    observations,
-    log: raft.status,
     warnings: () => [...parts.warnings(), ...changes.losses()],
-    starting,
   });
   const backend: ApiBackend = makeBackend({
     self,
@@ -109,7 +72,7 @@ export async function startApi(
     observations,
     log: raft.status,
     pending,
-    warnings: () => [...parts.warnings(), ...supplies.warnings(), ...changes.warnings()],
+    warnings: () => [...parts.warnings(), ...parts.statusWarnings(), ...changes.statusWarnings()],
     taskLogs: new TaskLogs({
       self,
       network,
@@ -135,7 +98,7 @@ export async function startApi(
     recovery: new Recovery({ self, raft, state: store.state, clock }),
     doctor: (wanted) => doctor.view(wanted),
     names,
-    pinImage: supplies.pinImage,
+    pinImage: parts.pinImage,
     isMadeOf: async (containerId, image, wanted) =>
       (await runtime.isMadeOf?.(containerId, image, wanted)) ?? true,
     certificateExpiresAtMs: () => validityOf(trust.credentials.get()).untilMs,
@@ -151,12 +114,9 @@ export async function startApi(
   const handlers = {
     ...makeHandlers(backend),
     ...live.handlers,
-    ...supplies.handlers,
+    ...parts.handlers,
     ...audit.handlers,
-    ...parts.figures.handlers,
     ...metrics.handlers,
-    ...parts.firewall.handlers,
-    ...parts.upgrades.handlers,
   };
   const access = new TokenAccess({
     self,
@@ -170,12 +130,12 @@ export async function startApi(
     if (deed !== undefined) audit.note(deed, asking);
     await consoles.open(request, client, asking);
   };
-  const ending = endOfMembership(base, starting);
-  const debugging = startDebugging(base, { ...parts, handlers });
+  const ending = endOfMembership(context, resources);
+  const debugging = startDebugging(context, handlers);
   const serving = {
-    handlers: notingDeeds({ ...handlers, ...debugging }, audit.note),
+    handlers: notingDeeds({ ...handlers, ...debugging.handlers }, audit.note),
     surroundings: { facts: backend.facts, intents: changes.intents.views },
-    content: supplies.content,
+    content: context.content,
     metrics,
     consoles: { open, clock },
     ending,
@@ -188,7 +148,7 @@ export async function startApi(
       return refusal && withoutAdminRemedy(refusal);
     },
   });
-  starting.use(
+  resources.use(
     await startApiServer({
       ...serving,
       socketPath: paths.remoteApiSocket,
@@ -197,22 +157,22 @@ export async function startApi(
       front,
     }),
   );
-  starting.use(await startApiServer({ ...serving, socketPath: paths.apiSocket }));
-  if ((base.settings.operator ?? base.settings.operatorGroup) !== undefined) {
+  resources.use(await startApiServer({ ...serving, socketPath: paths.apiSocket }));
+  if ((context.settings.operator ?? context.settings.operatorGroup) !== undefined) {
     // Where commands look, wherever the data is.
     const { run, apiSocket } = pathsOf(systemDataDirectory);
     if (apiSocket !== paths.apiSocket) {
       await mkdir(run, { recursive: true });
-      starting.use(await startApiServer({ ...serving, socketPath: apiSocket }));
+      resources.use(await startApiServer({ ...serving, socketPath: apiSocket }));
     }
-    await shareSocket(apiSocket, base.settings, api);
+    await shareSocket(apiSocket, context.settings, api);
   }
   api.info({ socketPath: paths.apiSocket }, "API listens");
   return backend;
 }
 
 /** Aborted once the cluster goes on without this node: nothing may go on by way of it. */
-function endOfMembership({ removedBy }: Base, starting: AsyncDisposableStack): AbortSignal {
+function endOfMembership({ removedBy }: NodeContext, resources: AsyncDisposableStack): AbortSignal {
   const over = new AbortController();
   const look = () => {
     if (removedBy.get() === undefined) return;
@@ -220,7 +180,7 @@ function endOfMembership({ removedBy }: Base, starting: AsyncDisposableStack): A
       new ApiError("unreachable", "This machine was removed from its cluster. Ask another."),
     );
   };
-  starting.defer(removedBy.subscribe(look));
+  resources.defer(removedBy.subscribe(look));
   look();
   return over.signal;
 }

@@ -94,3 +94,10 @@ type Backoff = { readonly initialMs: number; readonly maxMs: number; readonly fa
 export function backoffMs(retry: number, { initialMs, maxMs, factor = 2 }: Backoff): number {
   return Math.min(initialMs * factor ** retry, maxMs);
 }
+
+/** Returns a signal that aborts when the disposal of `stack` reaches this point. */
+export function abortOnDispose(stack: DisposableStack | AsyncDisposableStack): AbortSignal {
+  const controller = new AbortController();
+  stack.defer(() => controller.abort());
+  return controller.signal;
+}

@@ -4,6 +4,7 @@
  */
 export {
   type Abortable,
+  abortOnDispose,
   backoffMs,
   deadline,
   isTimeout,

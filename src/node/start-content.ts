@@ -1,10 +1,7 @@
-import { messageOf, runReconcileLoop, Wakeup } from "../lib/index.ts";
-import { systemClock as clock } from "../lib/io/system.ts";
-import type { RaftRunner } from "../raft/index.ts";
+import { abortOnDispose, messageOf, runReconcileLoop, Wakeup } from "../lib/index.ts";
 import { Content } from "../transport/blobs/index.ts";
 import { openFileStore } from "../transport/blobs/io/file-store.ts";
-import type { PeerNetwork } from "../transport/index.ts";
-import type { Base } from "./base.ts";
+import type { LocalContext, NodeContext } from "./context.ts";
 
 const resyncMs = 600_000;
 const retryMaxMs = 60_000;
@@ -13,15 +10,10 @@ const gatherMs = 2_000;
 
 /** Opens this machine's pieces, and keeps them as the agreed state needs them. */
 export async function startContent(
-  { self, paths, store: { state }, logger }: Base,
-  parts: {
-    readonly network: PeerNetwork;
-    readonly raft: Pick<RaftRunner, "status">;
-    readonly starting: AsyncDisposableStack;
-  },
+  context: LocalContext & Pick<NodeContext, "network" | "raft">,
 ): Promise<Content> {
-  const { network, raft, starting } = parts;
-  const { signal } = starting.adopt(new AbortController(), (ending) => ending.abort());
+  const { self, paths, state, network, raft, clock, logger, resources } = context;
+  const signal = abortOnDispose(resources);
   const voters = () => raft.status.get().voters;
   const content = new Content({
     store: await openFileStore(paths.content),
@@ -35,8 +27,8 @@ export async function startContent(
   const isKeeper = () => voters().includes(self) || state.get().nodes.size <= 2;
   let wasKeeper = false;
   const wakeup = new Wakeup();
-  starting.defer(state.subscribe(() => wakeup.wake()));
-  starting.defer(raft.status.subscribe(() => isKeeper() !== wasKeeper && wakeup.wake()));
+  resources.defer(state.subscribe(() => wakeup.wake()));
+  resources.defer(raft.status.subscribe(() => isKeeper() !== wasKeeper && wakeup.wake()));
   const reconcile = async () => {
     await clock.sleep(gatherMs, { signal });
     wasKeeper = isKeeper();

@@ -1,24 +1,40 @@
 import { availableParallelism } from "node:os";
 import { gossipTimings } from "../gossip/index.ts";
-import { systemClock as clock } from "../lib/io/system.ts";
+import { startDetours } from "../proxy/controller/io/detour.ts";
 import type { ProxyConfiguration } from "../proxy/index.ts";
 import { ProxyClient } from "../proxy/io/control/proxy-client.ts";
-import type { Libp2pNetwork } from "../transport/io/libp2p-network.ts";
 import type { Credentials } from "../transport/io/pki/credentials.ts";
 import { trustAnchor } from "../transport/io/pki/trust-anchor.ts";
-import type { Base } from "./base.ts";
+import type { LocalContext, NodeContext } from "./context.ts";
 import { everyAddress, type Settings } from "./settings.ts";
 
-export async function startProxy(base: Base, network: Libp2pNetwork): Promise<ProxyClient> {
-  const { mainPath, paths, credentials, logger } = base;
-  return await ProxyClient.start({
+/** Starts the proxy process or attaches to the running one, and relays its traffic where needed. */
+export async function startProxy(
+  context: LocalContext & Pick<NodeContext, "libp2p">,
+): Promise<ProxyClient> {
+  const { settings, mainPath, paths, credentials, libp2p, clock, logger, resources } = context;
+  const proxy = await ProxyClient.start({
     socketPath: paths.proxySocket,
     command: proxyCommand(mainPath, paths.proxySocket),
     logPath: paths.proxyLog,
-    configuration: proxyConfiguration(base, network, credentials),
+    configuration: proxyConfiguration(context, credentials),
     logger: logger.child({ part: "proxy" }),
     clock,
   });
+  resources.use(proxy);
+  // After a failed start, a new proxy would hold the ports with nothing to serve.
+  resources.defer(async () => {
+    if (!context.hasStarted.get() && proxy.hasStarted) await proxy.stop();
+  });
+  resources.use(
+    await startDetours({
+      network: libp2p,
+      socketPath: paths.detourSocket,
+      edge: ownEdge(settings),
+      logger: logger.child({ part: "network" }),
+    }),
+  );
+  return proxy;
 }
 
 export function proxyCommand(mainPath: string, socketPath: string): readonly string[] {
@@ -42,8 +58,7 @@ export function proxyCommand(mainPath: string, socketPath: string): readonly str
 }
 
 export function proxyConfiguration(
-  { settings, paths, self }: Base,
-  network: Libp2pNetwork,
+  { settings, paths, self, libp2p }: Pick<NodeContext, "settings" | "paths" | "self" | "libp2p">,
   credentials: Credentials,
 ): ProxyConfiguration {
   const isEverywhere = settings.listen.host === everyAddress;
@@ -60,7 +75,7 @@ export function proxyConfiguration(
     proxyProtocolPorts: settings.proxyProtocolPorts,
     workers: workersOf(settings),
     tls: tlsFiles(credentials),
-    libp2p: { host: "127.0.0.1", port: network.listenPort },
+    libp2p: { host: "127.0.0.1", port: libp2p.listenPort },
     apiSocketPath: paths.remoteApiSocket,
     clientsSocketPath: paths.clientsSocket,
     detourSocketPath: paths.detourSocket,
@@ -100,6 +115,6 @@ const loopbackOf: ReadonlyMap<string, string> = new Map([
 ]);
 
 /** Where this node's own one port is reached from here. */
-export function ownEdge({ listen }: Settings): { readonly host: string; readonly port: number } {
+function ownEdge({ listen }: Settings): { readonly host: string; readonly port: number } {
   return { host: loopbackOf.get(listen.host) ?? listen.host, port: listen.port };
 }

@@ -1,7 +1,7 @@
 import { createServer } from "node:http";
 import { MemoryMachine, MemoryRuntime } from "../../src/agent/runtime/index.ts";
 import { systemClock } from "../../src/lib/io/system.ts";
-import type { DaemonOptions } from "../../src/node/base.ts";
+import type { DaemonOptions } from "../../src/node/context.ts";
 import { memoryVolumes } from "../agent/runtime/memory-volumes.ts";
 
 let engines = 0;

@@ -1,5 +1,6 @@
-import { Cell, type Clock, type NodeId, type ReadableCell } from "../../lib/index.ts";
+import { Cell, type ReadableCell } from "../../lib/index.ts";
 import type { RaftRunner } from "../../raft/index.ts";
+import type { NodeContext } from "../context.ts";
 
 /** After a failure to learn what is agreed, which takes its time already. */
 const retryMs = 100;
@@ -10,11 +11,7 @@ const retryMs = 100;
  */
 export function followLeader(
   raft: Pick<RaftRunner, "status" | "barrier">,
-  {
-    self,
-    clock,
-    signal,
-  }: { readonly self: NodeId; readonly clock: Clock; readonly signal: AbortSignal },
+  { self, clock, signal }: Pick<NodeContext, "self" | "clock" | "signal">,
 ): ReadableCell<boolean> {
   const isLeader = new Cell(false);
   let leadingTerm: number | undefined;
@@ -40,4 +37,16 @@ export function followLeader(
   signal.addEventListener("abort", raft.status.subscribe(look), { once: true });
   look();
   return isLeader;
+}
+
+const transferTimeoutMs = 1_500;
+
+/** Tries to hand leadership to another voter, so that stopping this node causes no election. */
+export async function resignLeadership({
+  self,
+  raft,
+}: Pick<NodeContext, "self" | "raft">): Promise<void> {
+  if (raft.status.get().leader !== self) return;
+  const signal = AbortSignal.timeout(transferTimeoutMs);
+  await raft.transferLeadership({ signal }).catch(() => undefined);
 }

@@ -1,5 +1,4 @@
 import { nodeId, type ReadableCell } from "../../lib/index.ts";
-import { systemClock as clock, systemRandom as random } from "../../lib/io/system.ts";
 import {
   createPeerTransport,
   type LogStorage,
@@ -7,24 +6,29 @@ import {
   raftTimings,
   startRaft,
 } from "../../raft/index.ts";
-import type { Libp2pNetwork } from "../../transport/io/libp2p-network.ts";
-import type { Base } from "../base.ts";
+import { openFileLogStorage } from "../../raft/io/file-log-storage.ts";
+import type { LocalContext, NodeContext } from "../context.ts";
+import { noteLogHeld, refuseLostLog } from "./log-presence.ts";
+
+/** Opens the Raft log on disk. Throws if this node had a log and has lost it. */
+export async function openLog({ paths, onFatal, resources }: LocalContext): Promise<LogStorage> {
+  const storage = resources.use(await openFileLogStorage({ directory: paths.log, onFatal }));
+  refuseLostLog(paths.data, storage);
+  return storage;
+}
 
 export async function startLog(
-  { settings, self, store, entered, credentials, logger, onFatal }: Base,
-  parts: {
-    readonly storage: LogStorage;
-    readonly network: Libp2pNetwork;
-    readonly knownHead: ReadableCell<number>;
-    readonly starting: AsyncDisposableStack;
-  },
+  context: LocalContext & Pick<NodeContext, "network">,
+  storage: LogStorage,
+  knownHead: ReadableCell<number>,
 ): Promise<RaftRunner> {
-  const { storage, network, knownHead, starting } = parts;
+  const { self, settings, paths, store, state, entered, credentials, network } = context;
+  const { clock, random, logger, onFatal, resources } = context;
   const seeds = credentials.seeds.map((seed) => nodeId(seed.nodeId));
-  const transport = starting.use(
+  const transport = resources.use(
     createPeerTransport({ network, clock, logger: logger.child({ part: "raft" }) }),
   );
-  return await startRaft({
+  const raft = await startRaft({
     self,
     storage,
     stateMachine: store,
@@ -35,10 +39,13 @@ export async function startLog(
     timing: raftTimings[settings.timing],
     bootstrap: entered.isFounder,
     feeders: () => {
-      const agreed = store.state.get().nodes;
+      const agreed = state.get().nodes;
       return agreed.size > 0 ? [...agreed.keys()] : seeds;
     },
     knownHead,
     onFatal,
   });
+  resources.use(raft);
+  resources.defer(noteLogHeld(paths.data, raft.status));
+  return raft;
 }

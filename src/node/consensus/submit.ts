@@ -7,7 +7,7 @@ import {
   tokenIdOf,
   upgradeNeeded,
 } from "../../model/state/index.ts";
-import type { Submit } from "../base.ts";
+import type { Submit } from "../context.ts";
 
 /** The way of all commands into the log: what some member could not read stays out of it. */
 export function submitter(options: {

@@ -1,33 +1,26 @@
-import { type Gossip, gossipTimings, startGossip } from "../../gossip/index.ts";
+import { gossipTimings, startGossip } from "../../gossip/index.ts";
 import { Cell, type NodeId, nodeId, type ReadableCell } from "../../lib/index.ts";
-import { systemClock as clock, systemRandom as random } from "../../lib/io/system.ts";
 import type { Observations } from "../../model/state/index.ts";
-import type { RaftRunner } from "../../raft/index.ts";
-import type { Libp2pNetwork } from "../../transport/io/libp2p-network.ts";
 import { nodeSigner } from "../../transport/io/pki/node-signer.ts";
-import type { Base } from "../base.ts";
+import type { LocalContext, NodeContext } from "../context.ts";
 import { fileIncarnation } from "./incarnation.ts";
 import { observe } from "./observe.ts";
 
 export async function startObserving(
-  { settings, paths, store, self, identity, credentials, logger, openGossip = startGossip }: Base,
-  parts: {
-    readonly network: Libp2pNetwork;
-    readonly raft: RaftRunner;
-    readonly starting: AsyncDisposableStack;
-  },
-): Promise<{ readonly observations: ReadableCell<Observations>; readonly gossip: Gossip }> {
-  const { network, raft, starting } = parts;
+  context: LocalContext & Pick<NodeContext, "network" | "raft">,
+): Promise<Pick<NodeContext, "observations" | "gossip">> {
+  const { self, settings, paths, store, state, identity, credentials, network, raft } = context;
+  const { clock, random, logger, resources, openGossip = startGossip } = context;
   const seeds = credentials.seeds.map((seed) => nodeId(seed.nodeId));
   const admitted = new Cell<ReadonlySet<NodeId>>(new Set([self, ...seeds]));
   const update = () => {
-    const { nodes } = store.state.get();
+    const { nodes } = state.get();
     const next = new Set<NodeId>(nodes.size > 0 ? nodes.keys() : [self, ...seeds]);
     if (next.symmetricDifference(admitted.get()).size > 0) admitted.set(next);
   };
   update();
-  starting.defer(store.state.subscribe(update));
-  const gossip = starting.use(
+  resources.defer(state.subscribe(update));
+  const gossip = resources.use(
     await openGossip(
       {
         network,
@@ -44,7 +37,7 @@ export async function startObserving(
     ),
   );
   const observing = observe(gossip);
-  starting.defer(observing.stop);
+  resources.defer(observing.stop);
   return { observations: observing.cell, gossip };
 }
 

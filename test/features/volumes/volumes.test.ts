@@ -34,7 +34,7 @@ function start({ a, world, signal }: Rig, more: Partial<MountSpec> = {}) {
     { kind: "volume", source: "data", target: "/a", readOnly: false, ...more },
   ];
   const [{ id } = task()] = world.running();
-  return a.prepare(
+  return a.prestart(
     { taskId: id, name: "web", labels: {}, template: template({ mounts }) },
     { signal },
   );

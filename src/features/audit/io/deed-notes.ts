@@ -21,7 +21,7 @@ import {
   rolesRules,
   rulesOf,
 } from "../../../model/state/index.ts";
-import type { Submit } from "../../../node/base.ts";
+import type { Submit } from "../../../node/context.ts";
 import type { EventJournal } from "../../events/io/event-journal.ts";
 import { fitted, recordOfNote } from "../index.ts";
 

@@ -1,12 +1,9 @@
 import { join } from "node:path";
 import type { AuditHandlers } from "../../../api/contract/contract.ts";
 import type { NoteDeed } from "../../../api/server/server.ts";
-import { messageOf, type ReadableCell, runReconcileLoop, Wakeup } from "../../../lib/index.ts";
-import { systemClock as clock, systemRandom as random } from "../../../lib/io/system.ts";
-import { askerOf, type Observations } from "../../../model/state/index.ts";
-import type { Base, Submit } from "../../../node/base.ts";
-import type { RaftRunner } from "../../../raft/index.ts";
-import type { PeerNetwork } from "../../../transport/index.ts";
+import { messageOf, runReconcileLoop, Wakeup } from "../../../lib/index.ts";
+import { askerOf } from "../../../model/state/index.ts";
+import type { LocalContext, NodeContext } from "../../../node/context.ts";
 import { openEventJournal } from "../../events/io/event-journal.ts";
 import { auditLimits } from "../index.ts";
 import { AuditGaps } from "./audit-gaps.ts";
@@ -22,11 +19,9 @@ const retryMaxMs = 300_000;
 const patienceMs = 10_000;
 
 /** Opens the audit, for the store to tell. Before the log starts. */
-export async function openAudit(
-  { self, paths, store, logger }: Base,
-  starting: AsyncDisposableStack,
-): Promise<AuditWitness> {
-  const journal = starting.use(
+export async function openAudit(context: LocalContext): Promise<AuditWitness> {
+  const { self, paths, state, clock, logger, resources } = context;
+  const journal = resources.use(
     await openEventJournal({
       directory: join(paths.audit, format),
       limits: auditLimits,
@@ -35,37 +30,30 @@ export async function openAudit(
       logger: logger.child({ part: "audit" }),
     }),
   );
-  starting.defer(() => journal.mark(store.state.get().index));
+  resources.defer(() => journal.mark(state.get().index));
   return new AuditWitness(journal, clock);
 }
 
-type AuditParts = {
-  readonly audit: AuditWitness;
-  readonly network: PeerNetwork;
-  readonly raft: RaftRunner;
-  readonly observations: ReadableCell<Observations>;
-  readonly submit: Submit;
-  readonly starting: AsyncDisposableStack;
-};
-
 /** Answers questions about the audit, and notes in it what is done beside the log. */
 export function startAudit(
-  base: Base,
-  parts: AuditParts,
+  context: NodeContext,
+  audit: AuditWitness,
 ): { readonly handlers: AuditHandlers; readonly note: NoteDeed } {
-  const { self, paths, store } = base;
-  const { audit, raft, submit, starting } = parts;
+  const { self, paths, state, raft, clock, resources } = context;
   const { journal } = audit;
-  const logger = base.logger.child({ part: "audit" });
-  const notes = starting.use(
+  const logger = context.logger.child({ part: "audit" });
+  const notes = resources.use(
     new DeedNotes({
-      ...{ self, journal, file: join(paths.audit, "waiting.json"), state: store.state },
-      ...{ log: raft.status, submit, clock, random, logger },
+      ...context,
+      journal,
+      file: join(paths.audit, "waiting.json"),
+      log: raft.status,
+      logger,
     }),
   );
-  const gaps = startFilling({ ...base, logger }, parts);
+  const gaps = startFilling({ ...context, logger }, audit);
   return {
-    note: (deed, asking) => notes.note(deed, askerOf(store.state.get(), { ...asking, self })),
+    note: (deed, asking) => notes.note(deed, askerOf(state.get(), { ...asking, self })),
     handlers: {
       listAudit: async (request) => {
         const waited = new AbortController();
@@ -81,29 +69,19 @@ export function startAudit(
 }
 
 /** Voters fill their gaps unasked; of a thousand others, each does when somebody asks it. */
-function startFilling({ self, store, logger }: Base, parts: AuditParts): AuditGaps {
-  const { audit, network, raft, observations, starting } = parts;
+function startFilling(context: NodeContext, audit: AuditWitness): AuditGaps {
+  const { self, raft, clock, logger, resources } = context;
   const { journal } = audit;
   const stopping = new AbortController();
   const { signal } = stopping;
   const voters = () => raft.status.get().voters;
-  const { state } = store;
-  const gaps = new AuditGaps({
-    self,
-    network,
-    journal,
-    state,
-    observations,
-    voters,
-    logger,
-    signal,
-  });
+  const gaps = new AuditGaps({ ...context, journal, voters, signal });
   const isDue = () => journal.gaps.length > 0 && voters().includes(self);
   const wakeup = new Wakeup();
   audit.onGap = () => {
     if (isDue()) wakeup.wake();
   };
-  starting.defer(raft.status.subscribe(audit.onGap));
+  resources.defer(raft.status.subscribe(audit.onGap));
   const reconcile = async () => {
     if (isDue()) await gaps.fill();
   };
@@ -111,7 +89,7 @@ function startFilling({ self, store, logger }: Base, parts: AuditParts): AuditGa
     logger.debug({ error: messageOf(error), retryInMs }, "audit not whole yet");
   const loop = { reconcile, onError, clock, resyncMs, retryMaxMs };
   const running = runReconcileLoop(wakeup, loop, signal);
-  starting.defer(async () => {
+  resources.defer(async () => {
     stopping.abort();
     await running;
   });

@@ -8,14 +8,12 @@ import {
   serviceKey,
   splitServiceKey,
 } from "../../../lib/index.ts";
-import { systemClock as clock } from "../../../lib/io/system.ts";
 import type { TaskMeter } from "../../../lib/stats/index.ts";
 import { autoscaleOf, isAsleep, replicasOf, type TaskStatus } from "../../../model/state/index.ts";
-import type { Base, Submit } from "../../../node/base.ts";
-import type { ProxyClient } from "../../../proxy/io/control/proxy-client.ts";
+import type { NodeContext, Submit } from "../../../node/context.ts";
 import { PeerCodec, type PeerNetwork } from "../../../transport/index.ts";
 import { serviceObject } from "../../events/index.ts";
-import type { SupplyParts } from "../../prestart/io/supply.ts";
+import type { EventRecorder } from "../../events/io/event-recorder.ts";
 import { CpuMeter } from "../cpu-meter.ts";
 import { nodeFiguresSchema, policyOf, ScalingLoop, targetsText } from "../index.ts";
 import { measureNode } from "./node-meter.ts";
@@ -28,8 +26,8 @@ const serviceSchema = z.object({ namespace: z.string(), name: z.string() });
 
 type Cancellable = { readonly signal: AbortSignal };
 
-type ScalingParts = Omit<SupplyParts, "content" | "trust" | "isSettled"> & {
-  readonly proxy: ProxyClient;
+type ScalingParts = {
+  readonly events: EventRecorder;
   readonly meter: TaskMeter;
   readonly statuses: ReadableCell<readonly TaskStatus[]>;
 };
@@ -40,18 +38,23 @@ export type ExplainScaling = (
 ) => Promise<Pick<WhyView, "scaling">>;
 
 /** Every node measures and wakes; the leader decides all else. */
-export function startScaling(base: Base, parts: ScalingParts): ExplainScaling {
-  const { network, raft, events, starting } = parts;
-  const { state } = base.store;
+export function startScaling(context: NodeContext, parts: ScalingParts): ExplainScaling {
+  const { state, network, raft, clock, resources } = context;
+  const { events } = parts;
   const submit: Submit = (command, { signal }) =>
-    parts.submit(command, { signal: AbortSignal.any([signal, AbortSignal.timeout(agreeMs)]) });
-  const shared = { ...parts, state, submit, clock, logger: base.logger.child({ part: "scaling" }) };
+    context.submit(command, { signal: AbortSignal.any([signal, AbortSignal.timeout(agreeMs)]) });
+  const shared = {
+    ...context,
+    ...parts,
+    submit,
+    logger: context.logger.child({ part: "scaling" }),
+  };
   const cpu = new CpuMeter(parts.meter, clock);
   const askFigures = serve(network, "/skein/figures/1", (_, wanted) =>
     measureNode({ ...shared, cpu, readCallers }, wanted),
   );
-  starting.use(startWakeLoop({ ...shared, self: base.self }));
-  const loop = starting.use(
+  resources.use(startWakeLoop(shared));
+  const loop = resources.use(
     new ScalingLoop({
       ...shared,
       figuresOf: async (node, wanted) =>

@@ -15,7 +15,7 @@ import {
   sameValue,
   scalingVersion,
 } from "../../../model/state/index.ts";
-import type { Submit } from "../../../node/base.ts";
+import type { Submit } from "../../../node/context.ts";
 import type { ProxyClient } from "../../../proxy/io/control/proxy-client.ts";
 
 type WakeLoopOptions = {

@@ -1,7 +1,7 @@
 import type { Handlers } from "../../../api/contract/index.ts";
 import { isAcme } from "../../../model/state/certificates/wanted.ts";
 import { type Envelope, httpsRules, rulesOf, storedHost } from "../../../model/state/index.ts";
-import type { Submit } from "../../../node/base.ts";
+import type { Submit } from "../../../node/context.ts";
 import { accountKey, authorityKey, certificateKey, type SealedName } from "../../secrets/index.ts";
 import type { KeyDesk } from "../../secrets/io/key-desk.ts";
 import type { IssuingParts } from "../index.ts";

@@ -11,7 +11,7 @@ import {
   type HttpsCommand,
   storedHost,
 } from "../../../model/state/index.ts";
-import type { Submit } from "../../../node/base.ts";
+import type { Submit } from "../../../node/context.ts";
 import { ensureAuthority, type IssuingParts, type Wanted } from "../index.ts";
 
 type Names = "listCertificates" | "renewCertificate" | "localAuthority";

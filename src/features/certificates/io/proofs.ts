@@ -1,7 +1,7 @@
 import { randomUUID } from "node:crypto";
 import { isLoopback } from "../../../model/spec/index.ts";
 import { CertificateError } from "../../../model/state/certificates/errors.ts";
-import type { Base } from "../../../node/base.ts";
+import type { NodeContext } from "../../../node/context.ts";
 import { type IssuingParts, openWays } from "../index.ts";
 import type { ChallengeBoard } from "./challenge-board.ts";
 import { presentByHook } from "./dns-hook.ts";
@@ -9,7 +9,7 @@ import { addressesOf, knock } from "./knock.ts";
 
 /** How it is shown that a name leads here: first to ourselves, then to the issuer. */
 export function proofsOf(
-  { settings, logger }: Pick<Base, "settings" | "logger">,
+  { settings, logger }: Pick<NodeContext, "settings" | "logger">,
   board: ChallengeBoard,
 ): Pick<IssuingParts, "waysTo" | "present"> {
   const { dnsHook, issuerResolver, httpPort, httpsPort = 443 } = settings;

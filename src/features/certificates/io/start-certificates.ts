@@ -1,11 +1,8 @@
-import { Cell, type ReadableCell } from "../../../lib/index.ts";
-import { systemClock as clock } from "../../../lib/io/system.ts";
+import { Cell } from "../../../lib/index.ts";
 import { chosenIssuer, issuerWarnings } from "../../../model/state/certificates/issuer-choice.ts";
 import { certificateWarnings } from "../../../model/state/certificates/views.ts";
 import { httpsRules, rulesOf } from "../../../model/state/index.ts";
-import type { Base } from "../../../node/base.ts";
-import type { ProxyClient } from "../../../proxy/io/control/proxy-client.ts";
-import type { SupplyParts } from "../../prestart/io/supply.ts";
+import type { NodeContext } from "../../../node/context.ts";
 import type { KeyDesk } from "../../secrets/io/key-desk.ts";
 import { type IssuingParts, startIssuing } from "../index.ts";
 import { backupHandlers } from "./backup-handlers.ts";
@@ -15,20 +12,13 @@ import { mint } from "./mint.ts";
 import { proofsOf } from "./proofs.ts";
 import { ServedKeys } from "./served-keys.ts";
 
-export type ProxyParts = {
-  readonly proxy: ProxyClient;
-  /** Whether the agreed state is no older than what the proxy was found with. */
-  readonly isReady: ReadableCell<boolean>;
-};
-
 /** Certificates of host names: the leader gets them, and every machine hands them to its proxy. */
-export function startCertificates(base: Base, parts: SupplyParts & ProxyParts, desk: KeyDesk) {
-  const { network, raft, observations, isLeader, isReady, proxy, submit, starting } = parts;
-  const { settings, self } = base;
-  const { state } = base.store;
-  const logger = base.logger.child({ part: "certificates" });
+export function startCertificates(context: NodeContext, desk: KeyDesk) {
+  const { network, raft, observations, isLeader, isReady, proxy, submit, resources } = context;
+  const { self, settings, state, clock } = context;
+  const logger = context.logger.child({ part: "certificates" });
   const servesHttps = settings.httpsPort !== undefined;
-  const served = starting.use(
+  const served = resources.use(
     new ServedKeys({ state, isReady, servesHttps, desk, proxy, clock, logger }),
   );
   const board = new ChallengeBoard({
@@ -44,7 +34,7 @@ export function startCertificates(base: Base, parts: SupplyParts & ProxyParts, d
   const issuing: IssuingParts = {
     state,
     isLeader,
-    issuer: followIssuer(base, parts),
+    issuer: followIssuer(context),
     submit,
     seal: (name, text) => desk.seal(name, Buffer.from(text)),
     open: (name, envelope) => desk.openAsVoter(name, envelope).toString(),
@@ -54,10 +44,10 @@ export function startCertificates(base: Base, parts: SupplyParts & ProxyParts, d
     clock,
     logger,
   };
-  starting.use(startIssuing(issuing));
+  resources.use(startIssuing(issuing));
   return {
     handlers: { ...certificateHandlers(issuing, submit), ...backupHandlers(issuing, submit, desk) },
-    warnings: () => [
+    statusWarnings: () => [
       ...issuerWarnings({ state: state.get(), observations: observations.get() }),
       ...certificateWarnings(state.get(), clock.now()),
     ],
@@ -65,14 +55,14 @@ export function startCertificates(base: Base, parts: SupplyParts & ProxyParts, d
 }
 
 /** Kept up while this node leads. */
-function followIssuer({ store }: Base, { observations, isLeader, starting }: SupplyParts) {
+function followIssuer({ store, observations, isLeader, resources }: NodeContext) {
   const issuer = new Cell("off");
   const look = () => {
     const state = store.state.get();
     if (!isLeader.get() || rulesOf(state) < httpsRules) return;
     issuer.set(chosenIssuer({ state, observations: observations.get() }));
   };
-  for (const cell of [store.state, observations, isLeader]) starting.defer(cell.subscribe(look));
+  for (const cell of [store.state, observations, isLeader]) resources.defer(cell.subscribe(look));
   look();
   return issuer;
 }

@@ -1,15 +1,17 @@
-import { systemClock as clock } from "../../../lib/io/system.ts";
+import type { Agent, Incident } from "../../../agent/index.ts";
 import type { StoreWitness } from "../../../model/state/index.ts";
-import type { Base } from "../../../node/base.ts";
+import type { LocalContext, NodeContext } from "../../../node/context.ts";
+import type { Scheduling } from "../../../node/start-scheduler.ts";
+import { aboutTask } from "../index.ts";
 import { openEventJournal } from "./event-journal.ts";
 import { EventRecorder } from "./event-recorder.ts";
 
 /** Opens the history, and writes down from now on what the log brings. Before the log starts. */
 export async function startEvents(
-  { self, settings, version, paths, store, logger }: Base,
-  { audit, starting }: { readonly audit: StoreWitness; readonly starting: AsyncDisposableStack },
+  { self, settings, version, paths, store, clock, logger, resources }: LocalContext,
+  audit: StoreWitness,
 ): Promise<EventRecorder> {
-  const journal = starting.use(
+  const journal = resources.use(
     await openEventJournal({
       directory: paths.events,
       self,
@@ -27,6 +29,32 @@ export async function startEvents(
   });
   store.tell(recorder, audit);
   // The log has stopped by then: what it brought is in the history.
-  starting.defer(() => journal.mark(store.state.get().index));
+  resources.defer(() => journal.mark(store.state.get().index));
   return recorder;
+}
+
+/** Records events for the changes that this node observes from now on. */
+export function recordObservations(
+  { gossip, raft, observations, resources }: NodeContext,
+  recorder: EventRecorder,
+  sources: Pick<Agent, "statuses"> & Pick<Scheduling, "explanations">,
+): void {
+  resources.defer(
+    recorder.watch({
+      ...sources,
+      members: gossip.members,
+      log: raft.status,
+      isUpgrading: (node) => observations.get().reports.get(node)?.isUpgrading === true,
+    }),
+  );
+}
+
+/** Records an incident of the agent as an event of its task. */
+export function recordIncident(
+  { self, state, settings }: NodeContext,
+  recorder: EventRecorder,
+  { taskId, ...incident }: Incident,
+): void {
+  const { placedAtMs: _, ...task } = aboutTask(state.get(), taskId);
+  recorder.note({ ...incident, ...task, node: state.get().nodes.get(self)?.name ?? settings.name });
 }

@@ -1,6 +1,6 @@
 import { codeOf, messageOf, type NodeId, type TaskId } from "../../../lib/index.ts";
 import type { MountSpec } from "../../../model/spec/index.ts";
-import type { Preparation } from "../../prestart/io/supply.ts";
+import type { PrestartHook } from "../../../node/feature.ts";
 import { DeliveryError } from "../index.ts";
 import type { Depot } from "./depot.ts";
 import { type Destination, destinationOf } from "./destination.ts";
@@ -13,7 +13,7 @@ export type Deliver = (
 ) => Promise<void>;
 
 /** Puts the delivered files of a container in place, and gives it mounts that an engine knows. */
-export function prepareDeliveries(self: NodeId, depot: Depot, deliver: Deliver): Preparation {
+export function prepareDeliveries(self: NodeId, depot: Depot, deliver: Deliver): PrestartHook {
   return async (request, wanted) => {
     async function prepare(mount: MountSpec): Promise<readonly MountSpec[]> {
       const to = destinationOf(mount, self);

@@ -1,12 +1,12 @@
 import type { Volume, VolumeStore } from "../../../agent/runtime/index.ts";
-import { messageOf, runReconcileLoop, Wakeup } from "../../../lib/index.ts";
-import { systemClock as clock } from "../../../lib/io/system.ts";
+import { abortOnDispose, messageOf, runReconcileLoop, Wakeup } from "../../../lib/index.ts";
 import type { Piece } from "../../../lib/piece.ts";
 import { mountsOf } from "../../../model/spec/index.ts";
 import type { ClusterState } from "../../../model/state/index.ts";
-import type { Base } from "../../../node/base.ts";
+import type { NodeContext } from "../../../node/context.ts";
+import type { PrestartHook } from "../../../node/feature.ts";
 import { serviceObject } from "../../events/index.ts";
-import type { Preparation, SupplyParts } from "../../prestart/io/supply.ts";
+import type { EventRecorder } from "../../events/io/event-recorder.ts";
 import type { Folder } from "../index.ts";
 import { deliveryHandlers } from "./checks.ts";
 import { Depot } from "./depot.ts";
@@ -24,11 +24,9 @@ const maxRestMs = 3_000;
 const maxNamedPaths = 10;
 
 /** Brings the files that lay beside a manifest to this node's containers. */
-export function startDeliveries(base: Base, parts: SupplyParts) {
-  const { self, paths } = base;
-  const { state } = base.store;
-  const { content, network, observations } = parts;
-  const { volumes } = parts.runtime;
+export function startDeliveries(context: NodeContext, events: EventRecorder) {
+  const { self, paths, state, content, network, observations } = context;
+  const { volumes } = context.runtime;
   content.keep(() => deliveredPieces(state.get()));
   const living = () =>
     [...state.get().nodes.keys()].filter(
@@ -42,16 +40,16 @@ export function startDeliveries(base: Base, parts: SupplyParts) {
       openFolder: (volume) => openFolder(volumes, volume),
       content,
       receipts,
-      inherit: shareReceipts(receipts, parts, living),
+      inherit: shareReceipts(receipts, context, living),
       index: () => state.get().index,
     });
   // A runtime without volumes refuses the mounts in its own words.
-  const prepare: Preparation = depot
-    ? prepareDeliveries(self, depot, startUpkeep(base, parts, depot))
+  const prestart: PrestartHook = depot
+    ? prepareDeliveries(self, depot, startUpkeep(context, events, depot))
     : async (request) => request;
   const beforeFilling: Depot["beforeFilling"] = async (volume, wanted) =>
     await depot?.beforeFilling(volume, wanted);
-  return { prepare, beforeFilling, handlers: deliveryHandlers({ depot, state, network, living }) };
+  return { prestart, beforeFilling, handlers: deliveryHandlers({ depot, state, network, living }) };
 }
 
 /** Of every revision that runs or can be brought back. */
@@ -70,12 +68,8 @@ async function openFolder(volumes: VolumeStore, volume: Volume): Promise<Folder>
   return new EngineFolder(volumes, volume);
 }
 
-function startUpkeep(
-  { self, store: { state }, logger }: Base,
-  parts: SupplyParts,
-  depot: Depot,
-): Deliver {
-  const { runtime, submit, events, isSettled, starting } = parts;
+function startUpkeep(context: NodeContext, events: EventRecorder, depot: Depot): Deliver {
+  const { self, state, runtime, submit, isSettled, clock, logger, resources } = context;
   const wakeup = new Wakeup();
   const wake = () => wakeup.wake();
   const deliver: Deliver = async (taskId, to, wanted) => {
@@ -92,10 +86,10 @@ function startUpkeep(
       revision: task.revision,
     });
   };
-  const upkeep = starting.use(new Upkeep({ self, state, runtime, depot, deliver, submit, wake }));
-  const { signal } = starting.adopt(new AbortController(), (ending) => ending.abort());
-  starting.defer(state.subscribe(wake));
-  starting.defer(isSettled.subscribe(wake));
+  const upkeep = resources.use(new Upkeep({ self, state, runtime, depot, deliver, submit, wake }));
+  const signal = abortOnDispose(resources);
+  resources.defer(state.subscribe(wake));
+  resources.defer(isSettled.subscribe(wake));
   const reconcile = async () => {
     if (!isSettled.get()) return;
     const beganMs = clock.monotonic();

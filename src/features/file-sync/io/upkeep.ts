@@ -9,7 +9,7 @@ import {
   templateOf,
   usesOfVolume,
 } from "../../../model/state/index.ts";
-import type { Submit } from "../../../node/base.ts";
+import type { Submit } from "../../../node/context.ts";
 import type { Depot } from "./depot.ts";
 import { type Destination, destinationOf, isReadOnlyCopy } from "./destination.ts";
 import type { Deliver } from "./prepare.ts";

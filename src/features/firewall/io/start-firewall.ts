@@ -1,13 +1,7 @@
 import type { FirewallHandlers } from "../../../api/contract/contract.ts";
-import { messageOf, type ReadableCell, runReconcileLoop, Wakeup } from "../../../lib/index.ts";
-import { systemClock as clock } from "../../../lib/io/system.ts";
-import {
-  type ClusterState,
-  compareText,
-  type Observations,
-  splitAddress,
-} from "../../../model/state/index.ts";
-import type { Base } from "../../../node/base.ts";
+import { messageOf, runReconcileLoop, Wakeup } from "../../../lib/index.ts";
+import { type ClusterState, compareText, splitAddress } from "../../../model/state/index.ts";
+import type { NodeContext } from "../../../node/context.ts";
 import { nft } from "../../../proxy/discovery/io/netfilter/nftables.ts";
 import { firewallHandlers } from "./firewall-handlers.ts";
 import { FirewallHook } from "./firewall-hook.ts";
@@ -22,24 +16,16 @@ const unusedMs = 86_400_000;
 const strayWarning =
   "this machine still has the firewall rules of a former data directory, which open no port for new services. Enable the firewall anew, or remove them: skein firewall disable";
 
-export type Firewall = {
+type Firewall = {
   readonly handlers: FirewallHandlers;
   readonly warnings: () => readonly string[];
 };
 
-type Parts = {
-  readonly observations: ReadableCell<Observations>;
-  /** Until then the list may lack ports that are in use. */
-  readonly isReady: ReadableCell<boolean>;
-  readonly starting: AsyncDisposableStack;
-};
-
 /** Keeps the machine's table and the hook in step with the services. The table outlives it. */
-export function startFirewall(base: Base, parts: Parts): Firewall {
-  const { self, store, settings, paths } = base;
-  const { observations, isReady, starting } = parts;
-  const name = () => store.state.get().nodes.get(self)?.name ?? settings.name;
-  const needs = new MachineNeeds(base, observations);
+export function startFirewall(context: NodeContext): Firewall {
+  const { self, settings, paths, state, observations, isReady, clock, resources } = context;
+  const name = () => state.get().nodes.get(self)?.name ?? settings.name;
+  const needs = new MachineNeeds(context);
   const firewall = new MachineFirewall({
     file: paths.firewall,
     clock,
@@ -48,7 +34,7 @@ export function startFirewall(base: Base, parts: Parts): Firewall {
   });
   const hook = settings.firewallHook && new FirewallHook(settings.firewallHook, paths.hookedPorts);
   const resyncMs = () => (firewall.isKept || firewall.hasStray || hook ? lookAgainMs : unusedMs);
-  const shared = { logger: base.logger, starting, resyncMs };
+  const shared = { ...context, resyncMs };
   // Each by itself: a cloud that is slow holds up no rule of the machine.
   const loops = [
     startLoop(shared, async () => {
@@ -62,7 +48,7 @@ export function startFirewall(base: Base, parts: Parts): Firewall {
     startLoop(shared, async (signal) => {
       if (!(hook && isReady.get())) return;
       const ports = [...(await needs.ports()), ...(firewall.confirmed?.allowed ?? [])];
-      await hook.tell({ node: name(), nodes: nodesOf(store.state.get()), ports }, signal);
+      await hook.tell({ node: name(), nodes: nodesOf(state.get()), ports }, signal);
     }),
   ] as const;
   const [, following, telling] = loops;
@@ -70,9 +56,9 @@ export function startFirewall(base: Base, parts: Parts): Firewall {
     if (firewall.isKept) following.wake();
     if (hook) telling.wake();
   };
-  for (const cell of [store.state, isReady]) starting.defer(cell.subscribe(wake));
+  for (const cell of [state, isReady]) resources.defer(cell.subscribe(wake));
   let report = observations.get().reports.get(self);
-  starting.defer(
+  resources.defer(
     observations.subscribe(() => {
       const before = report;
       report = observations.get().reports.get(self);
@@ -92,11 +78,12 @@ export function startFirewall(base: Base, parts: Parts): Firewall {
   };
 }
 
-type LoopParts = Pick<Base, "logger"> &
-  Pick<Parts, "starting"> & { readonly resyncMs: () => number };
+type LoopParts = Pick<NodeContext, "clock" | "logger" | "resources"> & {
+  readonly resyncMs: () => number;
+};
 
 function startLoop(
-  { logger, starting, resyncMs }: LoopParts,
+  { clock, logger, resources, resyncMs }: LoopParts,
   pass: (signal: AbortSignal) => Promise<void>,
 ) {
   const wakeup = new Wakeup();
@@ -112,7 +99,7 @@ function startLoop(
   };
   const options = { reconcile, onError, clock, resyncMs, retryMaxMs: 60_000 };
   const ended = runReconcileLoop(wakeup, options, ending.signal);
-  starting.defer(async () => {
+  resources.defer(async () => {
     ending.abort();
     await ended;
   });

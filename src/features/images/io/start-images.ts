@@ -1,8 +1,7 @@
-import { messageOf, runReconcileLoop, Wakeup } from "../../../lib/index.ts";
-import { systemClock as clock } from "../../../lib/io/system.ts";
+import { abortOnDispose, messageOf, runReconcileLoop, Wakeup } from "../../../lib/index.ts";
 import { isPinned } from "../../../model/spec/index.ts";
-import type { Base } from "../../../node/base.ts";
-import type { Preparation, SupplyParts } from "../../prestart/io/supply.ts";
+import type { NodeContext } from "../../../node/context.ts";
+import type { PrestartHook } from "../../../node/feature.ts";
 import type { PinImage } from "../pin-images.ts";
 import { Bringer } from "./bringer.ts";
 import { cleanImages } from "./cleaner.ts";
@@ -21,14 +20,14 @@ const copyEveryMs = 600_000;
 const gatherMs = 10_000;
 
 /** Starts what pins images, brings them to this machine and cleans them up. */
-export function startImages(base: Base, supply: SupplyParts, registries: Registries) {
-  const parts = partsOf(base, supply, registries);
+export function startImages(context: NodeContext, registries: Registries) {
+  const parts = partsOf(context, registries);
   const bringer = new Bringer(parts);
   serveImages(parts, bringer);
-  const hasImages = supply.runtime.images !== undefined;
-  if (hasImages) supply.starting.defer(startUpkeep(parts, bringer));
+  const hasImages = context.runtime.images !== undefined;
+  if (hasImages) context.resources.defer(startUpkeep(parts, bringer));
   const pin: PinImage = (image, options) => pinImage(parts, image, options);
-  const prepare: Preparation = async (request, wanted) => {
+  const prestart: PrestartHook = async (request, wanted) => {
     const { template } = request;
     const nameOf = async (image: string) =>
       hasImages && isPinned(image) ? (await bringer.bring(image, wanted)).name : image;
@@ -42,20 +41,21 @@ export function startImages(base: Base, supply: SupplyParts, registries: Registr
   const ensure = async (image: string, wanted: Wanted) => {
     await (hasImages ? bringer.bring(image, wanted) : registries.pull(image, wanted));
   };
-  return { pin, prepare, ensure, handlers: imageHandlers(parts) };
+  return { pin, prestart, ensure, handlers: imageHandlers(parts) };
 }
 
-function partsOf(
-  { self, paths, store: { state }, logger: all }: Base,
-  { network, observations, runtime, content, raft, starting }: SupplyParts,
-  registries: Registries,
-): ImageParts {
-  const { signal } = starting.adopt(new AbortController(), (ending) => ending.abort());
-  const logger = all.child({ part: "images" });
+function partsOf(context: NodeContext, registries: Registries): ImageParts {
+  const { paths, state, network, observations, runtime, content, raft, resources } = context;
+  const signal = abortOnDispose(resources);
+  const logger = context.logger.child({ part: "images" });
   const ledger = new Ledger(paths.images, logger);
   let platform: string | undefined;
   return {
-    ...{ self, state, registries, ledger, content, clock, logger, signal },
+    ...context,
+    registries,
+    ledger,
+    logger,
+    signal,
     own: new OwnImages({ store: runtime.images, content, ledger, signal }),
     peers: new ImagePeers({ network, state, observations }),
     platform: async (wanted) => {
@@ -70,7 +70,7 @@ function partsOf(
 
 /** Returns the undo. */
 function startUpkeep(parts: ImageParts, bringer: Bringer): () => void {
-  const { state, logger, signal } = parts;
+  const { state, clock, logger, signal } = parts;
   const repeat = (
     wakeup: Wakeup,
     resyncMs: number,

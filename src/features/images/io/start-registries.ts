@@ -1,9 +1,8 @@
 import { z } from "zod";
 import type { Handlers } from "../../../api/contract/index.ts";
 import { whenCell } from "../../../lib/index.ts";
-import type { Base } from "../../../node/base.ts";
+import type { NodeContext } from "../../../node/context.ts";
 import { PeerCodec } from "../../../transport/index.ts";
-import type { SupplyParts } from "../../prestart/io/supply.ts";
 import type { Registries } from "./image-parts.ts";
 import { RegistryAccess, type RegistryAccessOptions } from "./registry-access.ts";
 
@@ -23,8 +22,7 @@ const questionSchema = z.object({
  * not run, so the leader finds out for it what a tag stands for.
  */
 export function startRegistries(
-  { self, store: { state } }: Base,
-  { runtime, network, raft, trust }: SupplyParts,
+  { self, state, runtime, network, raft, trust }: NodeContext,
   open: RegistryAccessOptions["open"],
 ): Registries & { readonly handlers: Pick<Handlers, "checkLogin"> } {
   const access = new RegistryAccess({ self, state, runtime, open });

@@ -1,7 +1,6 @@
 import type { Agent } from "../../../agent/index.ts";
 import type { FigureHandlers } from "../../../api/contract/contract.ts";
-import type { ReadableCell, TaskId } from "../../../lib/index.ts";
-import { systemClock as clock } from "../../../lib/io/system.ts";
+import { abortOnDispose, type TaskId } from "../../../lib/index.ts";
 import {
   type Entry,
   TaskMeter,
@@ -10,12 +9,10 @@ import {
   type Transferred,
 } from "../../../lib/stats/index.ts";
 import { kernelCounters } from "../../../lib/stats/io/control-groups.ts";
-import type { MachineUsage, Observations } from "../../../model/state/index.ts";
-import type { Base } from "../../../node/base.ts";
+import type { MachineUsage } from "../../../model/state/index.ts";
+import type { NodeContext } from "../../../node/context.ts";
 import { type MachineMeter, machineMeter } from "../../../node/report/machine-usage.ts";
 import { countedRoutesOf } from "../../../proxy/index.ts";
-import type { ProxyClient } from "../../../proxy/io/control/proxy-client.ts";
-import type { PeerNetwork } from "../../../transport/index.ts";
 import { Recorder } from "./recorder.ts";
 import { TrafficLedger } from "./traffic-ledger.ts";
 
@@ -39,22 +36,9 @@ export type Measuring = {
 };
 
 /** Records this machine's figures. What tells of them is loaded when somebody asks. */
-export function startFigures(
-  base: Base,
-  parts: {
-    readonly network: PeerNetwork;
-    readonly observations: ReadableCell<Observations>;
-    readonly proxy: ProxyClient;
-    readonly agent: Agent;
-    readonly starting: AsyncDisposableStack;
-  },
-): Measuring {
-  const { self } = base;
-  const { state } = base.store;
-  const { network, observations, proxy, agent, starting } = parts;
-  const ending = new AbortController();
-  const { signal } = ending;
-  starting.defer(() => ending.abort());
+export function startFigures(context: NodeContext, agent: Agent): Measuring {
+  const { self, state, network, observations, proxy, clock } = context;
+  const signal = abortOnDispose(context.resources);
 
   const taskMeter = new TaskMeter(() => agent.containers, kernelCounters);
   const traffic = new TrafficLedger({
@@ -71,7 +55,7 @@ export function startFigures(
     traffic,
     transferred: kernelCounters.transferredByMachine,
     clock,
-    logger: base.logger.child({ part: "figures" }),
+    logger: context.logger.child({ part: "figures" }),
   });
   // Ends with the signal's reason, which is no news.
   recorder.run({ signal }).catch(() => undefined);
@@ -99,7 +83,7 @@ export function startFigures(
     return loading;
   };
 
-  const machine = machineMeter(base.paths.data);
+  const machine = machineMeter(context.paths.data);
   return {
     read: async (wanted) => ({
       routes: await traffic.totals(wanted),

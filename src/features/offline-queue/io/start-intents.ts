@@ -1,10 +1,8 @@
 import { ApiError, type IntentView } from "../../../api/contract/index.ts";
 import { type NoteDeed, queuedChange } from "../../../api/server/server.ts";
-import { systemClock as clock, systemRandom as random } from "../../../lib/io/system.ts";
 import { timeText } from "../../../lib/time-text.ts";
 import { compareText, nodeName } from "../../../model/state/index.ts";
-import type { Base, Submit } from "../../../node/base.ts";
-import type { RaftRunner } from "../../../raft/index.ts";
+import type { NodeContext } from "../../../node/context.ts";
 import type { EventRecorder } from "../../events/io/event-recorder.ts";
 import type { ApiBackend } from "../../services/handlers.ts";
 import {
@@ -21,20 +19,15 @@ import { openIntentQueue } from "./intent-file.ts";
 
 /** Keeps the changes for which there is no quorum, and has them agreed when there is one. */
 export function startIntents(
-  { self, store, paths, logger, onFatal }: Base,
-  parts: {
-    readonly raft: RaftRunner;
-    readonly submit: Submit;
-    readonly events: EventRecorder;
-    readonly noteDeed: NoteDeed;
-    readonly starting: AsyncDisposableStack;
-  },
+  context: NodeContext,
+  events: EventRecorder,
+  noteDeed: NoteDeed,
 ): Pick<ApiBackend, "change" | "intents"> & {
-  readonly warnings: () => readonly string[];
+  readonly statusWarnings: () => readonly string[];
   /** Of these, what `intents` does not show. */
   readonly losses: () => readonly string[];
 } {
-  const { raft, submit, events, noteDeed, starting } = parts;
+  const { self, state, paths, raft, submit, logger, onFatal, resources } = context;
   const log = logger.child({ part: "intents" });
   let damaged: string | undefined;
   const queue = openIntentQueue({
@@ -45,30 +38,20 @@ export function startIntents(
       log.error({ movedTo }, "queued changes unreadable");
     },
   });
-  const desk = starting.use(
-    new IntentDesk({
-      queue,
-      state: store.state,
-      log: raft.status,
-      submit,
-      clock,
-      random,
-      logger: log,
-    }),
-  );
-  const watch = starting.use(
+  const desk = resources.use(new IntentDesk({ ...context, queue, log: raft.status, logger: log }));
+  const watch = resources.use(
     new IntentWatch({
       intents: {
         get: () => queue.intents.get().map(toldOf),
         subscribe: (listener) => queue.intents.subscribe(listener),
       },
-      node: () => nodeName(store.state.get(), self),
+      node: () => nodeName(state.get(), self),
       note: (draft) => events.note(draft),
     }),
   );
   const viewOf = (intent: Intent): IntentView => ({
     number: intent.number,
-    node: nodeName(store.state.get(), self),
+    node: nodeName(state.get(), self),
     change: describe(intent.command),
     services: [...servicesOf(intent.command)],
     author: intent.author,
@@ -79,7 +62,7 @@ export function startIntents(
   const losses = () => (damaged === undefined ? [] : [damaged]);
   return {
     losses,
-    warnings: () => [...losses(), ...desk.warnings()],
+    statusWarnings: () => [...losses(), ...desk.warnings()],
     change: async (command, options) => {
       if (!isIntentCommand(command)) return await submit(command, options);
       const outcome = await desk.change(command, options);

@@ -4,7 +4,6 @@ import { peerIdFromString } from "@libp2p/peer-id";
 import { containerLabels } from "../../../agent/runtime/index.ts";
 import { onChange } from "../../../lib/coalesce.ts";
 import { assert, messageOf } from "../../../lib/index.ts";
-import { systemClock as clock } from "../../../lib/io/system.ts";
 import {
   factsOfTask,
   findVersion,
@@ -12,10 +11,10 @@ import {
   type ValueReference,
   valueKey,
 } from "../../../model/state/index.ts";
-import type { Base } from "../../../node/base.ts";
+import type { NodeContext } from "../../../node/context.ts";
+import type { PrestartHook } from "../../../node/feature.ts";
 import { sharedMemoryOf } from "../../../node/paths.ts";
 import { clusterKeySeed } from "../../../transport/io/pki/cluster-key.ts";
-import type { Preparation, SupplyParts } from "../../prestart/io/supply.ts";
 import { filesOf, isAtWork, SecretsError, withMountedFiles, withNamedFiles } from "../index.ts";
 import { GrantedKeys } from "./granted-keys.ts";
 import { KeyDesk } from "./key-desk.ts";
@@ -28,13 +27,12 @@ type Wanted = { readonly signal: AbortSignal };
 const coalesceMs = 100;
 
 /** Configs, secrets and logins: their routes, and their way to the tasks of this machine. */
-export function startValues(base: Base, parts: SupplyParts) {
-  const { content, runtime, submit } = parts;
-  const { state } = base.store;
-  const grants = new GrantedKeys(join(base.paths.data, "value-keys.json"), base.logger);
-  const desk = startKeyDesk(base, parts, grants);
-  const memory = new MemoryFiles(memoryDirectory(base));
-  clearUp(base, parts, { grants, memory });
+export function startValues(context: NodeContext) {
+  const { content, runtime, submit, state, clock } = context;
+  const grants = new GrantedKeys(join(context.paths.data, "value-keys.json"), context.logger);
+  const desk = startKeyDesk(context, grants);
+  const memory = new MemoryFiles(memoryDirectory(context));
+  clearUp(context, { grants, memory });
   content.keep(() =>
     [...(state.get().values?.values() ?? [])]
       .flatMap(({ versions }) => versions)
@@ -54,7 +52,7 @@ export function startValues(base: Base, parts: SupplyParts) {
     return await buffer(content.read(body.digest));
   }
 
-  const prepare: Preparation = async (request, wanted) => {
+  const prestart: PrestartHook = async (request, wanted) => {
     const { taskId, template, labels } = request;
     if (template.values === undefined) return request;
     const engine = await runtime.info(wanted);
@@ -75,22 +73,23 @@ export function startValues(base: Base, parts: SupplyParts) {
   };
 
   const handlers = valueHandlers({ state, submit, desk, content, now: () => clock.now() });
-  return { open, prepare, handlers, desk };
+  return { open, prestart, handlers, desk };
 }
 
-function startKeyDesk(base: Base, { network, raft, trust }: SupplyParts, grants: GrantedKeys) {
+function startKeyDesk(context: NodeContext, grants: GrantedKeys) {
+  const { network, raft, trust } = context;
   return new KeyDesk({
     network,
-    state: base.store.state,
+    state: context.state,
     voters: () => raft.status.get().voters,
     grants,
-    ownSeed: base.identity.privateKey.raw.subarray(0, 32),
+    ownSeed: context.identity.privateKey.raw.subarray(0, 32),
     publicKeyOf: (node) => {
       const { publicKey } = peerIdFromString(node);
       assert(publicKey?.type === "Ed25519", "members are named after Ed25519 keys");
       return publicKey.raw;
     },
-    clusterPublicKey: Buffer.from(base.credentials.clusterPublicKey, "base64url"),
+    clusterPublicKey: Buffer.from(context.credentials.clusterPublicKey, "base64url"),
     clusterSeed: () => {
       const key = trust.clusterKey.get();
       return key && clusterKeySeed(key);
@@ -99,7 +98,7 @@ function startKeyDesk(base: Base, { network, raft, trust }: SupplyParts, grants:
 }
 
 /** Never in the data directory, which people copy. */
-function memoryDirectory({ paths, self }: Base): string {
+function memoryDirectory({ paths, self }: NodeContext): string {
   const hasOwn = paths.run !== paths.data && isInMemory(paths.run);
   return hasOwn ? join(paths.run, "values") : sharedMemoryOf(self);
 }
@@ -109,8 +108,7 @@ function memoryDirectory({ paths, self }: Base): string {
  * ends. A daemon that merely stops leaves them, as it leaves the containers.
  */
 function clearUp(
-  { store: { state }, self, removedBy, logger }: Base,
-  { isSettled, starting }: SupplyParts,
+  { state, self, removedBy, isSettled, clock, logger, resources }: NodeContext,
   { grants, memory }: { readonly grants: GrantedKeys; readonly memory: MemoryFiles },
 ): void {
   const look = () => {
@@ -122,9 +120,9 @@ function clearUp(
       logger.warn({ error: messageOf(error) }, "files of ended tasks are left in memory");
     }
   };
-  starting.defer(onChange([state, isSettled], look, { delayMs: coalesceMs, clock }));
+  resources.defer(onChange([state, isSettled], look, { delayMs: coalesceMs, clock }));
   look();
-  starting.defer(() => {
+  resources.defer(() => {
     if (removedBy.get() === undefined) return look();
     grants.clear();
     memory.keep(() => false);

@@ -21,7 +21,7 @@ import {
   type ValueName,
   valueKey,
 } from "../../../model/state/index.ts";
-import type { Submit } from "../../../node/base.ts";
+import type { Submit } from "../../../node/context.ts";
 import type { Content } from "../../../transport/blobs/index.ts";
 import type { KeyDesk } from "./key-desk.ts";
 

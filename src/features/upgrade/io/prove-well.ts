@@ -1,11 +1,8 @@
 import type { Trial } from "../../../api/contract/questions.ts";
 import { type Cell, messageOf, type ReadableCell, whenCell } from "../../../lib/index.ts";
-import { systemClock as clock } from "../../../lib/io/system.ts";
-import { type Observations, rulesOf } from "../../../model/state/index.ts";
-import type { Base } from "../../../node/base.ts";
+import { rulesOf } from "../../../model/state/index.ts";
+import type { NodeContext } from "../../../node/context.ts";
 import type { UpgradeNews } from "../../../node/report/report-loop.ts";
-import type { ProxyClient } from "../../../proxy/io/control/proxy-client.ts";
-import type { RaftRunner } from "../../../raft/index.ts";
 import { renewProxy } from "./renew-proxy.ts";
 
 const retryMs = 200;
@@ -13,44 +10,41 @@ const retryMs = 200;
 export const spreadMs = 500;
 
 export type Vitals = {
-  readonly raft: Pick<RaftRunner, "barrier">;
-  readonly observations: ReadableCell<Observations>;
-  readonly proxy: ProxyClient;
   readonly hasLooked: ReadableCell<boolean>;
   readonly routesIndex: ReadableCell<number>;
 };
 
 /** What a daemon on trial goes through. The proxy is touched only once the daemon has held up. */
 export async function proveWell(
-  base: Base,
+  context: NodeContext,
   parts: Vitals & { readonly trial: Trial; readonly news: Cell<UpgradeNews> },
 ): Promise<void> {
-  const { signal, paths, store } = base;
-  const { trial, proxy } = parts;
-  await untilAtWork(parts, signal);
+  const { signal, paths, state, proxy, clock } = context;
+  const { trial, news } = parts;
+  await untilAtWork(context, parts);
   trial.say({ kind: "started" });
   await clock.sleep(trial.watchMs / 2, { signal });
   const closed = new Set((await proxy.problems({ signal })).map(({ port }) => port));
-  const how = await renewProxy(base, proxy).catch((cause: unknown) => {
+  const how = await renewProxy(context).catch((cause: unknown) => {
     throw new Error(`its proxy did not take over: ${messageOf(cause)} (see ${paths.proxyLog})`, {
       cause,
     });
   });
   const pid = proxy.pid.get();
-  if (how === "restarted") await shakeOffTunnels(parts, signal);
+  if (how === "restarted") await shakeOffTunnels(context, news);
   await clock.sleep(trial.watchMs / 2, { signal });
-  await untilAtWork(parts, signal);
+  await untilAtWork(context, parts);
   if (proxy.pid.get() !== pid || !proxy.isAttached)
     throw new Error(`its proxy has ended (see ${paths.proxyLog})`);
   const problem = (await proxy.problems({ signal })).find(({ port }) => !closed.has(port));
   if (problem !== undefined) throw new Error(`its proxy does not serve port ${problem.port}`);
-  trial.say({ kind: "well", rulesInForce: rulesOf(store.state.get()) });
+  trial.say({ kind: "well", rulesInForce: rulesOf(state.get()) });
 }
 
 /** It has applied all that is agreed, has seen its containers, and the proxy goes by its routes. */
 async function untilAtWork(
-  { raft, hasLooked, routesIndex }: Vitals,
-  signal: AbortSignal,
+  { raft, clock, signal }: NodeContext,
+  { hasLooked, routesIndex }: Vitals,
 ): Promise<void> {
   const hasCaughtUp = () =>
     raft.barrier({ signal }).then(
@@ -67,8 +61,8 @@ async function untilAtWork(
  * to the former until it cuts them in mid-request. They do give them up when the way here changes.
  */
 async function shakeOffTunnels(
-  { observations, news }: Vitals & { readonly news: Cell<UpgradeNews> },
-  signal: AbortSignal,
+  { observations, clock, signal }: NodeContext,
+  news: Cell<UpgradeNews>,
 ): Promise<void> {
   // Two of that kind do not reach each other.
   if (

@@ -1,12 +1,10 @@
 import { once } from "node:events";
 import { whenCell } from "../../../lib/index.ts";
 import { listeningSockets } from "../../../lib/io/listening.ts";
-import { systemClock as clock } from "../../../lib/io/system.ts";
-import type { Base } from "../../../node/base.ts";
+import type { NodeContext } from "../../../node/context.ts";
 import { proxyCommand } from "../../../node/start-proxy.ts";
 import { proxyRevision } from "../../../proxy/index.ts";
 import { ControlConnection } from "../../../proxy/io/control/control-connection.ts";
-import type { ProxyClient } from "../../../proxy/io/control/proxy-client.ts";
 import { spawnProxy } from "../../../proxy/io/control/spawn-proxy.ts";
 import { delayNewcomers, stopBetweenRequests } from "./stop-old-proxy.ts";
 
@@ -18,10 +16,9 @@ const loadTimeoutMs = 10_000;
  * restarted only in an upgrade, for that cuts its long connections.
  */
 export async function renewProxy(
-  base: Base,
-  proxy: ProxyClient,
+  context: NodeContext,
 ): Promise<"kept" | "succeeded" | "restarted"> {
-  const { mainPath, paths, signal } = base;
+  const { mainPath, paths, proxy, signal } = context;
   using control = await ControlConnection.open(paths.proxySocket);
   const { pid, program, revision } = await control.request({ kind: "hello" }, { signal });
   if (program === mainPath && revision === proxyRevision) return "kept";
@@ -32,17 +29,17 @@ export async function renewProxy(
     await replaced();
     return "succeeded";
   }
-  if (base.trial === undefined) return "kept";
-  await refuseBroken(command, base);
-  await using _delay = await delayNewcomers(await listeningSockets(pid), base);
-  await stopBetweenRequests(pid, base);
+  if (context.trial === undefined) return "kept";
+  await refuseBroken(command, context);
+  await using _delay = await delayNewcomers(await listeningSockets(pid), context);
+  await stopBetweenRequests(pid, context);
   await replaced();
-  await untilServing(base);
+  await untilServing(context);
   return "restarted";
 }
 
 /** A proxy says a word when it has loaded, and then waits for its ports. */
-async function refuseBroken(command: readonly string[], { paths }: Base): Promise<void> {
+async function refuseBroken(command: readonly string[], { paths }: NodeContext): Promise<void> {
   const child = await spawnProxy(command, paths.proxyLog);
   const signal = AbortSignal.timeout(loadTimeoutMs);
   const hasLoaded = await Promise.race([
@@ -53,7 +50,7 @@ async function refuseBroken(command: readonly string[], { paths }: Base): Promis
   if (!hasLoaded) throw new Error("it does not start");
 }
 
-async function untilServing({ paths, signal }: Base): Promise<void> {
+async function untilServing({ paths, clock, signal }: NodeContext): Promise<void> {
   using control = await ControlConnection.open(paths.proxySocket);
   while ((await control.request({ kind: "hello" }, { signal })).tableVersion === 0) {
     await clock.sleep(pollMs, { signal });

@@ -5,13 +5,18 @@ import {
   type Standing,
   standingSchema,
 } from "../../../api/contract/questions.ts";
-import { Cell, messageOf, type NodeId, type ReadableCell, whenCell } from "../../../lib/index.ts";
-import { systemClock as clock } from "../../../lib/io/system.ts";
+import {
+  abortOnDispose,
+  Cell,
+  messageOf,
+  type NodeId,
+  type ReadableCell,
+  whenCell,
+} from "../../../lib/index.ts";
 import { nodeName, rulesOf } from "../../../model/state/index.ts";
-import type { Base } from "../../../node/base.ts";
+import type { NodeContext } from "../../../node/context.ts";
 import type { UpgradeNews } from "../../../node/report/report-loop.ts";
-import type { Content } from "../../../transport/blobs/index.ts";
-import { NetworkError, PeerCodec, type PeerNetwork } from "../../../transport/index.ts";
+import { NetworkError, PeerCodec } from "../../../transport/index.ts";
 import { nodeObject } from "../../events/index.ts";
 import type { EventRecorder } from "../../events/io/event-recorder.ts";
 import { UpgradeError } from "../index.ts";
@@ -26,35 +31,32 @@ const codec = new PeerCodec();
 /** A request may take 30 s, a package longer: after this the answer is that it is not staged yet. */
 const turnMs = 20_000;
 
-export type Upgrades = {
+type Upgrades = {
   readonly handlers: UpgradeHandlers;
   readonly news: ReadableCell<UpgradeNews>;
-  /** To be called once the whole daemon has started. */
-  readonly settleIn: () => void;
 };
 
 /** Answers what an upgrade asks of this machine, and passes on what it asks of others. */
 export function startUpgrades(
-  given: Base,
+  given: NodeContext,
   parts: Vitals & {
-    readonly network: PeerNetwork;
-    readonly content: Content;
     readonly events: Pick<EventRecorder, "note">;
-    readonly starting: AsyncDisposableStack;
   },
 ): Upgrades {
-  const { network, content, proxy, starting } = parts;
-  const { signal } = starting.adopt(new AbortController(), (ending) => ending.abort());
-  const base = { ...given, signal };
-  const { trial, store, logger } = base;
+  const { network, content, proxy, clock, resources } = given;
+  const signal = abortOnDispose(resources);
+  const context = { ...given, signal };
+  const { trial, store, logger } = context;
   const news = new Cell<UpgradeNews>({
     proxyPid: proxy.pid.get(),
     ...(trial && { isUpgrading: true }),
   });
-  starting.defer(proxy.pid.subscribe(() => news.set({ ...news.get(), proxyPid: proxy.pid.get() })));
-  const versions = new Versions(base.paths.data, rootOf(base.mainPath));
-  tellOfFailedTrial(base, parts.events);
-  let asker = base.self;
+  resources.defer(
+    proxy.pid.subscribe(() => news.set({ ...news.get(), proxyPid: proxy.pid.get() })),
+  );
+  const versions = new Versions(context.paths.data, rootOf(context.mainPath));
+  tellOfFailedTrial(context, parts.events);
+  let asker = context.self;
   const desk = new Desk({
     versions,
     rulesInForce: () => rulesOf(store.state.get()),
@@ -64,7 +66,7 @@ export function startUpgrades(
     },
     restart: async () => {
       news.set({ ...news.get(), isUpgrading: true });
-      clock.sleep(spreadMs, { signal }).then(base.relaunch, () => undefined);
+      clock.sleep(spreadMs, { signal }).then(context.relaunch, () => undefined);
     },
   });
 
@@ -85,9 +87,9 @@ export function startUpgrades(
       .nodes.values()
       .find(({ name }) => name === params.node);
     if (node === undefined) throw new UpgradeError("invalid", `There is no node "${params.node}".`);
-    if (node.id === base.self) return await answer(node.id, body);
+    if (node.id === context.self) return await answer(node.id, body);
     // Since there are upgrades, reports name the proxy.
-    const report = parts.observations.get().reports.get(node.id);
+    const report = context.observations.get().reports.get(node.id);
     if (report !== undefined && report.proxyPid === undefined) {
       throw new UpgradeError("not_found", "Its daemon is older than upgrades.");
     }
@@ -98,11 +100,11 @@ export function startUpgrades(
   };
 
   async function settleIn(): Promise<void> {
-    if (trial !== undefined) return await proveWell(base, { ...parts, trial, news });
+    if (trial !== undefined) return await proveWell(context, { ...parts, trial, news });
     versions.tidy();
     if (proxy.hasStarted) return;
     await whenCell(parts.routesIndex, (index) => index > 0, { signal });
-    await renewProxy(base, proxy);
+    await renewProxy(context);
   }
 
   const onError = (error: unknown) => {
@@ -110,10 +112,14 @@ export function startUpgrades(
     logger.warn({ error: messageOf(error) }, "this version has not taken over");
     trial?.say({ kind: "unwell", reason: messageOf(error) });
   };
-  return { handlers: { askUpgrade }, news, settleIn: () => void settleIn().catch(onError) };
+  whenCell(context.hasStarted, Boolean, { signal }).then(settleIn).catch(onError);
+  return { handlers: { askUpgrade }, news };
 }
 
-function tellOfFailedTrial({ store, self, version }: Base, events: Pick<EventRecorder, "note">) {
+function tellOfFailedTrial(
+  { store, self, version }: NodeContext,
+  events: Pick<EventRecorder, "note">,
+) {
   const failure = failedTrial();
   if (failure === undefined) return;
   const state = store.state.get();

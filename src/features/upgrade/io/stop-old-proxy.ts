@@ -4,7 +4,7 @@ import { once } from "node:events";
 import { messageOf } from "../../../lib/index.ts";
 import type { Listening } from "../../../lib/io/listening.ts";
 import { runTool, toolEnvironment } from "../../../lib/io/run-tool.ts";
-import type { Base } from "../../../node/base.ts";
+import type { NodeContext } from "../../../node/context.ts";
 
 const table = "inet skein_upgrade";
 
@@ -14,7 +14,10 @@ const table = "inet skein_upgrade";
  * it would go out first, and leave its connection idle. So requests are dropped for a moment before,
  * and their senders repeat them while it is held. By a shell, which cannot die with the daemon.
  */
-export async function stopBetweenRequests(pid: number, { settings, logger }: Base): Promise<void> {
+export async function stopBetweenRequests(
+  pid: number,
+  { settings, logger }: NodeContext,
+): Promise<void> {
   const nft = (script: string) => (settings.names === "off" ? [] : [`nft '${script}' || failed=1`]);
   const steps = [
     ...nft(`add rule ${table} requests tcp flags & psh == psh drop`),
@@ -39,7 +42,7 @@ export async function stopBetweenRequests(pid: number, { settings, logger }: Bas
  */
 export async function delayNewcomers(
   sockets: readonly Listening[],
-  { settings, logger }: Base,
+  { settings, logger }: NodeContext,
 ): Promise<AsyncDisposable | undefined> {
   if (settings.names === "off") return undefined;
   const ports = new Set(sockets.map(({ protocol, port }) => `${protocol} . ${port}`));

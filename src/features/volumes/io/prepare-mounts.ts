@@ -15,7 +15,7 @@ import {
   sameValue,
   unmetConstraint,
 } from "../../../model/state/index.ts";
-import type { Preparation } from "../../prestart/io/supply.ts";
+import type { PrestartHook } from "../../../node/feature.ts";
 import type { VolumeDesk } from "./find-volumes.ts";
 import type { OwnVolumes } from "./own-volumes.ts";
 import type { Wanted } from "./volume-parts.ts";
@@ -23,7 +23,7 @@ import type { Wanted } from "./volume-parts.ts";
 type Use = { readonly source: string; readonly mount: MountSpec; readonly spec: ServiceSpec };
 
 /** Sees to it that a container finds the volumes and directories that its manifest means. */
-export function prepareMounts(desk: VolumeDesk, own: OwnVolumes): Preparation {
+export function prepareMounts(desk: VolumeDesk, own: OwnVolumes): PrestartHook {
   return async (request, wanted) => {
     const { tasks, services } = desk.state.get();
     const task = tasks.get(request.taskId);

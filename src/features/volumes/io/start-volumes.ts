@@ -1,5 +1,4 @@
 import { Cell, messageOf, runReconcileLoop, Wakeup } from "../../../lib/index.ts";
-import { systemClock } from "../../../lib/io/system.ts";
 import {
   maxSoughtVolumes,
   nodeName,
@@ -8,8 +7,8 @@ import {
   soughtVolumes,
   usesOfVolume,
 } from "../../../model/state/index.ts";
-import type { Base } from "../../../node/base.ts";
-import type { SupplyParts } from "../../prestart/io/supply.ts";
+import type { NodeContext } from "../../../node/context.ts";
+import type { EventRecorder } from "../../events/io/event-recorder.ts";
 import { OwnVolumes } from "./own-volumes.ts";
 import { prepareMounts } from "./prepare-mounts.ts";
 import { ScheduledExports } from "./scheduled-exports.ts";
@@ -24,11 +23,11 @@ const resyncMs = 30_000;
 const offerMs = 60_000;
 
 export function startVolumes(
-  { self, store: { state }, paths, logger }: Base,
-  supplies: SupplyParts,
+  context: NodeContext,
+  events: EventRecorder,
   beforeFilling: VolumeParts["beforeFilling"],
 ) {
-  const { raft, events, starting } = supplies;
+  const { self, state, paths, raft, logger, resources } = context;
   const tell: VolumeParts["tell"] = (reason, name, message) =>
     events.note({
       reason,
@@ -40,16 +39,13 @@ export function startVolumes(
       node: nodeName(state.get(), self),
       message,
     });
-  return starting.use(
+  return resources.use(
     runVolumes({
-      ...supplies,
-      self,
-      state,
+      ...context,
       tell,
       beforeFilling,
       catchUp: (wanted) => raft.barrier(wanted),
       dataDirectory: paths.data,
-      clock: systemClock,
       logger: logger.child({ part: "volumes" }),
     }),
   );
@@ -118,7 +114,7 @@ export function runVolumes(given: Omit<VolumeParts, "signal">) {
   return {
     sought,
     warnings: () => exports.warnings(),
-    prepare: prepareMounts(desk, own),
+    prestart: prepareMounts(desk, own),
     handlers: volumeHandlers(desk),
     [Symbol.asyncDispose]: () => undo.disposeAsync(),
   };

@@ -1,14 +1,14 @@
 import type { ContainerRuntime } from "../../../agent/runtime/index.ts";
 import type { Clock, Logger, NodeId, ReadableCell } from "../../../lib/index.ts";
 import type { ClusterState } from "../../../model/state/index.ts";
+import type { NodeContext } from "../../../node/context.ts";
 import type { EventDraft } from "../../events/index.ts";
-import type { SupplyParts } from "../../prestart/io/supply.ts";
 
 export type Wanted = { readonly signal: AbortSignal };
 
 /** What the care of volumes needs of the daemon. */
 export type VolumeParts = Pick<
-  SupplyParts,
+  NodeContext,
   "network" | "observations" | "isLeader" | "isSettled" | "content" | "submit"
 > & {
   readonly self: NodeId;

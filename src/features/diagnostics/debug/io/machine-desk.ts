@@ -10,16 +10,13 @@ import type { LevelChange, LevelInForce } from "../../../../lib/io/log-level.ts"
 import { timeoutSignal } from "../../../../lib/io/system.ts";
 import { timeText } from "../../../../lib/time-text.ts";
 import { type ClusterNode, compareText } from "../../../../model/state/index.ts";
-import type { Base } from "../../../../node/base.ts";
-import type { ProxyClient } from "../../../../proxy/io/control/proxy-client.ts";
-import { NetworkError, PeerCodec, type PeerNetwork } from "../../../../transport/index.ts";
+import type { NodeContext } from "../../../../node/context.ts";
+import { NetworkError, PeerCodec } from "../../../../transport/index.ts";
 
-export type DebugParts = {
-  readonly base: Base;
-  readonly protocol: string;
-  readonly network: PeerNetwork;
-  readonly proxy: Pick<ProxyClient, "logLevel">;
-};
+type DebugParts = Pick<
+  NodeContext,
+  "version" | "settings" | "paths" | "state" | "network" | "proxy" | "ownLog" | "logger"
+> & { readonly protocol: string };
 
 type Wanted = { readonly signal: AbortSignal };
 
@@ -53,7 +50,7 @@ export class MachineDesk {
 
   /** By name. */
   get nodes(): readonly ClusterNode[] {
-    const { nodes } = this.#parts.base.store.state.get();
+    const { nodes } = this.#parts.state.get();
     return [...nodes.values()].sort((a, b) => compareText(a.name, b.name));
   }
 
@@ -97,7 +94,7 @@ export class MachineDesk {
       if (!(cause instanceof NetworkError)) throw cause;
       const refusal =
         cause.remoteCode === "not_served"
-          ? "It is starting, or has to be upgraded."
+          ? "It is resources, or has to be upgraded."
           : cause.message;
       const message = cause.code === "refused" ? refusal : "It does not answer.";
       throw new ApiError("unreachable", message, { cause });
@@ -106,7 +103,7 @@ export class MachineDesk {
 
   async #answer(question: Question, wanted: Wanted): Promise<LogLevelsView | Account> {
     if (question.kind === "levels") return await this.#ownLevels(question.change, wanted);
-    const { version, settings, paths, ownLog } = this.#parts.base;
+    const { version, settings, paths, ownLog } = this.#parts;
     const about = {
       versions: { skein: version, node: process.versions.node, kernel: release() },
       platform: `${process.platform}/${process.arch}`,
@@ -121,7 +118,7 @@ export class MachineDesk {
   }
 
   async #ownLevels(change: LevelChange | undefined, wanted: Wanted): Promise<LogLevelsView> {
-    const { ownLog, settings, logger } = this.#parts.base;
+    const { ownLog, settings, logger } = this.#parts;
     if (change !== undefined) {
       // Before, so that a log that falls silent says why.
       logger.warn({ to: change.level ?? "usual", forMs: change.forMs }, "log level changed");

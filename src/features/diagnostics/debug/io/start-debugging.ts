@@ -1,28 +1,26 @@
 import type { DebugHandlers } from "../../../../api/contract/contract.ts";
 import type { Handlers } from "../../../../api/contract/index.ts";
-import type { Base } from "../../../../node/base.ts";
-import type { DebugParts } from "./machine-desk.ts";
+import type { NodeContext } from "../../../../node/context.ts";
 
 const protocol = "/skein/debug/1";
 
 /** Bundles and log levels, for this machine and of it. Loads nothing until somebody asks. */
 export function startDebugging(
-  base: Base,
-  parts: Omit<DebugParts, "base" | "protocol"> & {
-    /** Whose answers a bundle is made of. */
-    readonly handlers: Omit<Handlers, keyof DebugHandlers>;
-  },
-): DebugHandlers {
+  context: NodeContext,
+  /** The handlers whose responses make up a bundle. */
+  sources: Omit<Handlers, keyof DebugHandlers>,
+) {
   const desk = async () =>
-    new (await import("./machine-desk.ts")).MachineDesk({ ...parts, base, protocol });
-  parts.network.handle(protocol, async (_, body, wanted) => (await desk()).serve(body, wanted));
-  return {
+    new (await import("./machine-desk.ts")).MachineDesk({ ...context, protocol });
+  context.network.handle(protocol, async (_, body, wanted) => (await desk()).serve(body, wanted));
+  const handlers: DebugHandlers = {
     listLogLevels: async ({ query, signal }) => (await desk()).levels(query.nodes, { signal }),
     setLogLevel: async ({ query, body, signal }) =>
       (await desk()).levels(query.nodes, { change: body, signal }),
     async *debugBundle(request) {
       const { bundleFiles } = await import("./bundle-files.ts");
-      yield* bundleFiles({ ...parts, desk: await desk(), state: base.store.state }, request);
+      yield* bundleFiles({ handlers: sources, desk: await desk(), state: context.state }, request);
     },
   };
+  return { handlers };
 }

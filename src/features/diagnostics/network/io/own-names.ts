@@ -1,10 +1,9 @@
 import { z } from "zod";
 import type { NodeId } from "../../../../lib/index.ts";
 import { type ClusterState, compareText } from "../../../../model/state/index.ts";
-import type { Base } from "../../../../node/base.ts";
+import type { NodeContext } from "../../../../node/context.ts";
 import { type NamesStatus, namesStatusSchema } from "../../../../proxy/discovery/index.ts";
 import { toStopProxy } from "../../../../proxy/index.ts";
-import type { ProxyClient } from "../../../../proxy/io/control/proxy-client.ts";
 
 export const machineNamesSchema = namesStatusSchema.extend({
   /** This way is the one that the daemon was told to take. */
@@ -17,11 +16,14 @@ export const machineNamesSchema = namesStatusSchema.extend({
 export type MachineNames = z.infer<typeof machineNamesSchema>;
 
 /** What the proxy says, or why it says nothing. */
-export function ownNames({ settings, store, paths }: Base, proxy: ProxyClient): MachineNames {
+export function ownNames(
+  context: Pick<NodeContext, "settings" | "state" | "paths" | "proxy">,
+): MachineNames {
+  const { settings, state, paths, proxy } = context;
   const status = proxy.names.get();
   if (status !== undefined) return { ...status, isChosen: status.way === settings.names };
   const off = { way: "off", problems: [], isChosen: settings.names === "off" } as const;
-  if (store.state.get().addresses === undefined) {
+  if (state.get().addresses === undefined) {
     return { ...off, reason: "not all machines of the cluster are upgraded" };
   }
   if (proxy.warnings().length === 0) return { ...off, reason: "its proxy has not set them up yet" };

@@ -1,41 +1,30 @@
-import type { ReadableCell } from "../../../../lib/index.ts";
-import { systemClock as clock } from "../../../../lib/io/system.ts";
-import type { Observations } from "../../../../model/state/index.ts";
-import type { Base } from "../../../../node/base.ts";
-import type { ProxyClient } from "../../../../proxy/io/control/proxy-client.ts";
-import type { PeerNetwork } from "../../../../transport/index.ts";
+import type { NodeContext } from "../../../../node/context.ts";
+import type { Warnings } from "../../../../node/feature.ts";
 import type { EventRecorder } from "../../../events/io/event-recorder.ts";
 import { watchRefusals } from "../../../events/io/refusal-events.ts";
 import type { NamesBackend } from "../network-handlers.ts";
 import { namelessNotices, unenforcedNotices } from "./nameless.ts";
 import { OnSite } from "./on-site.ts";
-import { ownNames } from "./own-names.ts";
+import { namesWarnings, ownNames } from "./own-names.ts";
 import { reachView } from "./reach-view.ts";
 import { serveVisits } from "./visits.ts";
 
 /** What people are told of names: the calls that were refused, and answers to their questions. */
 export function startInquiries(
-  base: Base,
-  parts: {
-    readonly network: PeerNetwork;
-    readonly observations: ReadableCell<Observations>;
-    readonly proxy: ProxyClient;
-    readonly events: EventRecorder;
-    readonly starting: AsyncDisposableStack;
-  },
+  context: NodeContext,
+  events: EventRecorder,
 ): NamesBackend & Pick<OnSite, "examine"> {
-  const { self, store, settings, logger } = base;
-  const { network, observations, proxy, events, starting } = parts;
-  starting.use(watchRefusals({ node: settings.name, proxy, events, clock, logger }));
+  const { self, settings, state, observations, network, proxy, clock, logger, resources } = context;
+  resources.use(watchRefusals({ node: settings.name, proxy, events, clock, logger }));
   const here = {
-    names: () => ownNames(base, proxy),
+    names: () => ownNames(context),
     statuses: () => observations.get().reports.get(self)?.tasks ?? [],
   };
-  const onSite = new OnSite({ ...here, range: () => store.state.get().addresses?.range });
+  const onSite = new OnSite({ ...here, range: () => state.get().addresses?.range });
   const visit = serveVisits({ ...here, network, onSite });
   const inquiry = (signal: AbortSignal) => ({
     self,
-    state: store.state.get(),
+    state: state.get(),
     observations: observations.get(),
     visit,
     signal,
@@ -50,4 +39,19 @@ export function startInquiries(
     },
     examine: (signal) => onSite.examine(signal),
   };
+}
+
+/** Warns when service discovery does not work on this node as configured. */
+export function discoveryWarnings(context: NodeContext): Warnings {
+  const { self, settings, state, proxy, runtimeKind, clock } = context;
+  const startedAtMs = clock.now();
+  return () =>
+    namesWarnings({
+      self,
+      state: state.get(),
+      names: ownNames(context),
+      runtime: runtimeKind,
+      askedRange: settings.addressRange,
+      unheardForMs: proxy.names.get() === undefined ? clock.now() - startedAtMs : undefined,
+    });
 }

@@ -1,11 +1,11 @@
 import t from "tap";
-import { announceSelf } from "../../src/daemon/announce-self.ts";
-import { Cell, nodeId, silentLogger, whenCell } from "../../src/lib/index.ts";
-import { apply, type ClusterState, type Command } from "../../src/model/state/index.ts";
-import { readSettings } from "../../src/node/settings.ts";
-import { createCluster } from "../../src/transport/io/pki/credentials.ts";
-import { VirtualClock } from "../agent/virtual-clock.ts";
-import { clusterNode, clusterOf } from "../builders.ts";
+import { Cell, nodeId, silentLogger, whenCell } from "../../../src/lib/index.ts";
+import { apply, type ClusterState, type Command } from "../../../src/model/state/index.ts";
+import { announceSelf } from "../../../src/node/identity/announce-self.ts";
+import { readSettings } from "../../../src/node/settings.ts";
+import { createCluster } from "../../../src/transport/io/pki/credentials.ts";
+import { VirtualClock } from "../../agent/virtual-clock.ts";
+import { clusterNode, clusterOf } from "../../builders.ts";
 
 const self = nodeId("n1");
 

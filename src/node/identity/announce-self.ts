@@ -1,43 +1,44 @@
 import { resolve } from "node:path";
-import type { ApiBackend } from "../features/services/handlers.ts";
+import { type Abortable, abortOnDispose, messageOf, quoted, whenCell } from "../../lib/index.ts";
+import type { ClusterNode, Command } from "../../model/state/index.ts";
 import {
-  type Clock,
-  type Logger,
-  messageOf,
-  type NodeId,
-  quoted,
-  type ReadableCell,
-  whenCell,
-} from "../lib/index.ts";
-import type { ClusterNode, ClusterState, Command, Outcome } from "../model/state/index.ts";
-import { defaultMaxVoters, effectiveLabels, knownRules, sameValue } from "../model/state/index.ts";
-import type { Entered } from "../node/identity/enter-cluster.ts";
-import { ownAddress } from "../node/identity/own-address.ts";
-import { pathsOf } from "../node/paths.ts";
-import { defaultDataDirectory, type Settings } from "../node/settings.ts";
+  defaultMaxVoters,
+  effectiveLabels,
+  knownRules,
+  sameValue,
+} from "../../model/state/index.ts";
+import type { NodeContext } from "../context.ts";
+import { pathsOf } from "../paths.ts";
+import { defaultDataDirectory, type Settings } from "../settings.ts";
+import { addressLook, addressTables, linkStates } from "./address-look.ts";
+import { machineAddresses, ownAddress } from "./own-address.ts";
+import { refuseTwinAt } from "./twin.ts";
 
-type AnnounceOptions = {
-  readonly settings: Settings;
-  readonly entered: Entered;
-  readonly self: NodeId;
-  readonly state: ReadableCell<ClusterState>;
-  readonly submit: (
-    command: Command,
-    options: { readonly signal: AbortSignal },
-  ) => Promise<Outcome>;
-  readonly createToken: ApiBackend["createToken"];
+type CreateJoinToken = (
+  request: { readonly role: "node"; readonly ttlMs: number; readonly uses: number },
+  options: Abortable,
+) => Promise<{ readonly joinCommand: string }>;
+
+type AnnounceOptions = Pick<
+  NodeContext,
+  | "self"
+  | "settings"
+  | "entered"
+  | "state"
+  | "submit"
+  | "clock"
+  | "logger"
+  | "print"
+  | "isTerminal"
+  | "signal"
+> & {
+  readonly createToken: CreateJoinToken;
   /** Those of this machine, as they are now. */
   readonly addresses: () => readonly string[];
   /** @throws where another daemon with this node's identity answers at that address. */
   readonly refuseTwinAt: (address: string) => Promise<void>;
   /** Closes connections that are dead, and opens others. */
   readonly reconnect: () => Promise<void>;
-  readonly clock: Clock;
-  readonly logger: Logger;
-  readonly print: (text: string) => void;
-  /** Whether only a person reads what is printed: a service's output is kept in a journal. */
-  readonly isTerminal: boolean;
-  readonly signal: AbortSignal;
 };
 
 const retryMs = 1_000;
@@ -47,6 +48,29 @@ const firstTokenTtlMs = 24 * 3_600_000;
 
 /** An address that changed is looked for so often: the others give up a silent machine in seconds. */
 const lookMs = 1_000;
+
+/** Runs {@link announceSelf} for this host until the daemon stops. A refusal ends the daemon. */
+export function startAnnouncing(context: NodeContext, createToken: CreateJoinToken): void {
+  const { paths, identity, libp2p, clock } = context;
+  // A daemon also stops without its signal, for example when its node is removed.
+  const signal = AbortSignal.any([context.signal, abortOnDispose(context.resources)]);
+  announceSelf({
+    ...context,
+    signal,
+    createToken,
+    addresses: addressLook({
+      list: machineAddresses,
+      sign: addressTables,
+      links: linkStates,
+      clock,
+    }),
+    refuseTwinAt: (address) =>
+      refuseTwinAt(address, { dataDirectory: paths.data, identity, signal }),
+    reconnect: () => libp2p.reconnect(),
+  }).catch((error: unknown) => {
+    if (!signal.aborted) context.onFatal(error);
+  });
+}
 
 /**
  * Puts this node into the agreed state as it is today, and keeps it so: the first node of a new

@@ -1,0 +1,91 @@
+import { startScaling } from "../features/autoscale/io/start-scaling.ts";
+import { startCertificates } from "../features/certificates/io/start-certificates.ts";
+import { discoveryWarnings } from "../features/diagnostics/network/io/start-inquiries.ts";
+import type { EventRecorder } from "../features/events/io/event-recorder.ts";
+import { recordIncident, recordObservations } from "../features/events/io/start-events.ts";
+import { startDeliveries } from "../features/file-sync/io/start-deliveries.ts";
+import { startFirewall } from "../features/firewall/io/start-firewall.ts";
+import { startImages } from "../features/images/io/start-images.ts";
+import { startRegistries } from "../features/images/io/start-registries.ts";
+import { startFigures } from "../features/metrics/io/start-figures.ts";
+import { fillIn, reserveHttpPort } from "../features/prestart/io/built-in-hooks.ts";
+import { startValues } from "../features/secrets/io/start-values.ts";
+import { startUpgrades } from "../features/upgrade/io/start-upgrades.ts";
+import { startVolumes } from "../features/volumes/io/start-volumes.ts";
+import { watchDigests } from "../node/consensus/digest-watch.ts";
+import { contentHandlers } from "../node/content-handlers.ts";
+import type { NodeContext } from "../node/context.ts";
+import { combineFeatures } from "../node/feature.ts";
+import { startReporting } from "../node/report/start-reporting.ts";
+import { startNodeAgent } from "../node/start-agent.ts";
+import { startRouting } from "../node/start-routing.ts";
+import { startScheduler } from "../node/start-scheduler.ts";
+
+export type Features = Awaited<ReturnType<typeof startFeatures>>;
+
+/** Starts the scheduler, routing, the agent and the features around them. The node report is last. */
+export async function startFeatures(context: NodeContext, events: EventRecorder) {
+  const digests = context.resources.use(watchDigests(context));
+  const { explanations, pending } = await startScheduler(context);
+  const firewall = startFirewall(context);
+  const { routes, gate } = startRouting(context);
+  const { images, volumes, workload } = startWorkloadFeatures(context, events);
+  const agent = await startNodeAgent(context, {
+    gate,
+    prestart: workload.prestart,
+    ensureImage: images.ensure,
+    onIncident: (incident) => recordIncident(context, events, incident),
+  });
+  const { statuses, hasLooked } = agent;
+  const figures = startFigures(context, agent);
+  const explainScaling = startScaling(context, { events, meter: figures.taskMeter, statuses });
+  recordObservations(context, events, { statuses, explanations });
+  const upgrades = startUpgrades(context, { events, hasLooked, routesIndex: routes.routesIndex });
+  const all = combineFeatures([firewall, workload, figures, upgrades]);
+  const report = await startReporting(context, {
+    agent,
+    routes,
+    pending,
+    ensureImage: images.ensure,
+    meter: figures.machineMeter,
+    volumes: volumes.sought,
+    eventsHead: events.journal.head,
+    upgrade: upgrades.news,
+    featureWarnings: all.warnings,
+    discoveryWarnings: discoveryWarnings(context),
+  });
+  return {
+    handlers: all.handlers,
+    warnings: combineFeatures([digests, report]).warnings,
+    statusWarnings: all.statusWarnings,
+    troubles: report.troubles,
+    pending,
+    portProblems: routes.problems,
+    pinImage: images.pin,
+    figures,
+    explainScaling,
+  };
+}
+
+/** Starts the features that supply containers and the proxy. Every prestart hook belongs here. */
+function startWorkloadFeatures(context: NodeContext, events: EventRecorder) {
+  const secrets = startValues(context);
+  const certificates = startCertificates(context, secrets.desk);
+  const fileSync = startDeliveries(context, events);
+  const volumes = startVolumes(context, events, fileSync.beforeFilling);
+  const registries = startRegistries(context, secrets.open);
+  const images = startImages(context, registries);
+  // Prestart hooks run in this order.
+  const workload = combineFeatures([
+    { prestart: fillIn(context) },
+    images,
+    volumes,
+    fileSync,
+    secrets,
+    { prestart: reserveHttpPort(context) },
+    certificates,
+    registries,
+    { handlers: contentHandlers(context.content) },
+  ]);
+  return { images, volumes, workload };
+}

@@ -1,0 +1,63 @@
+import { abortOnDispose, Cell } from "../lib/index.ts";
+import { followLeader } from "../node/consensus/leadership.ts";
+import { startRulesLoop } from "../node/consensus/rules-loop.ts";
+import { watchSettled } from "../node/consensus/settled.ts";
+import { startLog } from "../node/consensus/start-log.ts";
+import { submitter } from "../node/consensus/submit.ts";
+import { startVoterLoop } from "../node/consensus/voter-loop.ts";
+import type { LocalContext, NodeContext } from "../node/context.ts";
+import { endWhenRemoved } from "../node/identity/removal-watch.ts";
+import { noteAddress } from "../node/identity/twin.ts";
+import { startTrust } from "../node/pki/start-trust.ts";
+import { TokenTime } from "../node/pki/token-time.ts";
+import { followHead, startObserving } from "../node/report/start-observing.ts";
+import { startRuntime } from "../node/start-agent.ts";
+import { startContent } from "../node/start-content.ts";
+import { startNetwork } from "../node/start-network.ts";
+import { startProxy } from "../node/start-proxy.ts";
+import { watchFactsKnown } from "../proxy/controller/facts-known.ts";
+import type { LogStorage } from "../raft/index.ts";
+
+/** Starts the components that make up the {@link NodeContext}, each with those started before it. */
+export async function startNode(local: LocalContext, storage: LogStorage): Promise<NodeContext> {
+  const { settings, paths, clock, resources } = local;
+  const libp2p = resources.use(await startNetwork(local));
+  const proxy = await startProxy({ ...local, libp2p });
+  // Starts before Raft, because it must see the timestamps of replayed entries.
+  const tokenTime = resources.use(new TokenTime(local));
+  const connected = { ...local, network: libp2p, libp2p, proxy, tokenTime };
+
+  const knownHead = new Cell(0);
+  const raft = await startLog(connected, storage, knownHead);
+  resources.defer(noteAddress(paths.data, local));
+  const { gossip, observations } = await startObserving({ ...connected, raft });
+  resources.defer(followHead(knownHead, observations));
+  const submit = submitter({
+    ...local,
+    log: raft,
+    observations,
+    now: () => clock.now(),
+    tokenNow: (tokenId) => tokenTime.now(tokenId),
+  });
+  const { runtime, runtimeKind } = await startRuntime(local);
+  const member = { ...connected, raft, gossip, observations, submit, runtime, runtimeKind };
+  endWhenRemoved(member);
+
+  const trust = startTrust(member);
+  const stopped = abortOnDispose(resources);
+  const isLeader = followLeader(raft, { ...local, signal: stopped });
+  resources.use(startVoterLoop({ ...member, mayVote: trust.mayVote }));
+  resources.use(startRulesLoop({ ...member, isLeader, addressRange: settings.addressRange }));
+
+  const settlingSinceMs = clock.monotonic();
+  const isSettled = watchSettled({
+    ...local,
+    barrier: (options) => raft.barrier(options),
+    signal: AbortSignal.any([local.signal, stopped]),
+  });
+  const tableIndex = proxy.found?.stateIndex ?? 0;
+  const isReady = resources.use(watchFactsKnown({ ...member, isSettled, tableIndex }));
+  // Starts last: its garbage collection must not run before the features have claimed their blobs.
+  const content = await startContent(member);
+  return { ...member, trust, isLeader, isSettled, settlingSinceMs, isReady, content };
+}

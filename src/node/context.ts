@@ -1,0 +1,122 @@
+import type { ContainerRuntime } from "../agent/runtime/index.ts";
+import type { ChosenRuntime, chooseRuntime } from "../agent/runtime/io/choose-runtime.ts";
+import type { Trial } from "../api/contract/questions.ts";
+import type { Gossip, GossipOptions } from "../gossip/index.ts";
+import type { Abortable, Cell, Clock, Logger, NodeId, Random, ReadableCell } from "../lib/index.ts";
+import type {
+  Asked,
+  ClusterState,
+  ClusterStore,
+  Command,
+  CommandLog,
+  Observations,
+  Outcome,
+  SubmitOptions,
+} from "../model/state/index.ts";
+import type { ProxyClient } from "../proxy/io/control/proxy-client.ts";
+import type { RaftRunner } from "../raft/index.ts";
+import type { Content } from "../transport/blobs/index.ts";
+import type { PeerNetwork } from "../transport/index.ts";
+import type { Libp2pNetwork } from "../transport/io/libp2p-network.ts";
+import type { ClusterKey } from "../transport/io/pki/cluster-key.ts";
+import type { Credentials } from "../transport/io/pki/credentials.ts";
+import type { Identity } from "../transport/io/pki/identity.ts";
+import type { Entered } from "./identity/enter-cluster.ts";
+import type { OwnLog } from "./log-output.ts";
+import type { Paths } from "./paths.ts";
+import type { TokenTime } from "./pki/token-time.ts";
+import type { Settings } from "./settings.ts";
+
+export type DaemonOptions = {
+  readonly settings: Settings;
+  readonly version: string;
+  /** The file that this program began with; the proxy process begins with it too. */
+  readonly mainPath: string;
+  /** Where an upgrade is trying this version. */
+  readonly trial?: Trial | undefined;
+  /** Stops the daemon as SIGTERM does, and launches it again in this process. */
+  readonly relaunch: () => void;
+  readonly logger: Logger;
+  readonly ownLog: OwnLog;
+  /** In place of the runtimes of this machine. */
+  readonly openRuntime?: typeof chooseRuntime;
+  /** In place of gossip: for other machines that are only played. */
+  readonly openGossip?: (
+    options: GossipOptions,
+    cluster: { readonly store: ClusterStore; readonly log: CommandLog },
+  ) => Promise<Gossip>;
+  /** Something broke that only a restart from disk can mend. */
+  readonly onFatal: (error: unknown) => void;
+  readonly print: (text: string) => void;
+  /** Whether `print` goes to a terminal, where a secret may be shown. */
+  readonly isTerminal: boolean;
+  readonly signal: AbortSignal;
+};
+
+/** The part of {@link NodeContext} that exists before any component has started. */
+export type LocalContext = DaemonOptions & {
+  readonly self: NodeId;
+  readonly paths: Paths;
+  readonly identity: Identity;
+  readonly entered: Entered;
+  /** The credentials at start. `trust.credentials` follows certificate renewals. */
+  readonly credentials: Credentials;
+  readonly store: ClusterStore;
+  /** Desired state, as applied from the Raft log. */
+  readonly state: ReadableCell<ClusterState>;
+  /** Set to the source of the news once this node learns that it was removed from the cluster. */
+  readonly removedBy: Cell<string | undefined>;
+  /** True once the whole daemon has started. */
+  readonly hasStarted: Cell<boolean>;
+  readonly clock: Clock;
+  readonly random: Random;
+  /** Owns everything that the daemon starts, and stops it in reverse order. */
+  readonly resources: AsyncDisposableStack;
+};
+
+/**
+ * The components of a running node. A feature's start function takes the whole context; the code
+ * that it starts declares its needs with `Pick`, so that a test supplies only those.
+ */
+export type NodeContext = LocalContext & {
+  readonly network: PeerNetwork;
+  /** The adapter behind `network`, for code that manages connections and credentials. */
+  readonly libp2p: Libp2pNetwork;
+  readonly proxy: ProxyClient;
+  readonly tokenTime: TokenTime;
+  readonly raft: RaftRunner;
+  readonly gossip: Gossip;
+  /** Observed state, as gossiped by the nodes. */
+  readonly observations: ReadableCell<Observations>;
+  readonly submit: Submit;
+  readonly runtime: ContainerRuntime;
+  readonly runtimeKind: ChosenRuntime["kind"];
+  readonly trust: Trust;
+  /** True while this node leads and has applied every entry of earlier terms. */
+  readonly isLeader: ReadableCell<boolean>;
+  /** Until this is true, `state` may be long out of date and must not drive any cleanup. */
+  readonly isSettled: ReadableCell<boolean>;
+  /** When this node began to wait for a leader, on the monotonic clock. */
+  readonly settlingSinceMs: number;
+  /** True once `state` and `observations` are recent enough to replace the proxy's routes. */
+  readonly isReady: ReadableCell<boolean>;
+  readonly content: Content;
+};
+
+/** Proposes a command and gives what `apply` made of it. */
+export type Submit = (
+  command: Command,
+  /** With who has asked for it, where somebody did. */
+  options: SubmitOptions & Partial<Asked>,
+) => Promise<Outcome>;
+
+export type Trust = {
+  /** What a person has to look at. */
+  warnings(): readonly string[];
+  /** As they are now: certificates are renewed. */
+  readonly credentials: ReadableCell<Credentials>;
+  /** While this node votes. */
+  readonly clusterKey: ReadableCell<ClusterKey | undefined>;
+  /** Whether these nodes hold the cluster key: one of the voters has to, for ever. */
+  readonly mayVote: (nodes: readonly NodeId[], options: Abortable) => Promise<boolean>;
+};

@@ -1,0 +1,50 @@
+import { Cell } from "../lib/index.ts";
+import { systemClock as clock, systemRandom as random } from "../lib/io/system.ts";
+import { ClusterStore } from "../model/state/index.ts";
+import { loadCredentials } from "../transport/io/pki/credentials.ts";
+import { loadOrCreateIdentity } from "../transport/io/pki/identity.ts";
+import type { DaemonOptions, LocalContext } from "./context.ts";
+import { enterCluster } from "./identity/enter-cluster.ts";
+import { ownDirectory } from "./identity/own-directory.ts";
+import { refuseRemoved } from "./identity/removal.ts";
+import { refuseTwin } from "./identity/twin.ts";
+import { pathsOf } from "./paths.ts";
+import { SettingsError } from "./settings.ts";
+
+/** Reads what the disk holds about this node, and enters the cluster if it is in none. */
+export async function openNode(
+  options: DaemonOptions,
+  resources: AsyncDisposableStack,
+): Promise<LocalContext> {
+  const { settings, logger, signal } = options;
+  const paths = pathsOf(settings.dataDirectory);
+  refuseRemoved(paths.data);
+  for (const directory of new Set([paths.data, paths.run])) {
+    const problem = ownDirectory(directory);
+    if (problem === undefined) continue;
+    // A member is needed where it is, whatever its directory was like when it began.
+    if (loadCredentials(paths.data) === undefined) throw new SettingsError("usage", problem);
+    logger.warn({ directory }, problem);
+  }
+  const identity = await loadOrCreateIdentity(paths.data);
+  await refuseTwin(paths.data, { identity, signal });
+  const entered = await enterCluster({ settings, identity, clock, random, logger, signal });
+  const { credentials } = entered;
+  logger.info({ clusterId: credentials.clusterId, how: entered.kind }, "cluster entered");
+  const store = new ClusterStore();
+  return {
+    ...options,
+    self: identity.nodeId,
+    paths,
+    identity,
+    entered,
+    credentials,
+    store,
+    state: store.state,
+    removedBy: new Cell<string | undefined>(undefined),
+    hasStarted: new Cell(false),
+    clock,
+    random,
+    resources,
+  };
+}

@@ -1,0 +1,125 @@
+import { type Agent, startImagesAhead } from "../../agent/index.ts";
+import type { ContainerRuntime, RuntimeInfo } from "../../agent/runtime/index.ts";
+import { abortOnDispose, type ReadableCell } from "../../lib/index.ts";
+import { engineAwayWarning, knownRules, type SoughtVolume } from "../../model/state/index.ts";
+import { watchPortAddresses } from "../../proxy/controller/io/machine-ports.ts";
+import type { RouteLoop } from "../../proxy/controller/route-loop.ts";
+import { raftTimings } from "../../raft/index.ts";
+import type { NodeContext } from "../context.ts";
+import type { Warnings } from "../feature.ts";
+import type { Scheduling } from "../start-scheduler.ts";
+import { clockWarnings } from "./clock-warning.ts";
+import { diskWarnings } from "./disk-warning.ts";
+import { linkWarnings } from "./link-warning.ts";
+import { type MachineMeter, watchUsage } from "./machine-usage.ts";
+import { watchReachability } from "./reachability.ts";
+import { startReportLoop, type UpgradeNews } from "./report-loop.ts";
+
+/** The inputs of a node's report that are not in its context. */
+type ReportSources = Pick<Scheduling, "pending"> & {
+  readonly agent: Agent;
+  readonly routes: RouteLoop;
+  readonly ensureImage: ContainerRuntime["ensureImage"];
+  readonly meter: MachineMeter;
+  readonly volumes: ReadableCell<readonly SoughtVolume[]>;
+  readonly eventsHead: ReadableCell<number>;
+  readonly upgrade: ReadableCell<UpgradeNews>;
+  readonly featureWarnings: Warnings;
+  readonly discoveryWarnings: Warnings;
+};
+
+export type NodeWarnings = {
+  readonly warnings: Warnings;
+  /** The subset of `warnings` that `skein doctor` does not detect by its own checks. */
+  readonly troubles: Warnings;
+};
+
+/** Publishes this node's report whenever it changes, and returns the warnings that it carries. */
+export async function startReporting(
+  context: NodeContext,
+  sources: ReportSources,
+): Promise<NodeWarnings> {
+  const { self, state, store, raft, gossip, proxy, tokenTime, clock, logger, resources } = context;
+  const { agent, routes, meter } = sources;
+  const info = await context.runtime.info({ signal: context.signal });
+  const signal = abortOnDispose(resources);
+  const reachability = watchReachability({ ...context, network: context.libp2p, signal });
+  const { clockAheadMs, isDialOutOnly } = reachability;
+  resources.defer(clockAheadMs.subscribe(() => tokenTime.compared(clockAheadMs.get())));
+  const { warnings, troubles } = collectWarnings(context, sources, reachability);
+  const { images } = resources.use(
+    startImagesAhead({ self, state, statuses: agent.statuses, runtime: sources, clock, logger }),
+  );
+  resources.use(
+    startReportLoop({
+      self,
+      fixed: fixedFields(context, info),
+      state,
+      statuses: agent.statuses,
+      hasLooked: agent.hasLooked,
+      isEngineSilent: agent.isEngineSilent,
+      eventsHead: sources.eventsHead,
+      routesIndex: routes.routesIndex,
+      awaited: routes.awaited,
+      log: raft.status,
+      isDialOutOnly,
+      portProblems: routes.problems,
+      portAddresses: watchPortAddresses(state, { clock, signal }),
+      warnings,
+      warnedBy: [agent.isEngineAway, proxy.trouble, clockAheadMs],
+      usage: watchUsage({ meter, capacity: info, clock, logger, signal }),
+      volumes: sources.volumes,
+      upgrade: sources.upgrade,
+      images,
+      digest: () => store.digest,
+      pending: sources.pending,
+      publish: (body) => gossip.publish(body),
+      clock,
+    }),
+  );
+  return { warnings, troubles };
+}
+
+/** The fields of the report that do not change while the daemon runs. */
+function fixedFields({ settings, version, trial, runtimeKind }: NodeContext, info: RuntimeInfo) {
+  return {
+    skeinVersion: trial ? `${version},trial` : version,
+    // Newer rules must not come into force while this machine may still fall back.
+    rules: Math.min(knownRules, trial?.rules ?? knownRules),
+    runtime: runtimeKind,
+    runtimeVersion: info.version,
+    platform: { os: info.os, arch: info.arch },
+    capacity: { cpuMillis: info.cpuMillis, memoryBytes: info.memoryBytes },
+    ...(info.equipment && { equipment: info.equipment }),
+    ...(settings.issuer && { issuer: settings.issuer }),
+    httpPort: settings.httpPort,
+    ...(settings.httpsPort && { httpsPort: settings.httpsPort }),
+  };
+}
+
+function collectWarnings(
+  { settings, paths, state, raft, gossip, proxy, trust }: NodeContext,
+  { agent, featureWarnings, discoveryWarnings }: ReportSources,
+  { isDialOutOnly, clockAheadMs }: ReturnType<typeof watchReachability>,
+): NodeWarnings {
+  const troubles = () => [
+    ...[proxy.trouble.get() ?? []].flat(),
+    ...gossip.warnings(),
+    ...trust.warnings(),
+    ...proxy.warnings(),
+    ...featureWarnings(),
+  ];
+  const warnings = () => [
+    ...(agent.isEngineAway.get() ? [engineAwayWarning] : []),
+    ...troubles(),
+    ...discoveryWarnings(),
+    // Two that only dial out never reach each other; of any other link its far end tells.
+    ...(isDialOutOnly.get() ? [] : linkWarnings(state.get(), gossip.unreached())),
+    ...clockWarnings(clockAheadMs.get() ?? 0),
+    ...diskWarnings(raft.status.get(), {
+      timing: raftTimings[settings.timing],
+      directory: paths.log,
+    }),
+  ];
+  return { warnings, troubles };
+}

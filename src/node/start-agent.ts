@@ -1,0 +1,95 @@
+import { type Agent, type AgentOptions, startAgent } from "../agent/index.ts";
+import { openNoteFile } from "../agent/io/note-file.ts";
+import { networkProbes } from "../agent/io/probes.ts";
+import { ProcSocketLook } from "../agent/io/socket-look.ts";
+import { readCallers } from "../agent/io/socket-tables.ts";
+import { chooseRuntime } from "../agent/runtime/io/choose-runtime.ts";
+import { kernelCounters } from "../lib/stats/io/control-groups.ts";
+import { startDrainWatch } from "../proxy/controller/drain-watch.ts";
+import type { StartGate } from "../proxy/controller/start-gate.ts";
+import type { LocalContext, NodeContext } from "./context.ts";
+import type { PrestartHook } from "./feature.ts";
+import { startFenceWatch } from "./fence-watch.ts";
+import { everyAddress } from "./settings.ts";
+
+export async function startRuntime(
+  context: LocalContext,
+): Promise<Pick<NodeContext, "runtime" | "runtimeKind">> {
+  const { self, settings, credentials, paths, clock, logger, signal, resources } = context;
+  const { openRuntime = chooseRuntime } = context;
+  const { runtime, kind, reason } = await openRuntime(settings.runtime, {
+    nodeId: self,
+    clusterId: credentials.clusterId,
+    dataDir: paths.containers,
+    ...(settings.listen.host === everyAddress ? {} : { hostAddress: settings.listen.host }),
+    ...(settings.dockerNetwork === undefined ? {} : { network: settings.dockerNetwork }),
+    logger: logger.child({ part: "runtime" }),
+    clock,
+    signal,
+  });
+  resources.use(runtime);
+  logger.info({ runtime: kind, reason }, "runtime chosen");
+  return { runtime, runtimeKind: kind };
+}
+
+type AgentHooks = Required<Pick<AgentOptions, "ensureImage" | "onIncident">> & {
+  readonly prestart: PrestartHook;
+  readonly gate: StartGate;
+};
+
+/** Starts the agent on this node's runtime, with connection draining and fencing. */
+export async function startNodeAgent(
+  context: NodeContext,
+  { ensureImage, onIncident, prestart, gate }: AgentHooks,
+): Promise<Agent> {
+  const { self, state, observations, isSettled, raft, proxy, runtime, clock, resources } = context;
+  const logger = context.logger.child({ part: "agent" });
+  const draining = resources.use(
+    startDrainWatch({
+      self,
+      state,
+      observations,
+      inUse: (tasks, wanted) => proxy.inUse(tasks, wanted),
+      readCallers,
+      clock,
+      logger,
+    }),
+  );
+  const fence = resources.use(
+    startFenceWatch({
+      self,
+      state,
+      barrier: (wanted) => raft.barrier(wanted),
+      sinceMs: context.settlingSinceMs,
+      clock,
+      logger,
+    }),
+  );
+  return resources.use(
+    await startAgent({
+      self,
+      clusterId: context.credentials.clusterId,
+      state,
+      saveState: () => raft.saveApplied(),
+      runtime,
+      ensureImage,
+      run: async (request, options) =>
+        await gate.run(runtime, await prestart(request, options), options),
+      probes: networkProbes,
+      counters: kernelCounters,
+      notes: {
+        hooks: openNoteFile(context.paths.hookNotes, logger),
+        kills: openNoteFile(context.paths.killNotes, logger),
+      },
+      onIncident,
+      lookAtSockets: () => new ProcSocketLook(),
+      observations,
+      isSettled,
+      drained: (task) => draining.drained.get().has(task.id),
+      drainChanged: draining.drained,
+      fencedOff: fence.fencedOff,
+      clock,
+      logger,
+    }),
+  );
+}

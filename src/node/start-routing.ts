@@ -1,0 +1,20 @@
+import { abortOnDispose } from "../lib/index.ts";
+import { type RouteLoop, startRouteLoop } from "../proxy/controller/route-loop.ts";
+import { StartGate } from "../proxy/controller/start-gate.ts";
+import type { NodeContext } from "./context.ts";
+
+/** Keeps the proxy's route table current. The gate holds a container until the proxy expects it. */
+export function startRouting(context: NodeContext): {
+  readonly routes: RouteLoop;
+  readonly gate: StartGate;
+} {
+  const { proxy, resources } = context;
+  const { httpPort, httpsPort } = context.settings;
+  const gate = new StartGate({
+    ...context,
+    status: proxy.names,
+    signal: abortOnDispose(resources),
+  });
+  const routes = resources.use(startRouteLoop({ ...context, httpPort, httpsPort, gate }));
+  return { routes, gate };
+}

@@ -1,0 +1,47 @@
+import { Cell, type ReadableCell, type ServiceKey } from "../lib/index.ts";
+import { type Explanations, startSchedulerLoop } from "../scheduler/index.ts";
+import type { NodeContext } from "./context.ts";
+
+export type Scheduling = {
+  readonly explanations: ReadableCell<Explanations>;
+  /** Why services have pending replicas. Empty unless this node leads. */
+  readonly pending: ReadableCell<ReadonlyMap<ServiceKey, readonly string[]>>;
+};
+
+/** Runs the scheduler whenever this node leads. */
+export async function startScheduler(context: NodeContext): Promise<Scheduling> {
+  const { isLeader, state, observations, raft, clock, random, logger, resources } = context;
+  const { explanations } = resources.use(
+    await startSchedulerLoop({
+      isLeader,
+      state,
+      observations,
+      submit: async (command, options) => {
+        const outcome = await context.submit(command, options);
+        raft.announce();
+        return outcome;
+      },
+      clock,
+      random,
+      logger: logger.child({ part: "scheduler" }),
+    }),
+  );
+  const pending = new Cell(sentencesOf(explanations.get()));
+  resources.defer(explanations.subscribe(() => pending.set(sentencesOf(explanations.get()))));
+  return { explanations, pending };
+}
+
+/** Those that wait for nothing but another task's end need no words. */
+function sentencesOf(explanations: Explanations): Map<ServiceKey, readonly string[]> {
+  const sentences = new Map<ServiceKey, readonly string[]>();
+  for (const [key, pending] of explanations) {
+    const stuck = pending.filter(({ cause }) => cause !== "waiting_for_stop");
+    if (stuck.length > 0) {
+      sentences.set(
+        key,
+        stuck.map(({ message }) => message),
+      );
+    }
+  }
+  return sentences;
+}
