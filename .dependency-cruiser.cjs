@@ -348,7 +348,7 @@ const mayImport = {
     "api/client",
     "features/services",
   ],
-  "cli/rollout": ["lib", "api/contract", "cli/session", "cli/output"],
+  "cli/rollout": ["lib", "api/contract", "cli/session", "cli/output", "features/services"],
   "cli/deploy": [
     "lib",
     "model/spec",

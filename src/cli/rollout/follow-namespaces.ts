@@ -1,11 +1,8 @@
 import type { Change } from "../../api/contract/index.ts";
+import { RolloutError } from "../../features/services/io/rollout/errors.ts";
 import { messageOf } from "../../lib/index.ts";
-import { CliError } from "../session/cli-error.ts";
 import type { Session } from "../session/session.ts";
 import { followRollout } from "./follow.ts";
-
-/** Errors after which there is no more news of any service. */
-const ended = new Set<CliError["code"]>(["interrupted", "unreachable"]);
 
 /** Follows the roll-outs of one change that concerns several namespaces. */
 export async function followNamespaces(session: Session, all: readonly Change[]): Promise<void> {
@@ -19,7 +16,7 @@ export async function followNamespaces(session: Session, all: readonly Change[])
     } catch (error) {
       failures.push(error);
       // The others are worth to wait for all the same, unless nobody can say how they are.
-      const isOfServices = error instanceof CliError && !ended.has(error.code);
+      const isOfServices = error instanceof RolloutError;
       if (!isOfServices || session.signal.aborted) break;
     }
   }

@@ -13,13 +13,3 @@ export class CliError extends CodedError<
   | "timed_out"
   | "unreachable"
 > {}
-
-/** The failure of one service among those that are waited for. */
-export class ServiceError extends CliError {
-  readonly service: string;
-
-  constructor(service: string, code: CliError["code"], message: string) {
-    super(code, message);
-    this.service = service;
-  }
-}

@@ -1,5 +1,6 @@
 import type { ApiClient } from "../../api/client/client.ts";
-import type { ServiceView, StatusView } from "../../api/contract/index.ts";
+import { withoutQuorum } from "../../api/client/quorum-text.ts";
+import type { ServiceView } from "../../api/contract/index.ts";
 import { CliError } from "./cli-error.ts";
 import { namesOf } from "./companions.ts";
 
@@ -54,14 +55,6 @@ export async function warnWithoutQuorum(session: Session): Promise<void> {
     return;
   }
   session.note(`degraded: ${withoutQuorum(quorum)}\n`);
-}
-
-/** What it means that no leader is known, and what to do where the voters for one are missing. */
-export function withoutQuorum({ voters, votersAlive }: StatusView["quorum"]): string {
-  const reachable = `${votersAlive} of ${voters} voters`;
-  return votersAlive > voters / 2
-    ? `${reachable}, but no leader is heard; changes wait until one is. If this lasts: skein doctor`
-    : `${reachable}, no quorum; containers run on where machines answer, changes have to wait. If the others are gone for good: skein recover`;
 }
 
 /**

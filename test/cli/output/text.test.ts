@@ -1,8 +1,8 @@
 import t from "tap";
+import { withoutQuorum } from "../../../src/api/client/quorum-text.ts";
 import { age, cores, table } from "../../../src/cli/output/table.ts";
 import { parseDurationMs } from "../../../src/cli/session/duration.ts";
 import { exitCodeOf } from "../../../src/cli/session/exit-code.ts";
-import { withoutQuorum } from "../../../src/cli/session/session.ts";
 import { bytes } from "../../../src/lib/bytes-text.ts";
 import { CodedError } from "../../../src/lib/index.ts";
 

@@ -1,11 +1,11 @@
 import type { NetworkView, ServiceView, TaskView } from "../../../api/contract/index.ts";
+import { reasonsOf } from "../../../features/services/io/rollout/reasons.ts";
 import { codeOf } from "../../../lib/index.ts";
 import { shortEndpoints } from "../../output/addresses-text.ts";
 import { specFacts } from "../../output/spec-facts.ts";
 import { type Facts, factsText, shortImage, table } from "../../output/table.ts";
 import { statusWord, transfersFor } from "../../output/task-table.ts";
 import { transferText } from "../../output/transfer-watch.ts";
-import { reasonsOf } from "../../rollout/reasons.ts";
 import { findNamed, findTask } from "../../session/find-task.ts";
 import { type Session, show, warnWithoutQuorum } from "../../session/session.ts";
 import { inspectNode } from "../cluster/node.ts";

@@ -1,10 +1,11 @@
+import { withoutQuorum } from "../../../api/client/quorum-text.ts";
 import type { StatusView } from "../../../api/contract/index.ts";
 import { counted } from "../../../lib/index.ts";
 import { timeoutSignal } from "../../../lib/io/system.ts";
 import { attentionText } from "../../output/attention-text.ts";
 import { type Facts, factsText } from "../../output/table.ts";
 import { transfersNow, transferText } from "../../output/transfer-watch.ts";
-import { type Session, show, withoutQuorum } from "../../session/session.ts";
+import { type Session, show } from "../../session/session.ts";
 
 /** They come from all machines, and a silent one must not hold up the news of it. */
 const figuresMs = 1_000;

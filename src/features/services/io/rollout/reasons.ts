@@ -1,4 +1,4 @@
-import type { ServiceView } from "../../api/contract/index.ts";
+import type { ServiceView } from "../../../../api/contract/index.ts";
 
 /** Of one service, while it is waited for. */
 const maxTold = 10;

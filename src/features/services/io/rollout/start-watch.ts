@@ -1,6 +1,6 @@
-import type { ServiceView, TaskView } from "../../api/contract/index.ts";
-import type { Session } from "../session/session.ts";
-import { hopelessRestarts, isWaitedFor, notStayingUp } from "./stalled.ts";
+import type { ServiceView, TaskView } from "../../../../api/contract/index.ts";
+import type { RolloutContext } from "./context.ts";
+import { hopelessRestarts, isWaitedFor, notStayingUp } from "./stall-watch.ts";
 
 const unnamedVolumes =
   "has a volume without a name (by its image, or the file), which is empty on another machine; name it under `volumes` if its data counts";
@@ -28,14 +28,14 @@ export type StartWatchOptions = {
  * what it can.
  */
 export class StartWatch {
-  readonly #session: Session;
+  readonly #context: RolloutContext;
   readonly #options: StartWatchOptions;
   readonly #started = new Map<string, Started>();
   /** Unchanged, and all up whenever they were seen. */
   readonly #untouched: Set<string>;
 
-  constructor(session: Session, options: StartWatchOptions) {
-    this.#session = session;
+  constructor(context: RolloutContext, options: StartWatchOptions) {
+    this.#context = context;
     this.#options = options;
     this.#untouched = new Set(options.unchanged);
   }
@@ -54,7 +54,7 @@ export class StartWatch {
     }
     const known = this.#started.get(name) ?? (await this.#begin(service));
     if (known.watchedMs === 0) return true;
-    if (this.#session.now() - known.sinceMs < known.watchedMs) return false;
+    if (this.#context.now() - known.sinceMs < known.watchedMs) return false;
     const again = (await this.#tasksOf(service)).find(
       ({ id, restarts }) => restarts > (known.restarts.get(id) ?? 0),
     );
@@ -71,7 +71,7 @@ export class StartWatch {
 
   async #begin(service: ServiceView): Promise<Started> {
     const { name, version, spec } = service;
-    const sinceMs = this.#session.now();
+    const sinceMs = this.#context.now();
     const tasks = await this.#tasksOf(service);
     const isOld = ({ createdAtIndex, createdAt, restarts }: TaskView) =>
       (createdAtIndex ?? 0) < version ||
@@ -99,7 +99,7 @@ export class StartWatch {
 
   /** Those that should run, of the newest version. */
   async #tasksOf({ name, revision }: ServiceView): Promise<readonly TaskView[]> {
-    const { client, signal } = this.#session;
+    const { client, signal } = this.#context;
     const query = { namespace: this.#options.namespace, service: name };
     const tasks = await client.call("listTasks", { query, signal });
     return tasks.filter((task) => task.desired === "running" && task.revision === revision);

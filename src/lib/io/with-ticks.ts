@@ -1,4 +1,4 @@
-import { longestTimerMs } from "../../lib/io/system.ts";
+import { longestTimerMs } from "./system.ts";
 
 /** The stream's values, and `undefined` whenever `everyMs` pass without one. */
 export async function* withTicks<T>(

@@ -1,9 +1,9 @@
 import t from "tap";
 import { ApiClient } from "../../../src/api/client/client.ts";
 import type { ServiceView, TaskView } from "../../../src/api/contract/index.ts";
-import { StallWatch } from "../../../src/cli/rollout/stalled.ts";
+import { StallWatch } from "../../../src/features/services/io/rollout/stall-watch.ts";
 import { serviceSpec, template } from "../../builders.ts";
-import { quietSession, serviceView, taskView } from "../views.ts";
+import { quietSession, serviceView, taskView } from "../../cli/views.ts";
 
 /** A watch over these tasks, looked at every second of a clock that is turned. */
 function watching(tasks: readonly TaskView[]) {

@@ -1,6 +1,6 @@
-import type { Change, JobView, RunView, ServiceView } from "../../api/contract/index.ts";
-import { ServiceError } from "../session/cli-error.ts";
-import type { Session } from "../session/session.ts";
+import type { Change, JobView, RunView, ServiceView } from "../../../../api/contract/index.ts";
+import type { RolloutContext } from "./context.ts";
+import { ServiceError } from "./errors.ts";
 import { OthersWatch, type Scaled } from "./others-watch.ts";
 import { QuorumWatch } from "./quorum-watch.ts";
 import { awaitedJob, NewReasons } from "./reasons.ts";
@@ -11,7 +11,7 @@ import {
   stoppedRollout,
   type Told,
 } from "./rollout-failures.ts";
-import { hasNeverRun, isWaitedFor, StallWatch, standingOf } from "./stalled.ts";
+import { hasNeverRun, isWaitedFor, StallWatch, standingOf } from "./stall-watch.ts";
 import { StartWatch } from "./start-watch.ts";
 
 /** After this long without any progress, a service that cannot be placed counts as stuck. */
@@ -42,7 +42,7 @@ export type FollowOptions = {
 
 /** Judges how far the services that are followed have come, and says so. */
 export class RolloutWatch {
-  readonly #session: Session;
+  readonly #context: RolloutContext;
   readonly #names: ReadonlySet<string>;
   readonly #options: FollowOptions;
   readonly #startedAt: number;
@@ -60,20 +60,20 @@ export class RolloutWatch {
   #silentUntil = 0;
 
   /** `names` may lose those that are followed no more. */
-  constructor(session: Session, names: ReadonlySet<string>, options: FollowOptions) {
-    this.#session = session;
+  constructor(context: RolloutContext, names: ReadonlySet<string>, options: FollowOptions) {
+    this.#context = context;
     this.#names = names;
     this.#options = options;
-    this.#startedAt = session.now();
+    this.#startedAt = context.now();
     this.#progressedAt = this.#startedAt;
-    this.#stall = new StallWatch(session, options.namespace);
+    this.#stall = new StallWatch(context, options.namespace);
     const { namespace, changes = [] } = options;
     const unchanged = [...names].filter((name) =>
       changes.every((change) => change.name !== name || change.action === "none"),
     );
     const note = (service: string, text: string) => this.note(service, text);
-    this.#starts = new StartWatch(session, { namespace, unchanged, note });
-    this.#quorum = new QuorumWatch(session);
+    this.#starts = new StartWatch(context, { namespace, unchanged, note });
+    this.#quorum = new QuorumWatch(context);
     const others = new OthersWatch(names, changes);
     this.#others = others;
     this.#told = {
@@ -84,11 +84,11 @@ export class RolloutWatch {
 
   /**
    * Whether all of them are as they should be, and stay so.
-   * @throws ServiceError for the first that will not be, CliError `no_quorum`.
+   * @throws ServiceError for the first that will not be, RolloutError `no_quorum`.
    */
   async look(services: readonly ServiceView[]): Promise<boolean> {
     const { isUpdate, run, scaled } = this.#options;
-    const now = this.#session.now();
+    const now = this.#context.now();
     this.#others.look(services, now - this.#startedAt);
     if (services.length < this.#names.size) return false;
     for (const service of services) this.#showProgress(service);
@@ -98,7 +98,7 @@ export class RolloutWatch {
     const failed = services.find((service) => runOf(service, run)?.state === "failed");
     if (failed !== undefined) {
       this.#failedJobs.add(failed.name);
-      throw await failedRun(this.#session, failed, runOf(failed, run));
+      throw await failedRun(this.#context, failed, runOf(failed, run));
     }
     const unsettled = services.filter((service) => !isSettled(service, run));
     if (unsettled.length > 0) this.#settledAt = undefined;
@@ -117,23 +117,23 @@ export class RolloutWatch {
     }
     this.#settledAt ??= now;
     if (watched.length > 0 || now - this.#settledAt < settledForMs) return false;
-    for (const service of services) notePause(this.#session, service);
+    for (const service of services) notePause(this.#context, service);
     return true;
   }
 
   /** A line of progress. */
   note(name: string, text: string): void {
-    const now = this.#session.now();
+    const now = this.#context.now();
     this.#silentUntil = now + silentForMs;
     const seconds = ((now - this.#startedAt) / 1_000).toFixed(1);
-    this.#session.note(`${seconds.padStart(6)}s  ${name}: ${text}\n`);
+    this.#context.note(`${seconds.padStart(6)}s  ${name}: ${text}\n`);
   }
 
   #showProgress(service: ServiceView): void {
     const text = progressOf(service);
     if (this.#shown.get(service.name) !== text) {
       this.#shown.set(service.name, text);
-      this.#progressedAt = this.#session.now();
+      this.#progressedAt = this.#context.now();
       this.note(service.name, text);
     }
     // What was pending before a step down is listed until the leader has planned again.
@@ -156,7 +156,7 @@ export class RolloutWatch {
   }
 
   async #sayWhatIsWaitedFor(unsettled: readonly ServiceView[]): Promise<void> {
-    const { client, signal, now } = this.#session;
+    const { client, signal, now } = this.#context;
     if (now() < this.#silentUntil) return;
     // Of a job only the tasks of its newest run: those before it are over.
     const runs = new Map(unsettled.map(({ name, job }) => [name, job?.runs.at(-1)?.number]));
@@ -182,7 +182,7 @@ export class RolloutWatch {
         !wasBackBefore(service, this.#options.changes),
     );
     // Before all else: what was rolled back runs as it should, but not what was asked for.
-    if (stopped !== undefined) throw await stoppedRollout(this.#session, stopped, this.#told);
+    if (stopped !== undefined) throw await stoppedRollout(this.#context, stopped, this.#told);
     this.#others.compare(services);
   }
 
@@ -197,7 +197,7 @@ export class RolloutWatch {
   }
 
   async #judgePending(unsettled: readonly ServiceView[]): Promise<void> {
-    if (this.#session.now() - this.#progressedAt <= pendingPatienceMs) return;
+    if (this.#context.now() - this.#progressedAt <= pendingPatienceMs) return;
     const names = new Set(unsettled.map(({ name }) => name));
     // Who waits for another service waits for that one's progress, not for room; and what waits
     // for an old task to stop waits for its requests.
@@ -208,8 +208,8 @@ export class RolloutWatch {
         !spec.dependsOn?.some(({ service }) => names.has(service)),
     );
     if (stuck.length === 0) return;
-    for (const service of stuck) await judgeWaiting(this.#session, service, this.#told);
-    this.#progressedAt = this.#session.now();
+    for (const service of stuck) await judgeWaiting(this.#context, service, this.#told);
+    this.#progressedAt = this.#context.now();
   }
 }
 
@@ -232,7 +232,7 @@ function runOf({ name, revision, job }: ServiceView, followed: FollowedRun): Run
 }
 
 async function failedRun(
-  { client, signal }: Session,
+  { client, signal }: RolloutContext,
   { namespace, name, spec }: ServiceView,
   run: RunView | undefined,
 ): Promise<ServiceError> {
@@ -250,16 +250,16 @@ async function failedRun(
   return new ServiceError(name, "failed", what + again);
 }
 
-function notePause(session: Session, service: ServiceView): void {
+function notePause(context: RolloutContext, service: ServiceView): void {
   const { namespace, name, rollout, pauseCause } = service;
   const goOn = `skein rollout resume ${namespace}/${name}`;
   if (rollout === "paused" && pauseCause === "failed") {
-    session.note(`The update of ${name} has failed, and is paused. What helps: skein status\n`);
+    context.note(`The update of ${name} has failed, and is paused. What helps: skein status\n`);
   } else if (rollout === "paused" && pauseCause !== "canary") {
-    session.note(`The update of ${name} is paused. To go on with it: ${goOn}\n`);
+    context.note(`The update of ${name} is paused. To go on with it: ${goOn}\n`);
   }
   if (pauseCause !== "canary") return;
-  session.note(`The canary of ${name} stays healthy. When you are content: ${goOn}\n`);
+  context.note(`The canary of ${name} stays healthy. When you are content: ${goOn}\n`);
 }
 
 function isSettled(service: ServiceView, followed: FollowedRun): boolean {

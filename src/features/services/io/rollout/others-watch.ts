@@ -1,5 +1,5 @@
-import type { Change, ServiceView } from "../../api/contract/index.ts";
-import { ServiceError } from "../session/cli-error.ts";
+import type { Change, ServiceView } from "../../../../api/contract/index.ts";
+import { ServiceError } from "./errors.ts";
 
 /** A service that was accepted and that no view shows for so long is not there any more. */
 const unseenPatienceMs = 10_000;

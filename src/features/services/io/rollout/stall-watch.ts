@@ -1,6 +1,6 @@
-import type { ServiceView, TaskView } from "../../api/contract/index.ts";
-import { ServiceError } from "../session/cli-error.ts";
-import type { Session } from "../session/session.ts";
+import type { ServiceView, TaskView } from "../../../../api/contract/index.ts";
+import type { RolloutContext } from "./context.ts";
+import { ServiceError } from "./errors.ts";
 import { isOfHook } from "./reasons.ts";
 
 /** From here on without progress it is looked into; at once where what fails stays so. */
@@ -29,7 +29,7 @@ const stage = { noTask: 0, image: 1, start: 2 } as const;
  * that was reached: a task that starts and dies, over and over, is no progress.
  */
 export class StallWatch {
-  readonly #session: Session;
+  readonly #context: RolloutContext;
   readonly #namespace: string;
   readonly #best = new Map<string, number>();
   /** The furthest that was seen since the service last did better. */
@@ -37,15 +37,15 @@ export class StallWatch {
   #advancedAt: number;
   #lookedAt = 0;
 
-  constructor(session: Session, namespace: string) {
-    this.#session = session;
+  constructor(context: RolloutContext, namespace: string) {
+    this.#context = context;
     this.#namespace = namespace;
-    this.#advancedAt = session.now();
+    this.#advancedAt = context.now();
   }
 
   /** @throws ServiceError `failed` when tasks die, `timed_out` when nothing says why. */
   async look(services: readonly ServiceView[]): Promise<void> {
-    const now = this.#session.now();
+    const now = this.#context.now();
     for (const service of services) {
       const score =
         2 * service.updated +
@@ -69,7 +69,7 @@ export class StallWatch {
   }
 
   async #judge(service: ServiceView, waitedMs: number): Promise<void> {
-    const { client, signal } = this.#session;
+    const { client, signal } = this.#context;
     const query = { namespace: this.#namespace, service: service.name };
     const tasks = await client.call("listTasks", { query, signal });
     // Whether a job has failed says its result: until then another attempt may come.
@@ -106,7 +106,7 @@ export class StallWatch {
   #reach(name: string, reached: number): boolean {
     const before = this.#stages.get(name) ?? reached;
     this.#stages.set(name, Math.max(before, reached));
-    if (reached > before) this.#advancedAt = this.#session.now();
+    if (reached > before) this.#advancedAt = this.#context.now();
     return reached > before;
   }
 }

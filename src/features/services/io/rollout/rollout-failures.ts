@@ -1,6 +1,6 @@
-import type { ServiceView } from "../../api/contract/index.ts";
-import { ServiceError } from "../session/cli-error.ts";
-import type { Session } from "../session/session.ts";
+import type { ServiceView } from "../../../../api/contract/index.ts";
+import type { RolloutContext } from "./context.ts";
+import { ServiceError } from "./errors.ts";
 import { isOfHook } from "./reasons.ts";
 
 const maxReasons = 3;
@@ -28,13 +28,13 @@ export function heldUp({ name, running, updated }: ServiceView, job: string): Se
 }
 
 export async function stoppedRollout(
-  session: Session,
+  context: RolloutContext,
   service: ServiceView,
   told: Told,
 ): Promise<ServiceError> {
   const { namespace, name } = service;
   const key = `${namespace}/${name}`;
-  const why = await whatFailed(session, service, told);
+  const why = await whatFailed(context, service, told);
   const reasons = why.map((text) => `\n  ${text}`).join("");
   const what =
     service.rollout === "rolled_back"
@@ -51,11 +51,11 @@ export async function stoppedRollout(
 
 /** The tasks that failed are gone after a roll-back; what happened to them is known still. */
 async function whatFailed(
-  session: Session,
+  context: RolloutContext,
   service: ServiceView,
   { since, revisionOf }: Told,
 ): Promise<readonly string[]> {
-  const { signal, client } = session;
+  const { signal, client } = context;
   const { namespace, name } = service;
   const when = { since: since.toISOString(), limit: 100 };
   const query = { namespace, object: name, type: "Warning", reason: "", ...when } as const;
@@ -87,15 +87,15 @@ async function whatFailed(
  * @throws ServiceError `not_placeable`, `failed`
  */
 export async function judgeWaiting(
-  session: Session,
+  context: RolloutContext,
   service: ServiceView,
   told: Told,
 ): Promise<void> {
-  const { client, signal } = session;
+  const { client, signal } = context;
   const { namespace, name, job } = service;
   const { pending } = await client.call("why", { params: { namespace, name }, signal });
   if (job === null && pending.some(({ cause }) => cause === "backing_off")) {
-    throw await failedTasks(session, service, told);
+    throw await failedTasks(context, service, told);
   }
   const unplaced = pending.filter(
     ({ cause }) => cause === "unplaceable" || cause === "waiting_for_dependency",
@@ -111,13 +111,13 @@ export async function judgeWaiting(
 }
 
 async function failedTasks(
-  session: Session,
+  context: RolloutContext,
   service: ServiceView,
   told: Told,
 ): Promise<ServiceError> {
   const { namespace, name } = service;
   const key = `${namespace}/${name}`;
-  const reasons = (await whatFailed(session, service, told)).map((text) => `\n  ${text}`);
+  const reasons = (await whatFailed(context, service, told)).map((text) => `\n  ${text}`);
   const what = `The tasks of ${name} do not start, or do not stay up. The cluster goes on trying. See: skein ps ${key}; for what has started: skein logs ${key}`;
   return new ServiceError(name, "failed", what + reasons.join(""));
 }
