@@ -1,6 +1,7 @@
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { rolldown } from "rolldown";
+import { inlineRouteIndex } from "../src/api/contract/io/inline-route-index.ts";
 import { libraryTypes } from "./library-types.ts";
 import { root } from "./run.ts";
 
@@ -12,6 +13,7 @@ export async function buildLibrary(directory: string): Promise<void> {
     input: join(source, "index.ts"),
     cwd: root,
     platform: "node",
+    plugins: [inlineRouteIndex],
     transform: {
       target: "node18",
       inject: {

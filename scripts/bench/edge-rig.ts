@@ -1,7 +1,8 @@
 import { execFileSync } from "node:child_process";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { ApiClient } from "../../src/api/client/client.ts";
+import type { ApiClient } from "../../src/api/client/client.ts";
+import { createApiClient } from "../../src/api/client/io/create-client.ts";
 import { socketTransport } from "../../src/api/client/io/http-transport.ts";
 import type { ServiceView } from "../../src/api/contract/index.ts";
 import { defaultSocket } from "../../test/e2e/watch.ts";
@@ -21,7 +22,7 @@ export function buildApp(directory: string): string {
 }
 
 export function apiOf({ machines }: NamesRig): ApiClient {
-  return new ApiClient(socketTransport(machines.pathOf(1, defaultSocket)));
+  return createApiClient(socketTransport(machines.pathOf(1, defaultSocket)));
 }
 
 /** A project with one service, both of that name. */

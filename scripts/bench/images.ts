@@ -2,7 +2,8 @@ import { mkdtempDisposable, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { ApiClient } from "../../src/api/client/client.ts";
+import type { ApiClient } from "../../src/api/client/client.ts";
+import { createApiClient } from "../../src/api/client/io/create-client.ts";
 import { socketTransport } from "../../src/api/client/io/http-transport.ts";
 import { Machines, machinesUnavailable } from "../../test/e2e/machines.ts";
 import { buildPackage } from "../package.ts";
@@ -152,7 +153,7 @@ async function until(
   what: string,
   test: (api: ApiClient) => Promise<boolean>,
 ): Promise<void> {
-  const api = new ApiClient(socketTransport(machines.pathOf(1, "/run/skein/skein.sock")));
+  const api = createApiClient(socketTransport(machines.pathOf(1, "/run/skein/skein.sock")));
   const deadline = performance.now() + patienceMs;
   while (!(await test(api).catch(() => false))) {
     if (performance.now() > deadline)

@@ -1,7 +1,8 @@
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { ApiClient } from "../../src/api/client/client.ts";
+import type { ApiClient } from "../../src/api/client/client.ts";
+import { createApiClient } from "../../src/api/client/io/create-client.ts";
 import { socketTransport } from "../../src/api/client/io/http-transport.ts";
 import { UnableToRun } from "./errors.ts";
 import { image, importLoad, type NamesRig, processOn, runOn, startCluster } from "./names-rig.ts";
@@ -84,7 +85,7 @@ function meanText(values: readonly number[]): string {
 }
 
 function apiOf({ machines }: NamesRig): ApiClient {
-  return new ApiClient(socketTransport(machines.pathOf(1, "/run/skein/skein.sock")));
+  return createApiClient(socketTransport(machines.pathOf(1, "/run/skein/skein.sock")));
 }
 
 async function deploy(rig: NamesRig): Promise<void> {

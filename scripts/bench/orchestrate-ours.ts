@@ -1,6 +1,6 @@
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { ApiClient } from "../../src/api/client/client.ts";
+import { createApiClient } from "../../src/api/client/io/create-client.ts";
 import { socketTransport } from "../../src/api/client/io/http-transport.ts";
 import type { Machines } from "../../test/e2e/machines.ts";
 import { UnableToRun } from "./errors.ts";
@@ -23,7 +23,7 @@ export async function startOurs(
     return stdout.trim();
   };
   const api = (machine: number) =>
-    new ApiClient(socketTransport(machines.pathOf(machine, "/run/skein/skein.sock")));
+    createApiClient(socketTransport(machines.pathOf(machine, "/run/skein/skein.sock")));
   const nodes = (machine = 1) => api(machine).call("listNodes", { signal });
   const up = async (order: ServiceOrder) => {
     await writeFile(file, compose(order));

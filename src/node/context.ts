@@ -1,6 +1,6 @@
 import type { ContainerRuntime } from "../agent/runtime/index.ts";
 import type { ChosenRuntime, chooseRuntime } from "../agent/runtime/io/choose-runtime.ts";
-import type { Trial } from "../api/contract/questions.ts";
+import type { Trial } from "../api/contract/cluster/upgrade.ts";
 import type { Gossip, GossipOptions } from "../gossip/index.ts";
 import type { Abortable, Cell, Clock, Logger, NodeId, Random, ReadableCell } from "../lib/index.ts";
 import type {

@@ -1,7 +1,7 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { Validator } from "@seriousme/openapi-schema-validator";
 import t from "tap";
-import { routeNames } from "../../src/api/contract/endpoints.ts";
+import { routeNames } from "../../src/api/contract/io/route-index.ts";
 import { openApiDocument } from "../../src/api/server/openapi/document.ts";
 
 const root = new URL("../../", import.meta.url);

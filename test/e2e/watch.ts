@@ -1,7 +1,8 @@
 import { availableParallelism, loadavg } from "node:os";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Test } from "tap";
-import { ApiClient } from "../../src/api/client/client.ts";
+import type { ApiClient } from "../../src/api/client/client.ts";
+import { createApiClient } from "../../src/api/client/io/create-client.ts";
 import { socketTransport } from "../../src/api/client/io/http-transport.ts";
 import type { NodeView, TaskView } from "../../src/api/contract/index.ts";
 import type { CommandResult, Machines } from "./machines.ts";
@@ -124,7 +125,7 @@ export class Watch {
     question: (api: ApiClient, signal: AbortSignal) => Promise<readonly T[]>,
   ): Promise<readonly T[]> {
     const path = this.#machines.pathOf(from, this.#socketPath);
-    const api = new ApiClient(socketTransport(path));
+    const api = createApiClient(socketTransport(path));
     return await question(api, AbortSignal.timeout(answerMs)).catch(() => []);
   }
 }

@@ -6,7 +6,7 @@ import {
   type ConsoleFrame,
   decodeConsoleFrame,
   encodeConsoleFrame,
-} from "../../src/api/contract/console.ts";
+} from "../../src/api/contract/console/index.ts";
 import {
   decodeIndirect,
   decodeMessage,

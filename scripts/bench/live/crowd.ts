@@ -1,7 +1,8 @@
 import { type ChildProcess, fork } from "node:child_process";
 import { once } from "node:events";
 import { join } from "node:path";
-import { ApiClient } from "../../../src/api/client/client.ts";
+import type { ApiClient } from "../../../src/api/client/client.ts";
+import { createApiClient } from "../../../src/api/client/io/create-client.ts";
 import { socketTransport } from "../../../src/api/client/io/http-transport.ts";
 import type { Done, Order, Orders } from "./crowd-daemon.ts";
 import type { CrowdSize } from "./players.ts";
@@ -26,7 +27,7 @@ export class Crowd implements AsyncDisposable {
 
   private constructor(directory: string, address: string, size: CrowdSize) {
     this.socketPath = join(directory, "skein.sock");
-    this.client = new ApiClient(socketTransport(this.socketPath));
+    this.client = createApiClient(socketTransport(this.socketPath));
     const args = [directory, address, JSON.stringify(size)];
     // Detached: Ctrl-C is for whoever started it, and it ends with that one.
     this.#child = fork(join(import.meta.dirname, "crowd-daemon.ts"), args, {

@@ -1,9 +1,15 @@
 import type { Bytes, Piece } from "../../lib/piece.ts";
-import type { RouteResponse } from "../contract/answers.ts";
-import type { ConsoleStream } from "../contract/console-link.ts";
-import type { PlainRouteName, RouteRequest, StreamRouteName } from "../contract/contract.ts";
-import { endpointOf, maxRequestBytes, piecesPath, type RouteName } from "../contract/endpoints.ts";
+import type { ConsoleStream } from "../contract/console/link.ts";
+import { maxRequestBytes, piecesPath } from "../contract/http.ts";
 import { ApiError, isProblem, problemFrom, problemStatus } from "../contract/problem.ts";
+import type { Endpoint } from "../contract/route-contract.ts";
+import type {
+  PlainRouteName,
+  RouteInput,
+  RouteName,
+  RouteResponse,
+  StreamRouteName,
+} from "../contract/routes.ts";
 
 /** Carries one request to a daemon. Throws a CodedError `unreachable` when none answers. */
 export interface ApiTransport {
@@ -31,9 +37,7 @@ export type Answer = {
   readonly bytes?: AsyncIterable<Uint8Array>;
 };
 
-type Wanted<Name extends RouteName> = Partial<
-  Pick<RouteRequest<Name>, "params" | "query" | "body">
-> & {
+type Wanted<Name extends RouteName> = Partial<RouteInput<Name>> & {
   readonly signal: AbortSignal;
 };
 
@@ -43,20 +47,22 @@ const worthCompilingFor = 100_000;
 /** What an answer has to pass. */
 type Check = { parse(document: unknown, how?: { readonly jitless: boolean }): unknown };
 
-/**
- * The API as typed functions, which take answers as they come: for the page, to which the schemas
- * would weigh more than all else. Everybody else uses {@link ApiClient}.
- */
-export class BareClient {
-  readonly transport: ApiTransport;
-  readonly #checkOf: (name: RouteName) => Promise<Check>;
+type RouteIndex = {
+  readonly endpoints: Readonly<Record<RouteName, Endpoint>>;
+  /** Without it, responses are not validated. The dashboard omits it to stay free of zod. */
+  readonly loadContract?: (name: RouteName) => Promise<{ readonly response: Check }>;
+};
 
-  constructor(
-    transport: ApiTransport,
-    checkOf: (name: RouteName) => Promise<Check> = async () => ({ parse: (document) => document }),
-  ) {
+const unchecked: Check = { parse: (document) => document };
+
+/** The API as typed functions. `createApiClient` builds one that validates responses. */
+export class ApiClient {
+  readonly transport: ApiTransport;
+  readonly #routes: RouteIndex;
+
+  constructor(transport: ApiTransport, routes: RouteIndex) {
     this.transport = transport;
-    this.#checkOf = checkOf;
+    this.#routes = routes;
   }
 
   /** @throws ApiError with the problem's code, or what the transport throws. */
@@ -124,7 +130,7 @@ export class BareClient {
     name: Name,
     { params, query, body, signal }: Wanted<Name>,
   ): Promise<{ readonly lines: AsyncIterable<string>; readonly schema: Check }> {
-    const { method, path } = endpointOf(name);
+    const { method, path } = this.#routes.endpoints[name];
     const text = body === undefined ? undefined : JSON.stringify(body);
     // A daemon hangs up on a body that is too large, which would look as if there were none.
     const size = text === undefined ? 0 : new TextEncoder().encode(text).byteLength;
@@ -134,10 +140,10 @@ export class BareClient {
         `The request has ${size} bytes; a daemon takes at most ${maxRequestBytes}. Split it into several projects.`,
       );
     }
-    let loading: Promise<Check> | undefined;
-    const loadSchema = () => {
-      loading ??= this.#checkOf(name);
-      return loading;
+    let loading: Promise<{ readonly response: Check }> | undefined;
+    const loadSchema = async () => {
+      loading ??= this.#routes.loadContract?.(name);
+      return (await loading)?.response ?? unchecked;
     };
     const { status, lines } = await this.transport.send({
       method,
@@ -152,19 +158,6 @@ export class BareClient {
     }
     throw problemFrom(status, await joined(lines));
   }
-}
-
-/** The API as typed functions. Answers are checked against the same schemas that the server uses. */
-export class ApiClient extends BareClient {
-  constructor(transport: ApiTransport) {
-    super(transport, responseSchema);
-  }
-}
-
-/** Only what this answer needs: see `answers`. */
-async function responseSchema(name: RouteName): Promise<Check> {
-  const { answers } = await import("../contract/answers.ts");
-  return await answers[name]();
 }
 
 function pathOf(pattern: string, params: object, query: object): string {

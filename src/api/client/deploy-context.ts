@@ -1,12 +1,12 @@
 import { CodedError } from "../../lib/index.ts";
-import type { BareClient } from "./client.ts";
+import type { ApiClient } from "./client.ts";
 
 /**
  * The inputs that all deploy steps share. The steps live in `io/deploy/` of the features that own
  * them and reach the cluster only through the API, so they can run in any process.
  */
 export type DeployContext = {
-  readonly client: Pick<BareClient, "call" | "upload">;
+  readonly client: Pick<ApiClient, "call" | "upload">;
   /** The base of relative paths. */
   readonly workingDirectory: string;
   /** Locates the home directory and Docker's configuration, and is passed to `docker`. */

@@ -1,13 +1,8 @@
 /**
- * The HTTP contract: routes with their schemas, what they answer, how failures look, and
- * the typed client. Every tool uses it; there is no other way in. What answers is in `server.ts`,
- * and consoles are in `console.ts`, so that most commands load neither.
+ * The types and constants of the HTTP API. Importing this file loads no schema: those are in the
+ * file of each resource, and in `console/`.
  */
 
-export type { RouteResponse } from "./answers.ts";
-export type { Action, Attention } from "./attention-views.ts";
-export type { AuditRecord, AuditView } from "./audit-views.ts";
-export type { Backup } from "./backup-views.ts";
 export {
   consoleSubprotocol,
   type Door,
@@ -16,36 +11,32 @@ export {
   proofText,
   sessionPath,
 } from "./browser-session.ts";
-export type { AppliedChanges, Change } from "./change-views.ts";
-export type { CreatedToken, RecoveryView, StatusView, TokenView, Whoami } from "./cluster-views.ts";
-export type { Handlers, RouteName, routes } from "./contract.ts";
-export type { BundleFile, LogLevelsView } from "./debug-views.ts";
-export type { CheckedDelivery, DeliveriesView, Obstacles } from "./delivery-views.ts";
-export { consolePath, maxRequestBytes, metricsPaths, routeNames } from "./endpoints.ts";
-export type { AskerView, EventsView, EventView, PastTaskView, PastView } from "./event-views.ts";
-export type { FigureHistory, Figures, FiguresView } from "./figure-views.ts";
-export type { FirewallView, OpenPort } from "./firewall-views.ts";
-export type { ImageCopy, ImageTransfer } from "./image-views.ts";
-export type { RouteView, UrlView } from "./ingress-views.ts";
-export type { IntentView } from "./intent-views.ts";
-export { lineMatcher, maxMatchLength } from "./log-match.ts";
-export type { KeptVolume, NamespaceView, Removed } from "./namespace-views.ts";
-export type { Target } from "./network-routes.ts";
-export type { NetworkView, ReachView } from "./network-views.ts";
+export type { Backup } from "./cluster/backup.ts";
+export type { StatusView } from "./cluster/cluster.ts";
+export type { NodeDetail, NodeView } from "./cluster/nodes.ts";
+export type { IntentView } from "./cluster/offline-queue.ts";
+export type { RecoveryView } from "./cluster/recovery.ts";
+export type { CreatedToken, TokenView, Whoami } from "./cluster/tokens.ts";
+export type { AppliedChanges, Change } from "./common/changes.ts";
+export type { Handlers } from "./contract.ts";
+export { consolePath, maxRequestBytes, metricsPaths } from "./http.ts";
+export type { NetworkView, ReachView, Target } from "./network/connectivity.ts";
+export type { FirewallView, OpenPort } from "./network/firewall.ts";
+export type { RouteView, UrlView } from "./network/ingress.ts";
+export type { Action, Attention } from "./observability/alerts.ts";
+export type { AuditRecord, AuditView } from "./observability/audit.ts";
+export type { BundleFile, LogLevelsView } from "./observability/debug.ts";
+export type { DoctorLink, DoctorNode, DoctorView, Finding } from "./observability/doctor.ts";
 export type {
-  DoctorLink,
-  DoctorNode,
-  DoctorView,
-  Finding,
-  NodeDetail,
-  NodeView,
-} from "./node-views.ts";
-export type { PendingView, RevisionView, WhatIfView, WhyView } from "./planning-views.ts";
-export { ApiError, type ProblemCode, problemFrom, problemOf } from "./problem.ts";
-export type { JobView, RunView, ServiceView } from "./service-views.ts";
-export type { LogEntry, TaskView } from "./task-views.ts";
-export type { ValueView } from "./value-views.ts";
-export type { VolumeList, VolumeStep, VolumeView } from "./volume-views.ts";
+  AskerView,
+  EventsView,
+  EventView,
+  PastTaskView,
+  PastView,
+} from "./observability/events.ts";
+export { lineMatcher, maxMatchLength } from "./observability/log-match.ts";
+export type { LogEntry } from "./observability/logs.ts";
+export type { FigureHistory, Figures, FiguresView } from "./observability/metrics.ts";
 export type {
   LiveCluster,
   LiveIntent,
@@ -54,4 +45,16 @@ export type {
   LiveTask,
   Topic,
   WatchDocument,
-} from "./watch-views.ts";
+} from "./observability/watch.ts";
+export { ApiError, type ProblemCode, problemFrom, problemOf } from "./problem.ts";
+export type { RouteName, RouteResponse } from "./routes.ts";
+export type { CheckedDelivery, DeliveriesView, Obstacles } from "./storage/file-sync.ts";
+export type { ImageCopy, ImageTransfer } from "./storage/images.ts";
+export type { ValueView } from "./storage/secrets.ts";
+export type { VolumeList, VolumeStep, VolumeView } from "./storage/volumes.ts";
+export type { KeptVolume, NamespaceView, Removed } from "./workloads/namespaces.ts";
+export type { PendingView, WhyView } from "./workloads/placement.ts";
+export type { WhatIfView } from "./workloads/plan.ts";
+export type { RevisionView } from "./workloads/rollouts.ts";
+export type { JobView, RunView, ServiceView } from "./workloads/services.ts";
+export type { TaskView } from "./workloads/tasks.ts";

@@ -1,9 +1,8 @@
 import { splitServiceKey } from "../../lib/index.ts";
 import { type ClusterState, type Deed, taskName } from "../../model/state/index.ts";
-import type { RouteResponse } from "../contract/answers.ts";
-import type { ConsoleRequest } from "../contract/console-request.ts";
-import type { Asking, Handlers, RouteRequest } from "../contract/contract.ts";
-import type { PostedRouteName, RouteName } from "../contract/endpoints.ts";
+import type { ConsoleRequest } from "../contract/console/request.ts";
+import type { Asking, Handlers, PostedRouteName, RouteRequest } from "../contract/contract.ts";
+import type { RouteName, RouteResponse } from "../contract/routes.ts";
 
 /** What requests do beside the log, in words for the audit. */
 

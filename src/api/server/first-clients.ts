@@ -2,7 +2,7 @@ import { asFirstSpec } from "../../model/spec/index.ts";
 import { keyOf } from "../../model/state/index.ts";
 import type { Handlers } from "../contract/contract.ts";
 import { ApiError } from "../contract/problem.ts";
-import type { ServiceView } from "../contract/service-views.ts";
+import type { ServiceView } from "../contract/workloads/services.ts";
 
 /**
  * The API for clients of version 0.1, which refuse a spec with a field that they do not know.

@@ -6,7 +6,7 @@ import {
   type ServiceSpec,
 } from "../../model/spec/index.ts";
 import { keyOf, replicasOf, type Service, sameValue } from "../../model/state/index.ts";
-import type { Change } from "../contract/change-views.ts";
+import type { Change } from "../contract/common/changes.ts";
 
 type Services = ReadonlyMap<ServiceKey, Service>;
 

@@ -1,7 +1,7 @@
 import { timeText } from "../../lib/time-text.ts";
 import { type DifferenceOptions, describeDifference } from "../../model/spec/index.ts";
 import type { Service } from "../../model/state/index.ts";
-import type { RevisionView } from "../contract/planning-views.ts";
+import type { RevisionView } from "../contract/workloads/rollouts.ts";
 
 /** The revisions of a service, the newest first. */
 export function historyView(

@@ -1,7 +1,7 @@
 import { timeText } from "../../lib/time-text.ts";
 import { isJobMode, nextDueMs, parseCron } from "../../model/spec/index.ts";
 import { countResults, type JobRun, type Service, type Task } from "../../model/state/index.ts";
-import type { JobView, RunView } from "../contract/service-views.ts";
+import type { JobView, RunView } from "../contract/workloads/services.ts";
 
 /** What there is to say of a job; null for a service that runs all the time. */
 export function jobView(service: Service, tasks: readonly Task[], nowMs: number): JobView | null {

@@ -12,7 +12,7 @@ import {
   type Task,
   templateOf,
 } from "../../model/state/index.ts";
-import type { NodeDetail, NodeTask, NodeView } from "../contract/node-views.ts";
+import type { NodeDetail, NodeTask, NodeView } from "../contract/cluster/nodes.ts";
 import { type Facts, isWanted, taskView } from "./views-of-state.ts";
 
 export function nodeViews(facts: Facts): NodeView[] {

@@ -11,7 +11,7 @@ import {
   type Service,
   tasksOf,
 } from "../../model/state/index.ts";
-import type { StatusView } from "../contract/cluster-views.ts";
+import type { StatusView } from "../contract/cluster/cluster.ts";
 import {
   type Facts,
   hasCompleted,

@@ -1,6 +1,6 @@
 import { containersOf, type TaskTemplate } from "../../model/spec/index.ts";
 import type { TaskStatus } from "../../model/state/index.ts";
-import type { TaskView } from "../contract/task-views.ts";
+import type { TaskView } from "../contract/workloads/tasks.ts";
 
 /** The containers of a pod as its node reports them, or those that there will be. */
 export function containerViews(

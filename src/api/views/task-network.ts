@@ -4,7 +4,7 @@ import {
   type TaskNetwork,
   taskAddress,
 } from "../../model/state/index.ts";
-import type { TaskView } from "../contract/task-views.ts";
+import type { TaskView } from "../contract/workloads/tasks.ts";
 
 export function taskNetworkView(
   state: ClusterState,

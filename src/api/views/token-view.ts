@@ -1,6 +1,6 @@
 import { timeText } from "../../lib/time-text.ts";
 import type { Token } from "../../model/state/index.ts";
-import type { TokenView } from "../contract/cluster-views.ts";
+import type { TokenView } from "../contract/cluster/tokens.ts";
 
 export function tokenView(token: Token, nowMs: number): TokenView {
   const { id, role, name, namespaces, expiresAtMs, usesLeft } = token;

@@ -11,7 +11,7 @@ import {
   type TaskStatus,
   taskName,
 } from "../../model/state/index.ts";
-import type { ServiceView } from "../contract/service-views.ts";
+import type { ServiceView } from "../contract/workloads/services.ts";
 
 type Facts = {
   readonly state: ClusterState;

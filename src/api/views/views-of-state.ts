@@ -27,8 +27,8 @@ import {
   templateOf,
   unmetConstraint,
 } from "../../model/state/index.ts";
-import type { ServiceView } from "../contract/service-views.ts";
-import type { TaskView } from "../contract/task-views.ts";
+import type { ServiceView } from "../contract/workloads/services.ts";
+import type { TaskView } from "../contract/workloads/tasks.ts";
 import { withSecretsHidden } from "./hidden-values.ts";
 import { hostPortTexts } from "./host-ports.ts";
 import { urlsOfRule } from "./ingress-urls.ts";

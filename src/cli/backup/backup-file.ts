@@ -14,8 +14,8 @@ import {
 } from "node:fs";
 import { dirname, resolve } from "node:path";
 import { z } from "zod";
+import { quotaSchema } from "../../api/contract/common/quota.ts";
 import type { Backup } from "../../api/contract/index.ts";
-import { quotaSchema } from "../../api/contract/quota.ts";
 import { messageOf } from "../../lib/index.ts";
 import { openPipe, readPipe } from "../../lib/io/pipe.ts";
 import { newerSetting } from "../../model/spec/index.ts";

@@ -1,4 +1,4 @@
-import type { SavedHttps } from "../../api/contract/saved-https.ts";
+import type { SavedHttps } from "../../api/contract/network/certificate-backup.ts";
 import {
   accountKey,
   authorityKey,

@@ -2,7 +2,7 @@ import { isUtf8 } from "node:buffer";
 import { buffer } from "node:stream/consumers";
 import { z } from "zod";
 import type { ValueView } from "../../api/contract/index.ts";
-import { savedHttpsSchema } from "../../api/contract/saved-https.ts";
+import { savedHttpsSchema } from "../../api/contract/network/certificate-backup.ts";
 import { readValueBytes } from "../../features/secrets/io/deploy/value-bytes.ts";
 import { keysOfPassphrase, type Lock } from "../../features/secrets/io/passphrase.ts";
 import { codeOf } from "../../lib/index.ts";

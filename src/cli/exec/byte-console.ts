@@ -1,5 +1,9 @@
 import type { ApiClient } from "../../api/client/client.ts";
-import { ConsoleLink, type ConsoleRequest, consoleChunks } from "../../api/contract/console.ts";
+import {
+  ConsoleLink,
+  type ConsoleRequest,
+  consoleChunks,
+} from "../../api/contract/console/index.ts";
 import { ApiError } from "../../api/contract/index.ts";
 import { systemClock } from "../../lib/io/system.ts";
 import { refuseOldDaemon } from "../session/too-old.ts";

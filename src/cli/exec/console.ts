@@ -9,7 +9,7 @@ import {
   type ConsoleRequest,
   type ConsoleSize,
   consoleChunks,
-} from "../../api/contract/console.ts";
+} from "../../api/contract/console/index.ts";
 import { codeOf, messageOf } from "../../lib/index.ts";
 import { systemClock } from "../../lib/io/system.ts";
 import { CliError } from "../session/cli-error.ts";

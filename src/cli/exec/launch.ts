@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import type { ConsoleEnd } from "../../api/contract/console.ts";
+import type { ConsoleEnd } from "../../api/contract/console/index.ts";
 import type { ServiceView, TaskView } from "../../api/contract/index.ts";
 import { codeOf, messageOf, taskId } from "../../lib/index.ts";
 import { watchTransfers } from "../output/transfer-watch.ts";

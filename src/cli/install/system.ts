@@ -1,6 +1,6 @@
 import { execFile } from "node:child_process";
 import { existsSync, readFileSync } from "node:fs";
-import { ApiClient } from "../../api/client/client.ts";
+import { createApiClient } from "../../api/client/io/create-client.ts";
 import { socketTransport } from "../../api/client/io/http-transport.ts";
 import type { StatusView } from "../../api/contract/index.ts";
 import { codeOf } from "../../lib/index.ts";
@@ -57,7 +57,7 @@ export async function statusAt(
   wanted: AbortSignal,
 ): Promise<StatusView | undefined> {
   const signal = AbortSignal.any([wanted, AbortSignal.timeout(answerTimeoutMs)]);
-  return await new ApiClient(socketTransport(socket))
+  return await createApiClient(socketTransport(socket))
     .call("status", { signal })
     .catch(() => void wanted.throwIfAborted());
 }

@@ -1,7 +1,7 @@
 import { existsSync, readdirSync } from "node:fs";
 import { readlink, rm, rmdir } from "node:fs/promises";
 import { join, resolve } from "node:path";
-import { ApiClient } from "../../api/client/client.ts";
+import { createApiClient } from "../../api/client/io/create-client.ts";
 import { socketTransport } from "../../api/client/io/http-transport.ts";
 import { messageOf } from "../../lib/index.ts";
 import { systemClock as clock } from "../../lib/io/system.ts";
@@ -168,7 +168,7 @@ async function leaving(
   if (status.nodes.total === 1) return [];
   if (status.nodes.total === 3) session.note(twoMachines);
   const { name } = status.node;
-  const client = new ApiClient(socketTransport(apiSocket));
+  const client = createApiClient(socketTransport(apiSocket));
   const take = async () => {
     const how = { client, name, isForced, isRemoved: () => isRemoved(data), clock };
     if (!(await leaveCluster(session, how))) return;

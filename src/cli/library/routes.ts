@@ -1,15 +1,17 @@
 import type { z } from "zod";
-import type { RouteName, RouteResponse, routes } from "../../api/contract/index.ts";
+import type { RouteName, RouteResponse } from "../../api/contract/index.ts";
+import type { Contracts } from "../../api/contract/routes.ts";
 
-type Input<Schema> = Schema extends z.ZodType ? z.input<Schema> : undefined;
+type Input<Contract, Part extends string> =
+  Contract extends Record<Part, infer Schema> ? z.input<Schema> : undefined;
 
 /** In the package, `scripts/library-types.ts` has spelt this out: its users have no zod. */
 export type Routes = {
   readonly [Name in RouteName]: {
     readonly request: {
-      readonly [Part in "params" | "query" | "body"]?: Input<(typeof routes)[Name][Part]>;
+      readonly [Part in "params" | "query" | "body"]?: Input<Contracts[Name], Part>;
     };
     readonly answer: RouteResponse<Name>;
-    readonly isStream: (typeof routes)[Name] extends { readonly stream: true } ? true : false;
+    readonly isStream: Contracts[Name] extends { readonly stream: true } ? true : false;
   };
 };

@@ -1,5 +1,6 @@
 import { accessSync, constants, existsSync, readFileSync } from "node:fs";
-import { ApiClient } from "../../api/client/client.ts";
+import type { ApiClient } from "../../api/client/client.ts";
+import { createApiClient } from "../../api/client/io/create-client.ts";
 import {
   type HttpTransport,
   socketTransport,
@@ -42,16 +43,16 @@ export function connect(
   if (context !== undefined) {
     // Not SKEIN_TOKEN, which may be for another cluster, or for joining one.
     const token = () => readToken(options.tokenFile, {}) ?? context.token;
-    return new ApiClient(transportTo(context.hosts, token));
+    return createApiClient(transportTo(context.hosts, token));
   }
   const wanted = options.host ?? (options.context === undefined ? environment["SKEIN_HOST"] : "");
   if (wanted === undefined || wanted === "") {
     const paths = defaultSocketPaths(environment);
     const path = paths.find(isUsable) ?? paths.find((each) => existsSync(each)) ?? paths[0] ?? "";
     const isService = path === systemSocket && isInstalled();
-    return new ApiClient(socketTransport(path, isService ? toStartService : undefined));
+    return createApiClient(socketTransport(path, isService ? toStartService : undefined));
   }
-  return new ApiClient(transportTo([wanted], () => readToken(options.tokenFile, environment)));
+  return createApiClient(transportTo([wanted], () => readToken(options.tokenFile, environment)));
 }
 
 export function socketPathOf(host: string): string | undefined {

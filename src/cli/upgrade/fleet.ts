@@ -1,7 +1,7 @@
 import { randomUUID } from "node:crypto";
 import { hostname } from "node:os";
+import { claimMs, startWithinMs } from "../../api/contract/cluster/upgrade.ts";
 import type { NodeView } from "../../api/contract/index.ts";
-import { claimMs, startWithinMs } from "../../api/contract/questions.ts";
 import { upload } from "../../features/file-sync/io/deploy/upload.ts";
 import type { LoadedPiece } from "../../features/file-sync/io/parcel.ts";
 import type { Machine } from "../../features/upgrade/index.ts";

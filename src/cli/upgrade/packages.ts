@@ -6,7 +6,7 @@ import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { text } from "node:stream/consumers";
 import { promisify } from "node:util";
-import type { Parcel, Standing, Version } from "../../api/contract/questions.ts";
+import type { Parcel, Standing, Version } from "../../api/contract/cluster/upgrade.ts";
 import type { LoadedPiece } from "../../features/file-sync/io/parcel.ts";
 import { nodePackage, parseManifest, pinnedNode } from "../../features/upgrade/io/package.ts";
 import { filesOf } from "../../features/upgrade/io/tarball.ts";

@@ -1,6 +1,10 @@
 import { execFile } from "node:child_process";
+import {
+  type Question,
+  type Standing,
+  standingSchema,
+} from "../../api/contract/cluster/upgrade.ts";
 import type { NodeView } from "../../api/contract/index.ts";
-import { type Question, type Standing, standingSchema } from "../../api/contract/questions.ts";
 import type { LoadedPiece } from "../../features/file-sync/io/parcel.ts";
 import { shellWord } from "../../lib/index.ts";
 import { CliError } from "../session/cli-error.ts";

@@ -1,10 +1,10 @@
-import type { NodeView } from "../../api/contract/index.ts";
 import {
   type Question,
   type Standing,
   startWithinMs,
   trialMs,
-} from "../../api/contract/questions.ts";
+} from "../../api/contract/cluster/upgrade.ts";
+import type { NodeView } from "../../api/contract/index.ts";
 import { type Move, whyUnwell } from "../../features/upgrade/index.ts";
 import { codeOf, messageOf } from "../../lib/index.ts";
 import { CliError } from "../session/cli-error.ts";

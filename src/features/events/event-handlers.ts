@@ -1,8 +1,7 @@
-import type { z } from "zod";
+import { listOf } from "../../api/contract/common/queries.ts";
 import type { Handlers } from "../../api/contract/contract.ts";
-import type { eventRoutes } from "../../api/contract/event-routes.ts";
-import { listOf } from "../../api/contract/event-routes.ts";
-import type { EventsView, PastView } from "../../api/contract/event-views.ts";
+import type { EventsView, PastView } from "../../api/contract/observability/events.ts";
+import type { RouteInput } from "../../api/contract/routes.ts";
 
 /** Which events are asked for. Times are wall clock, ms. */
 export type EventQuery = {
@@ -51,7 +50,7 @@ export function eventHandlers(backend: EventsBackend): EventHandlers {
   };
 }
 
-type Selection = z.infer<(typeof eventRoutes)["listEvents"]["query"]>;
+type Selection = RouteInput<"listEvents">["query"];
 
 function queryOf(selection: Selection): EventQuery {
   const { namespace, object, reason, type, since, until, limit } = selection;

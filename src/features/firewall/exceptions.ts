@@ -1,6 +1,6 @@
 import { z } from "zod";
-import { openPortSchema } from "../../api/contract/firewall-views.ts";
 import { ApiError, type OpenPort } from "../../api/contract/index.ts";
+import { openPortSchema } from "../../api/contract/network/firewall.ts";
 import { readPortRange } from "../../model/spec/values.ts";
 
 export const interfaceName = /^[A-Za-z][\w.-]{0,14}$/;

@@ -1,7 +1,7 @@
+import { listOf } from "../../api/contract/common/queries.ts";
 import type { Handlers } from "../../api/contract/contract.ts";
-import { listOf } from "../../api/contract/event-routes.ts";
+import type { LogEntry } from "../../api/contract/observability/logs.ts";
 import { ApiError } from "../../api/contract/problem.ts";
-import type { LogEntry } from "../../api/contract/task-views.ts";
 import type { Facts } from "../../api/views/views-of-state.ts";
 import { type ServiceKey, serviceKey, splitServiceKey } from "../../lib/index.ts";
 import { containersOf } from "../../model/spec/index.ts";

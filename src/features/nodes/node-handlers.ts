@@ -1,5 +1,5 @@
 import type { Asking, Handlers } from "../../api/contract/contract.ts";
-import type { DoctorView } from "../../api/contract/node-views.ts";
+import type { DoctorView } from "../../api/contract/observability/doctor.ts";
 import { ApiError } from "../../api/contract/problem.ts";
 import { nodeDetail, nodeViews } from "../../api/views/node-views-of-state.ts";
 import type { Facts } from "../../api/views/views-of-state.ts";

@@ -1,7 +1,7 @@
-import type { CreatedToken } from "../../api/contract/cluster-views.ts";
+import type { CreatedToken } from "../../api/contract/cluster/tokens.ts";
 import type { Asking, Handlers, RouteRequest } from "../../api/contract/contract.ts";
 import { ApiError } from "../../api/contract/problem.ts";
-import type { tokenRoutes } from "../../api/contract/token-routes.ts";
+import type { RouteName } from "../../api/contract/routes.ts";
 import { tokenView } from "../../api/views/token-view.ts";
 import type { Facts } from "../../api/views/views-of-state.ts";
 import { timeText } from "../../lib/time-text.ts";
@@ -26,7 +26,7 @@ export interface TokensBackend {
 export function tokenHandlers(
   backend: TokensBackend,
   submit: (command: Command, request: Asking) => Promise<number>,
-): Pick<Handlers, keyof typeof tokenRoutes> {
+): Pick<Handlers, RouteName<"tokens">> {
   return {
     createToken: async ({ body, author, from, signal }) =>
       await backend.createToken(wantedToken(body), { author, from, signal }),

@@ -1,6 +1,7 @@
-import type { Attention } from "../../api/contract/attention-views.ts";
-import type { Change } from "../../api/contract/change-views.ts";
-import type { RecoveryView } from "../../api/contract/cluster-views.ts";
+import type { IntentView } from "../../api/contract/cluster/offline-queue.ts";
+import type { RecoveryView } from "../../api/contract/cluster/recovery.ts";
+import type { Change } from "../../api/contract/common/changes.ts";
+import { expecting } from "../../api/contract/common/expecting.ts";
 import type {
   AuditHandlers,
   DebugHandlers,
@@ -14,11 +15,11 @@ import type {
   WatchHandlers,
 } from "../../api/contract/contract.ts";
 import { type Asking } from "../../api/contract/contract.ts";
-import { expecting } from "../../api/contract/expecting.ts";
-import type { IntentView } from "../../api/contract/intent-views.ts";
-import type { DoctorView } from "../../api/contract/node-views.ts";
-import type { WhatIfView, WhyView } from "../../api/contract/planning-views.ts";
+import type { Attention } from "../../api/contract/observability/alerts.ts";
+import type { DoctorView } from "../../api/contract/observability/doctor.ts";
 import { ApiError, rejectionError } from "../../api/contract/problem.ts";
+import type { WhyView } from "../../api/contract/workloads/placement.ts";
+import type { WhatIfView } from "../../api/contract/workloads/plan.ts";
 import { openApiHandlers } from "../../api/server/openapi/handlers.ts";
 import {
   changeBack,

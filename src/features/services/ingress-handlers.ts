@@ -1,5 +1,5 @@
 import type { Handlers } from "../../api/contract/contract.ts";
-import type { RouteView, UrlView } from "../../api/contract/ingress-views.ts";
+import type { RouteView, UrlView } from "../../api/contract/network/ingress.ts";
 import { balancingText } from "../../api/views/balancing-text.ts";
 import { withSecretsHidden } from "../../api/views/hidden-values.ts";
 import { servingPorts, urlsOfRule, usualPorts } from "../../api/views/ingress-urls.ts";

@@ -1,8 +1,8 @@
+import { expecting } from "../../api/contract/common/expecting.ts";
 import type { Handlers } from "../../api/contract/contract.ts";
 import { type Asking } from "../../api/contract/contract.ts";
-import { expecting } from "../../api/contract/expecting.ts";
-import type { KeptVolume, NamespaceView } from "../../api/contract/namespace-views.ts";
 import { ApiError } from "../../api/contract/problem.ts";
+import type { KeptVolume, NamespaceView } from "../../api/contract/workloads/namespaces.ts";
 import type { Facts } from "../../api/views/views-of-state.ts";
 import { type ServiceKey, serviceKey } from "../../lib/index.ts";
 import { mountsOf } from "../../model/spec/index.ts";

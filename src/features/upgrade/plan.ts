@@ -1,4 +1,4 @@
-import type { Standing, Version } from "../../api/contract/questions.ts";
+import type { Standing, Version } from "../../api/contract/cluster/upgrade.ts";
 import { refuseOlderRules } from "./rules.ts";
 
 /** Without a standing where its daemon is older than upgrades, and nothing answers for it yet. */

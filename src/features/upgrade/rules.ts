@@ -1,4 +1,4 @@
-import type { Version } from "../../api/contract/questions.ts";
+import type { Version } from "../../api/contract/cluster/upgrade.ts";
 import { UpgradeError } from "./errors.ts";
 
 /** The rules in force are also the format of what is stored. */

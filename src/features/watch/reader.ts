@@ -1,6 +1,6 @@
-import { isCommonEvent } from "../../api/contract/event-routes.ts";
 import type { Topic } from "../../api/contract/index.ts";
-import { topics } from "../../api/contract/watch-routes.ts";
+import { isCommonEvent } from "../../api/contract/observability/events.ts";
+import { topics } from "../../api/contract/observability/watch.ts";
 import type { Reason } from "../alerts/index.ts";
 import type { Rows } from "./tables.ts";
 

@@ -4,7 +4,7 @@ import { createServer, type RequestListener } from "node:http";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import t, { type Test } from "tap";
-import { ApiClient } from "../../../src/api/client/client.ts";
+import { createApiClient } from "../../../src/api/client/io/create-client.ts";
 import { failoverTransport } from "../../../src/api/client/io/failover-transport.ts";
 import { socketTransport } from "../../../src/api/client/io/http-transport.ts";
 
@@ -32,7 +32,7 @@ async function machines(t: Test, ways: (RequestListener | undefined)[], patience
     t.teardown(() => server.close().closeAllConnections());
   }
   const named = hosts.map((name) => ({ name, open: () => socketTransport(name) }));
-  return { client: new ApiClient(failoverTransport(named, { patienceMs })), changes };
+  return { client: createApiClient(failoverTransport(named, { patienceMs })), changes };
 }
 
 t.test("a change goes to the first host that answers, and later ones stay with it", async (t) => {

@@ -2,7 +2,7 @@ import { once } from "node:events";
 import { createServer } from "node:net";
 import { join } from "node:path";
 import t, { type Test } from "tap";
-import { ApiClient } from "../../../src/api/client/client.ts";
+import { createApiClient } from "../../../src/api/client/io/create-client.ts";
 import { socketTransport } from "../../../src/api/client/io/http-transport.ts";
 import { answerText } from "../../../src/proxy/io/http1/answers.ts";
 import { shortDirectory } from "../../e2e/directory.ts";
@@ -13,7 +13,7 @@ async function askedOf(t: Test, answer: string) {
   await once(server.listen(path), "listening");
   t.teardown(() => server.close());
   const { signal } = new AbortController();
-  return await new ApiClient(socketTransport(path)).call("status", { signal });
+  return await createApiClient(socketTransport(path)).call("status", { signal });
 }
 
 t.test("a proxy that answers in its daemon's place is not taken for the daemon", async (t) => {

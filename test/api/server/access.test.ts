@@ -2,9 +2,9 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import t, { type Test } from "tap";
-import { ApiClient } from "../../../src/api/client/client.ts";
+import { createApiClient } from "../../../src/api/client/io/create-client.ts";
 import { tlsTransport } from "../../../src/api/client/io/http-transport.ts";
-import { ConsoleLink } from "../../../src/api/contract/console.ts";
+import { ConsoleLink } from "../../../src/api/contract/console/index.ts";
 import { ApiError, type Handlers } from "../../../src/api/contract/index.ts";
 import { startApiServer } from "../../../src/api/server/io/server.ts";
 import type { ApiAccess } from "../../../src/api/server/server.ts";
@@ -63,7 +63,7 @@ async function start(t: Test) {
     rmSync(directory, { recursive: true });
   });
   const edge = await startEdge(t, await credentialsOf("c1"), socketPath);
-  const client = new ApiClient(tlsTransport({ ...edge, tokenId: "a1", secret: "s" }));
+  const client = createApiClient(tlsTransport({ ...edge, tokenId: "a1", secret: "s" }));
   return { client, watching, ending, begun: begun.promise, server };
 }
 

@@ -4,7 +4,7 @@ import { createServer, type ServerResponse } from "node:http";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import t, { type Test } from "tap";
-import { ApiClient } from "../../../src/api/client/client.ts";
+import { createApiClient } from "../../../src/api/client/io/create-client.ts";
 import { socketTransport } from "../../../src/api/client/io/http-transport.ts";
 import type { EventsView, Handlers } from "../../../src/api/contract/index.ts";
 import { startApiServer } from "../../../src/api/server/io/server.ts";
@@ -167,7 +167,7 @@ async function startApi(t: Test, options: { hasQuorum?: boolean; bearer?: string
     await server[Symbol.asyncDispose]();
     rmSync(directory, { recursive: true });
   });
-  return { client: new ApiClient(socketTransport(socketPath)), socketPath, state };
+  return { client: createApiClient(socketTransport(socketPath)), socketPath, state };
 }
 
 t.test("a service is created, shown, scaled and removed", async (t) => {
@@ -530,7 +530,7 @@ t.test("without the token nothing is told", async (t) => {
 });
 
 t.test("nobody at the socket: says so", async (t) => {
-  const client = new ApiClient(socketTransport("/tmp/skein-no-such.sock"));
+  const client = createApiClient(socketTransport("/tmp/skein-no-such.sock"));
   await t.rejects(client.call("getService", { signal }), {
     code: "invalid",
     message: /needs params\.namespace/,
@@ -569,7 +569,7 @@ async function startWatched(t: Test, andThen: (response: ServerResponse) => void
     server.close();
     rmSync(directory, { recursive: true });
   });
-  return { client: new ApiClient(socketTransport(socketPath)), socketPath };
+  return { client: createApiClient(socketTransport(socketPath)), socketPath };
 }
 
 t.test("a request is known to have left while the answer is still awaited", async (t) => {

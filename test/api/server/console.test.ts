@@ -3,7 +3,7 @@ import { connect } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import t, { type Test } from "tap";
-import { ApiClient } from "../../../src/api/client/client.ts";
+import { createApiClient } from "../../../src/api/client/io/create-client.ts";
 import { socketTransport } from "../../../src/api/client/io/http-transport.ts";
 import {
   type ConsoleFrame,
@@ -11,7 +11,7 @@ import {
   type ConsoleRequest,
   decodeConsoleFrame,
   encodeConsoleFrame,
-} from "../../../src/api/contract/console.ts";
+} from "../../../src/api/contract/console/index.ts";
 import type { Handlers } from "../../../src/api/contract/index.ts";
 import { startApiServer } from "../../../src/api/server/io/server.ts";
 import { silentLogger, taskId } from "../../../src/lib/index.ts";
@@ -55,7 +55,7 @@ async function start(t: Test, refusal?: string) {
     await server[Symbol.asyncDispose]();
     rmSync(directory, { recursive: true });
   });
-  const client = new ApiClient(socketTransport(socketPath));
+  const client = createApiClient(socketTransport(socketPath));
   const openLink = async () => new ConsoleLink(await client.openConsole({ signal }), clock);
   return { socketPath, requests, client, openLink, server };
 }

@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import t from "tap";
-import { ApiClient } from "../../../src/api/client/client.ts";
+import { createApiClient } from "../../../src/api/client/io/create-client.ts";
 import { socketTransport } from "../../../src/api/client/io/http-transport.ts";
 import type { Handlers } from "../../../src/api/contract/index.ts";
 import { startApiServer } from "../../../src/api/server/io/server.ts";
@@ -32,7 +32,7 @@ t.test("a client that goes is no error of the daemon's, what breaks is one", asy
     await server[Symbol.asyncDispose]();
     rmSync(directory, { recursive: true });
   });
-  const client = new ApiClient(socketTransport(socketPath));
+  const client = createApiClient(socketTransport(socketPath));
   const leaving = new AbortController();
   const call = client.call("status", { signal: leaving.signal });
   await asked.promise;

@@ -1,7 +1,7 @@
 import { join } from "node:path";
 import { buffer } from "node:stream/consumers";
 import t from "tap";
-import { ApiClient } from "../../../src/api/client/client.ts";
+import { createApiClient } from "../../../src/api/client/io/create-client.ts";
 import { socketTransport } from "../../../src/api/client/io/http-transport.ts";
 import type { Handlers } from "../../../src/api/contract/index.ts";
 import { startApiServer } from "../../../src/api/server/io/server.ts";
@@ -14,7 +14,7 @@ await t.test("pieces go up and down, larger than any other request", async (t) =
   const socketPath = join(root, "api.sock");
   const handlers = contentHandlers(a.content) as Handlers;
   await using _server = await startApiServer({ handlers, content: a.content, socketPath, logger });
-  const client = new ApiClient(socketTransport(socketPath));
+  const client = createApiClient(socketTransport(socketPath));
   const large = Buffer.alloc(9 * 2 ** 20, "abc");
   for (const bytes of [large, Buffer.alloc(0)]) {
     const piece = pieceOf(bytes);

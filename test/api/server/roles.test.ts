@@ -1,6 +1,6 @@
 import t from "tap";
-import type { RouteName } from "../../../src/api/contract/endpoints.ts";
 import type { IntentView } from "../../../src/api/contract/index.ts";
+import type { RouteName } from "../../../src/api/contract/routes.ts";
 import { Guard } from "../../../src/api/server/rbac/guard.ts";
 import type { Facts } from "../../../src/api/views/views-of-state.ts";
 import { parseManifest } from "../../../src/compose/parse-manifest.ts";

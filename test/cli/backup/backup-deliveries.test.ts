@@ -1,6 +1,6 @@
 import { join } from "node:path";
 import t, { type Test } from "tap";
-import { ApiClient } from "../../../src/api/client/client.ts";
+import { createApiClient } from "../../../src/api/client/io/create-client.ts";
 import { socketTransport } from "../../../src/api/client/io/http-transport.ts";
 import type { Handlers } from "../../../src/api/contract/index.ts";
 import { startApiServer } from "../../../src/api/server/io/server.ts";
@@ -32,7 +32,7 @@ async function cluster(t: Test) {
   const server = await startApiServer({ handlers, content, socketPath, logger });
   t.teardown(async () => await server[Symbol.asyncDispose]());
   const notes: string[] = [];
-  const client = new ApiClient(socketTransport(socketPath));
+  const client = createApiClient(socketTransport(socketPath));
   return {
     ...members,
     services,

@@ -14,7 +14,8 @@ import {
 } from "node:fs";
 import { join } from "node:path";
 import t, { type Test } from "tap";
-import { ApiClient, type ApiTransport } from "../../../src/api/client/client.ts";
+import type { ApiTransport } from "../../../src/api/client/client.ts";
+import { createApiClient } from "../../../src/api/client/io/create-client.ts";
 import { backup, restore } from "../../../src/cli/commands/cluster/backup.ts";
 import type { Session } from "../../../src/cli/session/session.ts";
 import { serviceSpec, template } from "../../builders.ts";
@@ -45,7 +46,7 @@ function clusterWith(directory: string, given: Readonly<Record<string, unknown>>
     },
   };
   const session: Session = {
-    client: new ApiClient(transport),
+    client: createApiClient(transport),
     output: "table",
     environment: {},
     workingDirectory: directory,

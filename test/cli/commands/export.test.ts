@@ -1,5 +1,6 @@
 import t from "tap";
-import { ApiClient, type ApiTransport } from "../../../src/api/client/client.ts";
+import type { ApiTransport } from "../../../src/api/client/client.ts";
+import { createApiClient } from "../../../src/api/client/io/create-client.ts";
 import { exportManifest } from "../../../src/cli/commands/deploy/manifest.ts";
 import type { Session } from "../../../src/cli/session/session.ts";
 import type { ServiceSpec } from "../../../src/model/spec/index.ts";
@@ -29,7 +30,7 @@ function session(services: readonly ServiceSpec[]) {
     },
   };
   const made: Session = {
-    client: new ApiClient(transport),
+    client: createApiClient(transport),
     output: "table",
     environment: {},
     workingDirectory: "/",

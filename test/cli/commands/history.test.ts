@@ -1,5 +1,5 @@
 import t from "tap";
-import { ApiClient } from "../../../src/api/client/client.ts";
+import { createApiClient } from "../../../src/api/client/io/create-client.ts";
 import type { RevisionView } from "../../../src/api/contract/index.ts";
 import { history } from "../../../src/cli/commands/observe/planning.ts";
 import { quietSession, serviceView } from "../views.ts";
@@ -26,7 +26,7 @@ t.test("the history says which revision failed, and which was restored for that"
     revision({ revision: 2, image: "web:bad", hasFailed: true }),
     revision({}),
   ];
-  const client = new ApiClient({
+  const client = createApiClient({
     send: async ({ path }) => ({
       status: 200,
       lines: (async function* () {

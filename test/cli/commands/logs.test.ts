@@ -1,5 +1,5 @@
 import t from "tap";
-import { ApiClient } from "../../../src/api/client/client.ts";
+import { createApiClient } from "../../../src/api/client/io/create-client.ts";
 import type { LogEntry } from "../../../src/api/contract/index.ts";
 import { together } from "../../../src/cli/commands/logs/log-sources.ts";
 import { logs } from "../../../src/cli/commands/logs/logs.ts";
@@ -32,7 +32,7 @@ async function printedBy(
   let printed = "";
   let noted = "";
   let status = 0;
-  const client = new ApiClient({
+  const client = createApiClient({
     send: async ({ path }) => {
       const { pathname, searchParams } = new URL(path, "http://daemon");
       const wanted = searchParams.get("namespace");

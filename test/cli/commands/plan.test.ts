@@ -1,5 +1,5 @@
 import t from "tap";
-import { ApiClient } from "../../../src/api/client/client.ts";
+import { createApiClient } from "../../../src/api/client/io/create-client.ts";
 import type { WhatIfView } from "../../../src/api/contract/index.ts";
 import { plan } from "../../../src/cli/commands/deploy/plan.ts";
 import { quietSession } from "../views.ts";
@@ -10,7 +10,7 @@ async function planned(
   flags: { file?: string[]; kill?: string[] } = {},
 ) {
   const nothing = { changes: [], others: [], services: [], pending: [], isComplete: true };
-  const client = new ApiClient({
+  const client = createApiClient({
     send: async () => ({
       status: 200,
       lines: (async function* () {

@@ -1,5 +1,5 @@
 import t from "tap";
-import { ApiClient } from "../../../src/api/client/client.ts";
+import { createApiClient } from "../../../src/api/client/io/create-client.ts";
 import { recover } from "../../../src/cli/commands/cluster/recover.ts";
 import { quietSession } from "../views.ts";
 
@@ -9,7 +9,7 @@ async function printedOn({ isVoter }: { readonly isVoter: boolean }) {
     { id: "a", name: "n1", isSelf: false, isVoter: true, position: null },
     { id: "b", name: "n2", isSelf: true, isVoter, position: { index: 7, term: 1 } },
   ];
-  const client = new ApiClient({
+  const client = createApiClient({
     send: async () => ({
       status: 200,
       lines: (async function* () {

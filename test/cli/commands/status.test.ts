@@ -1,7 +1,7 @@
 import t from "tap";
-import { ApiClient } from "../../../src/api/client/client.ts";
-import { figuresSchema } from "../../../src/api/contract/figure-views.ts";
+import { createApiClient } from "../../../src/api/client/io/create-client.ts";
 import type { Attention } from "../../../src/api/contract/index.ts";
+import { figuresSchema } from "../../../src/api/contract/observability/metrics.ts";
 import { status } from "../../../src/cli/commands/observe/status.ts";
 import { quietSession, statusWith } from "../views.ts";
 
@@ -9,7 +9,7 @@ async function shown(overrides: object, rows: readonly object[] = []): Promise<s
   const view = { ...statusWith({ hasQuorum: true }), ...overrides };
   const figures = { time: new Date(0).toISOString(), rows, unreachable: [] };
   const answers: Record<string, object> = { "/v1/status": view, "/v1/figures": figures };
-  const client = new ApiClient({
+  const client = createApiClient({
     send: async ({ path }) => ({
       status: 200,
       lines: (async function* () {

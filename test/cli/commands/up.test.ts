@@ -1,5 +1,5 @@
 import t, { type Test } from "tap";
-import { ApiClient } from "../../../src/api/client/client.ts";
+import { createApiClient } from "../../../src/api/client/io/create-client.ts";
 import type { EventView, ServiceView, StatusView } from "../../../src/api/contract/index.ts";
 import { up } from "../../../src/cli/commands/deploy/up.ts";
 import { serviceSpec } from "../../builders.ts";
@@ -29,7 +29,7 @@ async function saidBy(
     "/v1/events": [{ events, unreachable: [], isCut: false }],
     "/v1/status": [{ ...status, closedPorts }],
   };
-  const client = new ApiClient({
+  const client = createApiClient({
     send: async ({ path }) => ({
       status: 200,
       lines: (async function* () {

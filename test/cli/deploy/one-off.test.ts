@@ -1,6 +1,7 @@
 import { Readable } from "node:stream";
 import t from "tap";
-import { ApiClient, type ApiTransport } from "../../../src/api/client/client.ts";
+import type { ApiTransport } from "../../../src/api/client/client.ts";
+import { createApiClient } from "../../../src/api/client/io/create-client.ts";
 import { ApiError } from "../../../src/api/contract/index.ts";
 import { once } from "../../../src/cli/commands/tasks/once.ts";
 import { run } from "../../../src/cli/commands/tasks/run.ts";
@@ -11,7 +12,7 @@ import { statusWith } from "../views.ts";
 
 function sessionIn(directory: string, send: ApiTransport["send"]): Session {
   return {
-    client: new ApiClient({ send }),
+    client: createApiClient({ send }),
     ...{ output: "table", environment: { HERE: "$x" }, namespace: undefined },
     workingDirectory: directory,
     ...{ print: () => undefined, note: () => undefined, setExitCode: () => undefined },

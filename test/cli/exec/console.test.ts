@@ -1,8 +1,8 @@
 import { createReadStream } from "node:fs";
 import { PassThrough } from "node:stream";
 import t from "tap";
-import { ApiClient } from "../../../src/api/client/client.ts";
-import type { ConsoleRequest } from "../../../src/api/contract/console.ts";
+import { createApiClient } from "../../../src/api/client/io/create-client.ts";
+import type { ConsoleRequest } from "../../../src/api/contract/console/index.ts";
 import { runConsole } from "../../../src/cli/exec/console.ts";
 import { nodeId, taskId } from "../../../src/lib/index.ts";
 import { memoryStreamPair } from "../../../src/transport/memory-stream.ts";
@@ -11,7 +11,7 @@ const { signal } = new AbortController();
 
 t.test("input that cannot be read ends the command and says why", async (t) => {
   const pair = memoryStreamPair(nodeId("client"), nodeId("n1"), async () => undefined);
-  const client = new ApiClient({
+  const client = createApiClient({
     send: () => Promise.reject(new Error("only the console is asked for")),
     openConsole: async () => pair.opener,
   });

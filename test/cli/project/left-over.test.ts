@@ -1,5 +1,6 @@
 import t, { type Test } from "tap";
-import { ApiClient } from "../../../src/api/client/client.ts";
+import type { ApiClient } from "../../../src/api/client/client.ts";
+import { createApiClient } from "../../../src/api/client/io/create-client.ts";
 import { plan } from "../../../src/cli/commands/deploy/plan.ts";
 import { up } from "../../../src/cli/commands/deploy/up.ts";
 import { noteLeftOver } from "../../../src/cli/project/left-over.ts";
@@ -13,7 +14,7 @@ services:
 
 /** What `skein up` and `skein plan` say beside their results where the daemon tells of these. */
 async function notesOf(t: Test, others: readonly string[], text = file) {
-  const client = new ApiClient({
+  const client = createApiClient({
     send: async ({ path }) => ({
       status: 200,
       lines: (async function* () {

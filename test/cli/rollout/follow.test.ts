@@ -1,5 +1,5 @@
 import t from "tap";
-import { ApiClient } from "../../../src/api/client/client.ts";
+import { createApiClient } from "../../../src/api/client/io/create-client.ts";
 import type {
   Change,
   EventsView,
@@ -61,7 +61,7 @@ function sessionWith(answers: Readonly<Record<string, readonly unknown[]>>): Ses
   let asked = 0;
   const { "/v1/status": statuses = [statusWith({ hasQuorum: true })], ...others } = answers;
   const left = new Map(Object.entries(others).map(([path, documents]) => [path, [...documents]]));
-  const client = new ApiClient({
+  const client = createApiClient({
     send: async ({ path }) => {
       const plain = path.replace(/\?.*$/, "");
       const isStream = plain.startsWith("/v1/watch/");

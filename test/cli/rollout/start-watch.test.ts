@@ -1,5 +1,5 @@
 import t from "tap";
-import { ApiClient } from "../../../src/api/client/client.ts";
+import { createApiClient } from "../../../src/api/client/io/create-client.ts";
 import type { Change, ServiceView, TaskView } from "../../../src/api/contract/index.ts";
 import { followRollout } from "../../../src/cli/rollout/follow.ts";
 import { serviceSpec } from "../../builders.ts";
@@ -19,7 +19,7 @@ async function follow(
 ) {
   let nowMs = 0;
   const notes: string[] = [];
-  const client = new ApiClient({
+  const client = createApiClient({
     send: async ({ path }) => ({
       status: 200,
       lines: (async function* () {

@@ -1,6 +1,6 @@
 import { Readable } from "node:stream";
 import t from "tap";
-import { ApiClient } from "../../../src/api/client/client.ts";
+import { createApiClient } from "../../../src/api/client/io/create-client.ts";
 import { findTask, splitTaskName } from "../../../src/cli/session/find-task.ts";
 import type { Session } from "../../../src/cli/session/session.ts";
 import { quietSession, serviceView, taskView } from "../views.ts";
@@ -15,7 +15,7 @@ function sessionWith(names: readonly string[]): Session {
       name: `${service}.${slot}`,
       status: "running",
     });
-  const client = new ApiClient({
+  const client = createApiClient({
     send: async ({ path }) => {
       const service = new URL(path, "http://skein").searchParams.get("service") ?? "";
       const answer = path.startsWith("/v1/services")
@@ -49,7 +49,7 @@ t.test("The name of a task", async (t) => {
   }
   t.strictSame(await splitTaskName(session, "My.App"), { service: "My.App", task: undefined });
   const refusing = quietSession(
-    new ApiClient({ send: () => Promise.reject(new Error("No namespace is called My.App.")) }),
+    createApiClient({ send: () => Promise.reject(new Error("No namespace is called My.App.")) }),
   );
   t.strictSame(await splitTaskName(refusing, "My.App/2"), { service: "My.App", task: "2" });
 });

@@ -5,7 +5,7 @@ import { createServer } from "node:http";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import t, { type Test } from "tap";
-import { ApiClient } from "../../../src/api/client/client.ts";
+import { createApiClient } from "../../../src/api/client/io/create-client.ts";
 import { socketTransport } from "../../../src/api/client/io/http-transport.ts";
 import { logs } from "../../../src/cli/commands/logs/logs.ts";
 import { events } from "../../../src/cli/commands/observe/events.ts";
@@ -47,7 +47,7 @@ async function sessionWith(
     server.close();
     rmSync(directory, { recursive: true });
   });
-  return { session: quietSession(new ApiClient(socketTransport(socketPath))), socketPath };
+  return { session: quietSession(createApiClient(socketTransport(socketPath))), socketPath };
 }
 
 async function failureOf(work: Promise<unknown>): Promise<unknown> {

@@ -1,5 +1,5 @@
 import t from "tap";
-import { ApiClient } from "../../../src/api/client/client.ts";
+import { createApiClient } from "../../../src/api/client/io/create-client.ts";
 import { listNamespaces } from "../../../src/cli/commands/cluster/namespace.ts";
 import { makeProgram } from "../../../src/cli/program.ts";
 import { manifestOptions } from "../../../src/cli/project/manifest-files.ts";
@@ -51,7 +51,7 @@ t.test("the names that the environment gives are held to the same rule", async (
 t.test("the list of namespaces can be of one, which has to be there", async (t) => {
   const amounts = { services: 1, tasks: 1, cpuMillis: 0, memoryBytes: 0, quota: {} };
   const views = ["shop", "staging"].map((namespace) => ({ namespace, ...amounts }));
-  const client = new ApiClient({
+  const client = createApiClient({
     send: async () => ({ status: 200, lines: ReadableStream.from([JSON.stringify(views)]) }),
   });
   const printed: string[] = [];

@@ -3,7 +3,7 @@ import { dirname, join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Test } from "tap";
 import { capture, DemoNode, skein } from "../../../scripts/demo/cluster.ts";
-import { ApiClient } from "../../../src/api/client/client.ts";
+import { createApiClient } from "../../../src/api/client/io/create-client.ts";
 import { socketTransport } from "../../../src/api/client/io/http-transport.ts";
 import type { Attention, StatusView } from "../../../src/api/contract/index.ts";
 import { Mirror } from "../../features/watch/mirror.ts";
@@ -169,7 +169,7 @@ export class Scene implements AsyncDisposable {
 
   /** Removes what was deployed, and waits until it has ended. */
   async clear(): Promise<void> {
-    const client = new ApiClient(socketTransport(this.node(1).socketPath));
+    const client = createApiClient(socketTransport(this.node(1).socketPath));
     const { signal } = this.#ending;
     for (const namespace of this.#namespaces) {
       await client.call("removeNamespace", { params: { namespace }, signal });
@@ -209,7 +209,7 @@ export class Scene implements AsyncDisposable {
 
   /** Also across a restart of the daemon. */
   async #watch({ socketPath }: DemoNode): Promise<void> {
-    const client = new ApiClient(socketTransport(socketPath));
+    const client = createApiClient(socketTransport(socketPath));
     const { signal } = this.#ending;
     while (!signal.aborted) {
       try {

@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import t from "tap";
 import { DemoNode } from "../../../scripts/demo/cluster.ts";
-import { ApiClient } from "../../../src/api/client/client.ts";
+import { createApiClient } from "../../../src/api/client/io/create-client.ts";
 import { socketTransport } from "../../../src/api/client/io/http-transport.ts";
 import type { EventView, TaskView } from "../../../src/api/contract/index.ts";
 import { docker, testImage } from "../../agent/runtime/docker-fixture.ts";
@@ -142,7 +142,7 @@ t.test("events of two daemons", { skip, timeout: 380_000 }, async (t) => {
 
   await t.test("following tells of what happens anywhere; a lost node is named", async (t) => {
     const ending = new AbortController();
-    const client = new ApiClient(socketTransport(n1.socketPath));
+    const client = createApiClient(socketTransport(n1.socketPath));
     const query = { object: "", reason: "", limit: 1_000, since: new Date().toISOString() };
     const told: EventView[] = [];
     const missing: string[] = [];

@@ -5,10 +5,10 @@ import { mock } from "node:test";
 import { setTimeout as sleep, setImmediate as turn } from "node:timers/promises";
 import t from "tap";
 import { Crowd } from "../../../scripts/bench/live/crowd.ts";
-import { ApiClient } from "../../../src/api/client/client.ts";
+import { createApiClient } from "../../../src/api/client/io/create-client.ts";
 import { socketTransport } from "../../../src/api/client/io/http-transport.ts";
 import type { Handlers, WatchDocument } from "../../../src/api/contract/index.ts";
-import { stalledReaderMs } from "../../../src/api/contract/watch-routes.ts";
+import { stalledReaderMs } from "../../../src/api/contract/observability/watch.ts";
 import { startApiServer } from "../../../src/api/server/io/server.ts";
 import { silentLogger } from "../../../src/lib/index.ts";
 import { Mirror } from "../../features/watch/mirror.ts";
@@ -39,7 +39,7 @@ t.test("a reader that takes nothing is cut off at the bound, and no sooner", asy
     },
   } as unknown as Handlers;
   await using _server = await startApiServer({ handlers, socketPath, logger: silentLogger });
-  const client = new ApiClient(socketTransport(socketPath));
+  const client = createApiClient(socketTransport(socketPath));
   await t.rejects(
     client
       .stream("watch", { query: { topics: "tasks,pods" }, signal })

@@ -3,7 +3,7 @@ import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import t, { type Test } from "tap";
-import { ApiClient } from "../../../src/api/client/client.ts";
+import { createApiClient } from "../../../src/api/client/io/create-client.ts";
 import { socketTransport } from "../../../src/api/client/io/http-transport.ts";
 import type { ServiceView } from "../../../src/api/contract/index.ts";
 import { notLong } from "../../long.ts";
@@ -43,7 +43,7 @@ async function start(t: Test) {
     join(sources, "app.c"),
   ]);
   await cluster.importImage(image, folder);
-  const api = new ApiClient(socketTransport(machines.pathOf(1, defaultSocket)));
+  const api = createApiClient(socketTransport(machines.pathOf(1, defaultSocket)));
   return {
     cluster,
     until: (name: string, holds: (service: ServiceView) => unknown) =>

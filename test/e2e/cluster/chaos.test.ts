@@ -4,7 +4,8 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import t, { type Test } from "tap";
 import { checkRegister, type Operation } from "../../../sim/raft/linearizability.ts";
-import { ApiClient } from "../../../src/api/client/client.ts";
+import type { ApiClient } from "../../../src/api/client/client.ts";
+import { createApiClient } from "../../../src/api/client/io/create-client.ts";
 import { socketTransport } from "../../../src/api/client/io/http-transport.ts";
 import { type Random, randomBelow, seededRandom } from "../../../src/lib/index.ts";
 import { isLong } from "../../long.ts";
@@ -45,9 +46,8 @@ class Registers {
   failed = 0;
 
   constructor(machines: Machines) {
-    this.#apis = numbers.map(
-      (number) =>
-        new ApiClient(socketTransport(join(machines.dataPath(number), "data/skein.sock"))),
+    this.#apis = numbers.map((number) =>
+      createApiClient(socketTransport(join(machines.dataPath(number), "data/skein.sock"))),
     );
   }
 

@@ -1,7 +1,7 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import t from "tap";
-import { ApiClient } from "../../../src/api/client/client.ts";
+import { createApiClient } from "../../../src/api/client/io/create-client.ts";
 import { socketTransport } from "../../../src/api/client/io/http-transport.ts";
 import type { DoctorView } from "../../../src/api/contract/index.ts";
 import { matchWhole } from "../../match-whole.ts";
@@ -28,8 +28,8 @@ t.test("a machine that can only dial out", { skip, timeout: 400_000 }, async (t)
   const start = (number: number, ...args: readonly string[]) =>
     machines.startDaemon(number, "--data-dir=/var/lib/skein/data", "--runtime=docker", ...args);
   const signal = AbortSignal.timeout(390_000);
-  const apis = numbers.map(
-    (number) => new ApiClient(socketTransport(join(machines.dataPath(number), "data/skein.sock"))),
+  const apis = numbers.map((number) =>
+    createApiClient(socketTransport(join(machines.dataPath(number), "data/skein.sock"))),
   );
   const inspect = (from: number, node: string) =>
     apis[from - 1]?.call("getNode", { params: { node }, signal });

@@ -2,7 +2,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import t from "tap";
-import { ApiClient } from "../../../src/api/client/client.ts";
+import { createApiClient } from "../../../src/api/client/io/create-client.ts";
 import { socketTransport } from "../../../src/api/client/io/http-transport.ts";
 import type { DoctorView, TaskView } from "../../../src/api/contract/index.ts";
 import { isLong } from "../../long.ts";
@@ -44,8 +44,8 @@ t.test("machines come, go and are looked after", { skip, timeout: 900_000 }, asy
   const start = (number: number, ...args: readonly string[]) =>
     machines.startDaemon(number, "--data-dir=/var/lib/skein/data", "--runtime=docker", ...args);
   /** Cheaper than a process each, where something is waited for. */
-  const apis = [...numbers, 4].map(
-    (number) => new ApiClient(socketTransport(join(machines.dataPath(number), "data/skein.sock"))),
+  const apis = [...numbers, 4].map((number) =>
+    createApiClient(socketTransport(join(machines.dataPath(number), "data/skein.sock"))),
   );
   const api = (number: number) => {
     const client = apis[number - 1];

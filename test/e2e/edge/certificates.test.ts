@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import t from "tap";
 import { DemoNode } from "../../../scripts/demo/cluster.ts";
-import { ApiClient } from "../../../src/api/client/client.ts";
+import { createApiClient } from "../../../src/api/client/io/create-client.ts";
 import { socketTransport } from "../../../src/api/client/io/http-transport.ts";
 import { mint } from "../../../src/features/certificates/io/mint.ts";
 import {
@@ -68,7 +68,7 @@ t.test("certificates", { skip: noPebble ?? false, timeout: 300_000 }, async (t) 
     return node;
   };
   const node = await start("n1");
-  const api = new ApiClient(socketTransport(node.socketPath));
+  const api = createApiClient(socketTransport(node.socketPath));
   const renew = (host: string) => api.call("renewCertificate", { body: { host }, signal });
   const problemOf = async (host: string) => {
     const look = async () =>

@@ -3,17 +3,13 @@ import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import t from "tap";
 import { capture, skein } from "../../../scripts/demo/cluster.ts";
-import { ApiClient } from "../../../src/api/client/client.ts";
+import { createApiClient } from "../../../src/api/client/io/create-client.ts";
 import { socketTransport, tlsTransport } from "../../../src/api/client/io/http-transport.ts";
-import { ConsoleLink, type ConsoleRequest } from "../../../src/api/contract/console.ts";
-import { routes } from "../../../src/api/contract/contract.ts";
-import {
-  endpointOf,
-  metricsPaths,
-  type RouteName,
-  routeNames,
-} from "../../../src/api/contract/endpoints.ts";
+import { ConsoleLink, type ConsoleRequest } from "../../../src/api/contract/console/index.ts";
+import { metricsPaths } from "../../../src/api/contract/http.ts";
 import type { CreatedToken, ServiceView } from "../../../src/api/contract/index.ts";
+import { endpoints, loadContract, routeNames } from "../../../src/api/contract/io/route-index.ts";
+import type { RouteName } from "../../../src/api/contract/routes.ts";
 import { codeOf, messageOf, taskId } from "../../../src/lib/index.ts";
 import { systemClock } from "../../../src/lib/io/system.ts";
 import { decodeToken } from "../../../src/transport/token.ts";
@@ -96,7 +92,7 @@ t.test("roles", { skip: await whyNoNode(), timeout: 400_000 }, async (t) => {
       await made("image", "--format={{.Repository}}:{{.Tag}}", `${shop}-*`);
     },
   };
-  const local = new ApiClient(socketTransport(node.socketPath));
+  const local = createApiClient(socketTransport(node.socketPath));
   const write = (name: string, content: string | object) => {
     const path = join(directory, name);
     writeFileSync(path, typeof content === "string" ? content : JSON.stringify(content));
@@ -156,7 +152,7 @@ t.test("roles", { skip: await whyNoNode(), timeout: 400_000 }, async (t) => {
     const transport = tlsTransport({ host: address, port: 7946, ...decodeToken(made.token) });
     const env = { SKEIN_HOST: address, SKEIN_TOKEN: made.token };
     const type = (...args: readonly string[]) => capture(skein, args, { env });
-    return { role, isKept, name, id: made.id, transport, client: new ApiClient(transport), type };
+    return { role, isKept, name, id: made.id, transport, client: createApiClient(transport), type };
   };
   const holders = await Promise.all([
     ...["viewer", "deploy"].flatMap((role) => [holderOf(role, true), holderOf(role, false)]),
@@ -171,7 +167,7 @@ t.test("roles", { skip: await whyNoNode(), timeout: 400_000 }, async (t) => {
     const over = new AbortController();
     const wanted = { ...request, signal: over.signal } as never;
     try {
-      if (!("stream" in routes[name]))
+      if (!(await loadContract(name)).stream)
         return { text: JSON.stringify(await client.call(name as "status", wanted)) };
       const documents: unknown[] = [];
       for await (const each of client.stream(name as "logs", wanted)) {
@@ -194,7 +190,7 @@ t.test("roles", { skip: await whyNoNode(), timeout: 400_000 }, async (t) => {
   async function faultsAt(holder: Holder, name: RouteName): Promise<string[]> {
     const trial = trials[name] as (typeof trials)["status"];
     if (trial === "admin") {
-      const { method, path } = endpointOf(name);
+      const { method, path } = endpoints[name];
       const { status } = await statusOf(holder, method, path, method === "GET" ? undefined : "{");
       const wanted = holder.role !== "admin" ? 403 : method === "GET" ? 200 : 400;
       return status === wanted ? [] : [`status ${status}`];

@@ -3,7 +3,7 @@ import { join } from "node:path";
 import t from "tap";
 import { DemoNode } from "../../../scripts/demo/cluster.ts";
 import { launchBrowser, startRelay, visit, whyNoBrowser } from "../../../scripts/page/browser.ts";
-import { ApiClient } from "../../../src/api/client/client.ts";
+import { createApiClient } from "../../../src/api/client/io/create-client.ts";
 import { socketTransport } from "../../../src/api/client/io/http-transport.ts";
 import type { ServiceView } from "../../../src/api/contract/index.ts";
 import { testImage } from "../../agent/runtime/docker-fixture.ts";
@@ -411,7 +411,7 @@ t.test("the page", { skip, timeout: 580_000 }, async (t) => {
     },
   );
 
-  const client = new ApiClient(socketTransport(n1.socketPath));
+  const client = createApiClient(socketTransport(n1.socketPath));
   const tokenOf = (role: "admin" | "viewer") =>
     client.call("createToken", {
       body: { role, ttlMs: 3_600_000 },

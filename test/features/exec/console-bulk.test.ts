@@ -1,6 +1,6 @@
 import t from "tap";
 import { MemoryMachine, MemoryRuntime } from "../../../src/agent/runtime/index.ts";
-import { ConsoleLink, consoleChunks } from "../../../src/api/contract/console.ts";
+import { ConsoleLink, consoleChunks } from "../../../src/api/contract/console/index.ts";
 import { Consoles } from "../../../src/features/exec/io/consoles.ts";
 import { Cell, nodeId, silentLogger, whenCell } from "../../../src/lib/index.ts";
 import { systemClock as clock } from "../../../src/lib/io/system.ts";

@@ -11,7 +11,7 @@ import {
   type ConsolePort,
   type ConsoleRequest,
   type ConsoleStream,
-} from "../../../src/api/contract/console.ts";
+} from "../../../src/api/contract/console/index.ts";
 import { Consoles } from "../../../src/features/exec/io/consoles.ts";
 import { Cell, nodeId, silentLogger } from "../../../src/lib/index.ts";
 import { systemClock as clock } from "../../../src/lib/io/system.ts";

@@ -1,5 +1,5 @@
 import t from "tap";
-import { ApiClient } from "../../../src/api/client/client.ts";
+import { createApiClient } from "../../../src/api/client/io/create-client.ts";
 import type { ServiceView, TaskView } from "../../../src/api/contract/index.ts";
 import { StallWatch } from "../../../src/features/services/io/rollout/stall-watch.ts";
 import { serviceSpec, template } from "../../builders.ts";
@@ -8,7 +8,7 @@ import { quietSession, serviceView, taskView } from "../../cli/views.ts";
 /** A watch over these tasks, looked at every second of a clock that is turned. */
 function watching(tasks: readonly TaskView[]) {
   let nowMs = 0;
-  const client = new ApiClient({
+  const client = createApiClient({
     send: async () => ({
       status: 200,
       lines: (async function* () {

@@ -6,10 +6,11 @@ import { join } from "node:path";
 import { Readable } from "node:stream";
 import { text } from "node:stream/consumers";
 import t from "tap";
-import { ApiClient } from "../../../src/api/client/client.ts";
+import { createApiClient } from "../../../src/api/client/io/create-client.ts";
 import { socketTransport } from "../../../src/api/client/io/http-transport.ts";
-import { endpointOf, type RouteName } from "../../../src/api/contract/endpoints.ts";
 import type { Handlers } from "../../../src/api/contract/index.ts";
+import { endpoints } from "../../../src/api/contract/io/route-index.ts";
+import type { RouteName } from "../../../src/api/contract/routes.ts";
 import { startApiServer } from "../../../src/api/server/io/server.ts";
 import { fittedToRules } from "../../../src/features/services/half-upgraded.ts";
 import { fittedToDaemon } from "../../../src/features/services/io/deploy/first-daemons.ts";
@@ -64,7 +65,7 @@ t.test("so does a daemon of version 0.1", async (t) => {
   const sessionWith = (version: string) => {
     const answer = JSON.stringify({ ...statusWith({ hasQuorum: true }), version });
     const send = async () => ({ status: 200, lines: Readable.from([answer]) });
-    return quietSession(new ApiClient({ send }), { note: (line) => notes.push(line) });
+    return quietSession(createApiClient({ send }), { note: (line) => notes.push(line) });
   };
   t.strictSame(await fittedToDaemon(sessionWith("0.10.0"), named), named);
   t.strictSame(await fittedToDaemon(sessionWith("0.1.0"), named), servicesOf(""));
@@ -95,7 +96,7 @@ t.test("a client of version 0.1 is shown no field that it would refuse", async (
   await using _server = await startApiServer({ handlers, socketPath, logger: silentLogger });
   const known = web("x-healthcheck: {http: ':80/'}\ndeploy: {update_config: {order: stop-first}}");
   const ask = async (route: RouteName) => {
-    const path = endpointOf(route).path.replaceAll(":", "");
+    const path = endpoints[route].path.replaceAll(":", "");
     const [response] = await once(get({ socketPath, path }), "response");
     return JSON.parse(await text(response));
   };
@@ -105,7 +106,7 @@ t.test("a client of version 0.1 is shown no field that it would refuse", async (
   t.strictSame(await ask("backup"), { services });
   services.push(spec);
   t.match(await ask("backup"), { detail: /default\/web .* Upgrade this client/ });
-  const client = new ApiClient(socketTransport(socketPath));
+  const client = createApiClient(socketTransport(socketPath));
   const [whole] = await client.call("listServices", { signal: new AbortController().signal });
   t.strictSame(whole?.spec, spec);
 });

@@ -1,5 +1,5 @@
 import t from "tap";
-import type { Question, Standing } from "../../../src/api/contract/questions.ts";
+import type { Question, Standing } from "../../../src/api/contract/cluster/upgrade.ts";
 import { upgrade } from "../../../src/cli/commands/cluster/upgrade.ts";
 import type { Session } from "../../../src/cli/session/session.ts";
 import { nodeDetail, quietSession, statusWith } from "../../cli/views.ts";

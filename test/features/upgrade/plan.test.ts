@@ -1,6 +1,6 @@
 import t from "tap";
 import { root } from "../../../scripts/run.ts";
-import type { Standing } from "../../../src/api/contract/questions.ts";
+import type { Standing } from "../../../src/api/contract/cluster/upgrade.ts";
 import {
   inTurn,
   type Machine,

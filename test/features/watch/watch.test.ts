@@ -1,6 +1,9 @@
 import t from "tap";
 import type { EventView, WatchDocument } from "../../../src/api/contract/index.ts";
-import { liveTaskSchema, watchDocumentSchema } from "../../../src/api/contract/watch-views.ts";
+import {
+  liveTaskSchema,
+  watchDocumentSchema,
+} from "../../../src/api/contract/observability/watch.ts";
 import { type Facts, taskViews } from "../../../src/api/views/views-of-state.ts";
 import { signOfLifeMs } from "../../../src/features/watch/feed.ts";
 import { keptMs, Live } from "../../../src/features/watch/live.ts";

@@ -9,7 +9,7 @@ import { gunzipSync } from "node:zlib";
 import t, { type Test } from "tap";
 import { WebSocket } from "ws";
 import { socketTransport } from "../../../src/api/client/io/http-transport.ts";
-import { decodeConsoleFrame, encodeConsoleFrame } from "../../../src/api/contract/console.ts";
+import { decodeConsoleFrame, encodeConsoleFrame } from "../../../src/api/contract/console/index.ts";
 import type { Handlers } from "../../../src/api/contract/index.ts";
 import { startApiServer } from "../../../src/api/server/io/server.ts";
 import type { Surroundings } from "../../../src/api/server/rbac/guard.ts";

@@ -1,5 +1,5 @@
 import { codeOf, messageOf } from "../../../lib/index.ts";
-import { endpointOf } from "../../contract/endpoints.ts";
+import { endpoints } from "../../contract/io/route-index.ts";
 import { problemStatus } from "../../contract/problem.ts";
 import type { HttpTransport } from "./http-transport.ts";
 import { TransportError } from "./transport-error.ts";
@@ -85,7 +85,7 @@ async function probe(
   const late = AbortSignal.timeout(patienceMs);
   try {
     const { status, lines } = await transport.send({
-      ...endpointOf("whoami"),
+      ...endpoints.whoami,
       body: undefined,
       signal: AbortSignal.any([signal, late]),
       onSent: () => undefined,

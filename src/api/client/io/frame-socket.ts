@@ -1,8 +1,8 @@
 import type { Duplex } from "node:stream";
 import { encodeFrame, type FrameFormat, FrameReader } from "../../../lib/frames.ts";
 import { messageOf } from "../../../lib/index.ts";
-import type { ConsoleStream } from "../../contract/console-link.ts";
-import { maxConsoleFrameBytes } from "../../contract/endpoints.ts";
+import type { ConsoleStream } from "../../contract/console/link.ts";
+import { maxConsoleFrameBytes } from "../../contract/http.ts";
 import { ApiError } from "../../contract/problem.ts";
 import { TransportError } from "./transport-error.ts";
 

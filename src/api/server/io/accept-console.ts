@@ -1,8 +1,8 @@
 import type { IncomingMessage } from "node:http";
 import type { Duplex } from "node:stream";
 import { FrameSocket } from "../../client/io/frame-socket.ts";
-import type { ConsoleStream } from "../../contract/console-link.ts";
-import { consolePath, consoleProtocol } from "../../contract/endpoints.ts";
+import type { ConsoleStream } from "../../contract/console/link.ts";
+import { consolePath, consoleProtocol } from "../../contract/http.ts";
 import { type ProblemCode, problemOf, problemStatus } from "../../contract/problem.ts";
 
 /** Programs ask for our own protocol; browsers can ask for a WebSocket only. */

@@ -3,8 +3,8 @@ import type { IncomingMessage } from "node:http";
 import type { Duplex } from "node:stream";
 import { type WebSocket, WebSocketServer } from "ws";
 import { consoleSubprotocol } from "../../contract/browser-session.ts";
-import type { ConsoleStream } from "../../contract/console-link.ts";
-import { maxConsoleFrameBytes } from "../../contract/endpoints.ts";
+import type { ConsoleStream } from "../../contract/console/link.ts";
+import { maxConsoleFrameBytes } from "../../contract/http.ts";
 
 /** So many frames may wait for their reader before the connection is read no further. */
 const maxUnread = 16;

@@ -1,7 +1,7 @@
 import type { IncomingMessage } from "node:http";
 import type { Socket } from "node:net";
 import { type Asked, authorOf, type Grant } from "../../../model/state/index.ts";
-import { roleHeader } from "../../contract/endpoints.ts";
+import { roleHeader } from "../../contract/http.ts";
 import { ApiError } from "../../contract/problem.ts";
 import type { ApiAccess, TokenUse } from "../access.ts";
 import type { Guard, Surroundings } from "../rbac/guard.ts";

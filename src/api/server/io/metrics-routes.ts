@@ -1,5 +1,5 @@
 import type { FastifyInstance } from "fastify";
-import { metricsPaths } from "../../contract/endpoints.ts";
+import { metricsPaths } from "../../contract/http.ts";
 import type { LifeOf } from "./console-upgrade.ts";
 
 /** What Prometheus is told, in its own formats. */

@@ -3,7 +3,7 @@ import type { FastifyInstance } from "fastify";
 import { z } from "zod";
 import { digestSchema } from "../../../lib/piece.ts";
 import type { Content } from "../../../transport/blobs/index.ts";
-import { piecesPath } from "../../contract/endpoints.ts";
+import { piecesPath } from "../../contract/http.ts";
 import type { LifeOf } from "./console-upgrade.ts";
 
 const params = z.object({ digest: digestSchema });

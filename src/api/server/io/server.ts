@@ -2,19 +2,15 @@ import { rm } from "node:fs/promises";
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { Readable } from "node:stream";
 import { setTimeout as sleep } from "node:timers/promises";
-import fastify, { type FastifyInstance, type FastifyReply, type FastifyRequest } from "fastify";
+import fastify, { type FastifyInstance, type FastifyReply } from "fastify";
 import { z } from "zod";
 import { type Clock, codeOf, type Logger, messageOf } from "../../../lib/index.ts";
 import { listenPrivately } from "../../../lib/io/private-socket.ts";
 import { longestTimerMs } from "../../../lib/io/system.ts";
 import type { Content } from "../../../transport/blobs/index.ts";
-import { type Handlers, routes } from "../../contract/contract.ts";
-import {
-  endpointOf,
-  maxRequestBytes,
-  type RouteName,
-  routeNames,
-} from "../../contract/endpoints.ts";
+import type { Handlers } from "../../contract/contract.ts";
+import { maxRequestBytes } from "../../contract/http.ts";
+import { endpoints, loadContract, routeNames } from "../../contract/io/route-index.ts";
 import {
   ApiError,
   isProblemCode,
@@ -22,6 +18,7 @@ import {
   problemOf,
   problemStatus,
 } from "../../contract/problem.ts";
+import type { RouteName } from "../../contract/routes.ts";
 import { validationText } from "../../contract/validation-text.ts";
 import type { ApiAccess } from "../access.ts";
 import { forFirstClients } from "../first-clients.ts";
@@ -173,18 +170,18 @@ function addRoute(
     lifeOf,
   }: { readonly handlers: Handlers; readonly gate: Gate; readonly lifeOf: LifeOf },
 ): void {
-  const route = routes[name];
-  const { method, path } = endpointOf(name);
+  const { method, path } = endpoints[name];
   app.route({
     method,
     url: path,
     config: { way: name },
     handler: async (request, reply) => {
       const signal = lifeOf(request.raw, reply.raw);
+      const route = await loadContract(name);
       const checked = {
-        params: route.params.parse(request.params),
-        query: route.query.parse(request.query),
-        body: bodyOf(route.body, request),
+        params: route.params?.parse(request.params) ?? {},
+        query: route.query?.parse(request.query) ?? {},
+        body: route.body?.parse(request.body),
         ...gate.whoAsks(request.raw),
         signal,
       };
@@ -194,7 +191,7 @@ function addRoute(
       // The table ties each name to its own request type, which a loop over names cannot see.
       const handler = own[name] as unknown as (request: typeof checked) => unknown;
       const guard = await gate.guardOf(request.raw);
-      if (!("stream" in route)) {
+      if (!route.stream) {
         const answer = async () => await (guard?.call(name, checked, handler) ?? handler(checked));
         return await orEnded(answer, signal);
       }
@@ -202,7 +199,7 @@ function addRoute(
         handler(checked)) as AsyncIterable<unknown>;
       reply.type("application/x-ndjson");
       const all = linesOf(documents, signal);
-      const lines = "stalledMs" in route ? unlessStalled(all, reply.raw, route.stalledMs) : all;
+      const lines = route.stalledMs ? unlessStalled(all, reply.raw, route.stalledMs) : all;
       return Readable.from(lines, { objectMode: false, highWaterMark: 64 * 1024 });
     },
   });
@@ -219,10 +216,6 @@ async function orEnded<Result>(work: () => Promise<Result>, signal: AbortSignal)
 
 function refuseSchemas(): never {
   throw new Error("Routes are checked by the contract's schemas, not by those of the server.");
-}
-
-function bodyOf(schema: z.ZodType | undefined, request: FastifyRequest): unknown {
-  return schema === undefined ? undefined : schema.parse(request.body);
 }
 
 /** The last line is a problem where the stream was ended on purpose: no status can tell any more. */

@@ -1,17 +1,19 @@
 import type { z } from "zod";
 import { serviceSpecSchema, taskTemplateSchema } from "../../../model/spec/service-spec.ts";
-import { answers } from "../../contract/answers.ts";
-import { attentionSchema } from "../../contract/attention-views.ts";
-import { appliedSchema, decidedSchema } from "../../contract/change-views.ts";
-import { statusViewSchema } from "../../contract/cluster-views.ts";
-import { routes } from "../../contract/contract.ts";
-import { endpointOf, type RouteName, routeNames } from "../../contract/endpoints.ts";
-import { eventViewSchema } from "../../contract/event-views.ts";
-import { nodeDetailSchema, nodeViewSchema } from "../../contract/node-views.ts";
+import { statusViewSchema } from "../../contract/cluster/cluster.ts";
+import { nodeDetailSchema, nodeViewSchema } from "../../contract/cluster/nodes.ts";
+import { appliedSchema, decidedSchema } from "../../contract/common/changes.ts";
+import { endpoints, loadContract, routeNames } from "../../contract/io/route-index.ts";
+import { certificateViewSchema } from "../../contract/network/certificates.ts";
+import { attentionSchema } from "../../contract/observability/alerts.ts";
+import { eventViewSchema } from "../../contract/observability/events.ts";
+import { logEntrySchema } from "../../contract/observability/logs.ts";
+import { watchDocumentSchema } from "../../contract/observability/watch.ts";
 import { problemStatus } from "../../contract/problem.ts";
-import { serviceViewSchema } from "../../contract/service-views.ts";
-import { logEntrySchema, taskViewSchema } from "../../contract/task-views.ts";
-import { watchDocumentSchema } from "../../contract/watch-views.ts";
+import type { RouteName } from "../../contract/routes.ts";
+import { namespaceViewSchema } from "../../contract/workloads/namespaces.ts";
+import { serviceViewSchema } from "../../contract/workloads/services.ts";
+import { taskViewSchema } from "../../contract/workloads/tasks.ts";
 import { type DoorName, doors, permissions } from "../rbac/permissions.ts";
 import { Components, jsonSchemaOf, pascalCase, refTo, type Schema } from "./components.ts";
 import { doorOperations } from "./doors.ts";
@@ -31,6 +33,9 @@ const named: Readonly<Record<string, z.ZodType>> = {
   WatchDocument: watchDocumentSchema,
   Applied: appliedSchema,
   Decided: decidedSchema,
+  // The library exports these as type names, so they must not depend on the order of routes.
+  ListNamespacesAnswer: namespaceViewSchema,
+  ListRoutesAnswerCertificate: certificateViewSchema,
 };
 
 const problemSchema: Schema = {
@@ -49,6 +54,7 @@ const problemSchema: Schema = {
 /** One route in JSON Schema. */
 export type RouteShape = {
   readonly name: RouteName;
+  readonly summary: string;
   readonly params: Schema;
   readonly query: Schema;
   readonly body: Schema | undefined;
@@ -75,14 +81,15 @@ export async function describeRoutes(): Promise<{
 }
 
 async function shapeOf(name: RouteName): Promise<RouteShape> {
-  const route = routes[name];
+  const route = await loadContract(name);
   return {
     name,
-    params: jsonSchemaOf(route.params),
-    query: jsonSchemaOf(route.query),
+    summary: route.summary,
+    params: route.params ? jsonSchemaOf(route.params) : {},
+    query: route.query ? jsonSchemaOf(route.query) : {},
     body: route.body && jsonSchemaOf(route.body),
-    answer: jsonSchemaOf(await answers[name]()),
-    isStream: "stream" in route,
+    answer: jsonSchemaOf(route.response),
+    isStream: route.stream === true,
   };
 }
 
@@ -99,7 +106,7 @@ export async function openApiDocument(version: string) {
     };
   };
   for (const shape of shapes) {
-    const { method, path } = endpointOf(shape.name);
+    const { method, path } = endpoints[shape.name];
     add(method, path.replace(/:(\w+)/g, "{$1}"), operationOf(shape));
   }
   for (const [name, { method, path, operation }] of Object.entries(doorOperations)) {
@@ -133,7 +140,15 @@ export async function openApiDocument(version: string) {
 
 type Operation = { readonly responses?: object; readonly [key: string]: unknown };
 
-function operationOf({ name, params, query, body, answer, isStream }: RouteShape): Operation {
+function operationOf({
+  name,
+  summary,
+  params,
+  query,
+  body,
+  answer,
+  isStream,
+}: RouteShape): Operation {
   const parameters = [...parametersOf(params, "path"), ...parametersOf(query, "query")];
   const answered = isStream
     ? {
@@ -144,6 +159,7 @@ function operationOf({ name, params, query, body, answer, isStream }: RouteShape
   const mayQueue = query.properties?.["queue"] !== undefined;
   return {
     operationId: name,
+    summary,
     "x-role": permissions[name].role,
     ...(parameters.length > 0 && { parameters }),
     ...(body && {

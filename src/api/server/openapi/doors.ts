@@ -1,4 +1,4 @@
-import { consolePath, consoleProtocol, piecesPath } from "../../contract/endpoints.ts";
+import { consolePath, consoleProtocol, piecesPath } from "../../contract/http.ts";
 import type { DoorName } from "../rbac/permissions.ts";
 
 type Door = { readonly method: string; readonly path: string; readonly operation: object };

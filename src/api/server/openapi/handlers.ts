@@ -1,5 +1,5 @@
-import type { RouteResponse } from "../../contract/answers.ts";
 import type { Handlers } from "../../contract/contract.ts";
+import type { RouteResponse } from "../../contract/routes.ts";
 
 /** The document is made when it is first asked for: that takes every schema, and most daemons never are. */
 export function openApiHandlers(backend: {

@@ -1,10 +1,10 @@
 import { codeOf, messageOf, type TaskId } from "../../../lib/index.ts";
 import { type Grant, roles } from "../../../model/state/index.ts";
-import type { AuditRecord } from "../../contract/audit-views.ts";
+import type { IntentView } from "../../contract/cluster/offline-queue.ts";
 import type { RouteRequest } from "../../contract/contract.ts";
-import type { RouteName } from "../../contract/endpoints.ts";
-import type { IntentView } from "../../contract/intent-views.ts";
+import type { AuditRecord } from "../../contract/observability/audit.ts";
 import { ApiError, isProblemCode } from "../../contract/problem.ts";
+import type { RouteName } from "../../contract/routes.ts";
 import type { Facts } from "../../views/views-of-state.ts";
 import { checkEntry } from "./deployable.ts";
 import { type Around, type DoorName, doors, permissions } from "./permissions.ts";

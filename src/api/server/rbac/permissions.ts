@@ -1,9 +1,8 @@
 import { imagesOf } from "../../../model/state/index.ts";
-import type { RouteResponse } from "../../contract/answers.ts";
+import type { IntentView } from "../../contract/cluster/offline-queue.ts";
+import { listOf } from "../../contract/common/queries.ts";
 import type { RouteRequest } from "../../contract/contract.ts";
-import type { RouteName } from "../../contract/endpoints.ts";
-import { listOf } from "../../contract/event-routes.ts";
-import type { IntentView } from "../../contract/intent-views.ts";
+import type { RouteName, RouteResponse } from "../../contract/routes.ts";
 import { checkOwn, checkPromotion, checkRollback, checkSpec, checkValue } from "./deployable.ts";
 import { Refusal, type Scope } from "./scope.ts";
 import * as shown from "./shown.ts";

@@ -1,6 +1,6 @@
 import { clusterText } from "../../../api/client/right-cluster.ts";
+import { startWithinMs, watchMaxMs } from "../../../api/contract/cluster/upgrade.ts";
 import type { NodeView } from "../../../api/contract/index.ts";
-import { startWithinMs, watchMaxMs } from "../../../api/contract/questions.ts";
 import {
   inTurn,
   leftBehind,

@@ -1,6 +1,6 @@
 import { posix } from "node:path";
 import { buffer } from "node:stream/consumers";
-import { pathFactsSchema } from "../../../api/contract/console.ts";
+import { pathFactsSchema } from "../../../api/contract/console/index.ts";
 import type { TaskView } from "../../../api/contract/index.ts";
 import { taskId } from "../../../lib/index.ts";
 import type { Session } from "../../session/session.ts";

@@ -1,5 +1,5 @@
+import { listOf } from "../../../api/contract/common/queries.ts";
 import type { RouteRequest } from "../../../api/contract/contract.ts";
-import { listOf } from "../../../api/contract/event-routes.ts";
 import type { AuditRecord, AuditView } from "../../../api/contract/index.ts";
 import { timeText } from "../../../lib/time-text.ts";
 import { msOf } from "../../events/event-handlers.ts";

@@ -1,6 +1,5 @@
 import type { Handlers } from "../../../api/contract/contract.ts";
-import type { Target } from "../../../api/contract/network-routes.ts";
-import type { NetworkView, ReachView } from "../../../api/contract/network-views.ts";
+import type { NetworkView, ReachView, Target } from "../../../api/contract/network/connectivity.ts";
 import { ApiError } from "../../../api/contract/problem.ts";
 import type { Facts } from "../../../api/views/views-of-state.ts";
 import { type ServiceKey, serviceKey, splitServiceKey } from "../../../lib/index.ts";

@@ -8,7 +8,7 @@ import {
   type ConsoleTiming,
   consoleChunks,
   consoleTiming,
-} from "../../../api/contract/console.ts";
+} from "../../../api/contract/console/index.ts";
 import { ApiError } from "../../../api/contract/index.ts";
 import {
   type Clock,

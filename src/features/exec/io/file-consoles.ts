@@ -1,6 +1,6 @@
 import { PassThrough } from "node:stream";
 import type { ContainerConsole, ContainerFiles } from "../../../agent/runtime/index.ts";
-import type { ConsoleRequest } from "../../../api/contract/console.ts";
+import type { ConsoleRequest } from "../../../api/contract/console/index.ts";
 import { byteConsole } from "./byte-console.ts";
 
 /** The files of a container as a console: what is read is its output, what is written its input. */

@@ -4,7 +4,7 @@ import {
   type ContainerRuntime,
   containerLabels,
 } from "../../../agent/runtime/index.ts";
-import type { ConsoleRequest } from "../../../api/contract/console.ts";
+import type { ConsoleRequest } from "../../../api/contract/console/index.ts";
 import { ApiError } from "../../../api/contract/index.ts";
 import {
   codeOf,

@@ -1,11 +1,14 @@
-import { type DeliveryCheck, deliveryCheckSchema } from "../../../api/contract/delivery-routes.ts";
-import { obstaclesSchema } from "../../../api/contract/delivery-views.ts";
 import type {
   CheckedDelivery,
   DeliveriesView,
   Handlers,
   Obstacles,
 } from "../../../api/contract/index.ts";
+import {
+  type DeliveryCheck,
+  deliveryCheckSchema,
+  obstaclesSchema,
+} from "../../../api/contract/storage/file-sync.ts";
 import { messageOf, type NodeId, type ReadableCell } from "../../../lib/index.ts";
 import { mountsOf } from "../../../model/spec/index.ts";
 import { type ClusterState, templateOf } from "../../../model/state/index.ts";

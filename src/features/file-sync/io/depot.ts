@@ -1,5 +1,5 @@
 import { containerLabels, type Volume, type VolumeStore } from "../../../agent/runtime/index.ts";
-import type { DeliveryCheck } from "../../../api/contract/delivery-routes.ts";
+import type { DeliveryCheck } from "../../../api/contract/storage/file-sync.ts";
 import type { Piece } from "../../../lib/piece.ts";
 import { Slots } from "../../../lib/slots.ts";
 import type { Content } from "../../../transport/blobs/index.ts";

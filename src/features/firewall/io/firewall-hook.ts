@@ -1,8 +1,8 @@
 import { execFile } from "node:child_process";
 import { existsSync } from "node:fs";
 import { z } from "zod";
-import { openPortSchema } from "../../../api/contract/firewall-views.ts";
 import type { OpenPort } from "../../../api/contract/index.ts";
+import { openPortSchema } from "../../../api/contract/network/firewall.ts";
 import { sameValue } from "../../../model/state/index.ts";
 import { readWhole, writeSecretFile } from "../../../transport/io/secret-file.ts";
 

@@ -1,6 +1,6 @@
 import type { SupplyHandlers } from "../../../api/contract/contract.ts";
-import type { imageRoutes } from "../../../api/contract/image-routes.ts";
 import { ApiError } from "../../../api/contract/index.ts";
+import type { RouteName } from "../../../api/contract/routes.ts";
 import { codeOf } from "../../../lib/index.ts";
 import { runsOn } from "../../../model/spec/images/platform.ts";
 import { isPinned, pinnedByContent, withoutPin } from "../../../model/spec/index.ts";
@@ -15,7 +15,7 @@ const pushMs = 6 * 3_600_000;
 /** Before each new try at a machine whose line has broken. */
 const retriesMs = [1_000, 2_000, 4_000, 8_000, 16_000, 30_000];
 
-export function imageHandlers(parts: ImageParts): Pick<SupplyHandlers, keyof typeof imageRoutes> {
+export function imageHandlers(parts: ImageParts): Pick<SupplyHandlers, RouteName<"images">> {
   const { state, peers, own, registries } = parts;
   const copiesOf = async (
     kind: "list" | "unused" | "prune",

@@ -1,5 +1,5 @@
 import { z } from "zod";
-import { imageCopySchema, imageTransferSchema } from "../../../api/contract/image-views.ts";
+import { imageCopySchema, imageTransferSchema } from "../../../api/contract/storage/images.ts";
 import { CodedError, messageOf, type NodeId, type ReadableCell } from "../../../lib/index.ts";
 import { timeoutSignal } from "../../../lib/io/system.ts";
 import { fingerprintIn } from "../../../model/spec/index.ts";

@@ -5,7 +5,7 @@ import {
   type Parcel,
   type Question,
   type Standing,
-} from "../../../api/contract/questions.ts";
+} from "../../../api/contract/cluster/upgrade.ts";
 import { refuseOlderRules, UpgradeError } from "../index.ts";
 import { replaceFile } from "./durable.ts";
 import { manifestIn, pinnedNode } from "./package.ts";

@@ -1,4 +1,4 @@
-import type { Trial } from "../../../api/contract/questions.ts";
+import type { Trial } from "../../../api/contract/cluster/upgrade.ts";
 import { type Cell, messageOf, type ReadableCell, whenCell } from "../../../lib/index.ts";
 import { rulesOf } from "../../../model/state/index.ts";
 import type { NodeContext } from "../../../node/context.ts";

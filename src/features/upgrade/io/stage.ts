@@ -12,7 +12,7 @@ import {
   writeFile,
 } from "node:fs/promises";
 import { dirname, join } from "node:path";
-import type { Parcel } from "../../../api/contract/questions.ts";
+import type { Parcel } from "../../../api/contract/cluster/upgrade.ts";
 import { messageOf } from "../../../lib/index.ts";
 import type { Bytes, Piece } from "../../../lib/piece.ts";
 import { UpgradeError } from "../index.ts";

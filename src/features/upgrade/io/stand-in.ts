@@ -1,6 +1,6 @@
 import { join, resolve } from "node:path";
 import { buffer } from "node:stream/consumers";
-import { questionSchema } from "../../../api/contract/questions.ts";
+import { questionSchema } from "../../../api/contract/cluster/upgrade.ts";
 import { messageOf } from "../../../lib/index.ts";
 import { Desk } from "./desk.ts";
 import { become } from "./launch.ts";

@@ -1,10 +1,10 @@
-import type { UpgradeHandlers } from "../../../api/contract/contract.ts";
 import {
   type Question,
   questionSchema,
   type Standing,
   standingSchema,
-} from "../../../api/contract/questions.ts";
+} from "../../../api/contract/cluster/upgrade.ts";
+import type { UpgradeHandlers } from "../../../api/contract/contract.ts";
 import {
   abortOnDispose,
   Cell,

@@ -8,7 +8,7 @@ import {
   trialMs,
   type Word,
   wordSchema,
-} from "../../../api/contract/questions.ts";
+} from "../../../api/contract/cluster/upgrade.ts";
 import { type Clock, messageOf } from "../../../lib/index.ts";
 import { lastWords } from "./last-words.ts";
 

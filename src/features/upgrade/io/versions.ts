@@ -1,7 +1,7 @@
 import { existsSync, mkdirSync, readdirSync, readFileSync, realpathSync, rmSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
 import { z } from "zod";
-import { type Version, versionSchema } from "../../../api/contract/questions.ts";
+import { type Version, versionSchema } from "../../../api/contract/cluster/upgrade.ts";
 import { UpgradeError } from "../index.ts";
 import { whyOpen } from "./closed-paths.ts";
 import { replaceFile } from "./durable.ts";

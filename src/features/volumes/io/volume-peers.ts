@@ -1,7 +1,7 @@
 import { z } from "zod";
 import { fingerprintOf, whole } from "../../../agent/runtime/io/docker/volumes/tar-entries.ts";
 import { ApiError } from "../../../api/contract/index.ts";
-import { volumeViewSchema } from "../../../api/contract/volume-views.ts";
+import { volumeViewSchema } from "../../../api/contract/storage/volumes.ts";
 import { type NodeId, nodeId } from "../../../lib/index.ts";
 import { type Piece, pieceSchema } from "../../../lib/piece.ts";
 import { oneAhead, portions } from "../../../lib/portions.ts";

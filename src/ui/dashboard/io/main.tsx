@@ -1,5 +1,7 @@
 import { render, type VNode } from "preact";
-import { BareClient } from "../../../api/client/client.ts";
+import { ApiClient } from "../../../api/client/client.ts";
+import { endpoints } from "../../../api/contract/io/route-index.ts";
+import { history } from "../../../cli/commands/observe/planning.ts";
 import { Cell, codeOf, messageOf, whenCell } from "../../../lib/index.ts";
 import { Live } from "../../model/index.ts";
 import { addressOf, placeOf } from "../address.ts";
@@ -46,7 +48,7 @@ addEventListener("click", ({ target }) => {
 addEventListener("storage", ({ key }) => key === "skein-key" && location.reload());
 
 async function start(key: string, ahead?: HeadStart): Promise<void> {
-  const client = new BareClient(fetchTransport(key, ahead?.asked));
+  const client = new ApiClient(fetchTransport(key, ahead?.asked), { endpoints });
   const live = new Live(
     ({ after, signal }) => client.stream("watch", { query: { after }, signal }),
     clock,

@@ -6,7 +6,7 @@ import {
   consoleTiming,
   encodeConsoleFrame,
   octetOf,
-} from "../../../api/contract/console.ts";
+} from "../../../api/contract/console/index.ts";
 import { consolePath, consoleSubprotocol, keySubprotocol } from "../../../api/contract/index.ts";
 import { taskId } from "../../../lib/index.ts";
 import type { RunShell, Shell } from "../page.ts";

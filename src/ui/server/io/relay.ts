@@ -5,7 +5,7 @@ import type { AddressInfo } from "node:net";
 import type { Duplex } from "node:stream";
 import { pipeline } from "node:stream/promises";
 import type { ApiTransport } from "../../../api/client/client.ts";
-import type { ConsoleStream } from "../../../api/contract/console.ts";
+import type { ConsoleStream } from "../../../api/contract/console/index.ts";
 import { ApiError, maxRequestBytes, type ProblemCode } from "../../../api/contract/index.ts";
 import {
   acceptConsole,

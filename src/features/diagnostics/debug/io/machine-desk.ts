@@ -1,9 +1,11 @@
 import { open } from "node:fs/promises";
 import { loadavg, release } from "node:os";
 import { z } from "zod";
-import { levelChangeSchema } from "../../../../api/contract/debug-routes.ts";
-import { logLevelsViewSchema } from "../../../../api/contract/debug-views.ts";
 import { ApiError, type LogLevelsView } from "../../../../api/contract/index.ts";
+import {
+  levelChangeSchema,
+  logLevelsViewSchema,
+} from "../../../../api/contract/observability/debug.ts";
 import { settingsForStrangers } from "../../../../api/server/for-strangers.ts";
 import { codeOf, messageOf } from "../../../../lib/index.ts";
 import type { LevelChange, LevelInForce } from "../../../../lib/io/log-level.ts";

@@ -1,5 +1,5 @@
 import { z } from "zod";
-import { targetSchema } from "../../../../api/contract/network-routes.ts";
+import { targetSchema } from "../../../../api/contract/network/connectivity.ts";
 import type { NodeId } from "../../../../lib/index.ts";
 import { timeoutSignal } from "../../../../lib/io/system.ts";
 import type { TaskStatus } from "../../../../model/state/index.ts";

@@ -1,0 +1,82 @@
+import { z } from "zod";
+import { decidedSchema } from "../common/changes.ts";
+import { namespaceName } from "../common/names.ts";
+import type { RouteContracts } from "../route-contract.ts";
+
+export const tokenViewSchema = z.object({
+  id: z.string(),
+  role: z.enum(["node", "viewer", "deploy", "admin"]),
+  name: z.string().optional(),
+  /** Absent: it is for all. */
+  namespaces: z.array(z.string()).optional(),
+  expiresAt: z.string(),
+  usesLeft: z.number().nullable(),
+  status: z.enum(["valid", "expired", "used_up"]).default("valid"),
+});
+
+export const createdTokenSchema = tokenViewSchema.extend({
+  token: z.string(),
+  /** The command that joins another machine with it; empty for a client's token. */
+  joinCommand: z.string(),
+});
+
+/** What the one who asks may do. Without a token, on a machine's own socket: everything. */
+export const whoamiSchema = z.object({
+  role: z.enum(["viewer", "deploy", "admin"]),
+  /** Null: all. */
+  namespaces: z.array(z.string()).nullable(),
+  tokenId: z.string().nullable(),
+  name: z.string().nullable(),
+  expiresAt: z.string().nullable(),
+});
+
+export type Whoami = z.infer<typeof whoamiSchema>;
+export type TokenView = z.infer<typeof tokenViewSchema>;
+export type CreatedToken = z.infer<typeof createdTokenSchema>;
+
+export const routes = {
+  createToken: {
+    method: "POST",
+    path: "/v1/tokens",
+    summary: "Create a join token or an API token",
+    body: z.strictObject({
+      role: z.enum(["node", "viewer", "deploy", "admin"]),
+      ttlMs: z
+        .number()
+        .int()
+        .min(1_000)
+        .max(365 * 86_400_000),
+      uses: z.number().int().min(1).optional(),
+      /** Who or what holds it, for people. */
+      name: z
+        .string()
+        .regex(
+          /^[\p{L}\p{N}][\p{L}\p{M}\p{N}_.@+-]{0,62}$/u,
+          "has at most 63 letters, digits and _ . @ + -, and begins with a letter or a digit",
+        )
+        .optional(),
+      /** Of the roles `viewer` and `deploy`; absent: all. */
+      namespaces: z.array(namespaceName).min(1).max(100).optional(),
+    }),
+    response: createdTokenSchema,
+  },
+  listTokens: {
+    method: "GET",
+    path: "/v1/tokens",
+    summary: "List tokens",
+    response: z.array(tokenViewSchema),
+  },
+  revokeToken: {
+    method: "DELETE",
+    path: "/v1/tokens/:id",
+    summary: "Revoke a token",
+    params: z.object({ id: z.string().max(64) }),
+    response: decidedSchema,
+  },
+  whoami: {
+    method: "GET",
+    path: "/v1/whoami",
+    summary: "Get the role and namespaces of the caller",
+    response: whoamiSchema,
+  },
+} as const satisfies RouteContracts;

@@ -1,0 +1,38 @@
+import { z } from "zod";
+import { decidedSchema } from "../common/changes.ts";
+import type { RouteContracts } from "../route-contract.ts";
+
+const text = z.string();
+
+export const certificateViewSchema = z.object({
+  host: text,
+  state: z.enum(["valid", "pending", "failing", "expired", "off"]),
+  /** `local`, `own`, `off` or the URL of an ACME directory. */
+  issuer: text,
+  endsAt: text.optional(),
+  renewsAt: text.optional(),
+  problem: z.object({ cause: text, remedy: text, retryAt: text.optional() }).optional(),
+});
+
+export const routes = {
+  listCertificates: {
+    method: "GET",
+    path: "/v1/certificates",
+    summary: "List TLS certificates",
+    response: z.array(certificateViewSchema),
+  },
+  renewCertificate: {
+    method: "POST",
+    path: "/v1/certificates/renew",
+    summary: "Renew a certificate now, skipping any backoff",
+    body: z.strictObject({ host: z.string().min(1).max(300) }),
+    response: decidedSchema,
+  },
+  localAuthority: {
+    method: "POST",
+    path: "/v1/certificates/authority",
+    summary: "Get the root certificate of the cluster's CA, creating it if necessary",
+    body: z.strictObject({}),
+    response: z.object({ rootPem: z.string(), fingerprint: z.string() }),
+  },
+} as const satisfies RouteContracts;

@@ -1,0 +1,60 @@
+import { z } from "zod";
+import type { RouteContracts } from "../route-contract.ts";
+
+const port = z.int().min(1).max(65_535);
+
+export const openPortSchema = z.object({
+  protocol: z.enum(["tcp", "udp"]),
+  first: port,
+  last: port,
+  /** Absent: all that the machine has. */
+  address: z.string().optional(),
+  /** `cluster`, `ssh`, `http`, `https`, `allowed`, or `NAMESPACE/SERVICE`. */
+  purpose: z.string(),
+});
+
+export type OpenPort = z.infer<typeof openPortSchema>;
+
+export const firewallViewSchema = z.object({
+  node: z.string(),
+  state: z.enum(["off", "trial", "on"]),
+  /** Of a trial: when it is taken back. */
+  secondsLeft: z.number().nullable(),
+  /** While it is off: those that would be open. */
+  ports: z.array(openPortSchema).readonly(),
+  /** Networks and interfaces from which all is let in. */
+  trusted: z.array(z.string()).readonly(),
+  warnings: z.array(z.string()).readonly(),
+});
+
+export type FirewallView = z.infer<typeof firewallViewSchema>;
+
+const words = z.array(z.string().max(64)).max(200).default([]);
+
+export const routes = {
+  getFirewall: {
+    method: "GET",
+    path: "/v1/firewall",
+    summary: "Get the firewall state of this node",
+    response: firewallViewSchema,
+  },
+  tryFirewall: {
+    method: "POST",
+    path: "/v1/firewall",
+    summary: "Enable this node's firewall; it reverts after a minute unless confirmed",
+    body: z.strictObject({ allow: words, trust: words }),
+    response: firewallViewSchema,
+  },
+  confirmFirewall: {
+    method: "POST",
+    path: "/v1/firewall/confirmation",
+    summary: "Confirm the pending firewall change",
+    response: firewallViewSchema,
+  },
+  disableFirewall: {
+    method: "DELETE",
+    path: "/v1/firewall",
+    summary: "Disable this node's firewall",
+    response: firewallViewSchema,
+  },
+} as const satisfies RouteContracts;

@@ -1,0 +1,106 @@
+import type { z } from "zod";
+import type { routes as backup } from "./cluster/backup.ts";
+import type { routes as cluster } from "./cluster/cluster.ts";
+import type { routes as nodes } from "./cluster/nodes.ts";
+import type { routes as offlineQueue } from "./cluster/offline-queue.ts";
+import type { routes as openapi } from "./cluster/openapi.ts";
+import type { routes as recovery } from "./cluster/recovery.ts";
+import type { routes as tokens } from "./cluster/tokens.ts";
+import type { routes as upgrade } from "./cluster/upgrade.ts";
+import type { routes as certificateBackup } from "./network/certificate-backup.ts";
+import type { routes as certificates } from "./network/certificates.ts";
+import type { routes as connectivity } from "./network/connectivity.ts";
+import type { routes as firewall } from "./network/firewall.ts";
+import type { routes as ingress } from "./network/ingress.ts";
+import type { routes as alerts } from "./observability/alerts.ts";
+import type { routes as audit } from "./observability/audit.ts";
+import type { routes as debug } from "./observability/debug.ts";
+import type { routes as doctor } from "./observability/doctor.ts";
+import type { routes as events } from "./observability/events.ts";
+import type { routes as logs } from "./observability/logs.ts";
+import type { routes as metrics } from "./observability/metrics.ts";
+import type { routes as prometheus } from "./observability/prometheus.ts";
+import type { routes as watch } from "./observability/watch.ts";
+import type { routes as blobs } from "./storage/blobs.ts";
+import type { routes as fileSync } from "./storage/file-sync.ts";
+import type { routes as images } from "./storage/images.ts";
+import type { routes as registries } from "./storage/registries.ts";
+import type { routes as secrets } from "./storage/secrets.ts";
+import type { routes as volumes } from "./storage/volumes.ts";
+import type { routes as jobs } from "./workloads/jobs.ts";
+import type { routes as namespaces } from "./workloads/namespaces.ts";
+import type { routes as placement } from "./workloads/placement.ts";
+import type { routes as plan } from "./workloads/plan.ts";
+import type { routes as rollouts } from "./workloads/rollouts.ts";
+import type { routes as services } from "./workloads/services.ts";
+import type { routes as tasks } from "./workloads/tasks.ts";
+
+/** The resources of the API. Types only: `io/route-index.ts` loads their schemas on demand. */
+type Resources = {
+  alerts: typeof alerts;
+  audit: typeof audit;
+  backup: typeof backup;
+  blobs: typeof blobs;
+  certificateBackup: typeof certificateBackup;
+  certificates: typeof certificates;
+  cluster: typeof cluster;
+  connectivity: typeof connectivity;
+  debug: typeof debug;
+  doctor: typeof doctor;
+  events: typeof events;
+  fileSync: typeof fileSync;
+  firewall: typeof firewall;
+  images: typeof images;
+  ingress: typeof ingress;
+  jobs: typeof jobs;
+  logs: typeof logs;
+  metrics: typeof metrics;
+  namespaces: typeof namespaces;
+  nodes: typeof nodes;
+  offlineQueue: typeof offlineQueue;
+  openapi: typeof openapi;
+  placement: typeof placement;
+  plan: typeof plan;
+  prometheus: typeof prometheus;
+  recovery: typeof recovery;
+  registries: typeof registries;
+  rollouts: typeof rollouts;
+  secrets: typeof secrets;
+  services: typeof services;
+  tasks: typeof tasks;
+  tokens: typeof tokens;
+  upgrade: typeof upgrade;
+  volumes: typeof volumes;
+  watch: typeof watch;
+};
+
+export type ResourceName = keyof Resources;
+
+/** The names of the routes of the given resources. */
+export type RouteName<Resource extends ResourceName = ResourceName> = {
+  [Each in ResourceName]: keyof Resources[Each];
+}[Resource];
+
+/** The contract of every route, by name. */
+export type Contracts = {
+  [Name in RouteName]: Extract<Resources[ResourceName], Record<Name, unknown>>[Name];
+};
+
+type Parsed<Contract, Part extends string, Absent> =
+  Contract extends Record<Part, infer Schema> ? z.infer<Schema> : Absent;
+
+/** The validated parts of a request. */
+export type RouteInput<Name extends RouteName> = {
+  readonly params: Parsed<Contracts[Name], "params", Record<string, never>>;
+  readonly query: Parsed<Contracts[Name], "query", Record<string, never>>;
+  readonly body: Parsed<Contracts[Name], "body", undefined>;
+};
+
+/** The response of a route; for a stream, each document. */
+export type RouteResponse<Name extends RouteName> = Parsed<Contracts[Name], "response", never>;
+
+export type StreamRouteName = {
+  [Name in RouteName]: Contracts[Name] extends { readonly stream: true } ? Name : never;
+}[RouteName];
+
+export type PlainRouteName = Exclude<RouteName, StreamRouteName>;

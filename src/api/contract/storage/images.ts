@@ -1,0 +1,119 @@
+import { z } from "zod";
+import { pieceSchema } from "../../../lib/piece.ts";
+import { isImageName } from "../../../model/spec/images/image-name.ts";
+import { fingerprintIn } from "../../../model/spec/images/image-reference.ts";
+import { parcelSchema } from "../../../model/spec/parcel.ts";
+import { namespaceName } from "../common/names.ts";
+import type { RouteContracts } from "../route-contract.ts";
+
+/** An image on one machine. */
+export const imageCopySchema = z.object({
+  image: z.string(),
+  node: z.string(),
+  size: z.number(),
+  /** `pulled`, `received` or `built` by Skein; or `found` there, and never removed. */
+  origin: z.string(),
+});
+
+const failures = z.array(z.object({ node: z.string(), message: z.string() }));
+
+export const imageListSchema = z.object({
+  images: z.array(
+    z.object({
+      image: z.string(),
+      services: z.array(z.string()),
+      /** Services of which only an earlier revision has it. */
+      rollbacks: z.array(z.string()),
+      copies: z.array(imageCopySchema.omit({ image: true })),
+    }),
+  ),
+  failures,
+});
+
+/** An image that is on its way to a machine. */
+export const imageTransferSchema = z.object({
+  image: z.string(),
+  node: z.string(),
+  /** A machine; null for its registry. */
+  from: z.string().nullable(),
+  /** `pulling`, `unpacking`; or `packing`, `fetching`, `loading`. */
+  step: z.string(),
+  bytes: z.number(),
+  /** Of what the machine lacks. */
+  totalBytes: z.number(),
+  /** More is to come, of a size that is not known yet. */
+  isTotalOpen: z.boolean().optional(),
+});
+
+export const pushedImageSchema = z.object({
+  image: z.string(),
+  /** With the bytes that each one lacked. */
+  nodes: z.array(z.object({ node: z.string(), bytes: z.number() })),
+  failures,
+});
+
+export const prunedImagesSchema = z.object({ removed: z.array(imageCopySchema), failures });
+export const offeredImageSchema = z.object({ isThere: z.boolean(), notices: z.array(z.string()) });
+export const loadedImageSchema = z.object({ missing: z.array(pieceSchema) });
+
+export type ImageCopy = z.infer<typeof imageCopySchema>;
+export type ImageTransfer = z.infer<typeof imageTransferSchema>;
+
+const image = z
+  .string()
+  .refine(isImageName, "must be the name of an image, such as example/web:1.2");
+const byContent = image.refine(
+  (text) => fingerprintIn(text) !== undefined,
+  "must end in @content: and a fingerprint",
+);
+
+export const routes = {
+  listImages: {
+    method: "GET",
+    path: "/v1/images",
+    summary: "List images",
+    response: imageListSchema,
+  },
+  imageTransfers: {
+    method: "GET",
+    path: "/v1/images/transfers",
+    summary: "List image transfers; with a namespace, only those its tasks wait for",
+    query: z.object({ namespace: namespaceName.optional() }),
+    response: z.array(imageTransferSchema),
+  },
+  isImageServed: {
+    method: "GET",
+    path: "/v1/images/served",
+    summary: "Check whether an image is available from its registry",
+    query: z.object({ image, namespace: namespaceName }),
+    response: z.object({ isServed: z.boolean() }),
+  },
+  offerImage: {
+    method: "POST",
+    path: "/v1/images/offer",
+    summary: "Check whether the cluster has an image, and retain it if so",
+    body: z.strictObject({ image: byContent, platform: z.string().max(100), isBuilt: z.boolean() }),
+    response: offeredImageSchema,
+  },
+  loadImage: {
+    method: "POST",
+    path: "/v1/images/load",
+    summary: "Load an image from uploaded blobs, or list the missing blobs",
+    body: z.strictObject({ image: byContent, parcel: parcelSchema }),
+    response: loadedImageSchema,
+  },
+  pushImage: {
+    method: "POST",
+    path: "/v1/images/push",
+    summary: "Copy an image to nodes; with an empty list, to all that can run it",
+    body: z.strictObject({ image, nodes: z.array(z.string().max(300)).max(10_000) }),
+    response: pushedImageSchema,
+  },
+  pruneImages: {
+    method: "POST",
+    path: "/v1/images/prune",
+    summary: "Remove unused images",
+    body: z.strictObject({ dryRun: z.boolean() }),
+    response: prunedImagesSchema,
+  },
+} as const satisfies RouteContracts;

@@ -1,0 +1,107 @@
+import { z } from "zod";
+import { valueKinds } from "../../../model/spec/storage/value-spec.ts";
+import { appliedSchema, decidedSchema } from "../common/changes.ts";
+import type { RouteContracts } from "../route-contract.ts";
+
+/** A config, a secret or a login, without its bytes. */
+export const valueViewSchema = z.object({
+  kind: z.enum(valueKinds),
+  name: z.string(),
+  labels: z.record(z.string(), z.string()),
+  /** The current one; 0 while all are staged. */
+  version: z.number(),
+  goesWithUsers: z.boolean(),
+  /** `shop/web` */
+  usedBy: z.array(z.string()),
+  versions: z.array(
+    z.object({
+      version: z.number(),
+      createdAt: z.string(),
+      /** `kept`: for a task or a rollback. `staged`: by an `up` that was not accepted so far. */
+      state: z.enum(["current", "staged", "kept", "erased"]),
+      isTemplate: z.boolean(),
+      usedBy: z.array(z.string()),
+      /** Of a config. */
+      piece: z.object({ digest: z.string(), size: z.number() }).optional(),
+    }),
+  ),
+});
+
+export const storedValueSchema = appliedSchema.extend({
+  version: z.number(),
+  /** Whether that version was made now. */
+  isNew: z.boolean(),
+  /** As it was before; absent where there was none. */
+  before: valueViewSchema.optional(),
+});
+
+export const envelopeSchema = z.object({ key: z.string(), box: z.string() });
+
+export type ValueView = z.infer<typeof valueViewSchema>;
+
+const kind = z.enum(valueKinds);
+const named = z.object({ kind, name: z.string().min(1).max(400) });
+const flag = z.boolean().optional();
+const maxLabelsLength = 8_192;
+
+export const routes = {
+  listValues: {
+    method: "GET",
+    path: "/v1/values",
+    summary: "List secrets, configs and registry credentials, without their content",
+    query: z.object({ kind: kind.optional() }),
+    response: z.array(valueViewSchema),
+  },
+  getValue: {
+    method: "GET",
+    path: "/v1/values/:kind/:name",
+    summary: "Get the metadata of a secret, config or registry credential",
+    params: named,
+    response: valueViewSchema,
+  },
+  putValue: {
+    method: "POST",
+    path: "/v1/values/:kind/:name",
+    summary: "Store a secret, config or credential; new content updates its services",
+    params: named,
+    body: z.strictObject({
+      data: z.base64(),
+      /** Absent, like `isTemplate`: as before. */
+      labels: z
+        .record(z.string().min(1), z.string())
+        .refine(
+          (labels) => JSON.stringify(labels).length <= maxLabelsLength,
+          `must have at most ${maxLabelsLength} characters together`,
+        )
+        .optional(),
+      isTemplate: flag,
+      /** Nobody gets it until a service that names this version is submitted. */
+      isStaged: flag,
+      /** Of a new one: it is removed with its last user. */
+      goesWithUsers: flag,
+      /** Of what is restored: the number that it had. Nothing that is there is changed then. */
+      version: z
+        .int()
+        .positive()
+        .max(2 ** 32)
+        .optional(),
+      dryRun: flag,
+    }),
+    response: storedValueSchema,
+  },
+  removeValue: {
+    method: "DELETE",
+    path: "/v1/values/:kind/:name",
+    summary: "Remove a secret, config or registry credential",
+    params: named,
+    response: decidedSchema,
+  },
+  backupValue: {
+    method: "POST",
+    path: "/v1/values/:kind/:name/backup",
+    summary: "Export one version, sealed to a backup key (Ed25519); voters only",
+    params: named,
+    body: z.strictObject({ version: z.int().positive(), publicKey: z.base64url().length(43) }),
+    response: envelopeSchema,
+  },
+} as const satisfies RouteContracts;

@@ -1,0 +1,76 @@
+import { z } from "zod";
+import { seenVersions } from "../common/expecting.ts";
+import { anyNamespace, namespaceName, serviceParams } from "../common/names.ts";
+import { queueQuery } from "../common/queries.ts";
+import { quotaSchema } from "../common/quota.ts";
+import type { RouteContracts } from "../route-contract.ts";
+
+export const namespaceViewSchema = z.object({
+  namespace: z.string(),
+  services: z.number(),
+  tasks: z.number(),
+  /** Reserved, as a quota counts it. */
+  cpuMillis: z.number(),
+  memoryBytes: z.number(),
+  quota: quotaSchema,
+});
+
+/** A volume whose data stays when the services that used it are removed. */
+const keptVolumeSchema = z.object({ volume: z.string(), nodes: z.array(z.string()) });
+
+export const removedSchema = z.object({
+  index: z.number(),
+  removed: z.array(z.string()),
+  volumes: z.array(keptVolumeSchema).default([]),
+  /** Nodes on which volumes stay that nobody named. */
+  unnamedVolumesOn: z.array(z.string()).default([]),
+});
+
+export type NamespaceView = z.infer<typeof namespaceViewSchema>;
+export type KeptVolume = z.infer<typeof keptVolumeSchema>;
+export type Removed = z.infer<typeof removedSchema>;
+
+export const routes = {
+  listNamespaces: {
+    method: "GET",
+    path: "/v1/namespaces",
+    summary: "List namespaces",
+    response: z.array(namespaceViewSchema),
+  },
+  setQuota: {
+    method: "POST",
+    path: "/v1/namespaces/:namespace/quota",
+    summary: "Replace the quota of a namespace; an empty quota removes it",
+    params: z.object({ namespace: namespaceName }),
+    body: z.strictObject(quotaSchema.shape),
+    response: namespaceViewSchema,
+  },
+  removeNamespace: {
+    method: "DELETE",
+    path: "/v1/namespaces/:namespace",
+    summary: "Remove all services of a namespace, and its quota",
+    params: z.object({ namespace: anyNamespace }),
+    query: queueQuery,
+    response: removedSchema,
+  },
+  removeServices: {
+    method: "POST",
+    path: "/v1/services/remove",
+    summary: "Remove several services atomically, skipping those that do not exist",
+    query: queueQuery,
+    body: z.strictObject({
+      services: z.array(serviceParams).min(1).max(1_000),
+      versions: seenVersions,
+    }),
+    response: removedSchema,
+  },
+  removeService: {
+    method: "DELETE",
+    path: "/v1/services/:namespace/:name",
+    summary: "Remove a service",
+    params: serviceParams,
+    /** `version`: as that of `scaleService`. */
+    query: queueQuery.extend({ version: z.coerce.number().int().nonnegative().optional() }),
+    response: removedSchema,
+  },
+} as const satisfies RouteContracts;

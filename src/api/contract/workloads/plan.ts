@@ -1,0 +1,80 @@
+import { z } from "zod";
+import { submittedSchema } from "../common/changes.ts";
+import { serviceParams } from "../common/names.ts";
+import { valuesQuery } from "../common/queries.ts";
+import type { RouteContracts } from "../route-contract.ts";
+import { pendingViewSchema } from "./placement.ts";
+import { describedService } from "./services.ts";
+
+export const whatIfViewSchema = z.object({
+  /** Of the submitted and scaled services themselves. */
+  changes: submittedSchema.shape.changes,
+  others: submittedSchema.shape.others,
+  /** Where tasks would start, end and move; only of services that differ. */
+  services: z.array(
+    z.object({
+      service: z.string(),
+      before: z.number(),
+      after: z.number(),
+      moves: z.array(
+        z.object({ slot: z.number(), from: z.string().nullable(), to: z.string().nullable() }),
+      ),
+    }),
+  ),
+  pending: z.array(pendingViewSchema),
+  /** What the supposed loads would lead to. */
+  loads: z
+    .array(z.object({ service: z.string(), replicas: z.number(), reason: z.string() }))
+    .optional(),
+  isComplete: z.boolean(),
+  /** Why nothing could be decided any more; empty where a majority of voters is left. */
+  undecided: z.string().default(""),
+});
+export type WhatIfView = z.infer<typeof whatIfViewSchema>;
+
+export const routes = {
+  whatIf: {
+    method: "POST",
+    path: "/v1/plan",
+    summary: "Simulate changes and failures without applying them",
+    query: valuesQuery,
+    body: z.strictObject({
+      services: z.array(describedService).max(1_000).default([]),
+      scale: z
+        .array(
+          z.strictObject({
+            ...serviceParams.shape,
+            replicas: z.number().int().min(0).max(10_000),
+          }),
+        )
+        .max(1_000)
+        .default([]),
+      /** Lasting loads of services that scale by themselves, for all replicas together. */
+      load: z
+        .array(
+          z.strictObject({
+            ...serviceParams.shape,
+            concurrency: z.number().min(0).optional(),
+            cpuMillis: z.number().min(0).optional(),
+          }),
+        )
+        .max(1_000)
+        .optional(),
+      /** Nodes, by name or id, that fail for good. */
+      kill: z.array(z.string()).max(1_000).default([]),
+      /** Nodes that are drained, and drained ones that get work again. */
+      drain: z.array(z.string()).max(1_000).optional(),
+      resume: z.array(z.string()).max(1_000).optional(),
+      addNodes: z
+        .array(
+          z.strictObject({
+            cpuMillis: z.number().int().positive(),
+            memoryBytes: z.number().int().positive(),
+          }),
+        )
+        .max(100)
+        .default([]),
+    }),
+    response: whatIfViewSchema,
+  },
+} as const satisfies RouteContracts;

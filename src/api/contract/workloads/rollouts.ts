@@ -1,0 +1,99 @@
+import { z } from "zod";
+import { appliedSchema, decidedSchema } from "../common/changes.ts";
+import { seenVersion } from "../common/expecting.ts";
+import { namespaceName, serviceParams } from "../common/names.ts";
+import { queueQuery, valuesQuery } from "../common/queries.ts";
+import type { RouteContracts } from "../route-contract.ts";
+
+export const revisionViewSchema = z.object({
+  revision: z.number(),
+  /** Null where it is not known. */
+  createdAt: z.string().nullable(),
+  index: z.number(),
+  /** `failed`: the one before it did, and the cluster put back what was there before. */
+  by: z.enum(["submitted", "restart", "rollback", "failed"]),
+  /** The revision that it brought back. */
+  source: z.number().optional(),
+  /** Empty when its template is not kept any more: then nobody can go back to it. */
+  image: z.string(),
+  changes: z.array(z.string()),
+  /** What going back to it would change now; absent where that is nothing, or cannot be done. */
+  changesBack: z.array(z.string()).optional(),
+  status: z.enum(["current", "kept", "forgotten"]),
+  /** Its roll-out was given up: the cluster does not go back to it by itself. */
+  hasFailed: z.boolean().default(false),
+  /** It was overtaken before it had a task, and is passed over likewise. */
+  hasNotRun: z.literal(true).optional(),
+});
+
+export const promotedSchema = appliedSchema.extend({
+  version: z.number(),
+  image: z.string(),
+  /** Whether the image is named by its digest. */
+  isPinned: z.boolean(),
+});
+
+export type RevisionView = z.infer<typeof revisionViewSchema>;
+
+export const routes = {
+  scaleService: {
+    method: "POST",
+    path: "/v1/services/:namespace/:name/scale",
+    summary: "Set the replica count of a service",
+    params: serviceParams,
+    query: queueQuery,
+    body: z.strictObject({ replicas: z.number().int().min(0).max(10_000), version: seenVersion }),
+    response: appliedSchema,
+  },
+  steerService: {
+    method: "POST",
+    path: "/v1/services/:namespace/:name/actions",
+    summary: "Restart, stop or start a service",
+    params: serviceParams,
+    query: queueQuery,
+    body: z.strictObject({ action: z.enum(["restart", "stop", "start"]), version: seenVersion }),
+    response: appliedSchema,
+  },
+  steerRollout: {
+    method: "POST",
+    path: "/v1/services/:namespace/:name/rollout",
+    summary: "Pause or resume a rollout",
+    params: serviceParams,
+    body: z.strictObject({ action: z.enum(["pause", "resume"]), version: seenVersion }),
+    response: decidedSchema,
+  },
+  serviceHistory: {
+    method: "GET",
+    path: "/v1/services/:namespace/:name/history",
+    summary: "List the revisions of a service",
+    params: serviceParams,
+    query: valuesQuery,
+    response: z.array(revisionViewSchema),
+  },
+  rollBackService: {
+    method: "POST",
+    path: "/v1/services/:namespace/:name/rollback",
+    summary: "Roll a service back to an earlier revision",
+    params: serviceParams,
+    query: queueQuery,
+    body: z.strictObject({
+      revision: z.number().int().positive().optional(),
+      version: seenVersion,
+    }),
+    response: appliedSchema,
+  },
+  promoteService: {
+    method: "POST",
+    path: "/v1/services/:namespace/:name/promotion",
+    summary: "Deploy a service to another namespace with the same image digest",
+    params: serviceParams,
+    body: z.strictObject({
+      to: namespaceName,
+      isWhole: z.boolean().default(false),
+      dryRun: z.boolean().default(false),
+      /** Of the service that is promoted: refused when it has changed since it was shown. */
+      version: z.number().int().optional(),
+    }),
+    response: promotedSchema,
+  },
+} as const satisfies RouteContracts;

@@ -1,0 +1,149 @@
+import { z } from "zod";
+import { serviceSpecSchema, submittedServiceSchema } from "../../../model/spec/service-spec.ts";
+import { submittedSchema } from "../common/changes.ts";
+import { seenVersions } from "../common/expecting.ts";
+import { serviceParams } from "../common/names.ts";
+import { namespaceQuery, queueQuery } from "../common/queries.ts";
+import type { RouteContracts } from "../route-contract.ts";
+
+/** What should run, and how far it is. */
+
+const time = z.string();
+
+export const runViewSchema = z.object({
+  number: z.number(),
+  trigger: z.enum(["deploy", "schedule", "manual"]),
+  state: z.enum(["active", "succeeded", "failed", "skipped", "replaced"]),
+  revision: z.number(),
+  /** The due time of the schedule that it belongs to. */
+  dueAt: time.nullable(),
+  startedAt: time,
+  endedAt: time.nullable(),
+  /** How many of its tasks ended so. */
+  succeeded: z.number(),
+  failed: z.number(),
+  message: z.string(),
+});
+
+export const jobViewSchema = z.object({
+  /** Null for a job that runs once on every node. */
+  completions: z.number().nullable(),
+  retries: z.number(),
+  schedule: z
+    .object({
+      cron: z.string(),
+      timezone: z.string(),
+      overlap: z.enum(["forbid", "allow", "replace"]),
+      isSuspended: z.boolean(),
+    })
+    .nullable(),
+  nextDueAt: time.nullable(),
+  /** By number, the newest last. */
+  runs: z.array(runViewSchema),
+});
+
+export const serviceViewSchema = z.object({
+  namespace: z.string(),
+  name: z.string(),
+  mode: z.enum(["replicated", "global", "replicated-job", "global-job"]),
+  /** How many should run now: those that have ended well, and are not started again, should not. */
+  desired: z.number(),
+  /** It has scaled itself to zero, and the next request wakes it. */
+  isAsleep: z.literal(true).optional(),
+  /** Tasks that serve and get traffic, of any revision. */
+  running: z.number(),
+  /** Tasks of the newest revision that serve. */
+  updated: z.number(),
+  /** Tasks that serve but get no traffic: the other side of a blue-green roll-out. */
+  standby: z.number().default(0),
+  /** Tasks of a service that ended well and that its restart policy leaves so. */
+  completed: z.number().default(0),
+  /** Tasks that should no longer run but still do. */
+  stopping: z.number(),
+  revision: z.number(),
+  version: z.number(),
+  rollout: z.enum(["normal", "paused", "rolled_back"]),
+  /** Of a paused roll-out: its failures, its canary, or a person. */
+  pauseCause: z.enum(["failed", "canary", "asked"]).nullable().default(null),
+  image: z.string(),
+  /** At which other services call it; absent until all machines are upgraded. */
+  address: z.string().optional(),
+  /** Where it answers, e.g. `:8080` on every node, or a host name. */
+  endpoints: z.array(z.string()),
+  /** Why something is pending, in sentences. */
+  pending: z.array(z.string()),
+  /** Why tasks do not start or stay up: a few causes, each with one task that has it. */
+  troubles: z
+    .array(
+      z.object({
+        task: z.string(),
+        node: z.string(),
+        message: z.string(),
+        remedy: z.string().optional(),
+      }),
+    )
+    .optional(),
+  createdAt: time,
+  updatedAt: time,
+  /** Null for a service that runs all the time. */
+  job: jobViewSchema.nullable().default(null),
+  spec: serviceSpecSchema,
+});
+
+export type ServiceView = z.infer<typeof serviceViewSchema>;
+export type RunView = z.infer<typeof runViewSchema>;
+export type JobView = z.infer<typeof jobViewSchema>;
+
+/** A service as a request describes it. */
+export const describedService: typeof submittedServiceSchema = submittedServiceSchema.superRefine(
+  ({ namespace, name }, context) => {
+    const { error } = serviceParams.safeParse({ namespace, name });
+    for (const { path, message } of error?.issues ?? []) {
+      context.addIssue({ code: "custom", path: [...path], message });
+    }
+  },
+);
+
+export const routes = {
+  listServices: {
+    method: "GET",
+    path: "/v1/services",
+    summary: "List services",
+    query: namespaceQuery,
+    response: z.array(serviceViewSchema),
+  },
+  watchServices: {
+    method: "GET",
+    path: "/v1/watch/services",
+    summary: "Stream the list of services whenever it changes",
+    query: namespaceQuery,
+    response: z.array(serviceViewSchema),
+    stream: true,
+  },
+  applyServices: {
+    method: "POST",
+    path: "/v1/services",
+    summary: "Create or update services",
+    query: queueQuery,
+    body: z.strictObject({
+      services: z.array(describedService).min(1).max(1_000),
+      /** Only tell what would change. */
+      dryRun: z.boolean(),
+      /** Refuse where one of them exists already. */
+      onlyNew: z.boolean().optional(),
+      /** These go, and leave them their ports, host names and quota; but not if they are refused. */
+      remove: z.array(serviceParams).max(1_000).optional(),
+      /** For this once, in place of their pull policies. */
+      pull: z.enum(["always", "missing", "never"]).optional(),
+      versions: seenVersions,
+    }),
+    response: submittedSchema,
+  },
+  getService: {
+    method: "GET",
+    path: "/v1/services/:namespace/:name",
+    summary: "Get a service",
+    params: serviceParams,
+    response: serviceViewSchema,
+  },
+} as const satisfies RouteContracts;
