@@ -5,10 +5,11 @@ import {
   type Logger,
   messageOf,
   type NodeId,
+  raceAbort,
   type TaskId,
+  withTimeout,
 } from "../lib/index.ts";
 import { Slots } from "../lib/slots.ts";
-import { raceAbort, withTimeout } from "../lib/with-timeout.ts";
 import type { TaskTemplate } from "../model/spec/index.ts";
 import type { Task } from "../model/state/index.ts";
 import { runStopHooks } from "./hooks.ts";

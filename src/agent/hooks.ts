@@ -1,5 +1,4 @@
-import { type Clock, messageOf } from "../lib/index.ts";
-import { raceAbort, withTimeout } from "../lib/with-timeout.ts";
+import { type Clock, messageOf, raceAbort, withTimeout } from "../lib/index.ts";
 import type { HookSpec } from "../model/spec/index.ts";
 import { plain } from "./last-output.ts";
 import type { ContainerRuntime } from "./runtime/index.ts";

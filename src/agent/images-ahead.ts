@@ -1,4 +1,5 @@
 import {
+  backoffMs,
   Cell,
   type Clock,
   codeOf,
@@ -6,9 +7,9 @@ import {
   messageOf,
   type NodeId,
   type ReadableCell,
+  withTimeout,
 } from "../lib/index.ts";
 import { Slots } from "../lib/slots.ts";
-import { withTimeout } from "../lib/with-timeout.ts";
 import {
   type ClusterState,
   type ImageAhead,
@@ -91,7 +92,8 @@ async function fetchImage(
   },
 ): Promise<void> {
   const { image, slots, told, signal } = of;
-  for (let failures = 0, pauseMs = retryFirstMs; ; pauseMs = Math.min(2 * pauseMs, retryMaxMs)) {
+  for (let failures = 0, retry = 0; ; retry += 1) {
+    const pauseMs = backoffMs(retry, { initialMs: retryFirstMs, maxMs: retryMaxMs });
     try {
       using _slot = await slots.take({ signal });
       await withTimeout(clock, { timeoutMs: pullTimeoutMs, signal }, (limited) =>

@@ -1,5 +1,4 @@
-import type { Clock } from "../lib/index.ts";
-import { withTimeout } from "../lib/with-timeout.ts";
+import { type Clock, withTimeout } from "../lib/index.ts";
 import type { Container, ContainerRuntime } from "./runtime/index.ts";
 
 /** What a program that gives up has to say stands at the end, and is short. */

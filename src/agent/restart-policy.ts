@@ -1,3 +1,4 @@
+import { backoffMs } from "../lib/index.ts";
 import type { TaskTemplate } from "../model/spec/index.ts";
 
 /** Below this a run counts as failed at once; a kill after it is not one of a row of kills. */
@@ -121,5 +122,5 @@ function isFreeKill(history: RestartHistory, end: ContainerEnd): boolean {
 }
 
 function backOffMs(step: number): number {
-  return step === 0 ? 0 : Math.min(backOffFirstMs * 2 ** (step - 1), backOffMaxMs);
+  return step === 0 ? 0 : backoffMs(step - 1, { initialMs: backOffFirstMs, maxMs: backOffMaxMs });
 }

@@ -1,4 +1,4 @@
-import { type Clock, type NodeId, type Random, randomBelow } from "../lib/index.ts";
+import { backoffMs, type Clock, type NodeId, type Random, randomBelow } from "../lib/index.ts";
 import type { MemberEntry } from "./member-table.ts";
 import type { GossipTiming } from "./presets.ts";
 import { isRefusal, type Reach } from "./prober.ts";
@@ -239,7 +239,10 @@ export class FailureDetector {
   /** Tries at a member that was given up become rare: it tells of its return itself. */
   #putOff(watch: Watch): void {
     const { clock, timing, random } = this.#options;
-    const pauseMs = Math.min(timing.pingIntervalMs * 2 ** watch.failures, maxRetryMs);
+    const pauseMs = backoffMs(watch.failures, {
+      initialMs: timing.pingIntervalMs,
+      maxMs: maxRetryMs,
+    });
     watch.failures += 1;
     watch.nextPingMs = clock.monotonic() + pauseMs * (0.5 + random.next() / 2);
   }

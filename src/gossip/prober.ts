@@ -1,6 +1,5 @@
-import { type Clock, codeOf, type NodeId } from "../lib/index.ts";
+import { type Clock, codeOf, deadline, type NodeId } from "../lib/index.ts";
 import { NetworkError, type PeerNetwork } from "../transport/index.ts";
-import { deadline } from "./deadline.ts";
 import { type Claim, claimOf } from "./member-table.ts";
 import { decodeIndirect, decodePing, encode } from "./message.ts";
 import type { GossipTiming } from "./presets.ts";
@@ -63,7 +62,7 @@ export class Prober {
   /** A ping to a member that is watched. @throws when the member does not answer in time. */
   async ping(node: NodeId, signal: AbortSignal): Promise<void> {
     const { clock, timing } = this.#options;
-    using bounded = deadline(timing.pingTimeoutMs, { clock, signal });
+    using bounded = deadline(clock, { timeoutMs: timing.pingTimeoutMs, signal });
     await this.#streams.ask(node, this.#pingTo(node), bounded.signal);
   }
 
@@ -73,7 +72,7 @@ export class Prober {
     { atMostMs, signal }: { readonly atMostMs: number; readonly signal: AbortSignal },
   ): Promise<void> {
     const { network, clock, onHeard } = this.#options;
-    using bounded = deadline(atMostMs, { clock, signal });
+    using bounded = deadline(clock, { timeoutMs: atMostMs, signal });
     const answer = await network.request(node, pingProtocol, this.#pingTo(node), bounded);
     onHeard(node, decodePing(answer).incarnation);
   }
@@ -113,7 +112,7 @@ export class Prober {
     signal: AbortSignal,
   ): Promise<Reach | undefined> {
     const { network, clock, timing } = this.#options;
-    using bounded = deadline(timing.indirectTimeoutMs, { clock, signal });
+    using bounded = deadline(clock, { timeoutMs: timing.indirectTimeoutMs, signal });
     try {
       const body = encode({ target });
       await network.request(helper, indirectProtocol, body, { signal: bounded.signal });

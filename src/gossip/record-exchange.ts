@@ -1,5 +1,6 @@
 import {
   type Clock,
+  deadline,
   type Logger,
   messageOf,
   type NodeId,
@@ -7,7 +8,6 @@ import {
   randomBelow,
 } from "../lib/index.ts";
 import type { PeerNetwork } from "../transport/index.ts";
-import { deadline } from "./deadline.ts";
 import { decodeSync, encode, type Sync } from "./message.ts";
 import type { GossipTiming } from "./presets.ts";
 import type { RecordId } from "./record-table.ts";
@@ -88,7 +88,7 @@ export class RecordExchange {
 
   async #exchange(node: NodeId): Promise<void> {
     const { network, clock, signal, offer, takeIn } = this.#options;
-    using bounded = deadline(syncTimeoutMs, { clock, signal });
+    using bounded = deadline(clock, { timeoutMs: syncTimeoutMs, signal });
     const ask = async (what: Sync) =>
       decodeSync(
         await network.request(node, syncProtocol, encode(what), { signal: bounded.signal }),

@@ -21,16 +21,20 @@ export function onAbort(signal: AbortSignal, listener: () => void): Disposable {
 }
 
 /**
- * Settles like `promise`, or rejects with the signal's reason if that aborts first. The work behind
- * the promise is not cancelled, and its later failure is ignored.
+ * Settles like `promise`, or rejects with `toError()` if `signal` aborts first. The work behind the
+ * promise is not cancelled, and its later failure is ignored.
  */
-export function raceAbort<T>(promise: Promise<T>, signal: AbortSignal): Promise<T> {
+export function raceAbort<T>(
+  promise: Promise<T>,
+  signal: AbortSignal,
+  toError = (): unknown => signal.reason,
+): Promise<T> {
   if (signal.aborted) {
     promise.catch(() => undefined);
-    return Promise.reject(signal.reason);
+    return Promise.reject(toError());
   }
   const aborted = Promise.withResolvers<never>();
-  const subscription = onAbort(signal, () => aborted.reject(signal.reason));
+  const subscription = onAbort(signal, () => aborted.reject(toError()));
   return Promise.race([promise, aborted.promise]).finally(subscription[Symbol.dispose]);
 }
 

@@ -1,3 +1,4 @@
+import { backoffMs } from "./async.ts";
 import type { Clock } from "./clock.ts";
 import type { Wakeup } from "./wakeup.ts";
 
@@ -37,7 +38,7 @@ export async function runReconcileLoop(
       await wakeup.wait(clock, { atMostMs, slackMs: atMostMs / 10, signal });
     } catch (error) {
       if (signal.aborted) return;
-      const retryInMs = Math.min(100 * 2 ** failures, retryMaxMs);
+      const retryInMs = backoffMs(failures, { initialMs: 100, maxMs: retryMaxMs });
       failures += 1;
       onError(error, retryInMs);
       // A wake-up does not cut this short: state changes often in an outage.

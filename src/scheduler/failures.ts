@@ -1,4 +1,4 @@
-import type { NodeId, ServiceKey, TaskId } from "../lib/index.ts";
+import { backoffMs, type NodeId, type ServiceKey, type TaskId } from "../lib/index.ts";
 import {
   rolloutOf,
   type Service,
@@ -59,7 +59,10 @@ export function rememberedFailures(
 export function retryAtMs(facts: Facts, failures: readonly Task[]): number {
   const last = failures.at(-1);
   if (last === undefined) return facts.now;
-  const pauseMs = Math.min(backOffFirstMs * 2 ** (failures.length - 1), backOffMaxMs);
+  const pauseMs = backoffMs(failures.length - 1, {
+    initialMs: backOffFirstMs,
+    maxMs: backOffMaxMs,
+  });
   return failedAtMs(facts, last) + pauseMs;
 }
 

@@ -1,4 +1,4 @@
-import { CodedError } from "../lib/index.ts";
+import { type Abortable, CodedError, isTimeout, type NodeId, raceAbort } from "../lib/index.ts";
 
 /**
  * - `unreachable`: no connection to the peer can be made, or it broke.
@@ -30,4 +30,19 @@ export class NetworkError extends CodedError<NetworkErrorCode> {
     super(code, message, options);
     this.remoteCode = options?.remoteCode;
   }
+}
+
+/** The error for an aborted call to `peer`: `timed_out` for a timeout, else the signal's reason. */
+export function interruption({ reason }: AbortSignal, peer: NodeId): unknown {
+  return isTimeout(reason)
+    ? new NetworkError("timed_out", `Node ${peer} did not answer in time.`, { cause: reason })
+    : reason;
+}
+
+/** Waits for a peer: `raceAbort`, with the abort reported as an {@link interruption}. */
+export function orInterrupted<T>(
+  promise: Promise<T>,
+  { signal, peer }: Abortable & { readonly peer: NodeId },
+): Promise<T> {
+  return raceAbort(promise, signal, () => interruption(signal, peer));
 }

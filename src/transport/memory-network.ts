@@ -1,6 +1,5 @@
 import { Cell, type Clock, codeOf, messageOf, type NodeId } from "../lib/index.ts";
-import { NetworkError } from "./errors.ts";
-import { interruption, orInterrupted } from "./interruption.ts";
+import { interruption, NetworkError, orInterrupted } from "./errors.ts";
 import { checkSize, maxBodyBytes, maxMessageBytes } from "./limits.ts";
 import { type MemoryStreamPair, memoryStreamPair } from "./memory-stream.ts";
 import type { PeerNetwork, PeerStream } from "./peer-network.ts";

@@ -1,6 +1,5 @@
 import type { NodeId } from "../lib/index.ts";
-import { NetworkError } from "./errors.ts";
-import { interruption, orInterrupted } from "./interruption.ts";
+import { interruption, NetworkError, orInterrupted } from "./errors.ts";
 import { checkSize, maxFrameBytes } from "./limits.ts";
 import type { PeerStream } from "./peer-network.ts";
 

@@ -35,7 +35,7 @@ t.test(
     t.equal(a.exchanges.length, 1);
     await clock.advance(1);
     t.equal(a.exchanges.length, 2);
-    t.strictSame(logged("no exchange"), [{ node: "a", error: "no answer within 5000 ms" }]);
+    t.strictSame(logged("no exchange"), [{ node: "a", error: "Node a did not answer in time." }]);
   },
 );
 

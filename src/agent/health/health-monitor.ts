@@ -1,5 +1,4 @@
-import { codeOf, messageOf } from "../../lib/index.ts";
-import { withTimeout } from "../../lib/with-timeout.ts";
+import { codeOf, messageOf, withTimeout } from "../../lib/index.ts";
 import type { HealthCheckSpec } from "../../model/spec/index.ts";
 import type { Container, ContainerRuntime } from "../runtime/index.ts";
 import {

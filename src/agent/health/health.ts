@@ -1,3 +1,4 @@
+import { backoffMs } from "../../lib/index.ts";
 import type { HealthCheckSpec } from "../../model/spec/index.ts";
 import type { TaskHealth } from "../../model/state/index.ts";
 import type { Container } from "../runtime/index.ts";
@@ -107,8 +108,8 @@ export function probePauseMs(
   { health, failuresInARow }: ContainerHealth,
 ): number {
   if (health !== "starting") return spec.intervalMs;
-  const growingMs = firstProbeIntervalMs * 2 ** Math.min(failuresInARow, 10);
-  return Math.min(growingMs, spec.startIntervalMs, spec.intervalMs);
+  const maxMs = Math.min(spec.startIntervalMs, spec.intervalMs);
+  return backoffMs(Math.min(failuresInARow, 10), { initialMs: firstProbeIntervalMs, maxMs });
 }
 
 export type Start = {

@@ -1,5 +1,4 @@
-import type { Clock } from "../../lib/index.ts";
-import { withTimeout } from "../../lib/with-timeout.ts";
+import { backoffMs, type Clock, withTimeout } from "../../lib/index.ts";
 import type { Container } from "../runtime/index.ts";
 import {
   type ContainerHealth,
@@ -98,7 +97,7 @@ export class PortWatch implements AsyncDisposable {
     const patienceMs = clock.now() - startedAtMs >= othersWithinMs ? 0 : othersWithinMs;
     let closed = ports;
     let firstAtMs = hasUdp ? clock.monotonic() : undefined;
-    for (let pauseMs = firstPauseMs; ; pauseMs = Math.min(2 * pauseMs, maxPauseMs)) {
+    for (let retry = 0; ; retry += 1) {
       const before = closed.length;
       closed = await this.#closedOf(closed, signal);
       if (closed.length < before) firstAtMs ??= clock.monotonic();
@@ -108,6 +107,7 @@ export class PortWatch implements AsyncDisposable {
       const isKnown = watch.health?.message === message;
       watch.health = { ...startingHealth, message, awaited: closed.map(({ target }) => target) };
       if (!isKnown) onChange();
+      const pauseMs = backoffMs(retry, { initialMs: firstPauseMs, maxMs: maxPauseMs });
       await clock.sleep(Math.min(pauseMs, longestPauseMs(target, "tcp", clock.now())), { signal });
     }
     await beforeServing?.(

@@ -1,5 +1,5 @@
 import { connect } from "node:net";
-import { messageOf } from "../../lib/index.ts";
+import { messageOf, raceAbort } from "../../lib/index.ts";
 import { http } from "../../lib/io/http.ts";
 import type { ProbeResult, Probes } from "../index.ts";
 
@@ -41,15 +41,12 @@ async function openTcp(
   signal.throwIfAborted();
   const { promise, resolve, reject } = Promise.withResolvers<void>();
   const socket = connect(target);
-  const abort = () => reject(signal.reason);
-  signal.addEventListener("abort", abort, { once: true });
   socket.once("connect", resolve);
   socket.on("error", reject);
   try {
-    await promise;
+    await raceAbort(promise, signal);
     return passed;
   } finally {
-    signal.removeEventListener("abort", abort);
     socket.destroy();
   }
 }

@@ -1,4 +1,4 @@
-import type { TaskId } from "../../lib/index.ts";
+import { raceAbort, type TaskId } from "../../lib/index.ts";
 import type { ContainerConsole } from "./container-console.ts";
 
 /** Somebody who wants to be joined with a container before it starts. */
@@ -21,14 +21,11 @@ export class AttachDesk {
   ): Promise<ContainerConsole> {
     signal.throwIfAborted();
     const { promise, resolve, reject } = Promise.withResolvers<ContainerConsole>();
-    const abort = () => reject(signal.reason);
-    signal.addEventListener("abort", abort, { once: true });
     const client: WaitingClient = { signal, connect: resolve, fail: reject };
     this.#clients.set(taskId, client);
     this.#change.resolve();
     this.#change = Promise.withResolvers();
-    return await promise.finally(() => {
-      signal.removeEventListener("abort", abort);
+    return await raceAbort(promise, signal).finally(() => {
       if (this.#clients.get(taskId) === client) this.#clients.delete(taskId);
     });
   }
@@ -38,17 +35,10 @@ export class AttachDesk {
     taskId: TaskId,
     { signal }: { readonly signal: AbortSignal },
   ): Promise<WaitingClient | undefined> {
-    const { promise: aborted, resolve } = Promise.withResolvers<void>();
-    const abort = () => resolve();
-    signal.addEventListener("abort", abort, { once: true });
-    try {
-      for (;;) {
-        const client = this.#clients.get(taskId);
-        if (client !== undefined || signal.aborted) return client;
-        await Promise.race([this.#change.promise, aborted]);
-      }
-    } finally {
-      signal.removeEventListener("abort", abort);
+    for (;;) {
+      const client = this.#clients.get(taskId);
+      if (client !== undefined || signal.aborted) return client;
+      await raceAbort(this.#change.promise, signal).catch(() => undefined);
     }
   }
 }

@@ -1,4 +1,4 @@
-import { assert, codeOf } from "../../lib/index.ts";
+import { assert, backoffMs, codeOf } from "../../lib/index.ts";
 import { CertificateError } from "../../model/state/certificates/errors.ts";
 import {
   dayMs,
@@ -100,7 +100,7 @@ async function followOrder(
       presented.use(await job.present(challenge, { signal }));
       if (!challenge.isStarted) await issuer.start(challenge);
     }
-    await clock.sleep(Math.min(250 * 1.5 ** look, 5_000), { signal });
+    await clock.sleep(backoffMs(look, { initialMs: 250, maxMs: 5_000, factor: 1.5 }), { signal });
   }
   throw new CertificateError("away", {
     cause: "The issuer has not finished the order within three minutes",

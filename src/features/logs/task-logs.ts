@@ -7,6 +7,7 @@ import {
 } from "../../agent/runtime/index.ts";
 import { type LogEntry, maxMatchLength } from "../../api/contract/index.ts";
 import {
+  backoffMs,
   type Clock,
   type Logger,
   messageOf,
@@ -152,7 +153,7 @@ export class TaskLogs {
       if (state.get().tasks.get(task.id)?.desired !== "running") return;
       const pastMs = options.tail === undefined ? options.sinceMs : openedMs;
       wanted = { ...options, tail: undefined, sinceMs: lastMs ?? pastMs };
-      const pauseMs = Math.min(reopenMinMs * 2 ** Math.min(pauses, 10), reopenMaxMs);
+      const pauseMs = backoffMs(pauses, { initialMs: reopenMinMs, maxMs: reopenMaxMs });
       await clock.sleep(pauseMs, { signal }).catch(() => undefined);
     }
   }

@@ -1,3 +1,5 @@
+import { backoffMs } from "../../lib/index.ts";
+
 /** First pause of an endpoint that refused; doubled with each further refusal. */
 const ejectMinMs = 250;
 const ejectMaxMs = 5_000;
@@ -77,11 +79,12 @@ export class EndpointHealth {
   }
 
   setAside(nowMs: number): void {
-    this.#asideUntilMs = nowMs + Math.min(asideMinMs * 2 ** this.#timesAside, asideMaxMs);
+    this.#asideUntilMs =
+      nowMs + backoffMs(this.#timesAside, { initialMs: asideMinMs, maxMs: asideMaxMs });
     this.#timesAside += 1;
   }
 }
 
 function pauseMs(failures: number): number {
-  return Math.min(ejectMinMs * 2 ** failures, ejectMaxMs);
+  return backoffMs(failures, { initialMs: ejectMinMs, maxMs: ejectMaxMs });
 }

@@ -1,4 +1,4 @@
-import { type NodeId, type Random, randomBelow } from "../../lib/index.ts";
+import { backoffMs, type NodeId, type Random, randomBelow } from "../../lib/index.ts";
 
 /** Whom a follower may ask, as it knows the cluster now. */
 export type FeederCandidates = {
@@ -65,7 +65,7 @@ export class FeederChoice {
   /** It did not serve; it is left alone, for a time that grows with each failure up to `atMostMs`. */
   failed(feeder: NodeId, nowMs: number, atMostMs: number = maxPauseMs): void {
     const failures = (this.#avoided.get(feeder)?.failures ?? 0) + 1;
-    const pauseMs = Math.min(firstPauseMs * 2 ** Math.min(failures - 1, 10), atMostMs);
+    const pauseMs = backoffMs(failures - 1, { initialMs: firstPauseMs, maxMs: atMostMs });
     // Many followers lose one feeder at the same moment; they must not come back as one.
     const untilMs = nowMs + pauseMs * (0.5 + this.#random.next());
     if (this.#avoided.size >= maxRemembered) this.#avoided.clear();

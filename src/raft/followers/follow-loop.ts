@@ -5,10 +5,10 @@ import {
   type NodeId,
   type Random,
   type ReadableCell,
+  raceAbort,
   Wakeup,
 } from "../../lib/index.ts";
 import type { PeerStream } from "../../transport/index.ts";
-import { orAborted } from "../deadline.ts";
 import type { Raft } from "../raft.ts";
 import { RaftError } from "../raft-error.ts";
 import { SnapshotReceiver } from "../runner/snapshot-transfer.ts";
@@ -305,7 +305,7 @@ export class FollowLoop {
     this.#fetched = fetched;
     attempt.isFetching = true;
     this.#snapshots.offer(attempt.feeder, { ...frame, kind: "snapshot_offer" });
-    await orAborted(fetched.promise, signal);
+    await raceAbort(fetched.promise, signal);
   }
 
   /** What the core makes of it. Its invariants are the log's: one that breaks ends the log. */

@@ -1,5 +1,11 @@
-import type { Clock, Logger, NodeId } from "../../lib/index.ts";
-import { messageOf, Wakeup } from "../../lib/index.ts";
+import {
+  backoffMs,
+  type Clock,
+  type Logger,
+  messageOf,
+  type NodeId,
+  Wakeup,
+} from "../../lib/index.ts";
 import type { PeerNetwork, PeerStream } from "../../transport/index.ts";
 import type { PeerMessage } from "../message.ts";
 import { decodeFrame, encodeFrame, encodeMessage, maxFrameBytes } from "../message-codec.ts";
@@ -161,7 +167,7 @@ class PeerLink {
         });
       } catch (error) {
         if (signal.aborted) break;
-        const retryInMs = Math.min(firstBackoffMs * 2 ** failures, maxBackoffMs);
+        const retryInMs = backoffMs(failures, { initialMs: firstBackoffMs, maxMs: maxBackoffMs });
         if (failures === 0) {
           logger.debug({ to, error: messageOf(error) }, "raft stream to peer failed");
         }

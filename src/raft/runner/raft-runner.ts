@@ -1,5 +1,14 @@
-import type { NodeId, ReadableCell } from "../../lib/index.ts";
-import { assert, assertNever, Cell, messageOf, randomName, whenCell } from "../../lib/index.ts";
+import {
+  assert,
+  assertNever,
+  Cell,
+  messageOf,
+  type NodeId,
+  type ReadableCell,
+  randomName,
+  whenCell,
+  withTimeout,
+} from "../../lib/index.ts";
 import {
   allMembers,
   allVoters,
@@ -8,7 +17,6 @@ import {
   simpleConfiguration,
   type TargetConfiguration,
 } from "../configuration.ts";
-import { withDeadline } from "../deadline.ts";
 import { defaultFeedLimits, FeedServer } from "../followers/feed-server.ts";
 import type { FeederCandidates } from "../followers/feeder-choice.ts";
 import { FollowLoop } from "../followers/follow-loop.ts";
@@ -316,8 +324,8 @@ class Runner implements RaftRunner {
     const hasMoved = ({ leader }: RaftStatus) => leader !== undefined && leader !== self;
     try {
       const either = AbortSignal.any([signal, this.#stop.signal]);
-      const status = await withDeadline(clock, { timeoutMs, signal: either, reason }, (options) =>
-        whenCell(this.#status, hasMoved, options),
+      const status = await withTimeout(clock, { timeoutMs, signal: either, reason }, (limited) =>
+        whenCell(this.#status, hasMoved, { signal: limited }),
       );
       return status.leader;
     } catch (error) {

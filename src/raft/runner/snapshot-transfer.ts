@@ -1,5 +1,11 @@
-import { type Clock, type Logger, messageOf, type NodeId } from "../../lib/index.ts";
-import { withDeadline } from "../deadline.ts";
+import {
+  backoffMs,
+  type Clock,
+  deadline,
+  type Logger,
+  messageOf,
+  type NodeId,
+} from "../../lib/index.ts";
 import type { EntryId } from "../log-storage.ts";
 import type { SnapshotOffer } from "../message.ts";
 import { decodeLeaderAnswer, encodeExchange, type LeaderAnswer } from "../proposal.ts";
@@ -199,7 +205,9 @@ export class SnapshotReceiver {
       } catch (error) {
         const isFinal = error instanceof RaftError && error.code === "not_leader";
         if (signal.aborted || isFinal || failures >= maxFailures) throw error;
-        await clock.sleep(Math.min(firstBackoffMs * 2 ** failures, maxBackoffMs), { signal });
+        await clock.sleep(backoffMs(failures, { initialMs: firstBackoffMs, maxMs: maxBackoffMs }), {
+          signal,
+        });
       }
     }
   }
@@ -209,9 +217,8 @@ export class SnapshotReceiver {
     const { index, term } = offer.meta;
     const body = encodeExchange({ kind: "snapshot_chunk", index, term, offset: receivedBytes });
     const reason = new RaftError("no_quorum", `${from} did not answer in time.`);
-    const answer = await withDeadline(clock, { timeoutMs: attemptMs, signal, reason }, (options) =>
-      request(from, body, options),
-    );
+    using limit = deadline(clock, { timeoutMs: attemptMs, signal, reason });
+    const answer = await request(from, body, { signal: limit.signal });
     const read = decodeLeaderAnswer(answer);
     if (read.kind !== "chunk") {
       throw new RaftError("not_leader", `${from} no longer has the snapshot at ${index}.`);

@@ -1,4 +1,4 @@
-import type { NodeId, ServiceKey } from "../../lib/index.ts";
+import { backoffMs, type NodeId, type ServiceKey } from "../../lib/index.ts";
 import type { ServiceSpec, TaskTemplate } from "../../model/spec/index.ts";
 import {
   countResults,
@@ -249,7 +249,10 @@ function reasonOf(
 
 /** 1 s, 2 s, 4 s … after the last failure, and never sooner than the manifest says. */
 function retryAt(template: TaskTemplate, failures: readonly Task[], now: number): number {
-  const pauseMs = Math.min(backOffFirstMs * 2 ** (failures.length - 1), backOffMaxMs);
+  const pauseMs = backoffMs(failures.length - 1, {
+    initialMs: backOffFirstMs,
+    maxMs: backOffMaxMs,
+  });
   // A node whose clock is ahead must not make us wait longer.
   const failedAtMs = Math.min(now, Math.max(...failures.map(({ result }) => result?.atMs ?? 0)));
   return failedAtMs + Math.max(pauseMs, template.restart.delayMs);

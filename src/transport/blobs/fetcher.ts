@@ -1,4 +1,4 @@
-import { Cell, type Clock, codeOf, messageOf, type NodeId } from "../../lib/index.ts";
+import { backoffMs, Cell, type Clock, codeOf, messageOf, type NodeId } from "../../lib/index.ts";
 import type { Piece } from "../../lib/piece.ts";
 import { NetworkError, orInterrupted, type PeerNetwork } from "../index.ts";
 import { askToCheck } from "./damage.ts";
@@ -88,7 +88,7 @@ export class Fetcher {
         const what = `${furthest.bytes} of ${piece.size} bytes have come; another try goes on from there.`;
         throw new ContentError("unreachable", `${what}${told.join("")}`);
       }
-      await clock.sleep(Math.min(250 * 2 ** round, retryMaxMs), { signal });
+      await clock.sleep(backoffMs(round, { initialMs: 250, maxMs: retryMaxMs }), { signal });
     }
   }
 

@@ -3,8 +3,7 @@ import { lpStream } from "@libp2p/utils";
 import { z } from "zod";
 import { codeOf, messageOf, nodeId } from "../../lib/index.ts";
 import { timeoutSignal } from "../../lib/io/system.ts";
-import { NetworkError } from "../errors.ts";
-import { interruption } from "../interruption.ts";
+import { interruption, NetworkError } from "../errors.ts";
 import { checkSize, maxBodyBytes } from "../limits.ts";
 import { PeerCodec } from "../peer-codec.ts";
 

@@ -2,8 +2,7 @@ import type { Stream } from "@libp2p/interface";
 import { encodeFrame, FrameReader } from "../../lib/frames.ts";
 import { messageOf, type NodeId } from "../../lib/index.ts";
 import { useWakeUp } from "../../lib/io/system.ts";
-import { NetworkError } from "../errors.ts";
-import { interruption, orInterrupted } from "../interruption.ts";
+import { interruption, NetworkError, orInterrupted } from "../errors.ts";
 import { checkSize, maxFrameBytes, peerFrameFormat } from "../limits.ts";
 import type { PeerStream } from "../peer-network.ts";
 

@@ -11,8 +11,7 @@ import {
   type Random,
   type ReadableCell,
 } from "../../lib/index.ts";
-import { NetworkError } from "../errors.ts";
-import { interruption, orInterrupted } from "../interruption.ts";
+import { interruption, NetworkError, orInterrupted } from "../errors.ts";
 import { checkSize, maxMessageBytes } from "../limits.ts";
 import type { PeerNetwork, PeerStream } from "../peer-network.ts";
 import { ConnectionWatch } from "./connection-watch.ts";

@@ -1,4 +1,5 @@
 import {
+  backoffMs,
   type Clock,
   type Logger,
   messageOf,
@@ -109,9 +110,12 @@ export class Links {
         },
         (error: unknown) => {
           if (signal.aborted) return;
-          const backoffMs = Math.min(redialMinMs * 2 ** attempt.failures, redialMaxMs);
+          const delayMs = backoffMs(attempt.failures, {
+            initialMs: redialMinMs,
+            maxMs: redialMaxMs,
+          });
           attempt.failures += 1;
-          attempt.nextDialMs = clock.monotonic() + backoffMs * (0.5 + random.next());
+          attempt.nextDialMs = clock.monotonic() + delayMs * (0.5 + random.next());
           logger.debug({ peer: node, error: messageOf(error) }, "peer not reached");
         },
       )

@@ -1,5 +1,5 @@
 import type { Figures, FiguresView, LiveTask } from "../../api/contract/index.ts";
-import { messageOf } from "../../lib/index.ts";
+import { backoffMs, messageOf } from "../../lib/index.ts";
 import { msOf, percentText } from "./formats.ts";
 import { objectName } from "./objects.ts";
 import type { Lasting } from "./retry.ts";
@@ -39,9 +39,11 @@ export async function poll<T>(
     );
     if (signal.aborted) return;
     tell(polled);
-    failures = polled.error === undefined ? 0 : Math.min(failures + 1, 3);
+    failures = polled.error === undefined ? 0 : failures + 1;
     const pauseMs =
-      polled.error === undefined ? pauseAfter(polled.value) : everyMs * 2 ** (failures - 1);
+      polled.error === undefined
+        ? pauseAfter(polled.value)
+        : backoffMs(failures - 1, { initialMs: everyMs, maxMs: 4 * everyMs });
     await clock.sleep(pauseMs, { signal }).catch(() => undefined);
   }
 }

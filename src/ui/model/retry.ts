@@ -1,9 +1,8 @@
-import type { Clock } from "../../lib/index.ts";
+import { backoffMs, type Clock } from "../../lib/index.ts";
 
 export type Lasting = { readonly clock: Clock; readonly signal: AbortSignal };
 
-const firstPauseMs = 250;
-const longestPauseMs = 8_000;
+const backoff = { initialMs: 250, maxMs: 8_000 };
 
 /**
  * Runs `attempt` again whenever it ends, until `signal` aborts. The pause between two doubles, and
@@ -14,8 +13,7 @@ export async function keepTrying(
   onEnd: (error: unknown) => void,
   { clock, signal }: Lasting,
 ): Promise<void> {
-  let pauseMs = firstPauseMs;
-  while (!signal.aborted) {
+  for (let retry = 0; !signal.aborted; retry += 1) {
     const startedMs = clock.monotonic();
     const error = await attempt().then(
       () => new Error("The daemon that was asked is stopping."),
@@ -23,8 +21,7 @@ export async function keepTrying(
     );
     if (signal.aborted) return;
     onEnd(error);
-    if (clock.monotonic() - startedMs > longestPauseMs) pauseMs = firstPauseMs;
-    await clock.sleep(pauseMs, { signal }).catch(() => undefined);
-    pauseMs = Math.min(pauseMs * 2, longestPauseMs);
+    if (clock.monotonic() - startedMs > backoff.maxMs) retry = 0;
+    await clock.sleep(backoffMs(retry, backoff), { signal }).catch(() => undefined);
   }
 }

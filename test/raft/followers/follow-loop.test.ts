@@ -1,6 +1,5 @@
 import t, { type Test } from "tap";
-import { Cell, nodeId } from "../../../src/lib/index.ts";
-import { orAborted } from "../../../src/raft/deadline.ts";
+import { Cell, nodeId, raceAbort } from "../../../src/lib/index.ts";
 import {
   decodeFollow,
   encodeFeed,
@@ -44,7 +43,7 @@ const offer = {
   bytes: 1,
 } as const;
 const hang = ({ signal }: { readonly signal: AbortSignal }) =>
-  orAborted(new Promise<never>(() => undefined), signal);
+  raceAbort(new Promise<never>(() => undefined), signal);
 
 /** A follower that has subscribed with `a`, and would try `b` next. The test plays the feeders. */
 async function follow(t: Test, options: Partial<FollowLoopOptions> = {}) {

@@ -1,7 +1,7 @@
 import type { IncomingMessage } from "node:http";
 import type { RequestOptions } from "node:https";
 import type { DetailedPeerCertificate, TLSSocket } from "node:tls";
-import { codeOf, messageOf } from "../../../lib/index.ts";
+import { codeOf, messageOf, raceAbort } from "../../../lib/index.ts";
 import { http } from "../../../lib/io/http.ts";
 import type { ConsoleStream } from "../../contract/console/link.ts";
 import { consolePath, consoleProtocol, roleHeader } from "../../contract/http.ts";
@@ -101,18 +101,15 @@ async function connectTo(
     checkServerIdentity: () => undefined,
   });
   const { promise, resolve, reject } = Promise.withResolvers<void>();
-  const abort = () => reject(signal.reason);
-  signal.addEventListener("abort", abort, { once: true });
   socket.once("secureConnect", resolve);
   socket.once("error", reject);
   try {
-    await promise;
+    await raceAbort(promise, signal);
     return socket;
   } catch (error) {
     socket.destroy();
     throw error;
   } finally {
-    signal.removeEventListener("abort", abort);
     socket.off("error", reject);
   }
 }
@@ -136,8 +133,6 @@ async function fetchPinnedCa(
     timeout: connectTimeoutMs,
   });
   const { promise, resolve, reject } = Promise.withResolvers<string>();
-  const abort = () => reject(signal.reason);
-  signal.addEventListener("abort", abort, { once: true });
   socket.on("error", reject);
   socket.on("timeout", () => reject(new Error("no answer within 5 s")));
   socket.on("secureConnect", () => {
@@ -152,10 +147,7 @@ async function fetchPinnedCa(
       ),
     );
   });
-  return await promise.finally(() => {
-    signal.removeEventListener("abort", abort);
-    socket.destroy();
-  });
+  return await raceAbort(promise, signal).finally(() => socket.destroy());
 }
 
 function chainOf(first: DetailedPeerCertificate): readonly DetailedPeerCertificate[] {

@@ -2,6 +2,7 @@ import { on } from "node:events";
 import type { IncomingMessage } from "node:http";
 import type { Duplex } from "node:stream";
 import { type WebSocket, WebSocketServer } from "ws";
+import { raceAbort } from "../../../lib/index.ts";
 import { consoleSubprotocol } from "../../contract/browser-session.ts";
 import type { ConsoleStream } from "../../contract/console/link.ts";
 import { maxConsoleFrameBytes } from "../../contract/http.ts";
@@ -38,10 +39,8 @@ function streamOf(webSocket: WebSocket): ConsoleStream {
     send: async (frame, { signal }) => {
       signal.throwIfAborted();
       const { promise, resolve, reject } = Promise.withResolvers<void>();
-      const abort = () => reject(signal.reason);
-      signal.addEventListener("abort", abort, { once: true });
       webSocket.send(frame, (error) => (error ? reject(error) : resolve()));
-      await promise.finally(() => signal.removeEventListener("abort", abort));
+      await raceAbort(promise, signal);
     },
     async *frames() {
       for await (const [message] of messages) yield message as Buffer;

@@ -1,4 +1,4 @@
-import { codeOf, messageOf } from "../../../lib/index.ts";
+import { backoffMs, codeOf, messageOf } from "../../../lib/index.ts";
 import { systemClock } from "../../../lib/io/system.ts";
 import { clockText } from "../../../ui/model/index.ts";
 import { wrapped } from "../../../ui/tui/text-width.ts";
@@ -116,15 +116,18 @@ async function showLive(session: Session, choice: Choice, look: () => Promise<Lo
   steer("\n".repeat(Math.max(0, (process.stdout.rows || 24) - 1)));
   process.stdout.on("resize", draw);
   try {
-    for (let waitMs = everyMs; ; ) {
+    for (let failures = 0; ; ) {
       draw();
-      await systemClock.sleep(waitMs, session);
+      await systemClock.sleep(
+        backoffMs(failures, { initialMs: everyMs, maxMs: retryMaxMs }),
+        session,
+      );
       try {
         last = await look();
-        [trouble, waitMs] = [undefined, everyMs];
+        [trouble, failures] = [undefined, 0];
       } catch (error) {
         if (codeOf(error) !== "unreachable") throw error;
-        [trouble, waitMs] = [messageOf(error), Math.min(2 * waitMs, retryMaxMs)];
+        [trouble, failures] = [messageOf(error), failures + 1];
       }
     }
   } finally {

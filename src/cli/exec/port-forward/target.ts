@@ -1,14 +1,13 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { TaskView } from "../../../api/contract/index.ts";
-import { codeOf, taskId } from "../../../lib/index.ts";
+import { backoffMs, codeOf, taskId } from "../../../lib/index.ts";
 import { findTask } from "../../session/find-task.ts";
 import type { Session } from "../../session/session.ts";
 import { ByteConsole } from "../byte-console.ts";
 
 /** How long a connection waits for a task that is being replaced, or starts again. */
 const patienceMs = 30_000;
-const pauseMinMs = 100;
-const pauseMaxMs = 2_000;
+const retryBackoff = { initialMs: 100, maxMs: 2_000 };
 
 /** The task that connections go to: the same as long as it serves, then what its name means now. */
 export class Target {
@@ -32,7 +31,7 @@ export class Target {
   async connect(port: number, { signal }: { readonly signal: AbortSignal }): Promise<ByteConsole> {
     const { client, now } = this.#session;
     const untilMs = now() + patienceMs;
-    for (let pauseMs = pauseMinMs; ; pauseMs *= 2) {
+    for (let retry = 0; ; retry += 1) {
       const { id } = this.#task;
       try {
         const request = { kind: "connect", taskId: taskId(id), port, stdin: true } as const;
@@ -45,7 +44,7 @@ export class Target {
         if (found !== undefined && found.id !== id) continue;
         // It runs, and it is its port that does not answer.
         if (found !== undefined && code === "unreachable") throw error;
-        await sleep(Math.min(pauseMs, pauseMaxMs), undefined, { signal });
+        await sleep(backoffMs(retry, retryBackoff), undefined, { signal });
       }
     }
   }

@@ -1,8 +1,7 @@
 import { type ChildProcess, spawn } from "node:child_process";
 import type { Socket } from "node:net";
 import type { Container } from "../../../agent/runtime/index.ts";
-import { codeOf, messageOf } from "../../../lib/index.ts";
-import { raceAbort } from "../../../lib/with-timeout.ts";
+import { codeOf, messageOf, raceAbort } from "../../../lib/index.ts";
 
 /** A process that was asked for no connection for so long ends. */
 const idleMs = 10_000;

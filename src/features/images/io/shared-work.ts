@@ -1,4 +1,4 @@
-import { raceAbort } from "../../../lib/with-timeout.ts";
+import { raceAbort } from "../../../lib/index.ts";
 
 type Wanted = { readonly signal: AbortSignal };
 type Running<Result> = {

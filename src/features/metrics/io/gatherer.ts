@@ -1,6 +1,5 @@
-import type { Clock, NodeId } from "../../../lib/index.ts";
+import { type Clock, type NodeId, raceAbort } from "../../../lib/index.ts";
 import { Slots } from "../../../lib/slots.ts";
-import { raceAbort } from "../../../lib/with-timeout.ts";
 import { type Present, sampledStep } from "./recorder.ts";
 import { type Past, packQuestion, type Question, readPast, readPresent } from "./shares.ts";
 

@@ -1,3 +1,4 @@
+import { backoffMs } from "../../../lib/index.ts";
 import type { ClusterState, HostCertificate, HostRecord } from "../index.ts";
 import { CertificateError } from "./errors.ts";
 import type { Wish } from "./wanted.ts";
@@ -67,9 +68,9 @@ export function afterFailure(
   if (kind === "setup") return { ...record, problem };
   const { failures = { away: 0, refused: 0 } } = record;
   const ownMs = {
-    away: Math.min(5_000 * 2 ** failures.away, 30 * minuteMs),
+    away: backoffMs(failures.away, { initialMs: 5_000, maxMs: 30 * minuteMs }),
     // Four in the first hour, where Let's Encrypt bears five.
-    refused: Math.min(minuteMs * 4 ** failures.refused, 12 * hourMs),
+    refused: backoffMs(failures.refused, { initialMs: minuteMs, maxMs: 12 * hourMs, factor: 4 }),
     limit: waitMs === undefined ? hourMs : minuteMs,
   }[kind];
   const retryAtMs = nowMs + Math.max(ownMs, Math.min(waitMs ?? 0, maxWaitMs));

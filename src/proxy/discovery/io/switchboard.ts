@@ -1,5 +1,12 @@
 import type { Socket } from "node:net";
-import { Cell, type Logger, messageOf, randomBelow, whenCell } from "../../../lib/index.ts";
+import {
+  backoffMs,
+  Cell,
+  type Logger,
+  messageOf,
+  randomBelow,
+  whenCell,
+} from "../../../lib/index.ts";
 import { areSocketsOffered } from "../../../lib/io/listening.ts";
 import { type PortProblem, reservedAddresses } from "../../../model/state/index.ts";
 import { Directory } from "../directory.ts";
@@ -18,8 +25,7 @@ import { Reception } from "./reception.ts";
 import { notedResolver } from "./seat.ts";
 
 /** Between two looks at route and rules; doubled while each finds something to mend. */
-const checkMinMs = 1_500;
-const checkMaxMs = 12_000;
+const checkBackoff = { initialMs: 1_500, maxMs: 12_000 };
 /** Between two tries of a way that was not to be had. */
 const retryMs = 15_000;
 /** For the calls that are under way when the proxy is told to end. */
@@ -53,7 +59,7 @@ export class Switchboard {
   #steps: Promise<unknown> = Promise.resolve();
   #isClosed = false;
   #isChecking = false;
-  #checkMs = checkMinMs;
+  #failedChecks = 0;
   #checkAtMs = 0;
   #retryAtMs = 0;
 
@@ -208,7 +214,7 @@ export class Switchboard {
   async #check(nowMs: number): Promise<void> {
     const [directory, settings] = [this.#directory.get(), this.#settings];
     if (directory === undefined || settings === undefined) return;
-    this.#checkAtMs = nowMs + this.#checkMs;
+    this.#checkAtMs = nowMs + backoffMs(this.#failedChecks, checkBackoff);
     if (nowMs >= this.#retryAtMs && settings.way !== "off") {
       this.#retryAtMs = nowMs + retryMs;
       if (await this.#plumbing?.isOutdone()) this.#unplumb();
@@ -216,7 +222,7 @@ export class Switchboard {
       this.#off = undefined;
     }
     const isInPlace = (await this.#plumbing?.isInPlace()) ?? this.#off !== undefined;
-    this.#checkMs = isInPlace ? checkMinMs : Math.min(2 * this.#checkMs, checkMaxMs);
+    this.#failedChecks = isInPlace ? 0 : this.#failedChecks + 1;
     await (isInPlace ? this.#published.apply(directory, settings.host) : this.#wire());
   }
 }

@@ -1,5 +1,5 @@
 import { connect, type Socket } from "node:net";
-import { Cell, type ReadableCell } from "../../../lib/index.ts";
+import { Cell, onAbort, type ReadableCell } from "../../../lib/index.ts";
 import { ControlFrameReader, encodeControlFrame } from "../../control-frames.ts";
 import {
   type ControlAnswer,
@@ -89,9 +89,7 @@ export class ControlConnection implements Disposable {
       },
       Math.min(withinMs, answerTimeoutMs),
     );
-    const abort = () => waiting.reject(signal.reason);
-    signal.addEventListener("abort", abort, { once: true });
-    if (signal.aborted) abort();
+    using _abort = onAbort(signal, () => waiting.reject(signal.reason));
     try {
       this.#socket.write(encodeControlFrame({ id, body: request }));
       const answer = await waiting.promise;
@@ -99,7 +97,6 @@ export class ControlConnection implements Disposable {
       if (!isAnswerTo(answer, request.kind)) throw gone();
       return answer;
     } finally {
-      signal.removeEventListener("abort", abort);
       this.#waiting.delete(id);
     }
   }

@@ -1,4 +1,5 @@
 import {
+  backoffMs,
   Cell,
   messageOf,
   type ReadableCell,
@@ -288,7 +289,7 @@ export class ProxyClient implements AsyncDisposable {
         logger.warn({}, "proxy gone");
         session = undefined;
       }
-      const pauseMs = Math.min(respawnMinMs * 2 ** failures, respawnMaxMs);
+      const pauseMs = backoffMs(failures, { initialMs: respawnMinMs, maxMs: respawnMaxMs });
       await clock.sleep(pauseMs, { signal }).catch(() => undefined);
       if (signal.aborted) break;
       try {

@@ -1,4 +1,4 @@
-import type { NodeId } from "../../../lib/index.ts";
+import { backoffMs, type NodeId } from "../../../lib/index.ts";
 import type { RouteTable } from "../../route-table.ts";
 
 type Untold = NonNullable<RouteTable["unattendedNodes"]>[number];
@@ -44,7 +44,7 @@ export class RemovalTeller {
       this.#tries.set(notice, { failures, nextMs: Number.POSITIVE_INFINITY });
       this.#tell(node, this.#removedNodes).catch(() => {
         if (!this.#tries.has(notice)) return;
-        const pauseMs = Math.min(pauseMinMs * 2 ** failures, pauseMaxMs);
+        const pauseMs = backoffMs(failures, { initialMs: pauseMinMs, maxMs: pauseMaxMs });
         this.#tries.set(notice, { failures: failures + 1, nextMs: this.#nowMs() + pauseMs });
       });
     }

@@ -2,7 +2,7 @@ import type { Agent } from "node:http";
 import { Duplex, Readable } from "node:stream";
 import { inspect } from "node:util";
 import type Docker from "dockerode";
-import { codeOf, messageOf } from "../../../../lib/index.ts";
+import { codeOf, messageOf, raceAbort } from "../../../../lib/index.ts";
 import { http } from "../../../../lib/io/http.ts";
 import { longestTimerMs, timeoutSignal } from "../../../../lib/io/system.ts";
 import { RuntimeError } from "../../errors.ts";
@@ -189,12 +189,4 @@ export function engineReasonOf(error: unknown): string {
 function codeOfStatus(status: number): "not_found" | "invalid_request" | "engine_failed" {
   if (status === 404) return "not_found";
   return status === 400 || status === 409 ? "invalid_request" : "engine_failed";
-}
-
-function raceAbort<T>(work: Promise<T>, signal: AbortSignal): Promise<T> {
-  const { promise, reject } = Promise.withResolvers<never>();
-  const abort = () => reject(signal.reason);
-  signal.addEventListener("abort", abort, { once: true });
-  work.catch(() => undefined); // When the abort wins, the late failure has no reader.
-  return Promise.race([work, promise]).finally(() => signal.removeEventListener("abort", abort));
 }

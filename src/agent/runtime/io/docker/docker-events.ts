@@ -1,5 +1,5 @@
 import { z } from "zod";
-import { type Clock, type Logger, messageOf, taskId } from "../../../../lib/index.ts";
+import { backoffMs, type Clock, type Logger, messageOf, taskId } from "../../../../lib/index.ts";
 import { containerLabels, labelsOfNamed } from "../../container-labels.ts";
 import type { MemoryAlarm } from "../../container-runtime.ts";
 import type { DockerEngine } from "./docker-engine.ts";
@@ -75,7 +75,7 @@ export async function followEvents(
       if (failures === 0) logger.warn({ reason: messageOf(error) }, "container engine lost");
     }
     listener.onDisconnect();
-    const retryInMs = Math.min(retryMinMs * 2 ** Math.min(failures, 10), retryMaxMs);
+    const retryInMs = backoffMs(failures, { initialMs: retryMinMs, maxMs: retryMaxMs });
     failures += 1;
     await clock.sleep(retryInMs, { signal }).catch(() => undefined);
   }

@@ -2,7 +2,7 @@ import { type ChildProcess, spawn } from "node:child_process";
 import { resolve } from "node:path";
 import type { Readable } from "node:stream";
 import { setTimeout as sleep } from "node:timers/promises";
-import { codeOf, messageOf } from "../../../../lib/index.ts";
+import { codeOf, messageOf, onAbort } from "../../../../lib/index.ts";
 import type {
   ConsoleOutcome,
   ConsoleOutput,
@@ -50,9 +50,7 @@ export async function openProcessExec(
   });
   const { pid } = child;
   const kill = () => pid !== undefined && killGroup(pid, "SIGKILL");
-  if (endSignal.aborted) kill(); // It ended while the command was started.
-  endSignal.addEventListener("abort", kill, { once: true });
-  child.once("exit", () => endSignal.removeEventListener("abort", kill));
+  child.once("exit", onAbort(endSignal, kill)[Symbol.dispose]);
   return new ProcessConsole(child, signal);
 }
 

@@ -1,5 +1,5 @@
 import { spawn } from "node:child_process";
-import { codeOf, messageOf } from "../../../../lib/index.ts";
+import { codeOf, messageOf, onAbort } from "../../../../lib/index.ts";
 
 const maxOutputBytes = 4 * 1024;
 /** As shells say that a command does not exist. */
@@ -44,12 +44,11 @@ export async function execBeside(
       output: Buffer.concat(kept).toString("utf8"),
     });
   });
-  const abort = () => {
+  using _abort = onAbort(signal, () => {
     if (child.pid !== undefined && child.exitCode === null) killGroup(child.pid, "SIGKILL");
     reject(signal.reason);
-  };
-  signal.addEventListener("abort", abort, { once: true });
-  return await promise.finally(() => signal.removeEventListener("abort", abort));
+  });
+  return await promise;
 }
 
 /** Signals a process that leads a group, with its children. */

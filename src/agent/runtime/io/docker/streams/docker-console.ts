@@ -1,6 +1,7 @@
 import type { Duplex } from "node:stream";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Exec } from "dockerode";
+import { backoffMs } from "../../../../../lib/index.ts";
 import { systemClock as clock } from "../../../../../lib/io/system.ts";
 import type {
   ConsoleOutcome,
@@ -95,13 +96,14 @@ class ExecProcess implements DockerProcess {
   }
 
   async outcome({ signal }: { readonly signal: AbortSignal }): Promise<ConsoleOutcome> {
-    for (let pauseMs = endPollFirstMs; ; pauseMs = Math.min(pauseMs * 2, endPollMaxMs)) {
+    for (let retry = 0; ; retry += 1) {
       const { Running, ExitCode } = await this.#engine.call(
         "The command cannot be looked up",
         (abortSignal) => this.#exec.inspect({ abortSignal }),
         { signal },
       );
       if (!Running) return { kind: "exited", exitCode: ExitCode ?? -1 };
+      const pauseMs = backoffMs(retry, { initialMs: endPollFirstMs, maxMs: endPollMaxMs });
       await clock.sleep(pauseMs, { signal });
     }
   }
