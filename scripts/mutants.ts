@@ -3,19 +3,20 @@ import { dirname } from "node:path";
 import { parseArgs } from "node:util";
 import { hunt, isFound } from "./mutants/hunt.ts";
 import { sampleMutants } from "./mutants/sample.ts";
+import { runsIn } from "./test-plan.ts";
 
 /**
  * `npm run mutants -- FOLDER`: would the tests notice? Makes a seeded sample of small changes to
- * `src/FOLDER`, runs that folder's tests and some seeds of its simulations against each, and lists
+ * the pure code in `src/FOLDER`, runs its fast tests and some simulation seeds on each, and lists
  * those that nothing found. `--again` leaves out what the last run with that seed has found.
  */
 const seedsByFolder = new Map<string, Readonly<Record<string, number>>>([
   ["raft", { raft: 40, runner: 15 }],
   ["gossip", { gossip: 10 }],
-  ["cluster", { ring: 4 }],
+  ["model/state", { ring: 4 }],
   ["scheduler", { ring: 4 }],
   ["agent", { ring: 4 }],
-  ["names", { ring: 2 }],
+  ["proxy/discovery", { ring: 2 }],
   ["proxy", { ring: 2 }],
 ]);
 
@@ -49,7 +50,7 @@ const { values, positionals } = parseArgs({
 const folder = positionals.join(" ");
 const seeds = seedsByFolder.get(folder) ?? refuse(`"${folder}" is none of the folders.`);
 const [count, seed] = [wholeNumber("--count", values.count), wholeNumber("--seed", values.seed)];
-const pattern = `src/${folder}/${values.file.replace(/\.ts$/, "")}.ts`;
+const pattern = `src/${folder}/**/${values.file.replace(/\.ts$/, "")}.ts`;
 const sample = await sampleMutants(pattern, { count, seed });
 if (sample.length === 0) refuse(`There is nothing to change in ${pattern}.`);
 
@@ -62,7 +63,10 @@ const found = new Set<string>(
 );
 const verdicts = await hunt(
   sample.filter(({ id }) => !found.has(id)),
-  [...globSync(`test/${folder}/*.test.ts`), "scripts/mutants/seeds.ts"],
+  [
+    ...globSync(`test/${folder}/**/*.test.ts`).filter((file) => runsIn(file, "fast")),
+    "scripts/mutants/seeds.ts",
+  ],
   (text) => console.error(`${Math.round(process.uptime())} s: ${text} …`),
 );
 for (const [{ id }, verdict] of verdicts) if (isFound(verdict)) found.add(id);

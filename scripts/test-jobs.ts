@@ -30,19 +30,19 @@ export async function runJobs(
     readonly signal: AbortSignal;
     readonly onLine: (line: string) => void;
   },
-): Promise<{ readonly failed: number; readonly times: readonly FileTime[] }> {
+): Promise<{ readonly failed: readonly string[]; readonly times: readonly FileTime[] }> {
   const { atOnce, env, signal, onLine } = options;
   const times: FileTime[] = [];
   const queue = jobs.values();
   let ended = 0;
-  let failed = 0;
+  const failed: string[] = [];
   onLine("TAP version 14");
   async function work(): Promise<void> {
     for (const job of queue) {
       const { lines, problem, tookMs } = await runJob(job, { env, signal });
       if (signal.aborted) return;
       ended += 1;
-      if (problem !== undefined) failed += 1;
+      if (problem !== undefined) failed.push(job.name);
       const own = lines.flatMap((line): FileTime[] => {
         const [, file, ms] = /^# (\S+) took (\d+) ms$/.exec(line) ?? [];
         return file === undefined ? [] : [[file, Number(ms)]];

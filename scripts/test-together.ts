@@ -14,6 +14,8 @@ for (const file of files) {
   const from = performance.now();
   await import(pathToFileURL(file).href);
   if (!t.idle) await new Promise<void>((done) => t.once("idle", done));
+  // A file may have chosen to run its own cases side by side.
+  t.jobs = 1;
   t.comment(`${file} took ${Math.round(performance.now() - from)} ms`);
 }
 t.end();

@@ -1,153 +1,143 @@
-import { createWriteStream, existsSync, globSync, mkdirSync, rmSync, statSync } from "node:fs";
-import { availableParallelism } from "node:os";
-import { join } from "node:path";
+import {
+  chmodSync,
+  createWriteStream,
+  existsSync,
+  globSync,
+  mkdirSync,
+  mkdtempDisposableSync,
+  rmSync,
+  statSync,
+} from "node:fs";
+import { availableParallelism, tmpdir } from "node:os";
+import { join, relative, resolve } from "node:path";
+import { parseArgs } from "node:util";
+import { messageOf } from "../src/lib/index.ts";
+import { endPrograms } from "./demo/end.ts";
 import { buildPackage } from "./package.ts";
 import { compileCache, root } from "./run.ts";
 import { TapLines } from "./tap-lines.ts";
-import { type FileTime, runJobs, type TestJob } from "./test-jobs.ts";
-import { ensureTestTools } from "./test-tools.ts";
+import { ensureEngine } from "./test-engine.ts";
+import { type FileTime, runJobs } from "./test-jobs.ts";
+import {
+  chooseTier,
+  type Phase,
+  planJobs,
+  runsIn,
+  selectShard,
+  type Tier,
+  tiers,
+} from "./test-plan.ts";
+import { summarize } from "./test-summary.ts";
 
 /**
- * `npm test`: installs what is missing, then every test. What cannot run here is skipped
- * with its reason, listed at the end and counted, after the files that took longest.
- * Every file gets a line, every failure its diagnostics and a line at the end; all TAP is in `.tap/`.
- * `npm test -- test/raft` runs only the files below a path; `--long` adds what takes minutes, as
- * before a release.
+ * `npm test`, `npm run test:ci` and `npm run test:full`. Installs nothing. Every job gets a line
+ * and every failure its diagnostics; the complete TAP output is in `.tap/`.
  */
-const asked = process.argv.slice(2).filter((each) => each !== "--long");
-const isLong = asked.length < process.argv.length - 2;
-const unknown = asked.find((path) => !existsSync(join(root, path)));
-if (unknown !== undefined) {
-  console.error(`npm test takes --long and paths below ${root}; there is no ${unknown}.`);
-  process.exit(2);
+const usage = `usage: npm test -- [--tier ${tiers.join("|")}] [--long] [--shard I/N] [PATH…]`;
+
+/** A folder's files of this tier. A file that is named runs whatever its tier. */
+function findFiles(argument: string, tier: Tier): readonly string[] {
+  const path = resolve(root, argument);
+  if (!existsSync(path)) throw new Error(`There is no ${path}.`);
+  if (!statSync(path).isDirectory()) return [relative(root, path)];
+  const files = globSync("test/**/*.test.ts", { cwd: root }).filter(
+    (file) => join(root, file).startsWith(`${path}/`) && runsIn(file, tier),
+  );
+  if (files.length > 0) return files;
+  throw new Error(`${argument} has no tests in the ${tier} tier.`);
 }
 
-/** Their files share nothing but code, so one process runs all of a folder. */
-const together = [
-  ...["agent", "api", "cluster", "daemon", "docs", "events", "fuzz", "gossip", "intents"],
-  ...["attention", "certificates", "kernel", "live", "raft", "raft-log", "scheduler", "spec"],
-  "page",
-].map((name) => `test/${name}`);
-
-/**
- * Nothing may run beside them: they hold the product to what it may use and to short times, or
- * drive Chromium, which drops its requests whenever a container changes the host's addresses.
- */
-const timed = [
-  "hostile",
-  "main-job",
-  "page",
-  ...(isLong ? ["idle", "names-load", "edge", "autoscale-machines"] : []),
-].map((name) => `test/e2e/${name}.test.ts`);
-
-/** They take more than a minute and begin first, so that none is left alone at the end. */
-const lengthy = [
-  "demo",
-  "jobs",
-  "names",
-  "names-idle",
-  "nodes",
-  "printed",
-  "stacks",
-  "trust",
-  "updates",
-].map((name) => `test/e2e/${name}.test.ts`);
-
-const slowestShown = 10;
-
-function filesBelow(path: string): readonly string[] {
-  const isFolder = statSync(join(root, path)).isDirectory();
-  return isFolder ? globSync(join(path, "**/*.test.ts"), { cwd: root }).sort() : [path];
+function readArguments() {
+  try {
+    const { values, positionals } = parseArgs({
+      allowPositionals: true,
+      options: {
+        tier: { type: "string", default: "fast" },
+        long: { type: "boolean", default: false },
+        shard: { type: "string", default: "1/1" },
+      },
+    });
+    const tier = chooseTier(values);
+    const paths = positionals.length === 0 ? ["test"] : positionals;
+    const files = paths.flatMap((path) => findFiles(path, tier));
+    const jobs = selectShard(planJobs(files, tier), values.shard);
+    if (jobs === undefined) throw new Error(`There is no shard "${values.shard}".`);
+    return { tier, jobs };
+  } catch (error) {
+    console.error(`${messageOf(error)}\n${usage}`);
+    process.exit(2);
+  }
 }
 
-/** A job for each file, or for its folder where that is asked for as a whole. */
-function jobsOf(files: readonly string[], timeoutSeconds: number): readonly TestJob[] {
-  const whole = together.filter((folder) => filesBelow(folder).every((f) => files.includes(f)));
-  const others = files.filter((file) => !whole.some((folder) => file.startsWith(`${folder}/`)));
-  return [
-    ...whole.map((name) => ({
-      name,
-      argv: ["scripts/test-together.ts", ...filesBelow(name)],
-      timeoutSeconds: 3 * timeoutSeconds,
-    })),
-    ...others.map((name) => ({ name, argv: [name], timeoutSeconds })),
-  ];
-}
-
-const files = (asked.length === 0 ? ["test"] : asked).flatMap(filesBelow);
-const isEndToEnd = (file: string): boolean => /^test\/(e2e|released)\//.test(file);
-const simulated = files.filter((file) => file.startsWith("test/sim/"));
-const unit = files.filter((file) => !isEndToEnd(file) && !simulated.includes(file));
-const others = files
-  .filter((file) => isEndToEnd(file) && !timed.includes(file))
-  .sort((a, b) => Number(lengthy.includes(b)) - Number(lengthy.includes(a)));
-const alone = files.filter((file) => timed.includes(file));
-
-const stopping = new AbortController();
-const stopTools = await ensureTestTools({ isLong });
-for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const) {
-  process.once(signal, async () => {
-    stopping.abort();
-    await stopTools();
-    process.kill(process.pid, signal);
-  });
-}
+const { tier, jobs } = readArguments();
 const reports = join(root, ".tap");
-mkdirSync(reports, { recursive: true });
-
-let failedJobs = 0;
-let passed = 0;
-const failures: string[] = [];
-const skips: string[] = [];
+const stopping = new AbortController();
+const lines = new TapLines((line) => console.log(line));
 const times: FileTime[] = [];
+const failedJobs: string[] = [];
+const env: Record<string, string> = {
+  ...compileCache,
+  // Daemons on this host itself leave its firewall and routes alone.
+  SKEIN_NAMES: "off",
+  SKEIN_ISSUER: "local",
+  SKEIN_TIER: tier,
+};
 
-async function runRound(name: string, jobs: readonly TestJob[], atOnce: number): Promise<void> {
-  if (jobs.length === 0) return;
-  const report = createWriteStream(join(reports, `${name}.tap`));
-  const lines = new TapLines((line) => console.log(line));
-  const result = await runJobs(jobs, {
+async function runPhase(phase: Phase, atOnce: number): Promise<void> {
+  const own = jobs.filter((job) => job.phase === phase);
+  if (own.length === 0 || stopping.signal.aborted) return;
+  const report = createWriteStream(join(reports, `${tier}-${phase}.tap`));
+  const result = await runJobs(own, {
     atOnce,
-    // Daemons on this host itself leave its firewall and routes alone.
-    env: {
-      ...compileCache,
-      SKEIN_NAMES: "off",
-      SKEIN_ISSUER: "local",
-      ...(isLong && { SKEIN_LONG: "1" }),
-    },
+    env: { ...env },
     signal: stopping.signal,
     onLine: (line) => {
       report.write(`${line}\n`);
       lines.push(line);
     },
   });
-  await new Promise((resolve) => report.end(resolve));
-  failedJobs += result.failed;
+  await new Promise((done) => report.end(done));
+  failedJobs.push(...result.failed);
   times.push(...result.times);
-  passed += lines.totals.passed;
-  failures.push(...lines.totals.failures);
-  skips.push(...lines.totals.skips);
 }
 
-// Their time is virtual, so they can run whenever the others wait.
-const modest = jobsOf(simulated, 2_400).map((job) => ({ ...job, isModest: true }));
-const simulating = runRound("sim", modest, 1);
-await runRound("unit", jobsOf(unit, 300), 2);
-if (files.some(isEndToEnd)) {
-  // It is what people install, and a daemon of it starts with half the work.
-  const directory = join(reports, "package");
-  rmSync(directory, { recursive: true, force: true });
-  process.env["SKEIN_BUNDLED"] = await buildPackage(directory);
+/** Gives the tests a temporary and a home directory that are removed with all that runs in them. */
+function useScratchDirectory(cleanup: AsyncDisposableStack): void {
+  // Not in the checkout: sockets are created here, and their paths are limited to 107 bytes.
+  const { path } = cleanup.use(mkdtempDisposableSync(join(tmpdir(), "skein-")));
+  cleanup.defer(() => endPrograms(path));
+  // As root, some tests switch to another user.
+  chmodSync(path, 0o711);
+  env["TMPDIR"] = path;
+  env["HOME"] = join(path, "home");
+  mkdirSync(env["HOME"]);
 }
-// One plays up to five machines. With less than a core for it, daemons miss each other's heartbeats.
-await runRound("e2e", jobsOf(others, isLong ? 1_800 : 600), Math.min(3, availableParallelism()));
-await simulating;
-await runRound("e2e-timed", jobsOf(alone, 900), 1);
-await stopTools();
-console.log("slowest files:");
-for (const [file, ms] of times.toSorted(([, a], [, b]) => b - a).slice(0, slowestShown)) {
-  console.log(`${(ms / 1_000).toFixed(1).padStart(7)} s  ${file}`);
+
+async function runAll(): Promise<void> {
+  await using cleanup = new AsyncDisposableStack();
+  mkdirSync(reports, { recursive: true });
+  if (tier === "fast") useScratchDirectory(cleanup);
+  else cleanup.use(await ensureEngine(join(reports, "dockerd.log"), stopping.signal));
+  // Their time is virtual, so they can run whenever the others wait.
+  const simulating = runPhase("sim", 1);
+  await runPhase("unit", Math.max(2, Math.floor(availableParallelism() / 2)));
+  if (jobs.some(({ phase }) => phase === "e2e" || phase === "alone")) {
+    // It is what people install, and a daemon of it starts with half the work.
+    const directory = join(reports, "package");
+    rmSync(directory, { recursive: true, force: true });
+    env["SKEIN_BUNDLED"] = await buildPackage(directory);
+  }
+  // One plays up to five machines. With less than a core for it, daemons miss each other's heartbeats.
+  await runPhase("e2e", Math.min(3, availableParallelism()));
+  await simulating;
+  await runPhase("alone", 1);
 }
-for (const skip of skips) console.log(`skipped: ${skip}`);
-for (const failure of failures) console.log(`failed: ${failure}`);
-console.log(`${passed} passed, ${failures.length} failed, ${skips.length} skipped`);
-process.exit(failedJobs > 0 || failures.length > 0 ? 1 : 0);
+
+for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const) {
+  process.on(signal, () => stopping.abort());
+}
+await runAll();
+if (stopping.signal.aborted) process.exit(130);
+const summary = summarize({ ...lines.totals, times, failedJobs }, tier);
+console.log(summary.lines.join("\n"));
+process.exitCode = summary.isOk ? 0 : 1;

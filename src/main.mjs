@@ -9,6 +9,8 @@ import { homedir } from "node:os";
 
 /** Compiled code is run as it is found: only its user may write here, whatever the umask. */
 function openCompileCache() {
+  // Node has already opened the cache that this variable names.
+  if (process.env["NODE_COMPILE_CACHE"]) return;
   const isRoot = process.getuid?.() === 0;
   const directory = isRoot ? "/var/cache/skein" : `${homedir()}/.cache/skein`;
   try {

@@ -38,6 +38,17 @@ export async function endDemo(
   directory: string,
   { keepsLogs }: { readonly keepsLogs: boolean },
 ): Promise<void> {
+  await endPrograms(directory);
+  await removeFromNetwork();
+  if (hasEngine()) await removeFromEngine(directory);
+  for (const name of readdirSync(directory)) {
+    if (!keepsLogs || !isLog(name)) rmSync(join(directory, name), { recursive: true, force: true });
+  }
+  if (!keepsLogs) rmSync(directory, { recursive: true, force: true });
+}
+
+/** Ends the daemons, proxies and replicas that were started with a path in a directory. */
+export async function endPrograms(directory: string): Promise<void> {
   // In good order first: a daemon finishes what it has asked the engine for.
   const deadline = performance.now() + orderlyEndMs;
   const daemons = () => programsOf(directory).filter(({ argv }) => argv.includes("daemon"));
@@ -47,12 +58,6 @@ export async function endDemo(
     for (const { pid } of left) signal(pid, "SIGKILL");
     await sleep(pollMs);
   }
-  await removeFromNetwork();
-  if (hasEngine()) await removeFromEngine(directory);
-  for (const name of readdirSync(directory)) {
-    if (!keepsLogs || !isLog(name)) rmSync(join(directory, name), { recursive: true, force: true });
-  }
-  if (!keepsLogs) rmSync(directory, { recursive: true, force: true });
 }
 
 async function removeFromEngine(directory: string): Promise<void> {

@@ -27,7 +27,9 @@ export async function sampleMutants(
   pattern: string,
   { count, seed }: { readonly count: number; readonly seed: number },
 ): Promise<readonly Mutant[]> {
-  const all = await Promise.all(globSync(pattern).map((file) => mutantsOf(file, seed)));
+  const all = await Promise.all(
+    globSync(pattern, { exclude: ["**/io/**"] }).map((file) => mutantsOf(file, seed)),
+  );
   return all
     .flat()
     .sort((a, b) => a.id.localeCompare(b.id))

@@ -9,7 +9,7 @@ import t from "tap";
 import { complete } from "../../src/cli/completion/complete.ts";
 import { makeProgram } from "../../src/cli/program.ts";
 import type { Session } from "../../src/cli/session/session.ts";
-import { notLong } from "../long.ts";
+import { notLong } from "../tier.ts";
 import { quietSession } from "./views.ts";
 
 const directory = t.testdir({

@@ -1,6 +1,8 @@
 import { globSync, readFileSync, writeFileSync } from "node:fs";
+import { basename, dirname } from "node:path";
 import { fileURLToPath } from "node:url";
 import t from "tap";
+import { tierOf } from "../../scripts/test-plan.ts";
 import { rows } from "./rows.ts";
 
 const root = new URL("../../", import.meta.url);
@@ -25,11 +27,23 @@ function testsByRow(): ReadonlyMap<string, readonly Found[]> {
   return found;
 }
 
+/** A `.checks.ts` file has the tier of the test file beside it that imports it. */
+function findTier(file: string): string {
+  if (file.endsWith(".test.ts")) return tierOf(file);
+  const importer = globSync(`${dirname(file)}/*.test.ts`, { cwd: fileURLToPath(root) }).find(
+    (each) => readFileSync(new URL(each, root), "utf8").includes(`./${basename(file)}`),
+  );
+  if (importer === undefined) throw new Error(`no test file imports ${file}`);
+  return tierOf(importer);
+}
+
 function coveragePage(found: ReadonlyMap<string, readonly Found[]>): string {
   const lines = [
     "# What the tests cover",
     "",
     "Each requirement, and the tests that carry its number. Generated from the tests' names.",
+    "",
+    "Each test is marked with the [tier](../../CONTRIBUTING.md#tests) of its file. Only `fast` and `ci` run for every change. A `full` file may leave single cases to `--long`.",
   ];
   for (const [group, requirements] of rows) {
     lines.push("", `## ${group}`);
@@ -39,7 +53,7 @@ function coveragePage(found: ReadonlyMap<string, readonly Found[]>): string {
       if (tests.length === 0) lines.push("- no test of its own");
       for (const { file, name } of tests) {
         const words = name.replace(/^(\[[A-Z]\d+\] )+/, "").replaceAll(/\$\{[^}]*\}/g, "…");
-        lines.push(`- ${words} (\`${file}\`)`);
+        lines.push(`- ${words} (\`${file}\`, ${findTier(file)})`);
       }
     }
   }

@@ -1,4 +1,3 @@
-import { randomInt } from "node:crypto";
 import { readdirSync, readFileSync } from "node:fs";
 import t from "tap";
 import { parseDocument, stringify, visit } from "yaml";
@@ -10,18 +9,17 @@ import { keyTable } from "../../src/compose/schema/key-table.ts";
 import { type Random, randomBelow, seededRandom } from "../../src/lib/index.ts";
 import type { ParsedManifest } from "../../src/model/spec/index.ts";
 import { serviceSpecSchema } from "../../src/model/spec/service-spec.ts";
+import { freshSeed, notFull, perTier } from "../tier.ts";
 
 /**
  * Damaged and hostile manifests: the parser says yes, or where what is wrong, and soon. What
  * it accepts is a valid service and can be exported and read again. Seeds are fresh in each
- * run and are printed.
+ * full run and are printed.
  */
 
 const folder = new URL("../compose/corpus/", import.meta.url);
 const corpus = readdirSync(folder).map((name) => readFileSync(new URL(name, folder), "utf8"));
-const rounds = 1_000;
-
-t.setTimeout(180_000);
+const rounds = perTier({ gate: 200, full: 1_000 });
 
 function pick<Value>(random: Random, values: readonly Value[]): Value {
   const value = values[randomBelow(random, values.length)];
@@ -160,7 +158,7 @@ const fragments = [
 ];
 
 t.test("Files with letters changed, cut, moved and put in", async (t) => {
-  const seed = randomInt(2 ** 31);
+  const seed = freshSeed();
   const { accepted, slowestMs } = run(seed, (random) => {
     let text = pick(random, corpus);
     for (let change = randomBelow(random, 4); change >= 0; change -= 1) {
@@ -181,7 +179,7 @@ t.test("Files with letters changed, cut, moved and put in", async (t) => {
 });
 
 t.test("Files with values and keys exchanged", async (t) => {
-  const seed = randomInt(2 ** 31);
+  const seed = freshSeed();
   const keys = Object.values(keyTable).flatMap((rules) => Object.keys(rules));
   const values: readonly unknown[] = [
     ...[
@@ -238,7 +236,7 @@ t.test("Files with values and keys exchanged", async (t) => {
 });
 
 t.test("Services made of keys at random", async (t) => {
-  const seed = randomInt(2 ** 31);
+  const seed = freshSeed();
   const supported = Object.entries(keyTable.service).flatMap(([key, rule]) =>
     rule.status === "supported" ? [{ key, example: rule.example }] : [],
   );
@@ -255,7 +253,7 @@ t.test("Services made of keys at random", async (t) => {
   t.ok(accepted > rounds / 20);
 });
 
-t.test("What is made to take long is refused soon", async (t) => {
+t.test("What is made to take long is refused soon", { skip: notFull ?? false }, async (t) => {
   const levels = Array.from(
     { length: 30 },
     (_, n) => `l${n + 1}: &l${n + 1} [${`*l${n}, `.repeat(9)}*l${n}]`,

@@ -1,13 +1,13 @@
-import { randomInt } from "node:crypto";
 import t from "tap";
 import { encode } from "../../src/gossip/message.ts";
 import { nodeId } from "../../src/lib/index.ts";
+import { freshSeed } from "../tier.ts";
 import { failedWithinMs, GossipWorld, timing } from "./gossip-world.ts";
 
-/** Gossip of 3, 10 and 30 nodes under faults, in virtual time. Each run adds a fresh seed. */
+/** Gossip of 3, 10 and 30 nodes under faults, in virtual time. The full suite adds a fresh seed. */
 
 const text = (bytes: Uint8Array | undefined) => Buffer.from(bytes ?? []).toString();
-const fresh = randomInt(2 ** 31);
+const fresh = freshSeed();
 
 for (const [count, seeds] of [
   [3, [1, 2, fresh]],

@@ -28,7 +28,7 @@ await t.test(
   "just what the release would refuse waits for an upgraded cluster",
   { skip },
   async (t) => {
-    const first = await import(join(String(program), "../../src/model/spec/service-spec.ts"));
+    const first = await import(join(String(program), "../../src/spec/service-spec.ts"));
     const textsOf = (schema: z.ZodType) =>
       new Set(samplesOf(z.toJSONSchema(schema)).map((each) => JSON.stringify(each)));
     const [then, now] = [textsOf(first.serviceSpecSchema), textsOf(serviceSpecSchema)];

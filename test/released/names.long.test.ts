@@ -5,7 +5,7 @@ import { root } from "../../scripts/run.ts";
 import { shortDirectory } from "../e2e/directory.ts";
 import { Cluster, clusterUnavailable, numbers } from "../e2e/names/cluster.ts";
 import { probing } from "../e2e/names/probe.ts";
-import { notLong } from "../long.ts";
+import { notLong } from "../tier.ts";
 import { checkOut, release } from "./release.ts";
 
 const skip = notLong ?? clusterUnavailable() ?? false;

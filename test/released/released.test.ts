@@ -1,20 +1,17 @@
 import { spawnSync } from "node:child_process";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { setTimeout as sleep } from "node:timers/promises";
 import { brotliDecompressSync } from "node:zlib";
 import t, { type Test } from "tap";
 import { DemoNode, request } from "../../scripts/demo/cluster.ts";
-import { endDemo } from "../../scripts/demo/end.ts";
 import { makeDirectories } from "../../scripts/demo/image.ts";
 import type {
-  NodeView,
   RevisionView,
   ServiceView,
   StatusView,
   TaskView,
 } from "../../src/api/contract/index.ts";
-import { shortDirectory } from "../e2e/directory.ts";
+import { areAllVoters, clusterDirectory, formCluster, until } from "../e2e/process-cluster.ts";
 import { checkOut, release } from "./release.ts";
 
 /** What users of a release have, with this state: its data, and its daemons beside newer ones. */
@@ -31,33 +28,8 @@ function nodesIn(directory: string, program?: readonly string[]): readonly DemoN
   );
 }
 
-async function until(what: string, test: () => Promise<boolean>): Promise<void> {
-  const deadline = performance.now() + 100_000;
-  while (!(await test())) {
-    if (performance.now() > deadline) throw new Error(`still not: ${what}`);
-    await sleep(100);
-  }
-}
-
-/** Every member sees three of them that work and vote. */
-async function areWhole(nodes: readonly DemoNode[]): Promise<boolean> {
-  const lists = await Promise.all(nodes.map((node) => node.get<readonly NodeView[]>("/v1/nodes")));
-  return lists.every((list = []) => {
-    const working = list.filter(({ status, role }) => {
-      return status === "ready" && (role === "leader" || role === "voter");
-    });
-    return working.length === names.length;
-  });
-}
-
-function directoryOf(t: Test): string {
-  const directory = shortDirectory(t);
-  t.teardown(() => endDemo(directory, { keepsLogs: false }));
-  return directory;
-}
-
 function unpacked(t: Test, name: string): string {
-  const directory = directoryOf(t);
+  const directory = clusterDirectory(t);
   const packed = readFileSync(new URL(`${name}.tar.br`, import.meta.url));
   spawnSync("tar", ["-x", "-C", directory], { input: brotliDecompressSync(packed) });
   return directory;
@@ -94,7 +66,7 @@ t.test(`what ${release} has stored opens whole`, async (t) => {
   await Promise.all(nodes.map((node) => node.start(undefined)));
   const [first] = nodes;
   if (first === undefined) throw new Error("no node");
-  await until("all members work", () => areWhole(nodes));
+  await until("all members work", () => areAllVoters(nodes));
   const shop = ["-n", "shop"] as const;
   await until("the queued change to four replicas is made", async () => {
     const tasks = await first.json<readonly TaskView[]>("ps", "web", ...shop);
@@ -119,7 +91,7 @@ t.test(`what ${release} has stored opens whole`, async (t) => {
 });
 
 t.test(`daemons of ${release} and of this state are one cluster`, async (t) => {
-  const directory = directoryOf(t);
+  const directory = clusterDirectory(t);
   const released = checkOut(directory);
   if (released === undefined) {
     t.pass("skipped", { skip: `git has no ${release} here: the clone is shallow` });
@@ -128,11 +100,8 @@ t.test(`daemons of ${release} and of this state are one cluster`, async (t) => {
   const images = makeDirectories(directory);
   const [one, ...others] = nodesIn(directory, [released]);
   if (one === undefined) throw new Error("no node");
-  await one.start(undefined);
-  const token = (await one.skein("token", "create")).stdout.trim();
-  await Promise.all(others.map((node) => node.start({ seed: `${one.address}:7946`, token })));
+  await formCluster(one, others);
   const nodes = [one, ...others];
-  await until("three of the release vote", () => areWhole(nodes));
 
   /** An update by way of one machine is seen on all, and so are the new tasks' logs. */
   async function update(by: DemoNode, version: number): Promise<void> {
@@ -170,7 +139,7 @@ t.test(`daemons of ${release} and of this state are one cluster`, async (t) => {
     await old?.stop("SIGTERM");
     nodes[index] = next;
     await next.start(undefined);
-    await until(`${next.name} is upgraded, and all vote`, () => areWhole(nodes));
+    await until(`${next.name} is upgraded, and all vote`, () => areAllVoters(nodes));
     if (index === 0) await refusesNovelties(next);
     // By the newest, then by the next that is still old.
     await update(nodes[index === 1 ? 2 : index] ?? next, index + 1);

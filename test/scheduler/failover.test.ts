@@ -4,6 +4,7 @@ import type { FailoverSpec, HealthCheckSpec } from "../../src/model/spec/index.t
 import { fenceMarginMs, leaseMs } from "../../src/model/spec/index.ts";
 import { serviceSpec, template } from "../builders.ts";
 import { matchWhole } from "../match-whole.ts";
+import { perTier } from "../tier.ts";
 import { World, web } from "./world.ts";
 
 /** What becomes of the tasks of a node that is lost, and that may come back. */
@@ -274,7 +275,7 @@ t.test("a fenced service", async (t) => {
     matchWhole(t, world.lastPlan.explanations.get(web), [{ cause: "waiting_for_stop" }]);
   });
 
-  for (const seed of Array.from({ length: 40 }, (_, i) => i + 1)) {
+  for (const seed of Array.from({ length: perTier({ gate: 10, full: 40 }) }, (_, i) => i + 1)) {
     t.test(
       `seed ${seed}: never has two tasks, whoever leads and whenever the node is back`,
       async (t) => {

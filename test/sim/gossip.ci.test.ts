@@ -1,4 +1,3 @@
-import { randomInt } from "node:crypto";
 import t from "tap";
 import { plantedGossipBugs } from "../../sim/gossip/planted-bugs.ts";
 import { runGossipWorld } from "../../sim/gossip/world.ts";
@@ -6,15 +5,15 @@ import { type BugSearch, findPlantedBugs } from "../../sim/planted.ts";
 import { importWithEdit } from "../../sim/planted-source.ts";
 import { defaultThreads } from "../../sim/pool.ts";
 import { runSeeds } from "../../sim/seeds.ts";
+import { freshSeed, notFull, perTier } from "../tier.ts";
 
-const knownSeeds = 15;
-const freshSeeds = 15;
+const knownSeeds = perTier({ gate: 3, full: 15 });
+const freshSeeds = perTier({ gate: 3, full: 15 });
 /** A bug that takes more is looked for by `npm run sim -- gossip --planted` only. */
 const maxSeedsHere = 30;
 
 t.test("gossip keeps its promises in simulated runs, and all of them heal", async (t) => {
-  const asked = Number(process.env["SIM_FROM"]);
-  const fresh = asked > 0 ? asked : randomInt(1, 2 ** 31);
+  const fresh = freshSeed();
   t.comment(`fresh seeds from ${fresh}: SIM_FROM=${fresh} repeats them`);
   for (const [first, count] of [[1, knownSeeds] as const, [fresh, freshSeeds] as const]) {
     const { failure, totals } = await runSeeds("gossip", first, {
@@ -36,7 +35,7 @@ t.test("a run follows from its seed alone", async (t) => {
   t.equal(stories[0]?.join("\n") === stories[1]?.join("\n"), true);
 });
 
-t.test("the simulator finds", async (t) => {
+t.test("the simulator finds", { skip: notFull ?? false }, async (t) => {
   const bugs = plantedGossipBugs.filter(({ seeds }) => seeds <= maxSeedsHere);
   t.ok(plantedGossipBugs.length >= 15 && bugs.length >= 10, `${bugs.length} here`);
   const searches: BugSearch[] = [];

@@ -4,9 +4,9 @@ import { drawSwarm } from "../../sim/ring/swarm.ts";
 import { deploy, formCluster } from "../../sim/ring/world.ts";
 import { seededRandom } from "../../src/lib/index.ts";
 import { serviceSpec, template } from "../builders.ts";
-import { isLong } from "../long.ts";
+import { notLong } from "../tier.ts";
 
-const skip = isLong ? false : "one thread plays a hundred daemons, for minutes: see --long";
+const skip = notLong ?? false;
 
 t.test("[A9] 100 daemons run 2,000 tasks and agree on them within 30 s", { skip }, async (t) => {
   const random = seededRandom(1);

@@ -1,26 +1,24 @@
-import { randomInt } from "node:crypto";
 import t from "tap";
 import { type BugSearch, findPlantedBugs } from "../../sim/planted.ts";
 import { defaultThreads } from "../../sim/pool.ts";
 import { harmlessVariants, plantedBugs } from "../../sim/raft/planted-bugs.ts";
 import { runRaftWorld } from "../../sim/raft/world.ts";
 import { runSeeds } from "../../sim/seeds.ts";
-import { isLong } from "../long.ts";
+import { freshSeed, isLong, notFull, perTier } from "../tier.ts";
 
 /**
  * Seeds that found something once: 537 a segment whose name was not durable, 2066517058 a simulated
  * follower that was fed too slowly to catch up with large entries.
  */
 const regressionSeeds = [537, 2_066_517_058];
-const knownSeeds = 150;
-const freshSeeds = 850;
-const variantSeeds = 50;
+const knownSeeds = perTier({ gate: 40, full: 150 });
+const freshSeeds = perTier({ gate: 40, full: 850 });
+const variantSeeds = perTier({ gate: 5, full: 50 });
 /** A bug that takes more is looked for by `npm run sim -- --planted` only. */
 const maxSeedsHere = isLong ? 1_500 : 500;
 
 t.test("[A7] nothing unsafe happens in simulated runs, and all of them recover", async (t) => {
-  const asked = Number(process.env["SIM_FROM"]);
-  const fresh = asked > 0 ? asked : randomInt(1, 2 ** 31);
+  const fresh = freshSeed();
   t.comment(`fresh seeds from ${fresh}: SIM_FROM=${fresh} repeats them`);
   for (const [first, count] of [
     ...regressionSeeds.map((seed) => [seed, 1] as const),
@@ -66,7 +64,7 @@ for (const variant of harmlessVariants) {
   });
 }
 
-t.test("the simulator finds", async (t) => {
+t.test("the simulator finds", { skip: notFull ?? false }, async (t) => {
   const bugs = plantedBugs.filter(({ seeds }) => seeds <= maxSeedsHere);
   t.ok(plantedBugs.length >= 20 && bugs.length >= 20, `${bugs.length} of ${plantedBugs.length}`);
   const searches: BugSearch[] = [];

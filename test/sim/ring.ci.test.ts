@@ -4,6 +4,7 @@ import { defaultThreads } from "../../sim/pool.ts";
 import { plantedRingBugs } from "../../sim/ring/planted-bugs.ts";
 import { runRingWorld } from "../../sim/ring/world.ts";
 import { runSeeds } from "../../sim/seeds.ts";
+import { notFull, perTier } from "../tier.ts";
 
 /**
  * Seeds that found something once: 72012 an update that overtook another during a drain, 74184 one
@@ -16,7 +17,7 @@ const regressionSeeds = [72_012, 74_184, 74_347, 200_430, 200_495];
  * The same in every run: what a fresh seed finds is mostly older than the change under test.
  * `npm run sim -- ring --seeds N --from random` looks for more.
  */
-const usualSeeds = 16;
+const usualSeeds = perTier({ gate: 4, full: 16 });
 /** A bug that takes more is looked for by `npm run sim -- ring --planted` only. */
 const maxSeedsHere = 20;
 
@@ -43,7 +44,7 @@ t.test("a run follows from its seed alone", async (t) => {
   t.equal(stories[0]?.join("\n") === stories[1]?.join("\n"), true);
 });
 
-t.test("the simulator finds", async (t) => {
+t.test("the simulator finds", { skip: notFull ?? false }, async (t) => {
   const bugs = plantedRingBugs.filter(({ seeds }) => seeds <= maxSeedsHere);
   t.ok(plantedRingBugs.length >= 20 && bugs.length >= 8, `${bugs.length} here`);
   const searches: BugSearch[] = [];

@@ -1,19 +1,18 @@
-import { randomInt } from "node:crypto";
 import t from "tap";
 import { type BugSearch, findPlantedBugs } from "../../sim/planted.ts";
 import { defaultThreads } from "../../sim/pool.ts";
 import { plantedRunnerBugs } from "../../sim/runner/planted-bugs.ts";
 import { runRunnerWorld } from "../../sim/runner/world.ts";
 import { runSeeds } from "../../sim/seeds.ts";
+import { freshSeed, notFull, perTier } from "../tier.ts";
 
-const knownSeeds = 40;
-const freshSeeds = 100;
+const knownSeeds = perTier({ gate: 10, full: 40 });
+const freshSeeds = perTier({ gate: 10, full: 100 });
 /** A bug that takes more is looked for by `npm run sim -- runner --planted` only. */
 const maxSeedsHere = 30;
 
 t.test("the log keeps its promises as the daemon drives it, and every run heals", async (t) => {
-  const asked = Number(process.env["SIM_FROM"]);
-  const fresh = asked > 0 ? asked : randomInt(1, 2 ** 31);
+  const fresh = freshSeed();
   t.comment(`fresh seeds from ${fresh}: SIM_FROM=${fresh} repeats them`);
   for (const [first, count] of [
     [1, knownSeeds],
@@ -46,7 +45,7 @@ t.test("a run follows from its seed alone, on files too", async (t) => {
   }
 });
 
-t.test("the simulator finds", async (t) => {
+t.test("the simulator finds", { skip: notFull ?? false }, async (t) => {
   const bugs = plantedRunnerBugs.filter(({ seeds }) => seeds <= maxSeedsHere);
   t.ok(plantedRunnerBugs.length >= 30 && bugs.length >= 15, `${bugs.length} here`);
   const searches: BugSearch[] = [];

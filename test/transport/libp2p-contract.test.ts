@@ -2,9 +2,6 @@ import t from "tap";
 import { testPeerNetwork } from "./peer-network.contract.ts";
 import { startNodes } from "./real-nodes.ts";
 
-// Twenty seconds where nothing else runs.
-t.setTimeout(120_000);
-
-t.test("over libp2p", async (t) => {
+t.test("over libp2p", { timeout: 120_000 }, async (t) => {
   testPeerNetwork(t, startNodes);
 });

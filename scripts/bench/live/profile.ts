@@ -2,7 +2,7 @@ import type { Profiler } from "node:inspector";
 
 /** What runs only because somebody watches: rows, attention, asking for events, and writing. */
 const ofWatch =
-  /\/src\/(?:live\/|attention\/|api\/|daemon\/(?:start-live|history\/(?:cluster-events|event-exchange|events-backend)))|^node:_http_/;
+  /\/src\/(?:api\/|features\/(?:watch\/|alerts\/|events\/io\/(?:cluster-events|event-exchange|events-backend)))|^node:_http_/;
 
 /** Of the samples in which code runs, those with such code on their stack: from 0 to 1. */
 export function watchShareOf({ nodes, samples = [] }: Profiler.Profile): number {

@@ -8,6 +8,7 @@ import t, { type Test } from "tap";
 import { chooseRuntime } from "../../../src/agent/runtime/io/choose-runtime.ts";
 import { silentLogger } from "../../../src/lib/index.ts";
 import { systemClock } from "../../../src/lib/io/system.ts";
+import { notFull } from "../../tier.ts";
 import { contractOwner } from "./container-runtime.contract.ts";
 import { whyNoDocker } from "./docker-fixture.ts";
 
@@ -95,7 +96,7 @@ t.test(
 
 t.test(
   "auto takes the engine that answers",
-  { skip: (await whyNoDocker()) ?? false },
+  { skip: notFull ?? (await whyNoDocker()) ?? false },
   async (t) => {
     const chosen = await chooseRuntime("auto", options);
     await using _runtime = chosen.runtime;

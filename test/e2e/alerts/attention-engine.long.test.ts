@@ -12,7 +12,7 @@ import {
   whyNoDocker,
   whyNoRegistry,
 } from "../../agent/runtime/docker-fixture.ts";
-import { notLong } from "../../long.ts";
+import { notLong } from "../../tier.ts";
 import { shortDirectory } from "../directory.ts";
 import { shell } from "../one-node.ts";
 import { rests, Scene } from "./scene.ts";

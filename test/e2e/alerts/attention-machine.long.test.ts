@@ -3,7 +3,7 @@ import t, { type Test } from "tap";
 import manifest from "../../../package.json" with { type: "json" };
 import { longPackagesMissing } from "../../../scripts/test-tools.ts";
 import type { Attention, StatusView } from "../../../src/api/contract/index.ts";
-import { notLong } from "../../long.ts";
+import { notLong } from "../../tier.ts";
 import { type DebianMachine, DebianMachines } from "../debian-machine.ts";
 import { shortDirectory } from "../directory.ts";
 import { build, pack } from "../upgrade/packages.ts";

@@ -5,7 +5,7 @@ import { createServer } from "node:net";
 import { join } from "node:path";
 import t from "tap";
 import type { EventView, StatusView, TaskView } from "../../../src/api/contract/index.ts";
-import { isLong, notLong } from "../../long.ts";
+import { isLong, notLong } from "../../tier.ts";
 import { shortDirectory } from "../directory.ts";
 import { program, rests, Scene } from "./scene.ts";
 import { serviceFaults } from "./service-faults.ts";

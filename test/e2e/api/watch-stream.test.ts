@@ -12,7 +12,7 @@ import { stalledReaderMs } from "../../../src/api/contract/observability/watch.t
 import { startApiServer } from "../../../src/api/server/io/server.ts";
 import { silentLogger } from "../../../src/lib/index.ts";
 import { Mirror } from "../../features/watch/mirror.ts";
-import { notLong } from "../../long.ts";
+import { notLong } from "../../tier.ts";
 import { shortDirectory } from "../directory.ts";
 
 /** The watch over real sockets, for a reader that stops reading. */

@@ -6,7 +6,7 @@ import t, { type Test } from "tap";
 import { createApiClient } from "../../../src/api/client/io/create-client.ts";
 import { socketTransport } from "../../../src/api/client/io/http-transport.ts";
 import type { ServiceView } from "../../../src/api/contract/index.ts";
-import { notLong } from "../../long.ts";
+import { notLong } from "../../tier.ts";
 import { neighbour } from "../machines.ts";
 import { Cluster, clusterUnavailable, numbers } from "../names/cluster.ts";
 import { compilers, failures, probing } from "../names/probe.ts";

@@ -3,7 +3,7 @@ import { join } from "node:path";
 import t from "tap";
 import type { EventView, ServiceView } from "../../../src/api/contract/index.ts";
 import { testImage } from "../../agent/runtime/docker-fixture.ts";
-import { isLong } from "../../long.ts";
+import { isLong } from "../../tier.ts";
 import { shortDirectory } from "../directory.ts";
 import { OneNode, shell, whyNoNode } from "../one-node.ts";
 

@@ -2,7 +2,7 @@ import { once } from "node:events";
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import t from "tap";
-import { notLong } from "../../long.ts";
+import { notLong } from "../../tier.ts";
 import { collect, neighbour, type Sample } from "../machines.ts";
 import { Cluster, clusterUnavailable, numbers } from "../names/cluster.ts";
 import { probeImage } from "../names/probe.ts";

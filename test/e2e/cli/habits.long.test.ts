@@ -4,7 +4,7 @@ import { dirname, join } from "node:path";
 import t from "tap";
 import { capture, skein } from "../../../scripts/demo/cluster.ts";
 import { testImage } from "../../agent/runtime/docker-fixture.ts";
-import { notLong } from "../../long.ts";
+import { notLong } from "../../tier.ts";
 import { brief, OneNode, shell, whyNoNode } from "../one-node.ts";
 
 const skip = notLong ?? (await whyNoNode());

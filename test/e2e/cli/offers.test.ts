@@ -1,7 +1,7 @@
 import t from "tap";
-import { isLong } from "../../long.ts";
 import { runIsolated, whyNoStage } from "../../printed/isolated.ts";
 import { type Crossed, type Crossing, kinds } from "../../printed/kinds.ts";
+import { isLong } from "../../tier.ts";
 
 /**
  * `SKEIN_KINDS=PATTERN`: only such kinds. `--long` takes all kinds, and adds the habits that are

@@ -5,7 +5,7 @@ import t from "tap";
 import { root } from "../../../scripts/run.ts";
 import { copying } from "../../../src/cli/install/program-copy.ts";
 import { messageOf } from "../../../src/lib/index.ts";
-import { notLong } from "../../long.ts";
+import { notLong } from "../../tier.ts";
 import { shortDirectory } from "../directory.ts";
 
 t.test(

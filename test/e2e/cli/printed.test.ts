@@ -1,6 +1,5 @@
 import t, { type Test } from "tap";
 import { longPackagesMissing } from "../../../scripts/test-tools.ts";
-import { isLong, notLong } from "../../long.ts";
 import { findPrinted } from "../../printed/find.ts";
 import { performIsolated, whyNoStage } from "../../printed/isolated.ts";
 import { MachineStage } from "../../printed/machine-stage.ts";
@@ -8,6 +7,7 @@ import { perform, type Result } from "../../printed/perform.ts";
 import { oncePerLine, plan, type Trial } from "../../printed/plan.ts";
 import { planted } from "../../printed/planted.ts";
 import { Operator } from "../../printed/stage.ts";
+import { isLong, notLong } from "../../tier.ts";
 import { shortDirectory } from "../directory.ts";
 import { Machines, machinesUnavailable } from "../machines.ts";
 

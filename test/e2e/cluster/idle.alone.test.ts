@@ -5,7 +5,7 @@ import { cpuSeconds, residentMib } from "../../../scripts/bench/processes.ts";
 import { DemoNode } from "../../../scripts/demo/cluster.ts";
 import { buildPackage } from "../../../scripts/package.ts";
 import type { NodeView } from "../../../src/api/contract/index.ts";
-import { isLong } from "../../long.ts";
+import { isLong } from "../../tier.ts";
 import { shortDirectory } from "../directory.ts";
 import { whyNoNode } from "../one-node.ts";
 

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import t, { type Test } from "tap";
 import { type Random, randomBelow, seededRandom } from "../../../src/lib/index.ts";
-import { isLong } from "../../long.ts";
+import { isLong } from "../../tier.ts";
 import { shortDirectory } from "../directory.ts";
 import { EngineWatch, type RunningContainer } from "../engine-watch.ts";
 import { Machines, machinesUnavailable } from "../machines.ts";

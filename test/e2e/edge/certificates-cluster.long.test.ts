@@ -11,7 +11,7 @@ import {
   Outside,
   unmaskedLog,
 } from "../../features/certificates/outside.ts";
-import { notLong } from "../../long.ts";
+import { notLong } from "../../tier.ts";
 import { shortDirectory } from "../directory.ts";
 import { Machines, machinesUnavailable, neighbour } from "../machines.ts";
 import { Watch } from "../watch.ts";

@@ -14,7 +14,7 @@ import {
   Outside,
   unmaskedLog,
 } from "../../features/certificates/outside.ts";
-import { notLong } from "../../long.ts";
+import { notLong } from "../../tier.ts";
 import { shortDirectory } from "../directory.ts";
 
 /** One daemon and pebble on loopback. The service has no replica: its 503 comes over TLS. */

@@ -3,7 +3,7 @@ import { existsSync, mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import t from "tap";
 import { librariesOf } from "../../../scripts/demo/image.ts";
-import { notLong } from "../../long.ts";
+import { notLong } from "../../tier.ts";
 import { neighbour } from "../machines.ts";
 import { Cluster, clusterUnavailable, numbers } from "../names/cluster.ts";
 import { failures, probing } from "../names/probe.ts";

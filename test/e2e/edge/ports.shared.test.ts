@@ -2,16 +2,16 @@ import { createServer } from "node:net";
 import t from "tap";
 import { request } from "../../../scripts/demo/cluster.ts";
 import { listen } from "../../proxy/fixtures/rig.ts";
-import { shortDirectory } from "../directory.ts";
-import { OneNode, shell, whyNoNode } from "../one-node.ts";
+import { shell, whyNoNode } from "../one-node.ts";
+import { sharedAddress as address, useSharedNode } from "../shared-node.ts";
 
-const [address, other] = ["127.0.84.1", "127.0.84.2"];
+const other = "127.0.84.2";
 
 t.test(
   "ports and secrets as a Compose file has them",
   { skip: await whyNoNode(), timeout: 180_000 },
   async (t) => {
-    await using one = await OneNode.start(shortDirectory(t), address);
+    await using one = await useSharedNode();
     await using stranger = createServer();
     await listen(stranger, address, 18_830);
     const web = {

@@ -5,7 +5,7 @@ import t, { type Test } from "tap";
 import { DemoNode, request } from "../../../scripts/demo/cluster.ts";
 import { makeDirectories } from "../../../scripts/demo/image.ts";
 import { root } from "../../../scripts/run.ts";
-import { isLong } from "../../long.ts";
+import { notLong } from "../../tier.ts";
 import { shortDirectory } from "../directory.ts";
 import { usesLibrary } from "./library-user.ts";
 
@@ -58,7 +58,7 @@ t.test("[M10] the packed package, installed globally, does the main job", async 
   );
 });
 
-const skip = isLong ? false : "npm installs all that the build needs, for minutes: see --long";
+const skip = notLong ?? false;
 t.test("a git URL gives a package that does the main job", { skip }, async (t) => {
   const directory = shortDirectory(t);
   run(directory, "git", "clone", "--quiet", "--bare", root, "skein.git");

@@ -4,11 +4,11 @@ import { join } from "node:path";
 import t, { type Test } from "tap";
 import { root } from "../../../scripts/run.ts";
 import { longPackagesMissing } from "../../../scripts/test-tools.ts";
-import { notLong } from "../../long.ts";
 import { matchWhole } from "../../match-whole.ts";
+import { notLong } from "../../tier.ts";
 import { type DebianMachine, DebianMachines } from "../debian-machine.ts";
 import { shortDirectory } from "../directory.ts";
-import { build, faults, pack } from "../upgrade/packages.ts";
+import { build, faults, ownVersion, pack } from "../upgrade/packages.ts";
 import { failing, failingSays } from "./library-user.ts";
 
 /** `skein install` and `uninstall` with the real systemd, typed as the README has them. */
@@ -344,26 +344,29 @@ t.test(
   async (t) => {
     const machine = await cleanMachines(t)("a");
     const built = await build(join(shortDirectory(t), "new"));
-    await machine.copy(pack(built, "0.3.0"), "/home/ann/good.tgz");
-    await machine.copy(pack(built, "0.3.1", { fault: faults.crashes }), "/home/ann/bad.tgz");
+    await machine.copy(pack(built, "9.0.0"), "/home/ann/good.tgz");
+    await machine.copy(pack(built, "9.0.1", { fault: faults.crashes }), "/home/ann/bad.tgz");
     await machine.must(`${npx} install --data-dir /srv/skein`, "ann");
     const before = await machine.must(daemonId);
-    t.match(await machine.must("skein upgrade ./good.tgz --dry-run", "ann"), /a +0\.2\.0 +0\.3/);
+    t.match(
+      await machine.must("skein upgrade ./good.tgz --dry-run", "ann"),
+      new RegExp(`a +${ownVersion} +9.0`),
+    );
     t.match(
       await machine.must(typing("y", "skein upgrade ./good.tgz --watch 1s"), "ann"),
       /In cluster .*Go on\?.*all machines run/s,
     );
-    await t.rejects(machine.must("skein upgrade ./bad.tgz", "ann"), /is back on 0\.3\.0/);
+    await t.rejects(machine.must("skein upgrade ./bad.tgz", "ann"), /is back on 9\.0\.0/);
     t.equal(await machine.must(daemonId), before, "systemd has seen no end");
-    t.match(await machine.must("skein events --reason UpgradeFailed"), /a is back on 0\.3\.0/);
+    t.match(await machine.must("skein events --reason UpgradeFailed"), /a is back on 9\.0\.0/);
     await machine.reboot();
-    await machine.must("timeout 60 sh -c 'until skein node ls | grep -F 0.3.0+; do sleep 1; done'");
+    await machine.must("timeout 60 sh -c 'until skein node ls | grep -F 9.0.0+; do sleep 1; done'");
     for (const user of ["ann", undefined])
-      t.match(await machine.must("skein -V", user), /^0\.3\.0\+/);
-    t.match(await machine.must("sudo skein install --label zone=a", "ann"), "Skein 0.3.0+");
+      t.match(await machine.must("skein -V", user), /^9\.0\.0\+/);
+    t.match(await machine.must("sudo skein install --label zone=a", "ann"), "Skein 9.0.0+");
     t.match(await machine.must("skein upgrade --rollback --yes --watch 1s", "ann"), "took back 1");
     for (const user of ["ann", undefined])
-      t.match(await machine.must("skein -V", user), /^0\.2\.0/);
+      t.match(await machine.must("skein -V", user), new RegExp(`^${ownVersion}`));
     await machine.must(typing("a", "sudo skein uninstall --purge"), "ann");
     await machine.must("test ! -e /usr/local/lib/skein");
   },

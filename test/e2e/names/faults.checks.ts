@@ -1,6 +1,6 @@
 import type { Test } from "tap";
 import { connectTimeoutMs } from "../../../src/proxy/io/limits.ts";
-import { notLong } from "../../long.ts";
+import { notLong } from "../../tier.ts";
 import type { Cluster } from "./cluster.ts";
 import { failures } from "./probe.ts";
 import { within } from "./shop.ts";

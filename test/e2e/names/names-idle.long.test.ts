@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import t from "tap";
 import { longPackagesMissing } from "../../../scripts/test-tools.ts";
-import { notLong } from "../../long.ts";
+import { notLong } from "../../tier.ts";
 import { Cluster, clusterUnavailable } from "./cluster.ts";
 import { loadPrograms, query, running } from "./programs.ts";
 

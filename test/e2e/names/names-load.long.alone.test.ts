@@ -2,7 +2,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import t from "tap";
-import { notLong } from "../../long.ts";
+import { notLong } from "../../tier.ts";
 import { Cluster, clusterUnavailable, numbers } from "./cluster.ts";
 import { type Exchange, exchangesIn, failures, probing } from "./probe.ts";
 

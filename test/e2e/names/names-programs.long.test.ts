@@ -1,6 +1,6 @@
 import t from "tap";
 import { longPackagesMissing } from "../../../scripts/test-tools.ts";
-import { notLong } from "../../long.ts";
+import { notLong } from "../../tier.ts";
 import { neighbour } from "../machines.ts";
 import { Cluster, clusterUnavailable, numbers } from "./cluster.ts";
 import { manyAddresses } from "./outside.ts";

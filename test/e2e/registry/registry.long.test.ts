@@ -4,7 +4,7 @@ import { dirname, join } from "node:path";
 import t from "tap";
 import { skein } from "../../../scripts/demo/cluster.ts";
 import { whyNoRegistry } from "../../agent/runtime/docker-fixture.ts";
-import { notLong } from "../../long.ts";
+import { notLong } from "../../tier.ts";
 import { shortDirectory } from "../directory.ts";
 import { Machines, machinesUnavailable } from "../machines.ts";
 import { Watch } from "../watch.ts";

@@ -2,7 +2,7 @@ import { copyFileSync, existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import t from "tap";
 import type { FirewallView, OpenPort } from "../../../src/api/contract/index.ts";
-import { notLong } from "../../long.ts";
+import { notLong } from "../../tier.ts";
 import { shortDirectory } from "../directory.ts";
 import { neighbour } from "../machines.ts";
 import { Cluster, clusterUnavailable, numbers } from "../names/cluster.ts";

@@ -20,7 +20,7 @@ import {
 } from "../../../src/transport/io/libp2p-network.ts";
 import { loadOrCreateIdentity } from "../../../src/transport/io/pki/identity.ts";
 import { nodeSigner } from "../../../src/transport/io/pki/node-signer.ts";
-import { isLong } from "../../long.ts";
+import { notLong } from "../../tier.ts";
 import { shortDirectory } from "../directory.ts";
 
 /** A member with a certificate that lies about another member, to a real daemon. */
@@ -179,7 +179,7 @@ t.test("a member that lies about another", { timeout: 390_000 }, async (t) => {
   });
 
   // In virtual time it is shown in every run: test/gossip/replay.test.ts.
-  const skip = isLong ? false : "waits for two minutes: see --long";
+  const skip = notLong ?? false;
   await t.test("nor what the victim said two minutes ago, said again", { skip }, async (t) => {
     const [first] = heard;
     if (first?.type !== "signed") throw new Error("the liar has kept the victim's message");

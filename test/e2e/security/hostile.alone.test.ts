@@ -13,7 +13,7 @@ import { createHost } from "../../../src/transport/io/host.ts";
 import { peerAddress } from "../../../src/transport/io/peer-address.ts";
 import { createCluster } from "../../../src/transport/io/pki/credentials.ts";
 import { loadOrCreateIdentity } from "../../../src/transport/io/pki/identity.ts";
-import { isLong } from "../../long.ts";
+import { isLong } from "../../tier.ts";
 import { shortDirectory } from "../directory.ts";
 
 /** What a stranger can send to the one port of real daemons, and what becomes of them. */

@@ -7,7 +7,7 @@ import { decodeCommand } from "../../../src/model/state/index.ts";
 import { decodeProposal } from "../../../src/raft/proposal.ts";
 import { clusterKeySeed, loadClusterKey } from "../../../src/transport/io/pki/cluster-key.ts";
 import { loadOrCreateIdentity } from "../../../src/transport/io/pki/identity.ts";
-import { notLong } from "../../long.ts";
+import { notLong } from "../../tier.ts";
 import { shortDirectory } from "../directory.ts";
 import { Machines, machinesUnavailable } from "../machines.ts";
 import { filesHolding, holds, logEntries } from "../needles.ts";

@@ -10,12 +10,12 @@ import {
   whyNoRegistry,
 } from "../../agent/runtime/docker-fixture.ts";
 import { shortDirectory } from "../directory.ts";
-import { brief, OneNode, shell, whyNoNode } from "../one-node.ts";
+import { brief, shell, whyNoNode } from "../one-node.ts";
+import { sharedAddress as address, useSharedNode } from "../shared-node.ts";
 
 /** What a person does on any day, on one machine with the real engine. */
 
 const skip = await whyNoNode();
-const address = "127.0.78.1";
 
 /** A web server that answers with its variable. */
 const web = (message: string) => ({
@@ -28,7 +28,7 @@ const web = (message: string) => ({
 
 t.test("an everyday cluster of one machine", { skip, timeout: 240_000 }, async (t) => {
   const directory = shortDirectory(t);
-  await using one = await OneNode.start(directory, address);
+  await using one = await useSharedNode();
   const { node } = one;
   const up = async (name: string, manifest: object) => {
     const file = join(directory, `${name}.yaml`);

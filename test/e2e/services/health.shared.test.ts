@@ -4,14 +4,13 @@ import { request } from "../../../scripts/demo/cluster.ts";
 import type { EventView, TaskView } from "../../../src/api/contract/index.ts";
 import { buildBareImage, docker } from "../../agent/runtime/docker-fixture.ts";
 import { matchWhole } from "../../match-whole.ts";
-import { shortDirectory } from "../directory.ts";
-import { OneNode, shell, whyNoNode } from "../one-node.ts";
+import { shell, whyNoNode } from "../one-node.ts";
+import { sharedAddress as address, useSharedNode } from "../shared-node.ts";
 import { allowedMs } from "../watch.ts";
 
 /** What checks do to a service that people use, on the real engine. */
 
 const skip = await whyNoNode();
-const address = "127.0.79.1";
 const port = 8090;
 const early = "nobody has asked whether I am healthy";
 
@@ -67,7 +66,7 @@ class Asking implements AsyncDisposable {
 
 t.test("health on the real engine", { skip, timeout: 380_000 }, async (t) => {
   const bare = await buildBareImage();
-  await using one = await OneNode.start(shortDirectory(t), address);
+  await using one = await useSharedNode();
   const { node } = one;
   /** Without a process for each look. */
   const running = async (name: string) =>

@@ -2,8 +2,8 @@ import t from "tap";
 import { request } from "../../../scripts/demo/cluster.ts";
 import type { EventView, TaskView } from "../../../src/api/contract/index.ts";
 import { docker } from "../../agent/runtime/docker-fixture.ts";
-import { isLong, notLong } from "../../long.ts";
 import { matchWhole } from "../../match-whole.ts";
+import { isLong, notLong } from "../../tier.ts";
 import { shortDirectory } from "../directory.ts";
 import { OneNode, shell, whyNoNode } from "../one-node.ts";
 

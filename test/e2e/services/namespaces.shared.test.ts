@@ -5,18 +5,18 @@ import { request } from "../../../scripts/demo/cluster.ts";
 import type { ServiceView, TaskView } from "../../../src/api/contract/index.ts";
 import { docker, testImage } from "../../agent/runtime/docker-fixture.ts";
 import { shortDirectory } from "../directory.ts";
-import { brief, OneNode, shell, whyNoNode } from "../one-node.ts";
+import { brief, shell, whyNoNode } from "../one-node.ts";
+import { sharedAddress as address, useSharedNode } from "../shared-node.ts";
 
 /** Namespaces, their removal and priorities as a person uses them, on the real engine. */
 
 const skip = await whyNoNode();
 const volume = `data-${process.pid}`;
-const address = "127.0.77.1";
 const port = 8091;
 
 t.test("namespaces on the real engine", { skip, timeout: 380_000 }, async (t) => {
   const directory = shortDirectory(t);
-  await using one = await OneNode.start(directory, address);
+  await using one = await useSharedNode();
   const { node } = one;
   t.teardown(() => docker("volume", "rm", "-f", `kinds_${volume}`, `kinds3_${volume}`));
   const waits = shell("sleep 3600 & wait");

@@ -1,5 +1,5 @@
 import t from "tap";
-import { notLong } from "../../long.ts";
+import { notLong } from "../../tier.ts";
 import { Cluster, clusterUnavailable } from "../names/cluster.ts";
 import { probeImage } from "../names/probe.ts";
 

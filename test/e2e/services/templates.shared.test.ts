@@ -4,7 +4,8 @@ import t from "tap";
 import type { TaskView } from "../../../src/api/contract/index.ts";
 import { docker, testImage } from "../../agent/runtime/docker-fixture.ts";
 import { shortDirectory } from "../directory.ts";
-import { OneNode, whyNoNode } from "../one-node.ts";
+import { whyNoNode } from "../one-node.ts";
+import { useSharedNode } from "../shared-node.ts";
 
 const compose = `name: kinds
 x-brief: &brief
@@ -33,7 +34,7 @@ const profile = {
 
 t.test("one file on the real engine", { skip: await whyNoNode(), timeout: 180_000 }, async (t) => {
   const directory = shortDirectory(t);
-  await using one = await OneNode.start(directory, "127.0.143.1");
+  await using one = await useSharedNode();
   const write = (name: string, text: string) => {
     writeFileSync(join(directory, name), text);
     return join(directory, name);

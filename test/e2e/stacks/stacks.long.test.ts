@@ -3,7 +3,7 @@ import { globSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import t from "tap";
 import { longPackagesMissing } from "../../../scripts/test-tools.ts";
-import { notLong } from "../../long.ts";
+import { notLong } from "../../tier.ts";
 import { buildImage, imagesIn } from "../images/build.ts";
 import { Cluster, clusterUnavailable } from "../names/cluster.ts";
 import { balancer } from "./balancer.checks.ts";

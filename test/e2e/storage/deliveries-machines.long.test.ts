@@ -2,7 +2,7 @@ import { join } from "node:path";
 import t from "tap";
 import { skein as program } from "../../../scripts/demo/cluster.ts";
 import { writeFiles } from "../../features/file-sync/files.ts";
-import { notLong } from "../../long.ts";
+import { notLong } from "../../tier.ts";
 import { shortDirectory } from "../directory.ts";
 import { Machines, machinesUnavailable } from "../machines.ts";
 import { Watch } from "../watch.ts";

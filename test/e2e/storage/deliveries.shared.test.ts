@@ -5,7 +5,8 @@ import { capture } from "../../../scripts/demo/cluster.ts";
 import { testImage } from "../../agent/runtime/docker-fixture.ts";
 import { writeFiles } from "../../features/file-sync/files.ts";
 import { shortDirectory } from "../directory.ts";
-import { OneNode, shell, whyNoNode } from "../one-node.ts";
+import { shell, whyNoNode } from "../one-node.ts";
+import { useSharedNode } from "../shared-node.ts";
 
 const namespace = `files${process.pid}`;
 const app = {
@@ -55,7 +56,7 @@ await t.test(
     const clone = join(directory, "clone");
     cpSync(project, clone, { recursive: true, verbatimSymlinks: true });
     for (const each of [project, clone]) chownSync(join(each, "conf/run"), 472, 473);
-    await using one = await OneNode.start(directory, "127.0.121.1");
+    await using one = await useSharedNode();
     await using ending = new AsyncDisposableStack();
     const skein = (...args: string[]) => one.node.skein(...args, "-n", namespace);
     const up = (...flags: string[]) => skein("up", "-f", join(project, "compose.yaml"), ...flags);

@@ -2,7 +2,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import t from "tap";
 import type { TaskView, VolumeView } from "../../../src/api/contract/index.ts";
-import { notLong } from "../../long.ts";
+import { notLong } from "../../tier.ts";
 import { shortDirectory } from "../directory.ts";
 import { Machines, machinesUnavailable } from "../machines.ts";
 import { brief } from "../one-node.ts";

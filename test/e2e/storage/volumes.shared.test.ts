@@ -5,7 +5,8 @@ import { join } from "node:path";
 import t from "tap";
 import { docker, testImage } from "../../agent/runtime/docker-fixture.ts";
 import { shortDirectory } from "../directory.ts";
-import { brief, OneNode, shell, whyNoNode } from "../one-node.ts";
+import { brief, shell, whyNoNode } from "../one-node.ts";
+import { useSharedNode } from "../shared-node.ts";
 
 t.test("volumes on one machine", { skip: await whyNoNode(), timeout: 240_000 }, async (t) => {
   const directory = shortDirectory(t);
@@ -15,7 +16,7 @@ t.test("volumes on one machine", { skip: await whyNoNode(), timeout: 240_000 }, 
   const left = () => docker("volume", "ls", "-q", "--filter", `name=${prefix}`);
   t.teardown(async () => docker("volume", "rm", "-f", ...(await left()).trim().split("\n")));
   await docker("volume", "create", `${prefix}-theirs`);
-  await using one = await OneNode.start(directory, "127.0.0.171");
+  await using one = await useSharedNode();
   const skein = async (...args: readonly string[]) => {
     const { status, stdout, stderr } = await one.node.skein(...args);
     if (status !== 0) throw new Error(`exit ${status}: ${stderr}`);

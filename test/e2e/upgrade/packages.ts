@@ -9,6 +9,11 @@ import { checkOut } from "../../released/release.ts";
 /** The first state that was published after release 0.1. It knows nothing of upgrades. */
 export const olderCommit = "d70e4b4";
 
+/** The version of this checkout. The tests pack its successors as 9.0.N. */
+export const ownVersion: string = JSON.parse(
+  readFileSync(join(root, "package.json"), "utf8"),
+).version;
+
 /** Code with which a bad package begins. Each says its version as it should. */
 export const faults = {
   crashes: 'if (process.argv[2] === "daemon") throw new Error("planted");',

@@ -1,20 +1,22 @@
 import { join } from "node:path";
 import t from "tap";
-import { notLong } from "../../long.ts";
+import { notLong } from "../../tier.ts";
 import { shortDirectory } from "../directory.ts";
 import { machinesUnavailable } from "../machines.ts";
 import { Cluster, clusterUnavailable } from "../names/cluster.ts";
 import { failures, probing } from "../names/probe.ts";
 import { Fleet, numbers } from "./fleet.ts";
-import { build, buildOlder, faults, install, olderCommit, pack } from "./packages.ts";
+import { build, buildOlder, faults, install, olderCommit, ownVersion, pack } from "./packages.ts";
 
 const options = { skip: notLong ?? machinesUnavailable() ?? false, timeout: 900_000 };
 t.setTimeout(4 * options.timeout);
 
 const all = (version: string) => numbers.map(() => version);
 const tried = (stderr: string) => [...stderr.matchAll(/^(m\d): trying/gm)].map(([, name]) => name);
-const crashed =
-  /has failed on (m\d): it ended with status 1 \(Error: planted\)\. \1 is back on 0\.2\.0/;
+const crashed = (version: string) =>
+  new RegExp(
+    String.raw`has failed on (m\d): it ended with status 1 \(Error: planted\)\. \1 is back on ${version}`,
+  );
 
 async function untilOnly(fleet: Fleet, version: string): Promise<void> {
   for (const number of numbers) {
@@ -29,36 +31,36 @@ async function untilOnly(fleet: Fleet, version: string): Promise<void> {
 t.test("five machines under load are upgraded, and taken back", { ...options }, async (t) => {
   const built = await build(join(shortDirectory(t), "new"));
   const fleet = await Fleet.start(t, built);
-  const good = pack(built, "0.3.0");
+  const good = pack(built, "9.0.0");
   const leader = (await fleet.watch.nodes(1)).find(({ role }) => role === "leader")?.name;
   t.match(
     (await fleet.upgrade(good, "--dry-run")).stdout,
-    new RegExp(`\n${leader} +0.2.0 +0.3.0\\S+ +cluster\n$`),
+    new RegExp(`\n${leader} +${ownVersion} +9.0.0\\S+ +cluster\n$`),
     "the leader is last",
   );
 
   await fleet.unnoticed(t, async () => {
     const first = fleet.upgrade(good);
     await fleet.watch.until("one is on trial", 120_000, async () =>
-      (await fleet.versions()).includes("0.3.0,trial"),
+      (await fleet.versions()).includes("9.0.0,trial"),
     );
     t.match(await fleet.upgrade(good), { status: 7, stderr: /Another upgrade is under way/ });
     first.child.kill("SIGINT");
     t.match(await first, { status: 130, stderr: /The same command goes on/ });
     const { status, stderr } = await fleet.upgrade(good);
     t.equal(status, 0, stderr);
-    t.strictSame(await fleet.versions(), all("0.3.0"));
-    await untilOnly(fleet, "0.3.0");
+    t.strictSame(await fleet.versions(), all("9.0.0"));
+    await untilOnly(fleet, "9.0.0");
   });
-  t.match((await fleet.machines.skein(3, "--version")).stdout, /^0\.3\.0\+/, "the command follows");
+  t.match((await fleet.machines.skein(3, "--version")).stdout, /^9\.0\.0\+/, "the command follows");
 
   await fleet.unnoticed(t, async () => {
     const { status, stderr } = await fleet.upgrade("--rollback");
     t.equal(status, 0, stderr);
-    t.strictSame(await fleet.versions(), all("0.2.0"));
+    t.strictSame(await fleet.versions(), all(ownVersion));
     await untilOnly(fleet, "installed");
   });
-  t.equal((await fleet.machines.skein(3, "--version")).stdout, "0.2.0\n");
+  t.equal((await fleet.machines.skein(3, "--version")).stdout, `${ownVersion}\n`);
 });
 
 t.test(
@@ -68,14 +70,14 @@ t.test(
     const built = await build(join(shortDirectory(t), "new"));
     const fleet = await Fleet.start(t, built);
     const { machines, watch } = fleet;
-    const hanging = pack(built, "0.3.3", { fault: faults.hangs });
+    const hanging = pack(built, "9.0.3", { fault: faults.hangs });
     /** Resolves with the machine on which it hangs. */
     async function leaveHanging(signal: NodeJS.Signals): Promise<number> {
       const run = fleet.upgrade(hanging);
       let found = 0;
       await watch.until("it is tried", 120_000, async () => {
         found = 1 + (await watch.nodes(1)).findIndex(({ status }) => status === "failed");
-        return found > 0 && (await fleet.processes(found)).includes("daemon 0.3.3");
+        return found > 0 && (await fleet.processes(found)).includes("daemon 9.0.3");
       });
       run.child.kill(signal);
       await run;
@@ -83,16 +85,16 @@ t.test(
     }
 
     await fleet.unnoticed(t, async () => {
-      const crash = await fleet.upgrade(pack(built, "0.3.1", { fault: faults.crashes }));
-      t.match(crash, { status: 1, stderr: crashed });
+      const crash = await fleet.upgrade(pack(built, "9.0.1", { fault: faults.crashes }));
+      t.match(crash, { status: 1, stderr: crashed(ownVersion) });
       t.equal(tried(crash.stderr).length, 1);
-      t.match(await fleet.upgrade(pack(built, "0.3.2", { fault: faults.hasNoProxy })), {
+      t.match(await fleet.upgrade(pack(built, "9.0.2", { fault: faults.hasNoProxy })), {
         status: 1,
         stderr: /its proxy did not take over: it ended with status 3/,
       });
-      t.match(await fleet.upgrade(pack(built, "0.3.4", { fault: faults.hangsLater })), {
+      t.match(await fleet.upgrade(pack(built, "9.0.4", { fault: faults.hangsLater })), {
         status: 1,
-        stderr: /it stopped answering\. m\d is back on 0\.2\.0/,
+        stderr: new RegExp(String.raw`it stopped answering\. m\d is back on ${ownVersion}`),
       });
       await leaveHanging("SIGINT");
       await fleet.untilWhole();
@@ -104,7 +106,7 @@ t.test(
     await machines.start(victim);
     machines.startDaemon(victim);
     await fleet.untilWhole();
-    t.strictSame(await fleet.versions(), all("0.2.0"), "also after a power loss");
+    t.strictSame(await fleet.versions(), all(ownVersion), "also after a power loss");
     t.match(machines.daemonLog(victim), /went down during the trial/);
   },
 );
@@ -121,18 +123,18 @@ t.test(
     }
     const built = await build(join(directory, "new"));
     const fleet = await Fleet.start(t, older);
-    const good = pack(built, "0.3.0");
+    const good = pack(built, "9.0.0");
     const rsh = `--rsh=${fleet.remoteShell()}`;
     t.match(await fleet.upgrade(good), { status: 7, stderr: /m1, m2, m3, m4, m5: .* Add --ssh/ });
 
     await fleet.unnoticed(t, async () => {
-      const crash = await fleet.upgrade(pack(built, "0.3.1", { fault: faults.crashes }), rsh);
-      t.match(crash, { status: 1, stderr: crashed });
+      const crash = await fleet.upgrade(pack(built, "9.0.1", { fault: faults.crashes }), rsh);
+      t.match(crash, { status: 1, stderr: crashed("0.2.0") });
       t.equal(tried(crash.stderr).length, 1);
       const { status, stderr } = await fleet.upgrade(good, rsh);
       t.equal(status, 0, stderr);
-      t.strictSame(await fleet.versions(), all("0.3.0"));
-      await untilOnly(fleet, "0.3.0");
+      t.strictSame(await fleet.versions(), all("9.0.0"));
+      await untilOnly(fleet, "9.0.0");
     });
     await fleet.watch.until("the new rules are in force", 30_000, async () =>
       (await fleet.machines.skein(1, "ls")).stdout.includes("198.18."),
@@ -145,7 +147,7 @@ t.test(
     await fleet.machines.kill(2);
     await fleet.machines.start(2);
     fleet.machines.startDaemon(2);
-    await t.resolves(untilOnly(fleet, "0.3.0"), "the installed command starts the new version");
+    await t.resolves(untilOnly(fleet, "9.0.0"), "the installed command starts the new version");
   },
 );
 
@@ -168,7 +170,7 @@ t.test(
       `HOME=${directory}`,
       join(directory, "installed", "bin", "skein"),
       "upgrade",
-      pack(built, "0.3.0"),
+      pack(built, "9.0.0"),
       "--watch=2s",
     ];
     const calls = await web.callsDuring("db:5432", () => cluster.run(1, ...upgrade));

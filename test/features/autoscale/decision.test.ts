@@ -1,10 +1,10 @@
 import t from "tap";
 import { importWithEdit } from "../../../sim/planted-source.ts";
 import { messageOf } from "../../../src/lib/index.ts";
-import { isLong } from "../../long.ts";
+import { notFull, perTier } from "../../tier.ts";
 import { World } from "./world.ts";
 
-const seeds = isLong ? 600 : 12;
+const seeds = perTier({ gate: 4, full: 12, long: 600 });
 
 async function firstViolation(Made: typeof World): Promise<string | undefined> {
   for (let seed = 0; seed < seeds; seed += 1) {
@@ -45,7 +45,7 @@ const bugs = [
 ] as const;
 
 for (const [name, file, find, replace] of bugs) {
-  t.test(`a planted bug is found: ${name}`, async (t) => {
+  t.test(`a planted bug is found: ${name}`, { skip: notFull ?? false }, async (t) => {
     const edit = { file: `autoscale/${file}.ts`, find, replace };
     const broken = await importWithEdit(
       new URL("world.ts", import.meta.url),

@@ -1,7 +1,7 @@
 import t from "tap";
 import { importWithEdit, type SourceEdit } from "../../../sim/planted-source.ts";
 import { messageOf } from "../../../src/lib/index.ts";
-import { isLong } from "../../long.ts";
+import { isLong } from "../../tier.ts";
 import * as world from "./sim-world.ts";
 
 async function firstFailure({ runOrders }: typeof world, seeds: number) {

@@ -34,6 +34,7 @@ import { Receipts } from "../../../src/features/file-sync/io/receipts.ts";
 import { assert, randomBelow, seededRandom } from "../../../src/lib/index.ts";
 import { contractOwner } from "../../agent/runtime/container-runtime.contract.ts";
 import { docker, testImage, whyNoDocker } from "../../agent/runtime/docker-fixture.ts";
+import { notFull } from "../../tier.ts";
 import { threeMembers } from "../../transport/blobs/members.ts";
 import { type Files, readFiles, writeFiles } from "./files.ts";
 
@@ -258,7 +259,7 @@ t.test("a write is noticed at any depth, and a change of mode is none", async (t
   t.equal(await depot.watch({ volume, within: "" }, resolve, wanted), undefined);
 });
 
-const skip = (await whyNoDocker()) ?? false;
+const skip = notFull ?? (await whyNoDocker()) ?? false;
 
 t.test(
   "without its engine's disk a daemon merges all the same, but cannot remove",

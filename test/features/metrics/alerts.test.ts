@@ -5,9 +5,10 @@ import t from "tap";
 import { parse } from "yaml";
 import { durations } from "../../../src/features/metrics/io/exposition.ts";
 import { families } from "../../../src/features/metrics/io/families.ts";
+import { notFull } from "../../tier.ts";
 
 const file = join(import.meta.dirname, "../../../deploy/prometheus/alerts.yaml");
-const skip = !existsSync("/usr/bin/promtool") && "needs Debian's prometheus";
+const skip = notFull ?? (!existsSync("/usr/bin/promtool") && "needs Debian's prometheus");
 
 type Rule = { readonly alert: string; readonly expr: string };
 const { groups } = parse(readFileSync(file, "utf8")) as { groups: { rules: Rule[] }[] };

@@ -13,6 +13,7 @@ import { task, template } from "../../builders.ts";
 import { shortDirectory } from "../../e2e/directory.ts";
 import { matchWhole } from "../../match-whole.ts";
 import { web } from "../../scheduler/world.ts";
+import { notFull } from "../../tier.ts";
 import { writeFiles } from "../file-sync/files.ts";
 import { archiveOf, volumeRig } from "./volume-rig.ts";
 
@@ -311,19 +312,23 @@ t.test("no export stops the tasks of a volume in memory, which would empty it", 
   matchWhole(t, await rig.told(1), [/^VolumeExportFailed: .*in memory/]);
 });
 
-t.test("an archive leaves the log its room, and may fill any other disk", async (t) => {
-  const other = shortDirectory(t);
-  const small = writeFiles(join(other, "small"), {});
-  if (spawnSync("mount", ["-t", "tmpfs", "-o", "size=1m", "tmpfs", small]).status !== 0) {
-    return void t.pass("a small disk", { skip: "needs the right to mount" });
-  }
-  using _mounted = { [Symbol.dispose]: () => void spawnSync("umount", [small]) };
-  const write = (name: string, dataDirectory: string) =>
-    writeArchiveFile(join(small, name), () => Readable.from([Buffer.from("x")]), {
-      dataDirectory,
-      clock: systemClock,
-      signal: new AbortController().signal,
-    });
-  await t.rejects(write("a", small), /has 1 MiB free/);
-  await t.resolves(write("b", other));
-});
+t.test(
+  "an archive leaves the log its room, and may fill any other disk",
+  { skip: notFull ?? false },
+  async (t) => {
+    const other = shortDirectory(t);
+    const small = writeFiles(join(other, "small"), {});
+    if (spawnSync("mount", ["-t", "tmpfs", "-o", "size=1m", "tmpfs", small]).status !== 0) {
+      return void t.pass("a small disk", { skip: "needs the right to mount" });
+    }
+    using _mounted = { [Symbol.dispose]: () => void spawnSync("umount", [small]) };
+    const write = (name: string, dataDirectory: string) =>
+      writeArchiveFile(join(small, name), () => Readable.from([Buffer.from("x")]), {
+        dataDirectory,
+        clock: systemClock,
+        signal: new AbortController().signal,
+      });
+    await t.rejects(write("a", small), /has 1 MiB free/);
+    await t.resolves(write("b", other));
+  },
+);

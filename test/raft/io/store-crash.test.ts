@@ -3,6 +3,7 @@ import { SimDisk } from "../../../sim/raft/sim-disk.ts";
 import { seededRandom } from "../../../src/lib/index.ts";
 import { openFileLogStorage } from "../../../src/raft/io/file-log-storage.ts";
 import type { LogStorage } from "../../../src/raft/log-storage.ts";
+import { perTier } from "../../tier.ts";
 
 const segmentBytes = 1_024;
 const data = new Uint8Array(200);
@@ -54,7 +55,7 @@ t.test(
   async (t) => {
     let kills = 0;
     for (let killAt = 1; killAt <= 40; killAt += 1) {
-      for (let seed = 1; seed <= 4; seed += 1) {
+      for (let seed = 1; seed <= perTier({ gate: 1, full: 4 }); seed += 1) {
         const killable = new KillableDisk(seed);
         let saved = 0;
         const outcome = await killable.run(killAt, async () => {

@@ -11,6 +11,7 @@ import { templateOf } from "../../../src/model/state/index.ts";
 import { explainService, whatIf } from "../../../src/scheduler/index.ts";
 import { serviceSpec, template } from "../../builders.ts";
 import { matchWhole } from "../../match-whole.ts";
+import { perTier } from "../../tier.ts";
 import { World } from "../world.ts";
 
 const GiB = 2 ** 30;
@@ -262,8 +263,9 @@ t.test("what-if shows who would have to go", async (t) => {
 t.test(
   "whatever the load: no equal goes, the plan comes to rest, and nobody waits in vain",
   async (t) => {
+    const seeds = perTier({ gate: 15, full: 60 });
     let preempted = 0;
-    for (let seed = 1; seed <= 60; seed += 1) {
+    for (let seed = 1; seed <= seeds; seed += 1) {
       const random = seededRandom(seed);
       const nodes = Array.from({ length: 1 + randomBelow(random, 4) }, (_, i) => `n${i + 1}`);
       const world = new World(nodes, { capacity, seed });
@@ -295,7 +297,7 @@ t.test(
       }
       for (const missed of missedIn(world)) t.fail(`seed ${seed}: ${missed}`);
     }
-    t.ok(preempted > 50, `${preempted} tasks had to make room`);
+    t.ok(preempted > (seeds * 5) / 6, `${preempted} tasks had to make room`);
   },
 );
 

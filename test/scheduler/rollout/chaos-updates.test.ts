@@ -2,6 +2,7 @@ import t from "tap";
 import { nodeId, type Random, randomBelow, seededRandom } from "../../../src/lib/index.ts";
 import { getsTraffic, rolloutOf } from "../../../src/model/state/index.ts";
 import { template } from "../../builders.ts";
+import { perTier } from "../../tier.ts";
 import { ways } from "../update-ways.ts";
 import { World, web } from "../world.ts";
 
@@ -57,7 +58,7 @@ function tryTo(world: World, kind: "roll_back_service" | "resume" | "pause"): bo
 
 for (const [way, how] of Object.entries(ways)) {
   t.test(`${way}: ends as it should after any misfortunes`, async (t) => {
-    for (const seed of [1, 2, 3, 4]) {
+    for (let seed = 1; seed <= perTier({ gate: 1, full: 4 }); seed += 1) {
       const random = seededRandom(seed);
       // One image is bad, so that some updates fail by themselves.
       const behaviourOf = (image: string) => (image === "web:4" ? "crashes" : "serves");

@@ -2,7 +2,7 @@ import { connect, type Socket } from "node:net";
 import { setImmediate as turn } from "node:timers/promises";
 import t from "tap";
 import { randomBelow, seededRandom, taskId } from "../../../../src/lib/index.ts";
-import { isLong } from "../../../long.ts";
+import { isLong } from "../../../tier.ts";
 import {
   fieldsFrame,
   flags,

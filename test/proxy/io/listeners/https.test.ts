@@ -7,8 +7,8 @@ import { text } from "node:stream/consumers";
 import { type ConnectionOptions, connect as connectTls, TLSSocket } from "node:tls";
 import t from "tap";
 import { clientHandshakesMax } from "../../../../src/proxy/io/limits.ts";
-import { notLong } from "../../../long.ts";
 import { matchWhole } from "../../../match-whole.ts";
+import { notLong } from "../../../tier.ts";
 import {
   ask,
   authority,

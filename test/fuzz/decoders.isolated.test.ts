@@ -1,4 +1,3 @@
-import { randomInt } from "node:crypto";
 import { memoryUsage } from "node:process";
 import { Packr } from "msgpackr";
 import t from "tap";
@@ -52,13 +51,14 @@ import { seal, unseal } from "../../src/transport/io/pki/seal.ts";
 import { peerFrameFormat } from "../../src/transport/limits.ts";
 import { decodeToken, encodeToken } from "../../src/transport/token.ts";
 import { serviceSpec, task } from "../builders.ts";
+import { freshSeed, perTier } from "../tier.ts";
 
 /**
  * Everything that reads bytes of others, with damaged and with hostile input: it answers or
  * throws an Error, and takes little memory. Seeds are fresh in each run and are printed.
  */
 
-const rounds = 3_000;
+const rounds = perTier({ gate: 500, full: 3_000 });
 /** What one call may take beyond its input. */
 const maxGrowthBytes = 32 * 2 ** 20;
 
@@ -336,7 +336,7 @@ function complaint({ decode }: Case, bytes: Buffer): string | undefined {
 
 for (const each of cases) {
   t.test(`${each.name} of others: an answer or an error, in little memory`, (t) => {
-    const seed = randomInt(2 ** 31);
+    const seed = freshSeed();
     t.comment(`seed ${seed}`);
     const random = seededRandom(seed);
     for (const sample of each.samples) t.doesNotThrow(() => each.decode(Buffer.from(sample)));

@@ -1,0 +1,59 @@
+import { existsSync, mkdirSync, rmSync, writeFileSync } from "node:fs";
+import { dirname } from "node:path";
+import { parseArgs } from "node:util";
+import { messageOf } from "../src/lib/index.ts";
+import { run } from "./run.ts";
+import { chooseTier } from "./test-plan.ts";
+import { findMissingPackages, isInstalled } from "./test-tools.ts";
+
+/** `npm run setup:test`: lists the Debian packages that a tier lacks; `--yes` installs them. */
+
+/** Debian starts and enables the services of a new package, unless these files forbid it. */
+const servicePolicy = [
+  { path: "/usr/sbin/policy-rc.d", text: "#!/bin/sh\nexit 101\n", mode: 0o755 },
+  { path: "/run/systemd/system-preset/00-skein-test.preset", text: "disable *\n", mode: 0o644 },
+];
+
+async function apt(...args: readonly string[]): Promise<void> {
+  const options = ["-qq", "-o", "Acquire::Retries=3", "-o", "DPkg::Lock::Timeout=120"];
+  const status = await run("apt-get", [...options, ...args], {
+    env: { DEBIAN_FRONTEND: "noninteractive" },
+  });
+  if (status !== 0) throw new Error(`apt-get ${args[0]} failed with status ${status}.`);
+}
+
+async function install(packages: readonly string[]): Promise<void> {
+  if (!isInstalled("apt-get")) throw new Error("There is no apt-get here: install them by hand.");
+  await apt("update");
+  // Outlive apt, so that the policy files are removed after a Ctrl-C too.
+  for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"]) process.on(signal, () => undefined);
+  using cleanup = new DisposableStack();
+  for (const { path, text, mode } of servicePolicy) {
+    // The administrator's own policy stays in force.
+    if (existsSync(path)) continue;
+    mkdirSync(dirname(path), { recursive: true });
+    writeFileSync(path, text, { mode, flag: "wx" });
+    cleanup.defer(() => rmSync(path));
+  }
+  await apt("install", "--yes", "--no-install-recommends", "--no-remove", ...packages);
+}
+
+try {
+  const { values } = parseArgs({
+    options: {
+      tier: { type: "string", default: "full" },
+      long: { type: "boolean", default: false },
+      yes: { type: "boolean", default: false },
+    },
+  });
+  const tier = chooseTier(values);
+  const missing = findMissingPackages(tier);
+  console.log(`Debian packages missing for the ${tier} tier: ${missing.join(" ") || "none"}`);
+  if (missing.length > 0) {
+    if (values.yes) await install(missing);
+    else console.log("To install them, run this again as root with `-- --yes`.");
+  }
+} catch (error) {
+  console.error(`setup:test: ${messageOf(error)}`);
+  process.exitCode = 1;
+}

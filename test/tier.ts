@@ -1,0 +1,28 @@
+import { randomInt } from "node:crypto";
+import { deferTo } from "../scripts/test-plan.ts";
+
+/** Set by the runner. A file that is run by hand behaves as in the full suite. */
+const tier = process.env["SKEIN_TIER"] ?? "full";
+
+export const isLong: boolean = tier === "long";
+const isFull = isLong || tier === "full";
+
+/** Skip reasons for a case of a higher tier; undefined when it runs. */
+export const notFull: string | undefined = isFull ? undefined : deferTo("full");
+export const notLong: string | undefined = isLong ? undefined : deferTo("long");
+
+/** A number of seeds or rounds. `gate` applies to `npm test` and `.ci/run`. */
+export function perTier(counts: { gate: number; full: number; long?: number }): number {
+  if (!isFull) return counts.gate;
+  return isLong ? (counts.long ?? counts.full) : counts.full;
+}
+
+/**
+ * A random seed in the full suite, and a fixed one in the gate: what a random seed finds is mostly
+ * older than the change under test. `SIM_FROM` repeats a seed.
+ */
+export function freshSeed(): number {
+  const asked = Number(process.env["SIM_FROM"]);
+  if (asked > 0) return asked;
+  return isFull ? randomInt(1, 2 ** 31) : 1_000;
+}
