@@ -58,3 +58,36 @@ export function whenCell<T>(
     signal.removeEventListener("abort", abort);
   });
 }
+
+/** A source of change notifications, such as a cell. */
+export type Watchable = Pick<ReadableCell<unknown>, "subscribe">;
+
+/** Passes on the changes of `sources` after which `isRelevant` returns true. */
+export function filterChanges(sources: readonly Watchable[], isRelevant: () => boolean): Watchable {
+  return {
+    subscribe: (listener) => {
+      const subscriptions = new DisposableStack();
+      for (const source of sources)
+        subscriptions.defer(source.subscribe(() => isRelevant() && listener()));
+      return () => subscriptions.dispose();
+    },
+  };
+}
+
+/** Passes on the changes of `cell` that affect the selected parts, compared by identity. */
+export function selectChanges<T>(
+  cell: ReadableCell<T>,
+  select: (value: T) => readonly unknown[],
+): Watchable {
+  return {
+    subscribe: (listener) => {
+      let parts = select(cell.get());
+      return cell.subscribe(() => {
+        const before = parts;
+        parts = select(cell.get());
+        if (parts.length !== before.length || parts.some((part, i) => part !== before[i]))
+          listener();
+      });
+    },
+  };
+}

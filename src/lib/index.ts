@@ -1,6 +1,6 @@
 /**
  * The few things that every folder speaks: ids, errors, time, cancellation, randomness, cells,
- * the reconcile loop, the logger and counted nouns. The list is closed; see ARCHITECTURE.md.
+ * controllers, the logger and counted nouns. The list is closed; see ARCHITECTURE.md.
  */
 export {
   type Abortable,
@@ -12,8 +12,16 @@ export {
   raceAbort,
   withTimeout,
 } from "./async.ts";
-export { Cell, type ReadableCell, whenCell } from "./cell.ts";
+export {
+  Cell,
+  filterChanges,
+  type ReadableCell,
+  selectChanges,
+  type Watchable,
+  whenCell,
+} from "./cell.ts";
 export type { Clock, SleepOptions } from "./clock.ts";
+export { type Controller, startController } from "./controller.ts";
 export { counted } from "./counted.ts";
 export { assert, assertNever, CodedError, codeOf, messageOf } from "./errors.ts";
 export {

@@ -1,11 +1,13 @@
 import {
+  type Abortable,
   Cell,
   type Clock,
+  filterChanges,
   type Logger,
   type NodeId,
   type ReadableCell,
+  startController,
   type TaskId,
-  Wakeup,
 } from "../lib/index.ts";
 import { fenceMarginMs, leaseMs, stopTimeMs } from "../model/spec/index.ts";
 import type { ClusterState, Task } from "../model/state/index.ts";
@@ -49,12 +51,7 @@ export function startFenceWatch(options: FenceWatchOptions): FenceWatch {
   const fencedOff = new Cell<ReadonlySet<TaskId>>(new Set());
   const askedAtMs = new Map<TaskId, number>();
   const startedAtMs = options.sinceMs ?? clock.monotonic();
-  const wakeup = new Wakeup();
-  const stopping = new AbortController();
-  const { signal } = stopping;
-  const undo = state.subscribe(() => {
-    if (fencedTasks(state.get(), self).some(({ id }) => !askedAtMs.has(id))) wakeup.wake();
-  });
+  const needsLease = () => fencedTasks(state.get(), self).some(({ id }) => !askedAtMs.has(id));
 
   /** When the task has to begin to stop. */
   function stopAtMs(task: Task): number {
@@ -83,7 +80,7 @@ export function startFenceWatch(options: FenceWatchOptions): FenceWatch {
     return Math.min(now + maxAnswerMs, ...later);
   }
 
-  async function ask(untilMs: number): Promise<void> {
+  async function ask(untilMs: number, signal: AbortSignal): Promise<void> {
     const before = clock.monotonic();
     const limit = new AbortController();
     const timer = clock.sleep(Math.max(1, untilMs - before), { signal: limit.signal }).then(
@@ -103,33 +100,32 @@ export function startFenceWatch(options: FenceWatchOptions): FenceWatch {
     }
   }
 
-  async function run(): Promise<void> {
-    while (!signal.aborted) {
-      wakeup.reset();
-      const known = new Set(fencedTasks(state.get(), self).map(({ id }) => id));
-      for (const id of askedAtMs.keys()) if (!known.has(id)) askedAtMs.delete(id);
-      if (known.size > 0) {
-        await ask(look());
-        look();
-      } else if (fencedOff.get().size > 0) {
-        fencedOff.set(new Set());
-      }
-      const restMs =
-        known.size > 0 ? Math.max(1, Math.min(renewMs, look() - clock.monotonic())) : idleMs;
-      await wakeup.wait(clock, { atMostMs: restMs, signal });
+  async function reconcile({ signal }: Abortable): Promise<void> {
+    const known = new Set(fencedTasks(state.get(), self).map(({ id }) => id));
+    for (const id of askedAtMs.keys()) if (!known.has(id)) askedAtMs.delete(id);
+    if (known.size > 0) {
+      await ask(look(), signal);
+      controller.wakeAfter(Math.min(renewMs, look() - clock.monotonic()));
+    } else if (fencedOff.get().size > 0) {
+      fencedOff.set(new Set());
     }
   }
 
-  const done = run().catch((error: unknown) => {
-    if (!signal.aborted) logger.error({ error }, "fencing failed");
+  // The agent must see expired leases from its very first pass.
+  look();
+  const controller = startController({
+    watch: [filterChanges([state], needsLease)],
+    reconcile,
+    resyncMs: idleMs,
+    retryMaxMs: renewMs,
+    failureMessage: "fencing failed",
+    failureLevel: "error",
+    clock,
+    logger,
   });
   return {
     fencedOff,
-    [Symbol.asyncDispose]: async () => {
-      undo();
-      stopping.abort();
-      await done;
-    },
+    [Symbol.asyncDispose]: () => controller[Symbol.asyncDispose](),
   };
 }
 

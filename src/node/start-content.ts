@@ -1,4 +1,4 @@
-import { abortOnDispose, messageOf, runReconcileLoop, Wakeup } from "../lib/index.ts";
+import { abortOnDispose, selectChanges, startController } from "../lib/index.ts";
 import { Content } from "../transport/blobs/index.ts";
 import { openFileStore } from "../transport/blobs/io/file-store.ts";
 import type { LocalContext, NodeContext } from "./context.ts";
@@ -25,20 +25,22 @@ export async function startContent(
   });
   // Of two machines only one votes, and the other is the one that a recovery goes on with.
   const isKeeper = () => voters().includes(self) || state.get().nodes.size <= 2;
-  let wasKeeper = false;
-  const wakeup = new Wakeup();
-  resources.defer(state.subscribe(() => wakeup.wake()));
-  resources.defer(raft.status.subscribe(() => isKeeper() !== wasKeeper && wakeup.wake()));
   const reconcile = async () => {
-    await clock.sleep(gatherMs, { signal });
-    wasKeeper = isKeeper();
     const kept = await content.kept({ signal });
     // Who is cut off does not know what is needed.
     await content.sweep((digest) => kept.has(digest) || !raft.status.get().hasQuorum);
-    if (wasKeeper) await content.fetchAll(kept.values(), { signal });
+    if (isKeeper()) await content.fetchAll(kept.values(), { signal });
   };
-  const onError = (error: unknown, retryInMs: number) =>
-    logger.warn({ part: "content", reason: messageOf(error), retryInMs }, "files are missing");
-  void runReconcileLoop(wakeup, { reconcile, onError, clock, resyncMs, retryMaxMs }, signal);
+  startController({
+    watch: [state, selectChanges(raft.status, (status) => [status.voters.includes(self)])],
+    reconcile,
+    delayMs: gatherMs,
+    resyncMs,
+    retryMaxMs,
+    failureMessage: "files are missing",
+    clock,
+    logger: logger.child({ part: "content" }),
+    signal,
+  });
   return content;
 }

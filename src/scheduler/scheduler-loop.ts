@@ -1,14 +1,13 @@
 import {
   Cell,
   type Clock,
+  type Controller,
   type Logger,
-  messageOf,
   type Random,
   type ReadableCell,
   randomName,
-  runReconcileLoop,
+  startController,
   taskId,
-  Wakeup,
 } from "../lib/index.ts";
 import type { ClusterState, Command, Observations, Outcome } from "../model/state/index.ts";
 import type { Explanations } from "./explain/explain.ts";
@@ -56,23 +55,18 @@ type Leadership = { readonly monotonicMs: number };
  * what it decides.
  */
 export async function startSchedulerLoop(options: SchedulerLoopOptions): Promise<SchedulerLoop> {
-  const loop = new RunningSchedulerLoop(options);
-  loop.start();
-  return loop;
+  return new RunningSchedulerLoop(options);
 }
 
 class RunningSchedulerLoop implements SchedulerLoop {
   readonly #options: SchedulerLoopOptions;
   readonly #explanations = new Cell<Explanations>(new Map());
   readonly #wallTimes = new WallTimes();
-  readonly #wakeup = new Wakeup();
-  readonly #stopping = new AbortController();
-  #running: Promise<void> = Promise.resolve();
-  #undo: readonly (() => void)[] = [];
+  readonly #controller: Controller;
+  readonly #subscriptions = new DisposableStack();
   #isGathering = false;
   /** Whether there was a change since the last one that was acted on. */
   #hasGathered = false;
-  #timer: AbortController | undefined;
   /** While reports wait for the next pass. */
   #resting: AbortController | undefined;
   #observed: Observations;
@@ -83,49 +77,40 @@ class RunningSchedulerLoop implements SchedulerLoop {
 
   constructor(options: SchedulerLoopOptions) {
     this.#options = options;
-    this.#observed = options.observations.get();
+    const { isLeader, state, observations, clock, logger } = options;
+    this.#observed = observations.get();
+    this.#noteLeadership();
+    // Not in `watch`: changes are rate-limited before they wake the controller.
+    this.#subscriptions.defer(
+      isLeader.subscribe(() => {
+        this.#noteLeadership();
+        this.#gather();
+      }),
+    );
+    this.#subscriptions.defer(state.subscribe(() => this.#gather()));
+    this.#subscriptions.defer(observations.subscribe(() => this.#noteObserved()));
+    this.#controller = startController({
+      reconcile: ({ signal }) => this.#reconcile(signal),
+      resyncMs,
+      retryMaxMs,
+      failureMessage: "scheduler pass failed",
+      clock,
+      logger,
+    });
   }
 
   get explanations(): ReadableCell<Explanations> {
     return this.#explanations;
   }
 
-  start(): void {
-    const { isLeader, state, observations, clock, logger } = this.#options;
-    this.#noteLeadership();
-    this.#undo = [
-      isLeader.subscribe(() => {
-        this.#noteLeadership();
-        this.#gather();
-      }),
-      state.subscribe(() => this.#gather()),
-      observations.subscribe(() => this.#noteObserved()),
-    ];
-    this.#running = runReconcileLoop(
-      this.#wakeup,
-      {
-        reconcile: ({ signal }) => this.#reconcile(signal),
-        onError: (error, retryInMs) =>
-          logger.warn({ error: messageOf(error), retryInMs }, "scheduler pass failed"),
-        clock,
-        resyncMs,
-        retryMaxMs,
-      },
-      this.#stopping.signal,
-    );
-  }
-
   async [Symbol.asyncDispose](): Promise<void> {
-    for (const undo of this.#undo) undo();
-    this.#stopping.abort();
-    this.#timer?.abort();
+    this.#subscriptions.dispose();
     this.#resting?.abort();
-    await this.#running;
+    await this.#controller[Symbol.asyncDispose]();
   }
 
   async #reconcile(signal: AbortSignal): Promise<void> {
     const { state, observations, submit, clock, random, logger } = this.#options;
-    this.#timer?.abort();
     this.#resting?.abort();
     this.#resting = undefined;
     const leadership = this.#leadership;
@@ -135,7 +120,7 @@ class RunningSchedulerLoop implements SchedulerLoop {
     }
     const graceLeftMs = leadership.monotonicMs + graceMs - clock.monotonic();
     if (graceLeftMs > 0 && !hasAllReports(state.get(), observations.get())) {
-      this.#wakeIn(graceLeftMs);
+      this.#controller.wakeAfter(graceLeftMs);
       return;
     }
     const now = { wallMs: clock.now(), monotonicMs: clock.monotonic() };
@@ -151,7 +136,7 @@ class RunningSchedulerLoop implements SchedulerLoop {
     });
     this.#explanations.set(explanations);
     this.#pace.notePass(now.monotonicMs, clock.monotonic());
-    if (nextWakeMs !== undefined) this.#wakeIn(nextWakeMs - now.wallMs);
+    if (nextWakeMs !== undefined) this.#controller.wakeAfter(nextWakeMs - now.wallMs);
     if (command === undefined) return;
     const outcome = await submit(command, { signal });
     const { create, stop, forget, rollouts } = command;
@@ -196,18 +181,11 @@ class RunningSchedulerLoop implements SchedulerLoop {
     this.#hasGathered = this.#isGathering;
     if (this.#isGathering) return;
     this.#isGathering = true;
-    this.#wakeup.wake();
-    this.#after(coalesceMs, this.#stopping.signal, () => {
+    this.#controller.wake();
+    this.#after(coalesceMs, this.#controller.signal, () => {
       this.#isGathering = false;
       if (this.#hasGathered) this.#gather();
     });
-  }
-
-  /** Wakes the loop once after `ms`; the pass that it causes, or an earlier one, undoes it. */
-  #wakeIn(ms: number): void {
-    this.#timer?.abort();
-    this.#timer = new AbortController();
-    this.#after(Math.max(1, ms), this.#timer.signal, () => this.#wakeup.wake());
   }
 
   #after(ms: number, signal: AbortSignal, action: () => void): void {

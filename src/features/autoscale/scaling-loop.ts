@@ -1,11 +1,12 @@
 import {
+  type Abortable,
   type Clock,
+  type Controller,
   type Logger,
-  messageOf,
   type NodeId,
   type ReadableCell,
   type ServiceKey,
-  Wakeup,
+  startController,
 } from "../../lib/index.ts";
 import type { AutoscaleSpec } from "../../model/spec/index.ts";
 import {
@@ -64,27 +65,27 @@ type Watched = {
 /** Gathers figures and takes steps while this node leads. With nothing to scale, no timer runs. */
 export class ScalingLoop implements AsyncDisposable {
   readonly #options: ScalingLoopOptions;
-  readonly #wakeup = new Wakeup();
-  readonly #stopping = new AbortController();
+  readonly #controller: Controller;
   readonly #watched = new Map<ServiceKey, Watched>();
-  readonly #undo: readonly (() => void)[];
-  readonly #running: Promise<void>;
+  readonly #running = new AsyncDisposableStack();
+  #nextRoundAtMs = Number.NEGATIVE_INFINITY;
   #answers: Round["figures"] = new Map();
 
   constructor(options: ScalingLoopOptions) {
     this.#options = options;
-    const { isLeader, state } = options;
-    this.#undo = [
-      isLeader.subscribe(() => {
-        this.#watched.clear();
-        this.#wakeup.wake();
-      }),
-      state.subscribe(() => {
-        this.#forgetChanged();
-        this.#wakeup.wake();
-      }),
-    ];
-    this.#running = this.#run();
+    const { isLeader, state, clock, logger } = options;
+    this.#controller = startController({
+      watch: [isLeader, state],
+      reconcile: (pass) => this.#reconcile(pass),
+      delayMs: () => this.#nextRoundAtMs - clock.monotonic(),
+      retryMaxMs: maxPauseMs,
+      failureMessage: "replicas not scaled",
+      clock,
+      logger,
+    });
+    this.#running.use(this.#controller);
+    this.#running.defer(isLeader.subscribe(() => this.#watched.clear()));
+    this.#running.defer(state.subscribe(() => this.#forgetChanged()));
   }
 
   /** What the last round made of a service, in sentences. */
@@ -93,28 +94,20 @@ export class ScalingLoop implements AsyncDisposable {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    for (const undo of this.#undo) undo();
-    this.#stopping.abort();
-    this.#wakeup.wake();
-    await this.#running;
+    await this.#running.disposeAsync();
   }
 
-  async #run(): Promise<void> {
-    const { clock, logger } = this.#options;
-    const { signal } = this.#stopping;
-    while (!signal.aborted) {
-      this.#wakeup.reset();
-      const pauses = this.#awake().map(({ autoscale }) => autoscale.windowMs / roundsPerWindow);
-      if (pauses.length === 0) {
-        this.#answers = new Map();
-        await this.#wakeup.next();
-        continue;
-      }
-      await this.#round(signal).catch((error: unknown) => {
-        if (!signal.aborted) logger.warn({ error: messageOf(error) }, "replicas not scaled");
-      });
-      const pauseMs = Math.min(maxPauseMs, ...pauses);
-      await clock.sleep(pauseMs, { slackMs: pauseMs / 10, signal }).catch(() => undefined);
+  async #reconcile({ signal }: Abortable): Promise<void> {
+    const pauses = this.#awake().map(({ autoscale }) => autoscale.windowMs / roundsPerWindow);
+    if (pauses.length === 0) {
+      this.#answers = new Map();
+      return;
+    }
+    try {
+      await this.#round(signal);
+    } finally {
+      this.#nextRoundAtMs = this.#options.clock.monotonic() + Math.min(maxPauseMs, ...pauses);
+      this.#controller.wake();
     }
   }
 

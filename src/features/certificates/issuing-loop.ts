@@ -1,11 +1,11 @@
-import { messageOf, runReconcileLoop, Wakeup } from "../../lib/index.ts";
+import { startController } from "../../lib/index.ts";
 import { dayMs, dueAtMs, keptUntilMs } from "../../model/state/certificates/schedule.ts";
 import {
+  httpsChanges,
   ingressRules,
   isAcme,
   type Wish,
   wantedHosts,
-  watchHttps,
 } from "../../model/state/certificates/wanted.ts";
 import { storedHost } from "../../model/state/index.ts";
 import { accountKey, ticketKey } from "../secrets/index.ts";
@@ -23,22 +23,12 @@ const ticketLifeMs = dayMs / 2;
 /** While this node leads, gets and renews the certificates that the routes need. */
 export function startIssuing(parts: IssuingParts): AsyncDisposable {
   const { state, isLeader, issuer, clock, logger } = parts;
-  const wakeup = new Wakeup();
-  const wake = () => wakeup.wake();
-  const jobs = new Jobs(parts, wake);
-  const stopping = new AbortController();
-  let alarm = new AbortController();
-  const stops = [
-    watchHttps(state, wake),
-    issuer.subscribe(wake),
-    isLeader.subscribe(() => {
-      jobs.keep(new Map());
-      wake();
-    }),
-  ];
+  const running = new AsyncDisposableStack();
+  const jobs = new Jobs(parts, () => controller.wake());
+  running.defer(() => jobs.end());
+  running.defer(isLeader.subscribe(() => jobs.keep(new Map())));
 
   async function reconcile(wanted: Wanted): Promise<void> {
-    alarm.abort();
     if (!isLeader.get()) return;
     await settleIssuer(parts, wanted);
     await forgetHosts(parts, wanted);
@@ -57,24 +47,20 @@ export function startIssuing(parts: IssuingParts): AsyncDisposable {
       else jobs.start(wish);
     }
     if (local.length > 0) await signLocally(parts, local.slice(0, maxChanges), wanted);
-    if (nextMs === resyncMs) return;
-    alarm = new AbortController();
-    clock.sleep(nextMs, { signal: alarm.signal }).then(wake, () => undefined);
+    if (nextMs < resyncMs) controller.wakeAfter(nextMs);
   }
 
-  const onError = (error: unknown, retryInMs: number) =>
-    logger.warn({ error: messageOf(error), retryInMs }, "certificates not looked after");
-  const options = { reconcile, onError, clock, resyncMs, retryMaxMs: 30_000 };
-  const done = runReconcileLoop(wakeup, options, stopping.signal);
-  return {
-    [Symbol.asyncDispose]: async () => {
-      for (const stop of stops) stop();
-      stopping.abort();
-      await done;
-      alarm.abort();
-      await jobs.end();
-    },
-  };
+  const controller = startController({
+    watch: [httpsChanges(state), issuer, isLeader],
+    reconcile,
+    resyncMs,
+    retryMaxMs: 30_000,
+    failureMessage: "certificates not looked after",
+    clock,
+    logger,
+  });
+  running.use(controller);
+  return running;
 }
 
 /** A cluster without host names writes nothing. */

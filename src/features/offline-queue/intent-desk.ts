@@ -1,6 +1,7 @@
 import {
   type Clock,
   CodedError,
+  type Controller,
   codeOf,
   counted,
   type Logger,
@@ -8,8 +9,7 @@ import {
   type Random,
   type ReadableCell,
   randomName,
-  runReconcileLoop,
-  Wakeup,
+  startController,
 } from "../../lib/index.ts";
 import {
   type Asked,
@@ -48,29 +48,22 @@ export type ChangeOutcome = Outcome | { readonly kind: "queued"; readonly intent
  */
 export class IntentDesk implements AsyncDisposable {
   readonly #options: IntentDeskOptions;
-  readonly #stopping = new AbortController();
-  readonly #wakeup = new Wakeup();
-  readonly #undo: readonly (() => void)[];
-  readonly #running: Promise<void>;
+  readonly #controller: Controller;
   #pass: Promise<void> | undefined;
 
   constructor(options: IntentDeskOptions) {
     this.#options = options;
     const { queue, log, clock, logger } = options;
-    const wake = () => this.#wakeup.wake();
-    this.#undo = [log.subscribe(wake), queue.intents.subscribe(wake)];
-    this.#running = runReconcileLoop(
-      this.#wakeup,
-      {
-        reconcile: () => this.#replay(),
-        onError: (error, retryInMs) =>
-          logger.info({ error: messageOf(error), retryInMs }, "queued changes wait on"),
-        clock,
-        resyncMs,
-        retryMaxMs,
-      },
-      this.#stopping.signal,
-    );
+    this.#controller = startController({
+      watch: [log, queue.intents],
+      reconcile: () => this.#replay(),
+      resyncMs,
+      retryMaxMs,
+      failureMessage: "queued changes wait on",
+      failureLevel: "info",
+      clock,
+      logger,
+    });
   }
 
   /**
@@ -130,9 +123,7 @@ export class IntentDesk implements AsyncDisposable {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    for (const undo of this.#undo) undo();
-    this.#stopping.abort();
-    await this.#running;
+    await this.#controller[Symbol.asyncDispose]();
     await this.#pass?.catch(() => undefined);
   }
 
@@ -171,7 +162,7 @@ export class IntentDesk implements AsyncDisposable {
 
   async #proposeAll(): Promise<void> {
     const { queue, log } = this.#options;
-    while (log.get().hasQuorum && !this.#stopping.signal.aborted) {
+    while (log.get().hasQuorum && !this.#controller.signal.aborted) {
       const intent = queue.next();
       if (intent === undefined) return;
       const end = queue.begin(intent);
@@ -185,7 +176,7 @@ export class IntentDesk implements AsyncDisposable {
 
   async #propose(intent: Intent): Promise<void> {
     const { queue, submit, logger } = this.#options;
-    const { signal } = this.#stopping;
+    const { signal } = this.#controller;
     const { number, command, proposalId: id, takenAtMs: queuedAtMs } = intent;
     const outcome = await submit(command, { signal, id, ...whoOf(intent), queuedAtMs }).catch(
       refusedForGood,

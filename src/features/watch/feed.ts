@@ -1,10 +1,11 @@
 import type { EventView, WatchDocument } from "../../api/contract/index.ts";
 import {
+  type Abortable,
   type Clock,
+  type Controller,
   type Logger,
-  messageOf,
   type ReadableCell,
-  runReconcileLoop,
+  startController,
   Wakeup,
 } from "../../lib/index.ts";
 import { timeText } from "../../lib/time-text.ts";
@@ -21,7 +22,7 @@ const resyncMs = 1_000;
 const pauseFactor = 100;
 const pauseMinMs = 200;
 const pauseMaxMs = 1_000;
-const retryMaxMs = 5_000;
+const retrying = { resyncMs, retryMaxMs: 5_000, failureMessage: "watch not kept up" };
 const maxEvents = 100;
 /** A first document waits so long for other machines' events; later ones come as changes. */
 const firstEventsMs = 150;
@@ -41,10 +42,9 @@ export type FeedOptions = {
 export class Feed {
   readonly #options: FeedOptions;
   readonly #readers = new Map<Wakeup, Reader>();
-  readonly #due = new Wakeup();
   #events: Pick<Contents, "events"> = {};
-  #looking: AbortController | undefined;
-  #following: { readonly stop: AbortController; readonly first: Promise<void> } | undefined;
+  #looking: Controller | undefined;
+  #following: { readonly controller: Controller; readonly first: Promise<void> } | undefined;
 
   constructor(options: FeedOptions) {
     this.#options = options;
@@ -56,7 +56,7 @@ export class Feed {
 
   /** Something has changed that no cell tells of. */
   wake(): void {
-    this.#due.wake();
+    this.#looking?.wake();
   }
 
   /**
@@ -111,45 +111,37 @@ export class Feed {
   #serveReaders(): void {
     if (this.hasReaders) this.#looking ??= this.#startLooking();
     else {
-      this.#looking?.abort();
+      void this.#looking?.[Symbol.asyncDispose]();
       this.#looking = undefined;
     }
     if (this.#readers.values().some(({ topics }) => topics.has("events"))) {
       this.#following ??= this.#startFollowing();
     } else {
-      this.#following?.stop.abort();
+      void this.#following?.controller[Symbol.asyncDispose]();
       this.#following = undefined;
     }
   }
 
-  #startLooking(): AbortController {
-    const { cells, read, clock } = this.#options;
-    const stop = new AbortController();
-    for (const cell of cells) {
-      stop.signal.addEventListener(
-        "abort",
-        cell.subscribe(() => this.wake()),
-        { once: true },
-      );
-    }
+  #startLooking(): Controller {
+    const { cells, read, clock, logger } = this.#options;
     let nextAtMs = clock.monotonic() + pauseMinMs;
-    this.#repeat(this.#due, stop.signal, async (signal) => {
-      await clock.sleep(Math.max(0, nextAtMs - clock.monotonic()), { signal });
-      this.#due.reset();
+    const reconcile = async () => {
       const fromMs = clock.monotonic();
       this.#update(read({ looksAgain: true }));
       const pauseMs = pauseFactor * (clock.monotonic() - fromMs);
       nextAtMs = clock.monotonic() + Math.min(Math.max(pauseMs, pauseMinMs), pauseMaxMs);
-    });
-    return stop;
+    };
+    // Never zero, so that changes made in the same tick share a document.
+    const delayMs = () => Math.max(1, nextAtMs - clock.monotonic());
+    return startController({ ...retrying, watch: cells, reconcile, delayMs, clock, logger });
   }
 
-  #startFollowing(): { readonly stop: AbortController; readonly first: Promise<void> } {
-    const stop = new AbortController();
+  #startFollowing(): { readonly controller: Controller; readonly first: Promise<void> } {
+    const { clock, logger } = this.#options;
     const { promise: first, resolve } = Promise.withResolvers<void>();
     const query = { objects: [], reasons: [], types: [], sinceMs: 0, limit: maxEvents };
     let newest: readonly EventView[] = [];
-    this.#repeat(new Wakeup(), stop.signal, async (signal) => {
+    const reconcile = async ({ signal }: Abortable) => {
       for await (const { events } of this.#options.history.followEvents(query, { signal })) {
         signal.throwIfAborted();
         const once = new Map([...newest, ...events].map((event) => [event.id, event]));
@@ -159,21 +151,13 @@ export class Feed {
         this.wake();
         resolve();
       }
-    });
-    return { stop, first };
+    };
+    return { controller: startController({ ...retrying, reconcile, clock, logger }), first };
   }
 
   async #firstEvents(signal: AbortSignal): Promise<void> {
     const come = new Wakeup();
     void this.#following?.first.then(() => come.wake());
     await come.wait(this.#options.clock, { atMostMs: firstEventsMs, signal });
-  }
-
-  #repeat(wakeup: Wakeup, signal: AbortSignal, pass: (signal: AbortSignal) => Promise<void>): void {
-    const { clock, logger } = this.#options;
-    const onError = (error: unknown, retryInMs: number) =>
-      logger.warn({ error: messageOf(error), retryInMs }, "watch not kept up");
-    const options = { reconcile: () => pass(signal), onError, clock, resyncMs, retryMaxMs };
-    void runReconcileLoop(wakeup, options, signal);
   }
 }

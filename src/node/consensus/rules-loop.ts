@@ -1,11 +1,4 @@
-import {
-  type Clock,
-  type Logger,
-  messageOf,
-  type ReadableCell,
-  runReconcileLoop,
-  Wakeup,
-} from "../../lib/index.ts";
+import { type Clock, type Logger, type ReadableCell, startController } from "../../lib/index.ts";
 import {
   type ClusterState,
   type Command,
@@ -31,22 +24,19 @@ type RulesLoopOptions = {
 };
 
 /** Nobody waits for it: an upgrade of all machines takes minutes. */
-const resyncMs = 2_000;
+const pollMs = 2_000;
 
 /**
  * While this node leads: lets the cluster go by the newest rules as soon as every member knows
- * them. Ends by itself once it does, as nearly always.
+ * them. After that, which is nearly always, it has no timer.
  */
 export function startRulesLoop(options: RulesLoopOptions): AsyncDisposable {
   const { isLeader, state, observations, submit, addressRange, clock, logger } = options;
-  const stopping = new AbortController();
-  const stop = state.subscribe(endWhenDone);
+  const isOutdated = () => rulesOf(state.get()) < knownRules;
 
-  function endWhenDone(): void {
-    if (rulesOf(state.get()) >= knownRules) stopping.abort();
-  }
-
-  async function look({ signal }: { readonly signal: AbortSignal }): Promise<void> {
+  async function reconcile({ signal }: { readonly signal: AbortSignal }): Promise<void> {
+    if (!isOutdated()) return;
+    controller.wakeAfter(pollMs);
     const facts = { state: state.get(), observations: observations.get() };
     if (!isLeader.get() || membersWithout(knownRules, facts).length > 0) return;
     const range = addressRange === undefined ? {} : { addressRange };
@@ -54,24 +44,12 @@ export function startRulesLoop(options: RulesLoopOptions): AsyncDisposable {
     logger.info({ rules: knownRules, outcome: outcome.kind }, "all machines are upgraded");
   }
 
-  endWhenDone();
-  const done = runReconcileLoop(
-    new Wakeup(),
-    {
-      reconcile: look,
-      onError: (error, retryInMs) =>
-        logger.warn({ error: messageOf(error), retryInMs }, "new rules not agreed"),
-      clock,
-      resyncMs,
-      retryMaxMs: 5_000,
-    },
-    stopping.signal,
-  );
-  return {
-    [Symbol.asyncDispose]: async () => {
-      stop();
-      stopping.abort();
-      await done;
-    },
-  };
+  const controller = startController({
+    reconcile,
+    retryMaxMs: 5_000,
+    failureMessage: "new rules not agreed",
+    clock,
+    logger,
+  });
+  return controller;
 }

@@ -1,11 +1,9 @@
 import {
   type Clock,
   type Logger,
-  messageOf,
   type NodeId,
   type ReadableCell,
-  runReconcileLoop,
-  Wakeup,
+  startController,
 } from "../../lib/index.ts";
 import type { ClusterState, Observations } from "../../model/state/index.ts";
 import { defaultMaxVoters, memberStatus } from "../../model/state/index.ts";
@@ -43,14 +41,9 @@ const progressMs = 500;
  */
 export function startVoterLoop(options: VoterLoopOptions): AsyncDisposable {
   const { self, raft, state, observations, clock, logger } = options;
-  const wakeup = new Wakeup();
-  const stops = [state, observations, raft.status].map((cell) =>
-    cell.subscribe(() => wakeup.wake()),
-  );
-  const stopping = new AbortController();
   const learning = new LearnerWatch(clock);
 
-  async function look({ signal }: { readonly signal: AbortSignal }): Promise<void> {
+  async function reconcile({ signal }: { readonly signal: AbortSignal }): Promise<void> {
     const { leader, isSettled, voters, learners } = raft.status.get();
     if (leader !== self) {
       learning.clear();
@@ -60,7 +53,7 @@ export function startVoterLoop(options: VoterLoopOptions): AsyncDisposable {
     const current = { voters, learners, votersOutgoing: [], learnersNext: [] };
     const members = candidates(options);
     learning.look(learners, members);
-    if (learners.length > 0) lookAgainSoon();
+    if (learners.length > 0) controller.wakeAfter(progressMs);
     const target = planVoters({
       members: members.map((member) =>
         learning.isResting(member.nodeId) ? { ...member, isHealthy: false } : member,
@@ -75,39 +68,16 @@ export function startVoterLoop(options: VoterLoopOptions): AsyncDisposable {
     await raft.changeConfiguration(target, { signal });
   }
 
-  let isLookingAgain = false;
-  function lookAgainSoon(): void {
-    if (isLookingAgain) return;
-    isLookingAgain = true;
-    // Rejects only by the end of the loop.
-    clock.sleep(progressMs, { signal: stopping.signal }).then(
-      () => {
-        isLookingAgain = false;
-        wakeup.wake();
-      },
-      () => undefined,
-    );
-  }
-
-  const done = runReconcileLoop(
-    wakeup,
-    {
-      reconcile: look,
-      onError: (error, retryInMs) =>
-        logger.warn({ error: messageOf(error), retryInMs }, "voters not changed"),
-      clock,
-      resyncMs,
-      retryMaxMs: 5_000,
-    },
-    stopping.signal,
-  );
-  return {
-    [Symbol.asyncDispose]: async () => {
-      for (const stop of stops) stop();
-      stopping.abort();
-      await done;
-    },
-  };
+  const controller = startController({
+    watch: [state, observations, raft.status],
+    reconcile,
+    resyncMs,
+    retryMaxMs: 5_000,
+    failureMessage: "voters not changed",
+    clock,
+    logger,
+  });
+  return controller;
 }
 
 /** Since when each learner is one, and which of them took too long. */

@@ -2,10 +2,8 @@ import {
   type Cell,
   type Clock,
   type Logger,
-  messageOf,
   type ReadableCell,
-  runReconcileLoop,
-  Wakeup,
+  startController,
 } from "../../lib/index.ts";
 import type { AdmissionDesk } from "../../transport/io/join/admission.ts";
 import {
@@ -53,9 +51,7 @@ export type CertificateLoop = AsyncDisposable & {
 /** Renews this node's certificates in place, long before they end; the TLS key with them. */
 export function startCertificateLoop(options: CertificateLoopOptions): CertificateLoop {
   const { credentials, desk, clock, logger } = options;
-  const stopping = new AbortController();
   let inProxy = credentials.get();
-  let problem: string | undefined;
   let renewed: { readonly atMs: number; readonly clockSetTo: number } | undefined;
   let isNamed = hasAnyNodeName(inProxy);
   const startedAtMs = clock.monotonic();
@@ -76,7 +72,7 @@ export function startCertificateLoop(options: CertificateLoopOptions): Certifica
     return Math.abs(clockSetTo(clock) - renewed.clockSetTo) > clockSetMs;
   }
 
-  async function look({ signal }: { readonly signal: AbortSignal }): Promise<void> {
+  async function reconcile({ signal }: { readonly signal: AbortSignal }): Promise<void> {
     if (isDue()) {
       const { privateKeyPem, publicKeyPem } = newTlsKey();
       const inTime = AbortSignal.any([signal, AbortSignal.timeout(attemptMs)]);
@@ -94,29 +90,19 @@ export function startCertificateLoop(options: CertificateLoopOptions): Certifica
       await options.configureProxy(latest, { signal });
       inProxy = latest;
     }
-    problem = undefined;
   }
 
-  const done = runReconcileLoop(
-    new Wakeup(),
-    {
-      reconcile: look,
-      onError: (error, retryInMs) => {
-        problem = messageOf(error);
-        logger.warn({ error: problem, retryInMs }, "certificates not renewed");
-      },
-      clock,
-      resyncMs: Math.min(lookMaxMs, share),
-      retryMaxMs: Math.min(retryMaxMs, share),
-    },
-    stopping.signal,
-  );
+  const controller = startController({
+    reconcile,
+    resyncMs: Math.min(lookMaxMs, share),
+    retryMaxMs: Math.min(retryMaxMs, share),
+    failureMessage: "certificates not renewed",
+    clock,
+    logger,
+  });
   return {
-    warnings: () => warningsOf(credentials, clock.now(), problem),
-    [Symbol.asyncDispose]: async () => {
-      stopping.abort();
-      await done;
-    },
+    warnings: () => warningsOf(credentials, clock.now(), controller.failure),
+    [Symbol.asyncDispose]: () => controller[Symbol.asyncDispose](),
   };
 }
 

@@ -2,11 +2,9 @@ import {
   type Cell,
   type Clock,
   type Logger,
-  messageOf,
   type NodeId,
   type ReadableCell,
-  runReconcileLoop,
-  Wakeup,
+  startController,
 } from "../../lib/index.ts";
 import type { RaftStatus } from "../../raft/index.ts";
 import type { AdmissionDesk } from "../../transport/io/join/admission.ts";
@@ -42,13 +40,10 @@ export type ClusterKeyLoop = AsyncDisposable & {
  */
 export function startClusterKeyLoop(options: ClusterKeyLoopOptions): ClusterKeyLoop {
   const { self, status, clusterKey, desk, clock, logger } = options;
-  const wakeup = new Wakeup();
-  const stop = status.subscribe(() => wakeup.wake());
-  const stopping = new AbortController();
   /** Since when things are not as they should be. */
   let sinceMs: number | undefined;
 
-  async function look({ signal }: { readonly signal: AbortSignal }): Promise<void> {
+  async function reconcile({ signal }: { readonly signal: AbortSignal }): Promise<void> {
     const { voters, learners } = status.get();
     const holdsKey = clusterKey.get() !== undefined;
     const shouldHold = voters.includes(self) || learners.includes(self);
@@ -74,18 +69,16 @@ export function startClusterKeyLoop(options: ClusterKeyLoopOptions): ClusterKeyL
     logger.info({}, "this node votes no more, and has given up the cluster key");
   }
 
-  const done = runReconcileLoop(
-    wakeup,
-    {
-      reconcile: look,
-      onError: (error, retryInMs) =>
-        logger.debug({ error: messageOf(error), retryInMs }, "no cluster key yet"),
-      clock,
-      resyncMs,
-      retryMaxMs,
-    },
-    stopping.signal,
-  );
+  const controller = startController({
+    watch: [status],
+    reconcile,
+    resyncMs,
+    retryMaxMs,
+    failureMessage: "no cluster key yet",
+    failureLevel: "debug",
+    clock,
+    logger,
+  });
   return {
     warnings: () => {
       const { voters } = status.get();
@@ -96,10 +89,6 @@ export function startClusterKeyLoop(options: ClusterKeyLoopOptions): ClusterKeyL
         "This node votes, but no other voter gives it the cluster key: it can admit no machine and renew no certificate. Start a machine that voted before.",
       ];
     },
-    [Symbol.asyncDispose]: async () => {
-      stop();
-      stopping.abort();
-      await done;
-    },
+    [Symbol.asyncDispose]: () => controller[Symbol.asyncDispose](),
   };
 }

@@ -2,12 +2,10 @@ import {
   Cell,
   type Clock,
   type Logger,
-  messageOf,
   type NodeId,
   type ReadableCell,
-  runReconcileLoop,
+  startController,
   type TaskId,
-  Wakeup,
 } from "../../lib/index.ts";
 import type { ClusterState, Observations, Task } from "../../model/state/index.ts";
 import { isStillUsed, type ReadCallers } from "./open-calls.ts";
@@ -43,9 +41,6 @@ const idleMs = 60_000;
 export function startDrainWatch(options: DrainWatchOptions): DrainWatch {
   const { self, state, observations, inUse, readCallers, clock, logger } = options;
   const drained = new Cell<ReadonlySet<TaskId>>(new Set());
-  const wakeup = new Wakeup();
-  const stops = [state, observations].map((cell) => cell.subscribe(() => wakeup.wake()));
-  const stopping = new AbortController();
   /** Since when nothing new reaches a task, monotonic, ms. */
   let sinceMs: ReadonlyMap<TaskId, number> = new Map();
 
@@ -64,7 +59,7 @@ export function startDrainWatch(options: DrainWatchOptions): DrainWatch {
     return unused;
   }
 
-  async function look({ signal }: { readonly signal: AbortSignal }): Promise<void> {
+  async function reconcile({ signal }: { readonly signal: AbortSignal }): Promise<void> {
     for (;;) {
       const draining = [...state.get().tasks.values()].filter(
         (task) => task.nodeId === self && task.desired === "stopped",
@@ -77,25 +72,18 @@ export function startDrainWatch(options: DrainWatchOptions): DrainWatch {
     }
   }
 
-  const done = runReconcileLoop(
-    wakeup,
-    {
-      reconcile: look,
-      onError: (error, retryInMs) =>
-        logger.warn({ error: messageOf(error), retryInMs }, "requests under way not known"),
-      clock,
-      resyncMs: idleMs,
-      retryMaxMs: 1_000,
-    },
-    stopping.signal,
-  );
+  const controller = startController({
+    watch: [state, observations],
+    reconcile,
+    resyncMs: idleMs,
+    retryMaxMs: 1_000,
+    failureMessage: "requests under way not known",
+    clock,
+    logger,
+  });
   return {
     drained,
-    [Symbol.asyncDispose]: async () => {
-      for (const stop of stops) stop();
-      stopping.abort();
-      await done;
-    },
+    [Symbol.asyncDispose]: () => controller[Symbol.asyncDispose](),
   };
 }
 

@@ -1,13 +1,12 @@
 import {
+  type Abortable,
   Cell,
   type Clock,
   type Logger,
-  messageOf,
   type NodeId,
   type ReadableCell,
-  runReconcileLoop,
+  startController,
   type TaskId,
-  Wakeup,
 } from "../../lib/index.ts";
 import type { ClusterState, Observations, PortProblem } from "../../model/state/index.ts";
 import { sameValue } from "../../model/state/index.ts";
@@ -44,6 +43,7 @@ type RouteLoopOptions = {
   readonly logger: Logger;
 };
 
+/** The proxy retries a port within this time, after which its problem may be gone. */
 const problemMs = 1_500;
 
 export type RouteLoop = AsyncDisposable & {
@@ -60,12 +60,7 @@ export function startRouteLoop(options: RouteLoopOptions): RouteLoop {
   const { self, httpPort, state, observations, proxy, isReady, gate, clock, logger } = options;
   const routesIndex = new Cell(0);
   const awaited = new Cell<readonly TaskId[]>([]);
-  const wakeup = new Wakeup();
   const starting = gate?.starting ?? new Cell(new Set<TaskId>());
-  const stops = [state, observations, isReady, starting].map((cell) =>
-    cell.subscribe(() => wakeup.wake()),
-  );
-  const stopping = new AbortController();
   let confirmed: Omit<RoutePlan, "stateIndex"> | undefined;
   const problems = new Cell<readonly PortProblem[]>([]);
   const setProblems = (found: readonly PortProblem[]) => {
@@ -74,76 +69,63 @@ export function startRouteLoop(options: RouteLoopOptions): RouteLoop {
   /** What the confirmed table was planned from. */
   let confirmedFrom: readonly unknown[] = [];
 
-  /** Until then the proxy has tried again; who reads of the problem is not to read it for long. */
-  function lookAgainSoon(): void {
-    clock.sleep(problemMs, { signal: stopping.signal }).then(
-      () => wakeup.wake(),
-      () => undefined,
-    );
+  async function reconcile({ signal }: Abortable): Promise<void> {
+    // After a failure the proxy may hold any table.
+    if (controller.failure !== undefined) confirmed = undefined;
+    if (!isReady.get()) return;
+    const { found } = proxy;
+    const facts = {
+      state: state.get(),
+      observations: observations.get(),
+      self,
+      httpPort,
+      httpsPort: options.httpsPort,
+      found,
+    };
+    const coming = starting.get();
+    const nowMs = clock.now();
+    const from = [coming, ...routedFacts(facts), ...redirectFacts(facts.state, nowMs)];
+    // Most changes are of no route: with many nodes, planning for each would cost the most.
+    const isSame = confirmed !== undefined && areIdentical(from, confirmedFrom);
+    if (isSame && problems.get().length === 0) {
+      routesIndex.set(facts.state.index);
+      return;
+    }
+    const table = expecting(withRedirects(planRoutes(facts), facts.state, nowMs), coming);
+    const { stateIndex, ...routes } = table;
+    if (!sameValue(routes, confirmed)) {
+      const answer = await proxy.setTable(table, { signal });
+      if (answer.problems.length > 0 && !sameValue(answer.problems, problems.get())) {
+        logger.warn({ problems: answer.problems }, "some ports cannot be served");
+      }
+      setProblems(answer.problems);
+      confirmed = routes;
+    } else if (problems.get().length > 0) {
+      // The proxy tries again by itself; a port that answers by now is no problem any more.
+      setProblems(await proxy.problems({ signal }));
+    }
+    if (problems.get().length > 0) controller.wakeAfter(problemMs);
+    const unknown = awaitedTasks(facts.state, facts.observations);
+    if (!sameValue(unknown, awaited.get())) awaited.set(unknown);
+    routesIndex.set(stateIndex);
+    gate?.confirmed.set(coming);
+    confirmedFrom = from;
   }
 
-  const done = runReconcileLoop(
-    wakeup,
-    {
-      reconcile: async ({ signal }) => {
-        if (!isReady.get()) return;
-        const { found } = proxy;
-        const facts = {
-          state: state.get(),
-          observations: observations.get(),
-          self,
-          httpPort,
-          httpsPort: options.httpsPort,
-          found,
-        };
-        const coming = starting.get();
-        const nowMs = clock.now();
-        const from = [coming, ...routedFacts(facts), ...redirectFacts(facts.state, nowMs)];
-        // Most changes are of no route: with many nodes, planning for each would cost the most.
-        const isSame = confirmed !== undefined && areIdentical(from, confirmedFrom);
-        if (isSame && problems.get().length === 0) {
-          routesIndex.set(facts.state.index);
-          return;
-        }
-        const table = expecting(withRedirects(planRoutes(facts), facts.state, nowMs), coming);
-        const { stateIndex, ...routes } = table;
-        if (!sameValue(routes, confirmed)) {
-          const answer = await proxy.setTable(table, { signal });
-          if (answer.problems.length > 0 && !sameValue(answer.problems, problems.get())) {
-            logger.warn({ problems: answer.problems }, "some ports cannot be served");
-          }
-          setProblems(answer.problems);
-          confirmed = routes;
-        } else if (problems.get().length > 0) {
-          // The proxy tries again by itself; a port that answers by now is no problem any more.
-          setProblems(await proxy.problems({ signal }));
-        }
-        if (problems.get().length > 0) lookAgainSoon();
-        const unknown = awaitedTasks(facts.state, facts.observations);
-        if (!sameValue(unknown, awaited.get())) awaited.set(unknown);
-        routesIndex.set(stateIndex);
-        gate?.confirmed.set(coming);
-        confirmedFrom = from;
-      },
-      onError: (error, retryInMs) => {
-        confirmed = undefined;
-        logger.warn({ error: messageOf(error), retryInMs }, "routes not set");
-      },
-      clock,
-      resyncMs: 10_000,
-      retryMaxMs: 2_000,
-    },
-    stopping.signal,
-  );
+  const controller = startController({
+    watch: [state, observations, isReady, starting],
+    reconcile,
+    resyncMs: 10_000,
+    retryMaxMs: 2_000,
+    failureMessage: "routes not set",
+    clock,
+    logger,
+  });
   return {
     routesIndex,
     awaited,
     problems,
-    [Symbol.asyncDispose]: async () => {
-      for (const stop of stops) stop();
-      stopping.abort();
-      await done;
-    },
+    [Symbol.asyncDispose]: () => controller[Symbol.asyncDispose](),
   };
 }
 

@@ -40,7 +40,7 @@ const bugs = [
   ["a spike is taken for a surge", "scaler", "ofWindow: 1 / 3", "ofWindow: 1 / 30"],
   ["there is no tolerance", "need", "tolerance = 1.1", "tolerance = 1"],
   ["an update is overlooked", "reading", "return isOver", "return true"],
-  ["a leader remembers its last term", "scaling-loop", "this.#watched.clear();", ""],
+  ["a leader remembers its last term", "scaling-loop", "this.#watched.clear()", "undefined"],
   ["a person's change is overlooked", "scaling-loop", "service?.version !== version", "false"],
 ] as const;
 

@@ -2,15 +2,16 @@ import { readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { z } from "zod";
 import {
   type Clock,
+  type Controller,
   codeOf,
+  filterChanges,
   type Logger,
   messageOf,
   type NodeId,
   type Random,
   type ReadableCell,
   randomName,
-  runReconcileLoop,
-  Wakeup,
+  startController,
 } from "../../../lib/index.ts";
 import {
   type Asker,
@@ -54,10 +55,7 @@ export type DeedNotesOptions = {
  */
 export class DeedNotes implements AsyncDisposable {
   readonly #options: DeedNotesOptions;
-  readonly #stopping = new AbortController();
-  readonly #wakeup = new Wakeup();
-  readonly #undo: readonly (() => void)[];
-  readonly #running: Promise<void>;
+  readonly #controller: Controller;
   #waiting: readonly DeedCommand[];
   #forwardings: readonly { readonly key: string; readonly untilMs: number }[] = [];
 
@@ -65,17 +63,16 @@ export class DeedNotes implements AsyncDisposable {
     this.#options = options;
     const { state, log, clock, logger } = options;
     this.#waiting = this.#load();
-    const wake = () => {
-      if (this.#waiting.length > 0) this.#wakeup.wake();
-    };
-    this.#undo = [log.subscribe(wake), state.subscribe(wake)];
-    const onError = (error: unknown, retryInMs: number) =>
-      logger.info({ error: messageOf(error), retryInMs }, "notes for the audit wait on");
-    this.#running = runReconcileLoop(
-      this.#wakeup,
-      { reconcile: (wanted) => this.#propose(wanted), onError, clock, resyncMs, retryMaxMs },
-      this.#stopping.signal,
-    );
+    this.#controller = startController({
+      watch: [filterChanges([log, state], () => this.#waiting.length > 0)],
+      reconcile: (pass) => this.#propose(pass),
+      resyncMs,
+      retryMaxMs,
+      failureMessage: "notes for the audit wait on",
+      failureLevel: "info",
+      clock,
+      logger,
+    });
   }
 
   note(deed: Deed, by: Asker): void {
@@ -85,13 +82,11 @@ export class DeedNotes implements AsyncDisposable {
     const note: DeedCommand = { kind: "note_deed", id, deed: fitted(deed), by, nowMs: clock.now() };
     journal.record([recordOfNote(note, { by: self, index: state.get().index })]);
     this.#keep([...this.#waiting, note].slice(-maxWaiting));
-    this.#wakeup.wake();
+    this.#controller.wake();
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    for (const undo of this.#undo) undo();
-    this.#stopping.abort();
-    await this.#running;
+    await this.#controller[Symbol.asyncDispose]();
   }
 
   #isRepeated(key: string): boolean {

@@ -1,7 +1,7 @@
 import { join } from "node:path";
 import type { AuditHandlers } from "../../../api/contract/contract.ts";
 import type { NoteDeed } from "../../../api/server/server.ts";
-import { messageOf, runReconcileLoop, Wakeup } from "../../../lib/index.ts";
+import { filterChanges, startController } from "../../../lib/index.ts";
 import { askerOf } from "../../../model/state/index.ts";
 import type { LocalContext, NodeContext } from "../../../node/context.ts";
 import { openEventJournal } from "../../events/io/event-journal.ts";
@@ -72,26 +72,22 @@ export function startAudit(
 function startFilling(context: NodeContext, audit: AuditWitness): AuditGaps {
   const { self, raft, clock, logger, resources } = context;
   const { journal } = audit;
-  const stopping = new AbortController();
-  const { signal } = stopping;
   const voters = () => raft.status.get().voters;
-  const gaps = new AuditGaps({ ...context, journal, voters, signal });
   const isDue = () => journal.gaps.length > 0 && voters().includes(self);
-  const wakeup = new Wakeup();
-  audit.onGap = () => {
-    if (isDue()) wakeup.wake();
-  };
-  resources.defer(raft.status.subscribe(audit.onGap));
-  const reconcile = async () => {
-    if (isDue()) await gaps.fill();
-  };
-  const onError = (error: unknown, retryInMs: number) =>
-    logger.debug({ error: messageOf(error), retryInMs }, "audit not whole yet");
-  const loop = { reconcile, onError, clock, resyncMs, retryMaxMs };
-  const running = runReconcileLoop(wakeup, loop, signal);
-  resources.defer(async () => {
-    stopping.abort();
-    await running;
+  const controller = startController({
+    watch: [filterChanges([raft.status], isDue)],
+    reconcile: async () => {
+      if (isDue()) await gaps.fill();
+    },
+    resyncMs,
+    retryMaxMs,
+    failureMessage: "audit not whole yet",
+    failureLevel: "debug",
+    clock,
+    logger,
   });
+  resources.use(controller);
+  const gaps: AuditGaps = new AuditGaps({ ...context, journal, voters, signal: controller.signal });
+  audit.onGap = () => controller.wake();
   return gaps;
 }

@@ -1,18 +1,17 @@
 import {
   type Clock,
   type Logger,
-  messageOf,
   type NodeId,
+  onAbort,
   type ReadableCell,
-  runReconcileLoop,
   type ServiceKey,
-  Wakeup,
+  selectChanges,
+  startController,
 } from "../../../lib/index.ts";
 import {
   type ClusterState,
   isAsleep,
   nodeName,
-  sameValue,
   scalingVersion,
 } from "../../../model/state/index.ts";
 import type { Submit } from "../../../node/context.ts";
@@ -30,18 +29,7 @@ type WakeLoopOptions = {
 /** Wakes a service as soon as this node's proxy holds something for it: no round is waited for. */
 export function startWakeLoop(options: WakeLoopOptions): AsyncDisposable {
   const { self, state, proxy, submit, clock, logger } = options;
-  const wakeup = new Wakeup();
-  const stopping = new AbortController();
-  let asleep = sleepersOf(state.get());
-  /** Aborts when others sleep than the proxy was asked about. */
-  let outdated = new AbortController();
-  const undo = state.subscribe(() => {
-    const now = sleepersOf(state.get());
-    if (sameValue(now, asleep)) return;
-    asleep = now;
-    outdated.abort();
-    wakeup.wake();
-  });
+  const sleepers = selectChanges(state, sleepersOf);
 
   /** Of several nodes that do so at once, all but one are rejected as stale. */
   async function wake(key: ServiceKey, signal: AbortSignal): Promise<void> {
@@ -57,8 +45,13 @@ export function startWakeLoop(options: WakeLoopOptions): AsyncDisposable {
   }
 
   async function reconcile({ signal }: { readonly signal: AbortSignal }): Promise<void> {
+    const asleep = sleepersOf(state.get());
     if (asleep.length === 0) return;
-    outdated = new AbortController();
+    // The request is a long poll, which is out of date once the set of sleeping services changes.
+    const outdated = new AbortController();
+    using subscriptions = new DisposableStack();
+    subscriptions.defer(sleepers.subscribe(() => outdated.abort()));
+    subscriptions.use(onAbort(signal, () => outdated.abort()));
     const wanted = await proxy
       .wanted(asleep, { signal: outdated.signal })
       .catch((error: unknown) => {
@@ -66,29 +59,19 @@ export function startWakeLoop(options: WakeLoopOptions): AsyncDisposable {
         throw error;
       });
     await Promise.all(wanted.map((key) => wake(key, signal)));
-    wakeup.wake();
+    controller.wake();
   }
 
-  const done = runReconcileLoop(
-    wakeup,
-    {
-      reconcile,
-      onError: (error, retryInMs) =>
-        logger.warn({ error: messageOf(error), retryInMs }, "services cannot be woken"),
-      clock,
-      resyncMs: 3_600_000,
-      retryMaxMs: 2_000,
-    },
-    stopping.signal,
-  );
-  return {
-    [Symbol.asyncDispose]: async () => {
-      undo();
-      stopping.abort();
-      outdated.abort();
-      await done;
-    },
-  };
+  const controller = startController({
+    watch: [sleepers],
+    reconcile,
+    resyncMs: 3_600_000,
+    retryMaxMs: 2_000,
+    failureMessage: "services cannot be woken",
+    clock,
+    logger,
+  });
+  return controller;
 }
 
 function sleepersOf({ services }: ClusterState): readonly ServiceKey[] {

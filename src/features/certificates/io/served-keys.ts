@@ -2,15 +2,14 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 import {
   Cell,
   type Clock,
+  type Controller,
   codeOf,
   type Logger,
-  messageOf,
   type ReadableCell,
-  runReconcileLoop,
-  Wakeup,
+  startController,
   whenCell,
 } from "../../../lib/index.ts";
-import { wantedHosts, watchHttps } from "../../../model/state/certificates/wanted.ts";
+import { httpsChanges, wantedHosts } from "../../../model/state/certificates/wanted.ts";
 import { type ClusterState, type Envelope, storedHost } from "../../../model/state/index.ts";
 import type { ServingKeys } from "../../../proxy/index.ts";
 import type { ProxyClient } from "../../../proxy/io/control/proxy-client.ts";
@@ -40,28 +39,22 @@ export class ServedKeys implements AsyncDisposable {
   readonly #options: Options;
   readonly #opened = new Map<string, Opened>();
   readonly #hasLooked = new Cell(false);
-  readonly #running = new AsyncDisposableStack();
+  readonly #controller: Controller;
   #challenges: ServingKeys["challenges"] = { http: [], alpn: [] };
   #isSent = false;
 
   constructor(options: Options) {
     this.#options = options;
     const { state, isReady, clock, logger } = options;
-    const wakeup = new Wakeup();
-    const stopping = new AbortController();
-    const loop = {
-      reconcile: (wanted: Wanted) => this.#reconcile(wanted),
-      onError: (error: unknown, retryInMs: number) =>
-        logger.warn({ error: messageOf(error), retryInMs }, "some certificates are not served"),
-      clock,
+    this.#controller = startController({
+      watch: [httpsChanges(state), isReady],
+      reconcile: (pass) => this.#reconcile(pass),
       resyncMs: 600_000,
       retryMaxMs: 5_000,
-    };
-    const done = runReconcileLoop(wakeup, loop, stopping.signal);
-    this.#running.defer(() => done);
-    this.#running.defer(() => stopping.abort());
-    this.#running.defer(watchHttps(state, () => wakeup.wake()));
-    this.#running.defer(isReady.subscribe(() => wakeup.wake()));
+      failureMessage: "some certificates are not served",
+      clock,
+      logger,
+    });
   }
 
   /** Resolves when the proxy answers these and no others. */
@@ -71,8 +64,8 @@ export class ServedKeys implements AsyncDisposable {
     await this.#send(wanted);
   }
 
-  [Symbol.asyncDispose](): Promise<void> {
-    return this.#running.disposeAsync();
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.#controller[Symbol.asyncDispose]();
   }
 
   async #reconcile(wanted: Wanted): Promise<void> {

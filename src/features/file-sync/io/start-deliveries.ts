@@ -1,5 +1,5 @@
 import type { Volume, VolumeStore } from "../../../agent/runtime/index.ts";
-import { abortOnDispose, messageOf, runReconcileLoop, Wakeup } from "../../../lib/index.ts";
+import { abortOnDispose, type Controller, startController } from "../../../lib/index.ts";
 import type { Piece } from "../../../lib/piece.ts";
 import { mountsOf } from "../../../model/spec/index.ts";
 import type { ClusterState } from "../../../model/state/index.ts";
@@ -70,8 +70,7 @@ async function openFolder(volumes: VolumeStore, volume: Volume): Promise<Folder>
 
 function startUpkeep(context: NodeContext, events: EventRecorder, depot: Depot): Deliver {
   const { self, state, runtime, submit, isSettled, clock, logger, resources } = context;
-  const wakeup = new Wakeup();
-  const wake = () => wakeup.wake();
+  const wake = () => controller.wake();
   const deliver: Deliver = async (taskId, to, wanted) => {
     const { conflicts, stuck } = await depot.deliver(to, wanted);
     upkeep.lookAgain(to);
@@ -88,8 +87,6 @@ function startUpkeep(context: NodeContext, events: EventRecorder, depot: Depot):
   };
   const upkeep = resources.use(new Upkeep({ self, state, runtime, depot, deliver, submit, wake }));
   const signal = abortOnDispose(resources);
-  resources.defer(state.subscribe(wake));
-  resources.defer(isSettled.subscribe(wake));
   const reconcile = async () => {
     if (!isSettled.get()) return;
     const beganMs = clock.monotonic();
@@ -97,8 +94,15 @@ function startUpkeep(context: NodeContext, events: EventRecorder, depot: Depot):
     const restMs = minRestMs + 10 * (clock.monotonic() - beganMs);
     await clock.sleep(Math.min(restMs, maxRestMs), { signal });
   };
-  const onError = (error: unknown, retryInMs: number) =>
-    logger.warn({ part: "deliveries", reason: messageOf(error), retryInMs }, "upkeep failed");
-  void runReconcileLoop(wakeup, { reconcile, onError, clock, resyncMs, retryMaxMs }, signal);
+  const controller: Controller = startController({
+    watch: [state, isSettled],
+    reconcile,
+    resyncMs,
+    retryMaxMs,
+    failureMessage: "upkeep failed",
+    clock,
+    logger: logger.child({ part: "deliveries" }),
+    signal,
+  });
   return deliver;
 }

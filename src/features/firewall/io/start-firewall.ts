@@ -1,5 +1,5 @@
 import type { FirewallHandlers } from "../../../api/contract/contract.ts";
-import { messageOf, runReconcileLoop, Wakeup } from "../../../lib/index.ts";
+import { filterChanges, selectChanges, startController } from "../../../lib/index.ts";
 import { type ClusterState, compareText, splitAddress } from "../../../model/state/index.ts";
 import type { NodeContext } from "../../../node/context.ts";
 import { nft } from "../../../proxy/discovery/io/netfilter/nftables.ts";
@@ -34,76 +34,57 @@ export function startFirewall(context: NodeContext): Firewall {
   });
   const hook = settings.firewallHook && new FirewallHook(settings.firewallHook, paths.hookedPorts);
   const resyncMs = () => (firewall.isKept || firewall.hasStray || hook ? lookAgainMs : unusedMs);
-  const shared = { ...context, resyncMs };
-  // Each by itself: a cloud that is slow holds up no rule of the machine.
-  const loops = [
-    startLoop(shared, async () => {
-      needs.forgetSsh();
-      await firewall.mend();
-      if (settings.names !== "off") await firewall.lookForStray();
-    }),
-    startLoop(shared, async () => {
-      if (isReady.get()) await firewall.follow();
-    }),
-    startLoop(shared, async (signal) => {
-      if (!(hook && isReady.get())) return;
-      const ports = [...(await needs.ports()), ...(firewall.confirmed?.allowed ?? [])];
-      await hook.tell({ node: name(), nodes: nodesOf(state.get()), ports }, signal);
-    }),
-  ] as const;
-  const [, following, telling] = loops;
-  const wake = () => {
-    if (firewall.isKept) following.wake();
-    if (hook) telling.wake();
+  const logger = context.logger.child({ part: "firewall" });
+  const common = {
+    resyncMs,
+    retryMaxMs: 60_000,
+    failureMessage: "firewall not updated",
+    clock,
+    logger,
   };
-  for (const cell of [state, isReady]) resources.defer(cell.subscribe(wake));
-  let report = observations.get().reports.get(self);
-  resources.defer(
-    observations.subscribe(() => {
-      const before = report;
-      report = observations.get().reports.get(self);
-      if (report !== before) wake();
+  const inputs = [
+    state,
+    isReady,
+    selectChanges(observations, ({ reports }) => [reports.get(self)]),
+  ];
+  // Each by itself: a cloud that is slow holds up no rule of the machine.
+  const controllers = [
+    startController({
+      ...common,
+      reconcile: async () => {
+        needs.forgetSsh();
+        await firewall.mend();
+        if (settings.names !== "off") await firewall.lookForStray();
+      },
     }),
-  );
+    startController({
+      ...common,
+      watch: [filterChanges(inputs, () => firewall.isKept)],
+      reconcile: async () => {
+        if (isReady.get()) await firewall.follow();
+      },
+    }),
+    startController({
+      ...common,
+      watch: hook ? inputs : [],
+      reconcile: async ({ signal }) => {
+        if (!(hook && isReady.get())) return;
+        const ports = [...(await needs.ports()), ...(firewall.confirmed?.allowed ?? [])];
+        await hook.tell({ node: name(), nodes: nodesOf(state.get()), ports }, signal);
+      },
+    }),
+  ].map((controller) => resources.use(controller));
   const warnings = () => [
-    ...new Set(loops.flatMap(({ failure }) => failure() ?? [])),
+    ...new Set(controllers.flatMap(({ failure }) => failure ?? [])),
     ...(firewall.hasStray ? [strayWarning] : []),
   ];
   const wakeAll = () => {
-    for (const loop of loops) loop.wake();
+    for (const controller of controllers) controller.wake();
   };
   return {
     warnings,
     handlers: firewallHandlers({ firewall, needs, name, warnings, wake: wakeAll, clock }),
   };
-}
-
-type LoopParts = Pick<NodeContext, "clock" | "logger" | "resources"> & {
-  readonly resyncMs: () => number;
-};
-
-function startLoop(
-  { clock, logger, resources, resyncMs }: LoopParts,
-  pass: (signal: AbortSignal) => Promise<void>,
-) {
-  const wakeup = new Wakeup();
-  const ending = new AbortController();
-  let failure: string | undefined;
-  const reconcile = async ({ signal }: { readonly signal: AbortSignal }) => {
-    await pass(signal);
-    failure = undefined;
-  };
-  const onError = (error: unknown, retryInMs: number) => {
-    failure = messageOf(error);
-    logger.warn({ part: "firewall", retryInMs }, failure);
-  };
-  const options = { reconcile, onError, clock, resyncMs, retryMaxMs: 60_000 };
-  const ended = runReconcileLoop(wakeup, options, ending.signal);
-  resources.defer(async () => {
-    ending.abort();
-    await ended;
-  });
-  return { wake: () => wakeup.wake(), failure: () => failure };
 }
 
 function nodesOf({ nodes }: ClusterState) {

@@ -1,4 +1,4 @@
-import { abortOnDispose, messageOf, runReconcileLoop, Wakeup } from "../../../lib/index.ts";
+import { abortOnDispose, selectChanges, startController } from "../../../lib/index.ts";
 import { isPinned } from "../../../model/spec/index.ts";
 import type { NodeContext } from "../../../node/context.ts";
 import type { PrestartHook } from "../../../node/feature.ts";
@@ -25,7 +25,7 @@ export function startImages(context: NodeContext, registries: Registries) {
   const bringer = new Bringer(parts);
   serveImages(parts, bringer);
   const hasImages = context.runtime.images !== undefined;
-  if (hasImages) context.resources.defer(startUpkeep(parts, bringer));
+  if (hasImages) startUpkeep(parts, bringer);
   const pin: PinImage = (image, options) => pinImage(parts, image, options);
   const prestart: PrestartHook = async (request, wanted) => {
     const { template } = request;
@@ -68,38 +68,29 @@ function partsOf(context: NodeContext, registries: Registries): ImageParts {
   };
 }
 
-/** Returns the undo. */
-function startUpkeep(parts: ImageParts, bringer: Bringer): () => void {
+function startUpkeep(parts: ImageParts, bringer: Bringer): void {
   const { state, clock, logger, signal } = parts;
-  const repeat = (
-    wakeup: Wakeup,
-    resyncMs: number,
-    failure: string,
-    work: () => Promise<unknown>,
-  ) => {
-    const reconcile = async () => {
-      await clock.sleep(gatherMs, { signal });
-      await work();
-    };
-    const onError = (error: unknown, retryInMs: number) =>
-      logger.warn({ reason: messageOf(error), retryInMs }, failure);
-    void runReconcileLoop(
-      wakeup,
-      { reconcile, onError, clock, resyncMs, retryMaxMs: resyncMs },
-      signal,
-    );
-  };
-  repeat(new Wakeup(), cleanEveryMs, "images not cleaned up", () =>
-    cleanImages(parts, { which: "overdue", signal }),
-  );
-  const changed = new Wakeup();
-  repeat(changed, copyEveryMs, "an image is on one machine only", async () => {
-    if (unservedImages(parts).length > 0) await takeSecondCopies(parts, bringer, { signal });
+  startController({
+    reconcile: () => cleanImages(parts, { which: "overdue", signal }),
+    delayMs: gatherMs,
+    resyncMs: cleanEveryMs,
+    retryMaxMs: cleanEveryMs,
+    failureMessage: "images not cleaned up",
+    clock,
+    logger,
+    signal,
   });
-  let before = state.get();
-  return state.subscribe(() => {
-    const now = state.get();
-    if (now.services !== before.services || now.nodes !== before.nodes) changed.wake();
-    before = now;
+  startController({
+    watch: [selectChanges(state, ({ services, nodes }) => [services, nodes])],
+    reconcile: async () => {
+      if (unservedImages(parts).length > 0) await takeSecondCopies(parts, bringer, { signal });
+    },
+    delayMs: gatherMs,
+    resyncMs: copyEveryMs,
+    retryMaxMs: copyEveryMs,
+    failureMessage: "an image is on one machine only",
+    clock,
+    logger,
+    signal,
   });
 }

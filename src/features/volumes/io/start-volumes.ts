@@ -1,4 +1,4 @@
-import { Cell, messageOf, runReconcileLoop, Wakeup } from "../../../lib/index.ts";
+import { Cell, filterChanges, startController } from "../../../lib/index.ts";
 import {
   maxSoughtVolumes,
   nodeName,
@@ -76,46 +76,51 @@ export function runVolumes(given: Omit<VolumeParts, "signal">) {
     if (!sameValue(found, sought.get())) sought.set(found);
   }
 
-  const undo = new AsyncDisposableStack();
-  function loop(
-    wakeup: Wakeup,
-    isConcerned: () => boolean,
-    reconcile: (wanted: Wanted) => Promise<void>,
-  ) {
-    const onError = (error: unknown) =>
-      logger.warn({ reason: messageOf(error) }, "volumes not looked after");
-    const done = runReconcileLoop(
-      wakeup,
-      { reconcile, onError, clock, resyncMs, retryMaxMs: 10_000 },
-      ending.signal,
-    );
-    undo.defer(() => done);
-    const wake = () => void (isConcerned() && wakeup.wake());
-    for (const cell of [state, isSettled, isLeader]) undo.defer(cell.subscribe(wake));
-    return wake;
-  }
   const isLocked = () => state.get().volumeLocks !== undefined;
   const isCared = () =>
     state
       .get()
       .services.values()
       .some(({ spec }) => spec.volumes !== undefined);
-  undo.defer(
-    observations.subscribe(
-      loop(locks.wakeup, isLocked, (wanted) => locks.releaseAbandoned(wanted)),
-    ),
+  const isSeeking = () => isCared() || sought.get().length > 0;
+  const cells = [state, isSettled, isLeader];
+  const common = {
+    resyncMs,
+    retryMaxMs: 10_000,
+    failureMessage: "volumes not looked after",
+    clock,
+    logger,
+    signal: ending.signal,
+  };
+  const running = new AsyncDisposableStack();
+  running.use(
+    startController({
+      ...common,
+      watch: [locks.releases, filterChanges([...cells, observations], isLocked)],
+      reconcile: (pass) => locks.releaseAbandoned(pass),
+    }),
   );
-  loop(new Wakeup(), isCared, (wanted) => exports.runDue(wanted));
-  const offered = new Wakeup();
-  undo.defer(own.offeredPaths.subscribe(() => offered.wake()));
-  loop(offered, () => isCared() || sought.get().length > 0, seek);
-  undo.defer(() => ending.abort());
+  running.use(
+    startController({
+      ...common,
+      watch: [filterChanges(cells, isCared)],
+      reconcile: (pass) => exports.runDue(pass),
+    }),
+  );
+  running.use(
+    startController({
+      ...common,
+      watch: [own.offeredPaths, filterChanges(cells, isSeeking)],
+      reconcile: seek,
+    }),
+  );
+  running.defer(() => ending.abort());
 
   return {
     sought,
     warnings: () => exports.warnings(),
     prestart: prepareMounts(desk, own),
     handlers: volumeHandlers(desk),
-    [Symbol.asyncDispose]: () => undo.disposeAsync(),
+    [Symbol.asyncDispose]: () => running.disposeAsync(),
   };
 }

@@ -1,7 +1,7 @@
 import { randomUUID } from "node:crypto";
 import { ApiError } from "../../../api/contract/index.ts";
 import { rejectionError } from "../../../api/contract/problem.ts";
-import { type NodeId, Wakeup, whenCell } from "../../../lib/index.ts";
+import { Cell, type NodeId, Wakeup, whenCell } from "../../../lib/index.ts";
 import { isSharedVolume, stopTimeMs } from "../../../model/spec/index.ts";
 import {
   type Command,
@@ -34,8 +34,8 @@ export type HeldLock = AsyncDisposable & {
 
 /** Keeps tasks away from volumes for as long as this daemon works on them, and no longer. */
 export class VolumeLocks {
-  /** When {@link releaseAbandoned} may have something to do. */
-  readonly wakeup = new Wakeup();
+  /** Counts release attempts. A failed one leaves a lock for {@link releaseAbandoned}. */
+  readonly releases = new Cell(0);
   readonly #parts: VolumeParts;
   readonly #held = new Set<string>();
 
@@ -67,7 +67,7 @@ export class VolumeLocks {
       if (isLocked())
         await this.#submit({ kind: "unlock_volumes", id }, { signal }).catch(() => undefined);
       this.#held.delete(id);
-      this.wakeup.wake();
+      this.releases.set(this.releases.get() + 1);
     });
     await this.#submit({ kind: "lock_volumes", lock: { ...what, id, holder: self } }, asking);
     const signal = AbortSignal.any([asking.signal, over.signal]);

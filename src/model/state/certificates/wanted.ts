@@ -1,4 +1,4 @@
-import type { ReadableCell } from "../../../lib/index.ts";
+import { type ReadableCell, selectChanges, type Watchable } from "../../../lib/index.ts";
 import { certificateSecretsOf, type IngressRule } from "../../spec/index.ts";
 import { type ClusterState, findVersion } from "../index.ts";
 
@@ -54,12 +54,7 @@ function ownSource(state: ClusterState, secrets: readonly string[]): string {
   return ["own", ...versions].join(" ");
 }
 
-/** Tells of the changes that may concern certificates, which those of tasks do not. Returns the undo. */
-export function watchHttps(state: ReadableCell<ClusterState>, listener: () => void): () => void {
-  let last = state.get();
-  return state.subscribe(() => {
-    const { services, https, values } = last;
-    last = state.get();
-    if (last.services !== services || last.https !== https || last.values !== values) listener();
-  });
+/** The changes of the state that can affect certificates. */
+export function httpsChanges(state: ReadableCell<ClusterState>): Watchable {
+  return selectChanges(state, ({ services, https, values }) => [services, https, values]);
 }
