@@ -1,6 +1,7 @@
-import { readFileSync, renameSync, writeFileSync } from "node:fs";
+import { readFileSync } from "node:fs";
 import { z } from "zod";
 import { codeOf, type Logger, messageOf } from "../../lib/index.ts";
+import { writeFileAtomicSync } from "../../lib/io/atomic-file.ts";
 import type { Notes } from "../notes.ts";
 
 const fileSchema = z.object({ version: z.literal(1), notes: z.record(z.string(), z.number()) });
@@ -14,8 +15,7 @@ export function openNoteFile(file: string, logger: Logger): Notes {
   const save = () => {
     try {
       const text = JSON.stringify({ version: 1, notes: Object.fromEntries(notes) });
-      writeFileSync(`${file}.new`, text, { mode: 0o600 });
-      renameSync(`${file}.new`, file);
+      writeFileAtomicSync(file, text, { isVolatile: true });
     } catch (error) {
       logger.warn({ file, reason: messageOf(error) }, "notes on containers cannot be written");
     }

@@ -1,22 +1,11 @@
 import { createHash } from "node:crypto";
-import {
-  closeSync,
-  fsyncSync,
-  lstatSync,
-  openSync,
-  readFileSync,
-  readlinkSync,
-  realpathSync,
-  renameSync,
-  rmSync,
-  statSync,
-  writeFileSync,
-} from "node:fs";
+import { lstatSync, readFileSync, readlinkSync, realpathSync, statSync } from "node:fs";
 import { dirname, resolve } from "node:path";
 import { z } from "zod";
 import { quotaSchema } from "../../api/contract/common/quota.ts";
 import type { Backup } from "../../api/contract/index.ts";
 import { messageOf } from "../../lib/index.ts";
+import { writeFileAtomicSync, writeFileInPlaceSync } from "../../lib/io/atomic-file.ts";
 import { openPipe, readPipe } from "../../lib/io/pipe.ts";
 import { newerSetting } from "../../model/spec/index.ts";
 import { type ServiceSpec, serviceSpecSchema } from "../../model/spec/service-spec.ts";
@@ -102,8 +91,9 @@ export async function readBackup(session: Session, name: string): Promise<Backup
 export function writeBackup(path: string, text: string): void {
   try {
     const there = statSync(path, { throwIfNoEntry: false });
-    if (there === undefined || there.isFile()) replaceDurably(linkedFrom(path), text);
-    else writeFileSync(path, text);
+    if (there === undefined || there.isFile())
+      writeFileAtomicSync(linkedFrom(path), text, { isShared: true });
+    else writeFileInPlaceSync(path, text);
   } catch (error) {
     throw new CliError("failed", `Cannot write ${path}: ${messageOf(error)}`, { cause: error });
   }
@@ -115,33 +105,6 @@ function linkedFrom(path: string): string {
   const link = lstatSync(path, { throwIfNoEntry: false });
   if (!link?.isSymbolicLink()) return path;
   return linkedFrom(resolve(realpathSync(dirname(path)), readlinkSync(path)));
-}
-
-function replaceDurably(path: string, text: string): void {
-  const temporary = `${path}.part`;
-  try {
-    const descriptor = openSync(temporary, "w", 0o600);
-    try {
-      writeFileSync(descriptor, text);
-      fsyncSync(descriptor);
-    } finally {
-      closeSync(descriptor);
-    }
-    renameSync(temporary, path);
-    syncDirectory(dirname(path));
-  } catch (error) {
-    rmSync(temporary, { force: true });
-    throw error;
-  }
-}
-
-function syncDirectory(directory: string): void {
-  const descriptor = openSync(directory, "r");
-  try {
-    fsyncSync(descriptor);
-  } finally {
-    closeSync(descriptor);
-  }
 }
 
 /** Over the content's compact JSON, so that a reformatted file still matches. */

@@ -6,13 +6,13 @@ import {
   readFile,
   readlink,
   realpath,
-  rename,
   rm,
   symlink,
   writeFile,
 } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { codeOf } from "../../lib/index.ts";
+import { createAtomic, createDirectorySync } from "../../lib/io/atomic-file.ts";
 import { CliError } from "../session/cli-error.ts";
 import { places } from "./places.ts";
 import { removeWithFolder, type Step } from "./steps.ts";
@@ -33,19 +33,21 @@ export async function copying(
   const { names, copy, program } = copyOf(root, at);
   const files = new Map(names.map((name) => [name, join(root, name)]));
   files.set(`node_modules/node-linux-${process.arch}/bin/node`, node);
-  const draft = `${copy}.new`;
+  const build = async (draft: string) => {
+    for (const [name, source] of files) {
+      await mkdir(dirname(join(draft, name)), { recursive: true });
+      // Not `copyFile`, which keeps the owner and the mode.
+      const mode = dirname(name).endsWith("bin") ? 0o755 : 0o644;
+      await writeFile(join(draft, name), await readFile(source), { mode });
+    }
+  };
   const step: Step = {
     says: `copy the program and its Node to ${copy}`,
     take: async () => {
-      for (const [name, source] of files) {
-        await mkdir(dirname(join(draft, name)), { recursive: true });
-        // Not `copyFile`, which keeps the owner and the mode.
-        const mode = dirname(name).endsWith("bin") ? 0o755 : 0o644;
-        await writeFile(join(draft, name), await readFile(source), { mode, flush: true });
-      }
-      await rename(draft, copy);
+      createDirectorySync(dirname(copy), { mode: 0o755 });
+      await createAtomic(copy, build);
     },
-    undo: () => removeWithFolder(existsSync(copy) ? copy : draft),
+    undo: () => removeWithFolder(copy),
   };
   return [...(existsSync(copy) ? [] : [step]), ...(await linking(at.command, program))];
 }
@@ -97,10 +99,8 @@ async function linking(link: string, target: string): Promise<readonly Step[]> {
   });
   if (before === target) return [];
   const point = async (to: string) => {
-    await mkdir(dirname(link), { recursive: true });
-    await rm(`${link}.new`, { force: true });
-    await symlink(to, `${link}.new`);
-    await rename(`${link}.new`, link);
+    createDirectorySync(dirname(link), { mode: 0o755 });
+    await createAtomic(link, (temporary) => symlink(to, temporary));
   };
   const undo = () => (before === undefined ? rm(link, { force: true }) : point(before));
   return [{ says: `link ${link} to ${target}`, take: () => point(target), undo }];

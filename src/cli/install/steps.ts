@@ -1,6 +1,7 @@
-import { mkdir, rename, rm, rmdir, writeFile } from "node:fs/promises";
+import { rm, rmdir } from "node:fs/promises";
 import { dirname } from "node:path";
 import { messageOf } from "../../lib/index.ts";
+import { createDirectorySync, writeFileAtomic } from "../../lib/io/atomic-file.ts";
 import type { Session } from "../session/session.ts";
 import { textOf } from "./system.ts";
 
@@ -42,9 +43,8 @@ export function writing(path: string, text: string, mode: number): readonly Step
   const before = textOf(path);
   if (before === text) return [];
   const write = async (content: string) => {
-    await mkdir(dirname(path), { recursive: true });
-    await writeFile(`${path}.new`, content, { mode, flush: true });
-    await rename(`${path}.new`, path);
+    createDirectorySync(dirname(path), { mode: 0o755 });
+    await writeFileAtomic(path, content, { mode });
   };
   const undo = () => (before === undefined ? removeWithFolder(path) : write(before));
   return [{ says: `write ${path}`, take: () => write(text), undo }];

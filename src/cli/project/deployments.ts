@@ -1,6 +1,7 @@
 import { hash } from "node:crypto";
-import { mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { readdirSync, readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
+import { createDirectorySync, writeFileAtomicSync } from "../../lib/io/atomic-file.ts";
 
 /** A project, by its folder and namespace, in a cluster. */
 export type Deployment = {
@@ -54,9 +55,10 @@ export class Deployments {
   }
 
   #write(place: string, namespace: string, text: string): void {
+    if (this.#read(place, namespace) === text) return;
     this.#use(place, namespace, (path) => {
-      mkdirSync(dirname(path), { recursive: true, mode: 0o700 });
-      writeFileSync(path, text);
+      createDirectorySync(dirname(path));
+      writeFileAtomicSync(path, text, { isShared: true });
     });
   }
 

@@ -1,9 +1,9 @@
-import { createWriteStream, existsSync } from "node:fs";
-import { rename, rm } from "node:fs/promises";
+import { existsSync } from "node:fs";
 import { dirname, resolve } from "node:path";
 import { PassThrough } from "node:stream";
 import { pipeline } from "node:stream/promises";
 import { createGzip } from "node:zlib";
+import { writeFileAtomic } from "../../lib/io/atomic-file.ts";
 import { CliError } from "./cli-error.ts";
 import type { Session } from "./session.ts";
 
@@ -26,15 +26,6 @@ export async function saveArchive(
       "usage",
       `There is no directory ${dirname(path)} for ${file}. Make it first.`,
     );
-  const part = `${path}.${process.pid}.part`;
-  try {
-    await pipeline(
-      archive,
-      packing,
-      createWriteStream(part, { flags: "wx", mode: 0o600, flush: true }),
-    );
-    await rename(part, path);
-  } finally {
-    await rm(part, { force: true });
-  }
+  pipeline(archive, packing).catch(() => undefined); // The reader of `packing` gets the failure.
+  await writeFileAtomic(path, packing, { isShared: true }).finally(() => packing.destroy());
 }

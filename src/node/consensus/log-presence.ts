@@ -1,6 +1,7 @@
-import { existsSync, writeFileSync } from "node:fs";
+import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { CodedError, type ReadableCell } from "../../lib/index.ts";
+import { writeFileInPlaceSync } from "../../lib/io/atomic-file.ts";
 import type { LogStorage, RaftStatus } from "../../raft/index.ts";
 
 /** Its presence says that this node has held the cluster's log. */
@@ -36,7 +37,7 @@ export function noteLogHeld(
   const look = () => {
     if (isNoted || status.get().commitIndex === 0) return;
     isNoted = true;
-    writeFileSync(marker, "", { mode: 0o600 });
+    writeFileInPlaceSync(marker, "");
   };
   look();
   return status.subscribe(look);

@@ -1,6 +1,6 @@
-import { chmodSync, existsSync, lstatSync, mkdirSync, readdirSync, statSync } from "node:fs";
-import { dirname, join, resolve } from "node:path";
-import { codeOf } from "../../lib/index.ts";
+import { chmodSync, lstatSync, readdirSync, statSync } from "node:fs";
+import { join, resolve } from "node:path";
+import { createDirectorySync } from "../../lib/io/atomic-file.ts";
 
 const writableByOthers = 0o022;
 /** Of directories such as /tmp, which are everybody's. */
@@ -12,7 +12,7 @@ const sticky = 0o1000;
  * cannot be mended here; undefined where nothing is.
  */
 export function ownDirectory(directory: string): string | undefined {
-  makeDirectory(resolve(directory));
+  createDirectorySync(resolve(directory));
   const { uid, mode } = statSync(directory);
   if (isStranger(uid)) {
     return problem(`${directory} belongs to user ${uid}`, `chown ${ownId()} ${directory}`);
@@ -29,16 +29,6 @@ export function ownDirectory(directory: string): string | undefined {
   if (uid !== ownId()) return problem(`${directory} is open to others`, `chmod go-w ${directory}`);
   chmodSync(directory, mode & 0o777 & ~writableByOthers);
   return undefined;
-}
-
-/** Node's `recursive` never ends where a parent is there and takes no directory, as /proc. */
-function makeDirectory(path: string): void {
-  if (!existsSync(dirname(path))) makeDirectory(dirname(path));
-  try {
-    mkdirSync(path, { mode: 0o700 });
-  } catch (error) {
-    if (codeOf(error) !== "EEXIST" || !statSync(path).isDirectory()) throw error;
-  }
 }
 
 /** Neither the daemon's user nor root. */

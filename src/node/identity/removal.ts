@@ -1,5 +1,6 @@
-import { existsSync, readFileSync, writeFileSync } from "node:fs";
+import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
+import { writeFileInPlaceSync } from "../../lib/io/atomic-file.ts";
 import { NetworkError } from "../../transport/index.ts";
 
 /** Its presence says that this data directory belongs to a node that is no member any more. */
@@ -24,5 +25,5 @@ export function isRemoved(dataDirectory: string): boolean {
 }
 
 export function markRemoved(dataDirectory: string, by: string): void {
-  writeFileSync(join(dataDirectory, markerName), by, { mode: 0o600 });
+  writeFileInPlaceSync(join(dataDirectory, markerName), by);
 }

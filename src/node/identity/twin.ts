@@ -2,11 +2,11 @@ import { existsSync, readFileSync } from "node:fs";
 import { hostname } from "node:os";
 import { join } from "node:path";
 import { CodedError, type NodeId, type ReadableCell } from "../../lib/index.ts";
+import { writeFileAtomicSync } from "../../lib/io/atomic-file.ts";
 import type { ClusterState } from "../../model/state/index.ts";
 import { isDirectoryInUse } from "../../raft/io/directory-lock.ts";
 import { meetsTwin } from "../../transport/io/join/twin.ts";
 import type { Identity } from "../../transport/io/pki/identity.ts";
-import { writeSecretFile } from "../../transport/io/secret-file.ts";
 import { pathsOf } from "../paths.ts";
 
 /** Where others reach this node, as was agreed last: known before the log is read. */
@@ -22,7 +22,7 @@ export function noteAddress(
     const address = state.get().nodes.get(self)?.address;
     if (address === undefined || address === noted) return;
     noted = address;
-    writeSecretFile(join(dataDirectory, fileName), address);
+    writeFileAtomicSync(join(dataDirectory, fileName), address);
   };
   look();
   return state.subscribe(look);

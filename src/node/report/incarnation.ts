@@ -1,6 +1,6 @@
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { writeSecretFile } from "../../transport/io/secret-file.ts";
+import { writeFileAtomicSync } from "../../lib/io/atomic-file.ts";
 
 /** This node's incarnation, kept over restarts: a lower one than before would be ignored by all. */
 export function fileIncarnation(directory: string): {
@@ -14,6 +14,6 @@ export function fileIncarnation(directory: string): {
       const value = Number(readFileSync(file, "utf8"));
       return Number.isSafeInteger(value) && value >= 0 ? value : 0;
     },
-    save: (value) => writeSecretFile(file, String(value)),
+    save: (value) => writeFileAtomicSync(file, String(value)),
   };
 }

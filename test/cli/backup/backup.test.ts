@@ -6,6 +6,7 @@ import {
   lstatSync,
   mkdirSync,
   openSync,
+  readdirSync,
   readFileSync,
   readSync,
   statSync,
@@ -245,7 +246,7 @@ t.test("no damage to a character goes unnoticed", async (t) => {
 t.test("a backup that cannot be written says why, and leaves nothing", async (t) => {
   const directory = t.testdir({ "all.json": {} });
   await t.rejects(takenIn(directory, { services }), { message: /Cannot write .*all\.json/ });
-  t.throws(() => statSync(join(directory, "all.json.part")), { code: "ENOENT" });
+  t.strictSame(readdirSync(directory), ["all.json"]);
 });
 
 t.test("a backup is written into a pipe, which stays", async (t) => {

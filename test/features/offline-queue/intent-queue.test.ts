@@ -1,13 +1,14 @@
-import {
+import fs, {
   existsSync,
   mkdirSync,
   readdirSync,
   readFileSync,
   rmSync,
-  symlinkSync,
   writeFileSync,
 } from "node:fs";
+import { syncBuiltinESMExports } from "node:module";
 import { dirname, join } from "node:path";
+import { mock } from "node:test";
 import t, { type Test } from "tap";
 import {
   type Intent,
@@ -95,9 +96,12 @@ t.test("a full disk refuses a change, and the daemon goes on with what it has", 
   const queue = on.open();
   const kept = queue.take(change());
   // Each write to this device fails as on a full disk.
-  symlinkSync("/dev/full", `${on.file}.new`);
+  const write = fs.writeFileSync;
+  mock.method(fs, "writeFileSync", () => write("/dev/full", "x"), { times: 1 });
+  syncBuiltinESMExports();
   const message = `There is no room in ${dirname(on.file)} on this node. Free some space there.`;
   t.throws(() => queue.take(change("web:2")), { code: "disk_full", message });
+  syncBuiltinESMExports();
   t.strictSame(on.fatal, []);
   t.strictSame(queue.intents.get(), [kept]);
   t.strictSame(readdirSync(dirname(on.file)), ["intents"], "nothing half-made is left");

@@ -1,8 +1,9 @@
 import { createHash } from "node:crypto";
-import { mkdir, readFile, realpath, writeFile } from "node:fs/promises";
+import { readFile, realpath } from "node:fs/promises";
 import { connect, createServer, type Server } from "node:net";
 import { join, posix } from "node:path";
 import { codeOf, type NodeId } from "../../../lib/index.ts";
+import { createDirectorySync, writeFileAtomic } from "../../../lib/io/atomic-file.ts";
 
 /**
  * Says whose data directory it is. A copy or a move takes it along, a machine that is set up anew
@@ -35,8 +36,10 @@ export async function placeOf(directory: string): Promise<string | undefined> {
 
 /** Settles into a directory; resolves with its place. */
 export async function settleIn(directory: string, nodeId: NodeId): Promise<string | undefined> {
-  await mkdir(directory, { recursive: true, mode: 0o700 });
-  await writeFile(join(directory, markerName), nodeId);
+  createDirectorySync(directory);
+  // Not rewritten, so that a daemon restarts on a full disk.
+  if ((await ownerOf(directory)) !== nodeId)
+    await writeFileAtomic(join(directory, markerName), nodeId, { mode: 0o644 });
   return await placeOf(directory);
 }
 

@@ -1,9 +1,10 @@
-import { realpathSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { realpathSync, statSync } from "node:fs";
 import { resolve } from "node:path";
 import { formatProblem } from "../../../compose/load/diagnostics.ts";
 import { parseManifest } from "../../../compose/parse-manifest.ts";
 import { type Conversion, convertManifest } from "../../../compose/traefik/convert.ts";
 import { assert, messageOf } from "../../../lib/index.ts";
+import { writeFileAtomicSync } from "../../../lib/io/atomic-file.ts";
 import { type ManifestFlags, manifestOptions } from "../../project/manifest-files.ts";
 import { CliError } from "../../session/cli-error.ts";
 import type { Session } from "../../session/session.ts";
@@ -57,13 +58,9 @@ function replace(path: string, text: string): void {
   const there = statSync(path, { throwIfNoEntry: false });
   if (!there?.isFile())
     throw new CliError("usage", "--write needs a file. Without it the result is printed");
-  const real = realpathSync(path);
-  const temporary = `${real}.${process.pid}.part`;
   try {
-    writeFileSync(temporary, text, { mode: there.mode, flush: true });
-    renameSync(temporary, real);
+    writeFileAtomicSync(realpathSync(path), text, { mode: there.mode & 0o7777, isShared: true });
   } catch (error) {
-    rmSync(temporary, { force: true });
     throw new CliError("failed", `Cannot write ${path}: ${messageOf(error)}`, { cause: error });
   }
 }

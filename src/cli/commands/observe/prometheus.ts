@@ -1,8 +1,8 @@
-import { mkdirSync, writeFileSync } from "node:fs";
 import { resolve } from "node:path";
 import { proveForMetrics } from "../../../api/client/io/token-proof.ts";
 import { metricsPaths } from "../../../api/contract/index.ts";
 import { messageOf } from "../../../lib/index.ts";
+import { createDirectorySync, writeFileInPlaceSync } from "../../../lib/io/atomic-file.ts";
 import { decodeToken } from "../../../transport/token.ts";
 import { CliError } from "../../session/cli-error.ts";
 import { type Session, show } from "../../session/session.ts";
@@ -25,8 +25,9 @@ export async function prometheus(
   const pathOf = (name: string) => resolve(session.workingDirectory, folder, name);
   const write = (name: string, text: string, mode = 0o644) => {
     try {
-      mkdirSync(pathOf("."), { recursive: true });
-      writeFileSync(pathOf(name), text, { mode });
+      createDirectorySync(pathOf("."), { mode: 0o777 });
+      // In place: the user may have given the file to Prometheus, or mounted it.
+      writeFileInPlaceSync(pathOf(name), text, { mode });
     } catch (error) {
       throw new CliError("usage", `${pathOf(name)} cannot be written: ${messageOf(error)}`);
     }

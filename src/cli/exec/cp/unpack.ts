@@ -5,6 +5,7 @@ import { dirname, join } from "node:path";
 import { pipeline } from "node:stream/promises";
 import { extract, type Header } from "tar-stream";
 import { codeOf } from "../../../lib/index.ts";
+import { syncDirectory, syncEntries } from "../../../lib/io/atomic-file.ts";
 import { CliError } from "../../session/cli-error.ts";
 import type { Landing } from "./landing.ts";
 
@@ -45,6 +46,7 @@ class Unpacker {
   readonly #folders: Set<string>;
   /** Folders get their modes and times last: one may forbid writing, and writing changes times. */
   readonly #unfinished: (readonly [string, Header])[] = [];
+  readonly #written: string[] = [];
 
   constructor(unpacking: Unpacking) {
     this.#unpacking = unpacking;
@@ -88,6 +90,8 @@ class Unpacker {
 
   async finish(): Promise<void> {
     for (const [path, header] of this.#unfinished.toReversed()) await this.#dress(path, header);
+    await syncEntries([...this.#written, ...this.#folders]);
+    await syncDirectory(this.#unpacking.folder); // It may be named by a symlink.
   }
 
   #pathOf(name: string): string {
@@ -127,6 +131,7 @@ class Unpacker {
     try {
       await make(part);
       await rename(part, path);
+      this.#written.push(path);
     } catch (error) {
       if (codeOf(error) === "EISDIR") throw taken();
       // Nobody knows the file by the name of its part.

@@ -1,16 +1,11 @@
-import {
-  closeSync,
-  fstatSync,
-  fsyncSync,
-  mkdirSync,
-  openSync,
-  readFileSync,
-  renameSync,
-  rmSync,
-  writeFileSync,
-} from "node:fs";
+import { closeSync, fstatSync, openSync, readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { codeOf, messageOf, quoted } from "../../../lib/index.ts";
+import {
+  createDirectorySync,
+  removeFileSync,
+  writeFileAtomicSync,
+} from "../../../lib/io/atomic-file.ts";
 import { CliError } from "../cli-error.ts";
 
 /** A cluster as this user reaches it. */
@@ -55,7 +50,7 @@ export function readContexts(environment: NodeJS.ProcessEnv): Contexts {
   }
 }
 
-/** Replaces the file as a whole. The new one is also the lock, so that two commands lose nothing. */
+/** Replaces the file as a whole, under a lock, so that two commands lose nothing. */
 export function changeContexts(
   environment: NodeJS.ProcessEnv,
   change: (before: Contexts) => Contexts,
@@ -68,26 +63,19 @@ export function changeContexts(
     );
   }
   const lock = `${path}.lock`;
-  const descriptor = openLock(lock);
+  takeLock(lock);
   try {
-    writeFileSync(
-      descriptor,
-      `${JSON.stringify(change(readContexts(environment)), undefined, 2)}\n`,
-    );
-    fsyncSync(descriptor);
-    renameSync(lock, path);
-  } catch (error) {
-    rmSync(lock, { force: true });
-    throw error;
+    const text = `${JSON.stringify(change(readContexts(environment)), undefined, 2)}\n`;
+    writeFileAtomicSync(path, text, { isShared: true });
   } finally {
-    closeSync(descriptor);
+    removeFileSync(lock);
   }
 }
 
-function openLock(lock: string): number {
+function takeLock(lock: string): void {
   try {
-    mkdirSync(dirname(lock), { recursive: true, mode: 0o700 });
-    return openSync(lock, "wx", 0o600);
+    createDirectorySync(dirname(lock));
+    closeSync(openSync(lock, "wx", 0o600));
   } catch (error) {
     throw codeOf(error) === "EEXIST"
       ? new CliError(

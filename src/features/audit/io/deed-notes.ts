@@ -1,4 +1,4 @@
-import { readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { readFileSync } from "node:fs";
 import { z } from "zod";
 import {
   type Clock,
@@ -13,6 +13,7 @@ import {
   randomName,
   startController,
 } from "../../../lib/index.ts";
+import { removeFileSync, writeFileAtomicSync } from "../../../lib/io/atomic-file.ts";
 import {
   type Asker,
   type ClusterState,
@@ -117,11 +118,8 @@ export class DeedNotes implements AsyncDisposable {
     const { file, logger } = this.#options;
     this.#waiting = notes;
     try {
-      if (notes.length === 0) rmSync(file, { force: true });
-      else {
-        writeFileSync(`${file}.new`, JSON.stringify({ version: 1, notes }), { mode: 0o600 });
-        renameSync(`${file}.new`, file);
-      }
+      if (notes.length === 0) removeFileSync(file);
+      else writeFileAtomicSync(file, JSON.stringify({ version: 1, notes }));
     } catch (error) {
       logger.warn({ file, error: messageOf(error) }, "notes for the audit cannot be written");
     }

@@ -25,6 +25,7 @@ export async function openAudit(context: LocalContext): Promise<AuditWitness> {
     await openEventJournal({
       directory: join(paths.audit, format),
       limits: auditLimits,
+      isDurable: true,
       self,
       clock,
       logger: logger.child({ part: "audit" }),

@@ -8,6 +8,7 @@ import {
   type NodeId,
   type ReadableCell,
 } from "../../../lib/index.ts";
+import { syncDirectory, syncEntries } from "../../../lib/io/atomic-file.ts";
 import { type ClusterEvent, clusterObject, type EventDraft, eventOf } from "../event.ts";
 import {
   defaultJournalLimits,
@@ -26,6 +27,8 @@ export type EventJournalOptions = {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly limits?: JournalLimits;
+  /** Syncs each batch of events to disk. Otherwise a power loss takes the latest ones. */
+  readonly isDurable?: boolean;
 };
 
 /** A line to be written; `atMs` where it is an event. */
@@ -240,6 +243,10 @@ export class EventJournal implements AsyncDisposable {
     await this.#handle.appendFile(text);
     file.bytes += Buffer.byteLength(text);
     for (const { atMs } of waiting) if (atMs !== undefined) noteEvent(file, atMs);
+    if (this.#options.isDurable && waiting.some(({ atMs }) => atMs !== undefined)) {
+      await syncEntries([this.#pathOf(file.number)]);
+      await syncDirectory(this.#options.directory);
+    }
     if (file.bytes >= this.#limits.fileBytes) await this.#beginFile(file.number + 1);
   }
 

@@ -1,12 +1,13 @@
-import { mkdir, stat } from "node:fs/promises";
+import { stat } from "node:fs/promises";
 import type { Logger } from "../../../lib/index.ts";
+import { createDirectorySync } from "../../../lib/io/atomic-file.ts";
 import type { Gap, JournalFile } from "../journal-limits.ts";
 import { cutTornTail, fileNumbers, filePath, readRecords } from "./journal-files.ts";
 import type { JournalRecord, JournalSummary } from "./journal-line.ts";
 
 /** What a journal has to know of its files before it goes on with them. */
 export async function loadJournal(directory: string, logger: Logger): Promise<JournalSummary> {
-  await mkdir(directory, { recursive: true, mode: 0o700 });
+  createDirectorySync(directory);
   const numbers = await fileNumbers(directory);
   const last = numbers.at(-1);
   // Before it is read: what was not finished counts as not written.

@@ -16,6 +16,7 @@ import {
 import { dirname, join } from "node:path";
 import { promisify } from "node:util";
 import { codeOf } from "../../../lib/index.ts";
+import { syncDirectory, syncEntries } from "../../../lib/io/atomic-file.ts";
 import type { ChangeOptions } from "../folder.ts";
 import type { Entry } from "../listing.ts";
 import type { Step } from "../merge.ts";
@@ -45,8 +46,8 @@ export async function takeSteps(
       await put(name, entry, { ...options, flushesEach });
     }
     if (!flushesEach) continue;
-    await using directory = await open(dirname(name));
-    await directory.sync();
+    if (kind === "adjust") await syncEntries([name]);
+    await syncDirectory(dirname(name));
   }
   if (!flushesEach) await promisify(execFile)("sync", ["-f", root], { signal });
 }

@@ -1,7 +1,8 @@
-import { mkdir, open, readdir, readFile, rename, rm, writeFile } from "node:fs/promises";
+import { readdir, readFile, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { z } from "zod";
 import { codeOf } from "../../../lib/index.ts";
+import { createDirectorySync, writeFileAtomic } from "../../../lib/io/atomic-file.ts";
 import { entrySchema } from "../listing.ts";
 
 const receiptSchema = z.object({
@@ -45,12 +46,8 @@ export class Receipts {
   }
 
   async write(volume: string, receipt: Receipt): Promise<void> {
-    const file = this.#fileOf(volume);
-    await mkdir(this.#directory, { recursive: true, mode: 0o700 });
-    await writeFile(`${file}.new`, JSON.stringify(receipt), { mode: 0o600, flush: true });
-    await rename(`${file}.new`, file);
-    await using directory = await open(this.#directory);
-    await directory.sync();
+    createDirectorySync(this.#directory);
+    await writeFileAtomic(this.#fileOf(volume), JSON.stringify(receipt));
   }
 
   async remove(volume: string): Promise<void> {

@@ -3,8 +3,9 @@ import { existsSync } from "node:fs";
 import { z } from "zod";
 import type { OpenPort } from "../../../api/contract/index.ts";
 import { openPortSchema } from "../../../api/contract/network/firewall.ts";
+import { writeFileAtomicSync } from "../../../lib/io/atomic-file.ts";
 import { sameValue } from "../../../model/state/index.ts";
-import { readWhole, writeSecretFile } from "../../../transport/io/secret-file.ts";
+import { readWhole } from "../../../transport/io/state-file.ts";
 
 const timeoutMs = 60_000;
 
@@ -44,7 +45,7 @@ export class FirewallHook {
   }
 
   #note(ports: readonly OpenPort[]): void {
-    if (!sameValue(ports, this.#mayBeOpen)) writeSecretFile(this.#file, JSON.stringify(ports));
+    if (!sameValue(ports, this.#mayBeOpen)) writeFileAtomicSync(this.#file, JSON.stringify(ports));
     this.#mayBeOpen = ports;
   }
 

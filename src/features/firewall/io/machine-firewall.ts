@@ -1,10 +1,11 @@
-import { existsSync, rmSync } from "node:fs";
+import { existsSync } from "node:fs";
 import { z } from "zod";
 import { ApiError } from "../../../api/contract/index.ts";
 import { type Clock, messageOf } from "../../../lib/index.ts";
+import { removeFileSync, writeFileAtomicSync } from "../../../lib/io/atomic-file.ts";
 import { sameValue } from "../../../model/state/index.ts";
 import { removalOf, scriptOf } from "../../../proxy/discovery/index.ts";
-import { readWhole, writeSecretFile } from "../../../transport/io/secret-file.ts";
+import { readWhole } from "../../../transport/io/state-file.ts";
 import { type Exceptions, exceptionsSchema } from "../exceptions.ts";
 import { type FirewallRules, firewallTable, firewallTableName } from "../firewall-rules.ts";
 
@@ -130,7 +131,7 @@ export class MachineFirewall {
 
   async #remove(): Promise<void> {
     await this.#run(removalOf(firewallTableName));
-    rmSync(this.#options.file, { force: true });
+    removeFileSync(this.#options.file);
     this.#isKept = false;
     this.#hasStray = false;
     this.#confirmed = undefined;
@@ -147,7 +148,7 @@ export class MachineFirewall {
   }
 
   #store(confirmed: Exceptions | undefined): void {
-    writeSecretFile(this.#options.file, JSON.stringify({ confirmed }));
+    writeFileAtomicSync(this.#options.file, JSON.stringify({ confirmed }));
     this.#isKept = true;
     this.#confirmed = confirmed;
   }

@@ -1,7 +1,7 @@
 import { readFileSync } from "node:fs";
 import { z } from "zod";
 import { codeOf, type Logger, messageOf } from "../../../lib/index.ts";
-import { writeSecretFile } from "../../../transport/io/secret-file.ts";
+import { writeFileAtomicSync } from "../../../lib/io/atomic-file.ts";
 import { type ImageRecord, imageRecordSchema } from "../index.ts";
 
 const maxRefreshes = 1_000;
@@ -61,7 +61,7 @@ export class Ledger {
   /** A full disk must keep no image from being removed. */
   #save(): void {
     try {
-      writeSecretFile(
+      writeFileAtomicSync(
         this.#file,
         JSON.stringify({ version: 1, images: this.all(), refreshes: this.#refreshes }),
       );

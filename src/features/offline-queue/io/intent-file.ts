@@ -1,16 +1,7 @@
-import {
-  closeSync,
-  existsSync,
-  fsyncSync,
-  openSync,
-  readFileSync,
-  renameSync,
-  rmSync,
-  writeSync,
-} from "node:fs";
+import { existsSync, readFileSync, renameSync } from "node:fs";
 import { dirname } from "node:path";
 import { crc32 } from "node:zlib";
-import { codeOf } from "../../../lib/index.ts";
+import { writeFileAtomicSync } from "../../../lib/io/atomic-file.ts";
 import {
   decodeIntents,
   IntentError,
@@ -65,36 +56,17 @@ function replaceFile(file: string, bytes: Uint8Array): void {
   const content = Buffer.alloc(checksumBytes + bytes.byteLength);
   content.writeUInt32LE(crc32(bytes), 0);
   content.set(bytes, checksumBytes);
-  const temporary = `${file}.new`;
-  const descriptor = withRoom(temporary, () => openSync(temporary, "w", 0o600));
   try {
-    withRoom(temporary, () => {
-      let written = 0;
-      while (written < content.byteLength) {
-        written += writeSync(descriptor, content, written);
-      }
-    });
-    fsyncSync(descriptor);
-  } finally {
-    closeSync(descriptor);
-  }
-  renameSync(temporary, file);
-  const directory = openSync(dirname(file), "r");
-  try {
-    fsyncSync(directory);
-  } finally {
-    closeSync(directory);
+    writeFileAtomicSync(file, content);
+  } catch (error) {
+    if (!isOutOfSpace(error)) throw error;
+    const text = `There is no room in ${dirname(file)} on this node. Free some space there.`;
+    throw new IntentError("disk_full", text, { cause: error });
   }
 }
 
-/** Does a part of making the new file, which goes again where the disk is full. */
-function withRoom<Result>(temporary: string, make: () => Result): Result {
-  try {
-    return make();
-  } catch (error) {
-    if (!["ENOSPC", "EDQUOT"].includes(codeOf(error) ?? "")) throw error;
-    rmSync(temporary, { force: true });
-    const text = `There is no room in ${dirname(temporary)} on this node. Free some space there.`;
-    throw new IntentError("disk_full", text, { cause: error });
-  }
+/** Not for a failed sync or rename, after which the content on disk is unknown. */
+function isOutOfSpace(error: unknown): boolean {
+  const { code, syscall } = error as NodeJS.ErrnoException;
+  return (code === "ENOSPC" || code === "EDQUOT") && (syscall === "open" || syscall === "write");
 }

@@ -1,8 +1,8 @@
-import { readFileSync, rmSync } from "node:fs";
+import { readFileSync } from "node:fs";
 import { z } from "zod";
 import { codeOf, type Logger, messageOf, type NodeId } from "../../../lib/index.ts";
+import { removeFileSync, writeFileAtomicSync } from "../../../lib/io/atomic-file.ts";
 import type { ClusterState } from "../../../model/state/index.ts";
-import { writeSecretFile } from "../../../transport/io/secret-file.ts";
 import { keysNeededOn } from "../index.ts";
 
 const grantSchema = z.object({
@@ -62,8 +62,8 @@ export class GrantedKeys {
   /** A full disk keeps no container from starting. */
   save(): void {
     try {
-      if (this.#grants.size === 0) rmSync(this.#file, { force: true });
-      else writeSecretFile(this.#file, JSON.stringify(Object.fromEntries(this.#grants)));
+      if (this.#grants.size === 0) removeFileSync(this.#file);
+      else writeFileAtomicSync(this.#file, JSON.stringify(Object.fromEntries(this.#grants)));
     } catch (error) {
       this.#logger.warn({ error: messageOf(error) }, "the keys of secrets are not saved");
     }

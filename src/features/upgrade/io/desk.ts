@@ -1,4 +1,4 @@
-import { existsSync, mkdirSync, readFileSync, rmSync, statSync } from "node:fs";
+import { existsSync, readFileSync, rmSync, statSync } from "node:fs";
 import { join } from "node:path";
 import {
   claimMs,
@@ -6,8 +6,8 @@ import {
   type Question,
   type Standing,
 } from "../../../api/contract/cluster/upgrade.ts";
+import { createDirectorySync, writeFileAtomicSync } from "../../../lib/io/atomic-file.ts";
 import { refuseOlderRules, UpgradeError } from "../index.ts";
-import { replaceFile } from "./durable.ts";
 import { manifestIn, pinnedNode } from "./package.ts";
 import { type ReadPiece, stage } from "./stage.ts";
 import { type State, type Versions, versionIn } from "./versions.ts";
@@ -127,7 +127,7 @@ export class Desk {
         `Another upgrade is under way, by ${holder.by}. Wait for its end; if it was killed, ${claimMs / 1_000} s.`,
       );
     }
-    mkdirSync(this.#versions.directory, { recursive: true, mode: 0o700 });
-    replaceFile(this.#claimPath, `${run}\n${by}\n`);
+    createDirectorySync(this.#versions.directory);
+    writeFileAtomicSync(this.#claimPath, `${run}\n${by}\n`, { isShared: true });
   }
 }

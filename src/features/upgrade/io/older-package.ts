@@ -1,7 +1,7 @@
 import { existsSync, linkSync } from "node:fs";
 import { join } from "node:path";
 import { shellWord } from "../../../lib/index.ts";
-import { replaceFile } from "./durable.ts";
+import { writeFileAtomicSync } from "../../../lib/io/atomic-file.ts";
 import { manifestIn, programIn } from "./package.ts";
 
 /** What starts the very package in `root`. */
@@ -35,5 +35,5 @@ if [ -O "\${versions%/*}" ] && [ -O "$versions" ] && [ -O "$versions/command" ] 
 fi
 exec ${shellWord(own)} "$@"
 `;
-  replaceFile(program, script, 0o755);
+  writeFileAtomicSync(program, script, { mode: 0o755, isShared: true });
 }

@@ -1,4 +1,5 @@
 import { execFile } from "node:child_process";
+import { randomBytes } from "node:crypto";
 import { existsSync } from "node:fs";
 import {
   constants,
@@ -14,9 +15,9 @@ import {
 import { dirname, join } from "node:path";
 import type { Parcel } from "../../../api/contract/cluster/upgrade.ts";
 import { messageOf } from "../../../lib/index.ts";
+import { createAtomic, createDirectorySync } from "../../../lib/io/atomic-file.ts";
 import type { Bytes, Piece } from "../../../lib/piece.ts";
 import { UpgradeError } from "../index.ts";
-import { syncTree } from "./durable.ts";
 import { lastWords } from "./last-words.ts";
 import { manifestIn, nodePackage, programIn } from "./package.ts";
 import { filesOf } from "./tarball.ts";
@@ -43,10 +44,10 @@ export async function stage(
 ): Promise<void> {
   const { name } = parcel;
   if (existsSync(join(directory, name))) return;
-  await mkdir(directory, { recursive: true, mode: 0o700 });
+  createDirectorySync(directory);
   await prune(directory, kept);
-  const draft = await mkdtemp(join(directory, "skein-draft-"));
-  try {
+  const build = async (draft: string) => {
+    await mkdir(draft, 0o700);
     for await (const { path, bytes } of filesOf(read(parcel.package))) {
       await mkdir(dirname(join(draft, path)), { recursive: true, mode: 0o755 });
       await writeFile(join(draft, path), bytes, { mode: path.startsWith("bin/") ? 0o755 : 0o644 });
@@ -56,10 +57,11 @@ export async function stage(
     await addNode(draft, parcel.node && read(parcel.node));
     const said = await versionOf(draft);
     if (said !== name) throw new Error(`asked for its version, it says "${said.slice(0, 80)}"`);
-    await syncTree(draft);
-    await rename(draft, join(directory, name));
+  };
+  const temporary = join(directory, `skein-draft-${randomBytes(3).toString("hex")}`);
+  try {
+    await createAtomic(join(directory, name), build, { temporary });
   } catch (cause) {
-    await rm(draft, { recursive: true, force: true });
     throw new UpgradeError(
       "conflict",
       `${name}, unpacked into ${directory}, cannot be used: ${messageOf(cause)}.`,

@@ -1,10 +1,14 @@
-import { existsSync, mkdirSync, readdirSync, readFileSync, realpathSync, rmSync } from "node:fs";
+import { existsSync, readdirSync, readFileSync, realpathSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
 import { z } from "zod";
 import { type Version, versionSchema } from "../../../api/contract/cluster/upgrade.ts";
+import {
+  createDirectorySync,
+  removeFileSync,
+  writeFileAtomicSync,
+} from "../../../lib/io/atomic-file.ts";
 import { UpgradeError } from "../index.ts";
 import { whyOpen } from "./closed-paths.ts";
-import { replaceFile } from "./durable.ts";
 import { manifestIn, stampOf } from "./package.ts";
 
 /** What all packages know that do not say so, and can be upgraded. */
@@ -65,14 +69,14 @@ export class Versions {
   }
 
   write(state: State): void {
-    mkdirSync(this.directory, { recursive: true, mode: 0o700 });
-    replaceFile(this.#path, `${JSON.stringify(state, undefined, 2)}\n`);
+    createDirectorySync(this.directory);
+    writeFileAtomicSync(this.#path, `${JSON.stringify(state, undefined, 2)}\n`, { isShared: true });
   }
 
   /** For the daemon that has started: the command follows it, and a choice that is void goes. */
   tidy(): void {
     const state = this.stored();
-    if (state === undefined) rmSync(this.#path, { force: true });
+    if (state === undefined) removeFileSync(this.#path);
     const isBrought = state !== undefined && !state.current.isInstalled;
     leadCommand(
       this.directory,
@@ -132,6 +136,6 @@ export function leadCommand(
   way: { readonly from: string; readonly to: string } | undefined,
 ): void {
   const path = join(directory, "command");
-  if (way === undefined) rmSync(path, { force: true });
-  else replaceFile(path, `${way.to} ${way.from}\n`);
+  if (way === undefined) removeFileSync(path);
+  else writeFileAtomicSync(path, `${way.to} ${way.from}\n`, { isShared: true });
 }

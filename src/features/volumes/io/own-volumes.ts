@@ -1,5 +1,4 @@
 import { existsSync, readdirSync } from "node:fs";
-import { mkdir, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import {
   containerLabels,
@@ -9,6 +8,11 @@ import {
 } from "../../../agent/runtime/index.ts";
 import { ApiError, type VolumeView } from "../../../api/contract/index.ts";
 import { Cell } from "../../../lib/index.ts";
+import {
+  createDirectorySync,
+  removeFileSync,
+  writeFileInPlaceSync,
+} from "../../../lib/io/atomic-file.ts";
 import {
   runsPerNode,
   shownOptions,
@@ -124,12 +128,13 @@ export class OwnVolumes {
 
   async markIncomplete(name: string): Promise<void> {
     await this.#parts.beforeFilling(name, this.#parts);
-    await mkdir(this.#marks, { recursive: true });
-    await writeFile(this.#markOf(name), "", { flush: true });
+    createDirectorySync(this.#marks);
+    // In place: a temporary file would be listed as the mark of another volume.
+    writeFileInPlaceSync(this.#markOf(name), "");
   }
 
   async markComplete(name: string): Promise<void> {
-    await rm(this.#markOf(name), { force: true });
+    removeFileSync(this.#markOf(name));
   }
 
   #incomplete(): readonly string[] {

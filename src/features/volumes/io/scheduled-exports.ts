@@ -1,6 +1,7 @@
-import { mkdir, readdir, rename, rm } from "node:fs/promises";
+import { readdir, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { codeOf, messageOf, type NodeId } from "../../../lib/index.ts";
+import { createAtomic, createDirectorySync } from "../../../lib/io/atomic-file.ts";
 import { nextDueMs, parseCron, type VolumeCare } from "../../../model/spec/index.ts";
 import {
   homesOfVolume,
@@ -135,17 +136,12 @@ export class ScheduledExports {
     }
     const { directory, prefix } = this.#placeOf(plan);
     // One that is named may be where a disk should be mounted.
-    if (plan.directory === undefined) await mkdir(directory, { recursive: true, mode: 0o700 });
+    if (plan.directory === undefined) createDirectorySync(directory);
     const time = new Date(this.#desk.clock.now()).toISOString().replace(/[-:]|\.\d+/g, "");
     const pathOf = (end: string) => join(directory, `${prefix}${end}`);
     const earlier = (await this.#archives(plan)).filter((end) => !end.startsWith(time));
-    try {
-      await rm(pathOf("part"), { force: true });
-      await this.#write(plan, pathOf("part"), wanted);
-      await rename(pathOf("part"), pathOf(`${time}.tar.gz`));
-    } finally {
-      await rm(pathOf("part"), { force: true });
-    }
+    const write = (temporary: string) => this.#write(plan, temporary, wanted);
+    await createAtomic(pathOf(`${time}.tar.gz`), write, { temporary: pathOf("part") });
     for (const end of earlier.slice(plan.keep - 1)) await rm(pathOf(end), { force: true });
     return pathOf(`${time}.tar.gz`);
   }

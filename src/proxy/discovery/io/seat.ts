@@ -1,6 +1,7 @@
-import { readFile, writeFile } from "node:fs/promises";
+import { readFile } from "node:fs/promises";
 import type { Server } from "node:net";
 import { codeOf } from "../../../lib/index.ts";
+import { writeFileAtomic } from "../../../lib/io/atomic-file.ts";
 import {
   addressNumber,
   addressText,
@@ -33,8 +34,7 @@ export async function takeSeat(
     const server = await hold(resolver);
     if (server === undefined) continue;
     // Unnoted, as on a full disk, it is most likely found again the same way.
-    if (resolver !== noted)
-      await writeFile(path, `${resolver}\n`, { mode: 0o600 }).catch(() => undefined);
+    if (resolver !== noted) await writeFileAtomic(path, `${resolver}\n`).catch(() => undefined);
     return { resolver, [Symbol.dispose]: () => server.close() };
   }
   throw new Error(`port ${seatPort} is taken by another program`);

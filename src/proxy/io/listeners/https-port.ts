@@ -1,5 +1,6 @@
-import { existsSync, writeFileSync } from "node:fs";
+import { existsSync } from "node:fs";
 import { type Logger, messageOf } from "../../../lib/index.ts";
+import { writeFileInPlaceSync } from "../../../lib/io/atomic-file.ts";
 import type { PortProblem, ProxyConfiguration } from "../../control-protocol.ts";
 import type { RoutePlan } from "../../route-table.ts";
 import { wantedHttpsPort } from "./bindings.ts";
@@ -52,7 +53,9 @@ export class HttpsPort {
     // A program that has both is in the way, and will be stopped.
     if (!listeners.isTaken(this.#port) || !listeners.isOpen(httpPort)) return false;
     try {
-      writeFileSync(httpsLeftPath, `Port ${this.#port} is left to another program.\n`);
+      writeFileInPlaceSync(httpsLeftPath, `Port ${this.#port} is left to another program.\n`, {
+        mode: 0o666,
+      });
       return true;
     } catch (error) {
       this.#logger.warn({ error: messageOf(error) }, "cannot note that the HTTPS port is taken");

@@ -1,8 +1,9 @@
 import { createHash, randomUUID } from "node:crypto";
 import { createReadStream } from "node:fs";
-import { mkdir, open, readdir, rename, rm } from "node:fs/promises";
+import { open, readdir, rename, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { codeOf } from "../../../lib/index.ts";
+import { createDirectorySync, syncDirectory } from "../../../lib/io/atomic-file.ts";
 import { type Bytes, digestSchema, type Piece } from "../../../lib/piece.ts";
 import { ContentError } from "../errors.ts";
 import type { PieceStore } from "../piece-store.ts";
@@ -15,7 +16,7 @@ type Writing = { readonly expected?: Piece; readonly signal: AbortSignal };
 
 /** A file for each piece, named by its digest; `.part` while it comes from another machine. */
 export async function openFileStore(directory: string): Promise<PieceStore> {
-  await mkdir(directory, { recursive: true, mode: 0o700 });
+  createDirectorySync(directory);
   const names = await readdir(directory);
   for (const name of names) if (name.endsWith(".new")) await rm(join(directory, name));
   return new FileStore(directory, names);
@@ -145,8 +146,7 @@ class FileStore implements PieceStore {
   async #enter(path: string, digest: string): Promise<void> {
     await this.#removals.get(digest);
     await rename(path, this.#pathOf(digest));
-    await using directory = await open(this.#directory);
-    await directory.sync();
+    await syncDirectory(this.#directory);
     this.#whole.add(digest);
   }
 

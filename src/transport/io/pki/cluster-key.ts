@@ -1,10 +1,11 @@
 import { createPrivateKey, createPublicKey, X509Certificate } from "node:crypto";
-import { existsSync, readFileSync, rmSync } from "node:fs";
+import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { Packr } from "msgpackr";
 import { z } from "zod";
+import { removeFileSync, writeFileAtomicSync } from "../../../lib/io/atomic-file.ts";
 import { NetworkError } from "../../errors.ts";
-import { readWhole, writeSecretFile } from "../secret-file.ts";
+import { readWhole } from "../state-file.ts";
 
 const packr = new Packr({ useRecords: false });
 
@@ -42,11 +43,11 @@ export function loadClusterKey(directory: string): ClusterKey | undefined {
 }
 
 export function saveClusterKey(directory: string, key: ClusterKey): void {
-  writeSecretFile(join(directory, fileName), JSON.stringify(key, undefined, 2));
+  writeFileAtomicSync(join(directory, fileName), JSON.stringify(key, undefined, 2));
 }
 
 export function dropClusterKey(directory: string): void {
-  rmSync(join(directory, fileName), { force: true });
+  removeFileSync(join(directory, fileName));
 }
 
 export function encodeClusterKey(key: ClusterKey): Uint8Array {

@@ -12,8 +12,9 @@ import { join } from "node:path";
 import { Packr } from "msgpackr";
 import { z } from "zod";
 import { type NodeId, nodeId } from "../../../lib/index.ts";
+import { writeFileAtomicSync } from "../../../lib/io/atomic-file.ts";
 import { NetworkError } from "../../errors.ts";
-import { readWhole, writeSecretFile } from "../secret-file.ts";
+import { readWhole } from "../state-file.ts";
 import type { ClusterKey } from "./cluster-key.ts";
 
 const packr = new Packr({ useRecords: false });
@@ -58,7 +59,7 @@ export function loadCredentials(directory: string): Credentials | undefined {
 
 /** Written whole or not at all. */
 export function saveCredentials(directory: string, credentials: Credentials): void {
-  writeSecretFile(
+  writeFileAtomicSync(
     join(directory, credentialsFileName),
     // Only what belongs there: the cluster key has a file of its own.
     JSON.stringify(credentialsSchema.parse(credentials), undefined, 2),

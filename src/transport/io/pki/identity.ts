@@ -4,7 +4,8 @@ import { generateKeyPair, privateKeyFromProtobuf, privateKeyToProtobuf } from "@
 import type { PrivateKey } from "@libp2p/interface";
 import { peerIdFromPrivateKey } from "@libp2p/peer-id";
 import { type NodeId, nodeId } from "../../../lib/index.ts";
-import { lostFile, readWhole, writeSecretFile } from "../secret-file.ts";
+import { writeFileAtomicSync } from "../../../lib/io/atomic-file.ts";
+import { lostFile, readWhole } from "../state-file.ts";
 import { credentialsFileName } from "./credentials.ts";
 
 /** Who this machine is: an Ed25519 key that never leaves it. */
@@ -19,7 +20,7 @@ export async function loadOrCreateIdentity(directory: string): Promise<Identity>
   // Another key would make it a stranger to its own log, and to everybody else.
   if (existsSync(join(directory, credentialsFileName))) throw lostFile(file);
   const key = await generateKeyPair("Ed25519");
-  writeSecretFile(file, privateKeyToProtobuf(key));
+  writeFileAtomicSync(file, privateKeyToProtobuf(key));
   return identityOf(key);
 }
 

@@ -1,8 +1,9 @@
-import { mkdir, readFile, rename, writeFile } from "node:fs/promises";
+import { readFile } from "node:fs/promises";
 import { dirname } from "node:path";
 import { json } from "node:stream/consumers";
 import { z } from "zod";
 import { type Logger, messageOf } from "../../../../lib/index.ts";
+import { createDirectorySync, writeFileAtomic } from "../../../../lib/io/atomic-file.ts";
 import { http } from "../../../../lib/io/http.ts";
 import { systemClock } from "../../../../lib/io/system.ts";
 import type { Container } from "../../container-runtime.ts";
@@ -165,9 +166,8 @@ export class EngineLife {
     const { file, logger } = this.#options;
     if (isSame || file === undefined) return;
     try {
-      await mkdir(dirname(file), { recursive: true });
-      await writeFile(`${file}.new`, JSON.stringify(notes), { mode: 0o600 });
-      await rename(`${file}.new`, file);
+      createDirectorySync(dirname(file));
+      await writeFileAtomic(file, JSON.stringify(notes));
     } catch (error) {
       // A full disk must not keep containers from being seen.
       logger.warn({ reason: messageOf(error) }, "how containers ended cannot be noted");

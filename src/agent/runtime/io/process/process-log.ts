@@ -3,6 +3,7 @@ import { type FileHandle, open, rename, stat, writeFile } from "node:fs/promises
 import { join } from "node:path";
 import { z } from "zod";
 import { type Clock, codeOf, type Wakeup } from "../../../../lib/index.ts";
+import { writeFileAtomic } from "../../../../lib/io/atomic-file.ts";
 import type { LogLine, LogOptions } from "../../container-runtime.ts";
 import { LineReader } from "./process-log-reader.ts";
 import { readIfPresent } from "./process-supervisor.ts";
@@ -235,8 +236,7 @@ export class ProcessLog {
 
   async #saveOffsets(): Promise<void> {
     const path = join(this.#folder, "offsets.json");
-    await writeFile(`${path}.new`, JSON.stringify(this.#offsets));
-    await rename(`${path}.new`, path);
+    await writeFileAtomic(path, JSON.stringify(this.#offsets), { isVolatile: true });
   }
 
   #wake(): void {

@@ -1,6 +1,7 @@
 import { mkdir } from "node:fs/promises";
-import { join, resolve } from "node:path";
+import { dirname, join, resolve } from "node:path";
 import { type Logger, messageOf, type NodeId } from "../../../../lib/index.ts";
+import { syncDirectory } from "../../../../lib/io/atomic-file.ts";
 import { containerLabels, mergeContainerLabels } from "../../container-labels.ts";
 import type { ContainerRequest } from "../../container-runtime.ts";
 import { RuntimeError } from "../../errors.ts";
@@ -62,6 +63,7 @@ export async function prepareContainer(
     hostPorts: isGuest ? [] : [...assigned.hostPorts],
   };
   await writeRecord(of.folder, record);
+  await syncDirectory(dirname(of.folder));
   return record;
 }
 

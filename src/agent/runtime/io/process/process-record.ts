@@ -1,7 +1,8 @@
-import { readdir, rename, rm, stat, writeFile } from "node:fs/promises";
+import { readdir, rm, stat, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { z } from "zod";
 import { codeOf, taskId } from "../../../../lib/index.ts";
+import { writeFileAtomic } from "../../../../lib/io/atomic-file.ts";
 import type { Container } from "../../container-runtime.ts";
 import { isAlive, readIdentity, readIfPresent } from "./process-supervisor.ts";
 
@@ -55,10 +56,7 @@ export function containerOf(
 }
 
 export async function writeRecord(folder: string, record: ProcessRecord): Promise<void> {
-  const temporary = join(folder, `${recordFile}.new`);
-  // Environments hold secrets.
-  await writeFile(temporary, JSON.stringify(record), { mode: 0o600 });
-  await rename(temporary, join(folder, recordFile));
+  await writeFileAtomic(join(folder, recordFile), JSON.stringify(record));
 }
 
 /** Absent when the folder is not (yet, or no longer) that of a container. */

@@ -1,8 +1,9 @@
 import { randomBytes } from "node:crypto";
-import { mkdir, readFile, rm } from "node:fs/promises";
+import { readFile, rm } from "node:fs/promises";
 import { availableParallelism, release, totalmem } from "node:os";
 import { join, resolve } from "node:path";
 import { type Clock, type Logger, type NodeId, Wakeup } from "../../../../lib/index.ts";
+import { createDirectorySync } from "../../../../lib/io/atomic-file.ts";
 import type { ContainerConsole, ExecRequest } from "../../container-console.ts";
 import { containerLabels } from "../../container-labels.ts";
 import type {
@@ -88,7 +89,7 @@ export async function openProcessRuntime(
     );
   }
   const containersFolder = resolve(options.dataDir, "containers");
-  await mkdir(containersFolder, { recursive: true, mode: 0o700 });
+  createDirectorySync(containersFolder);
   const bootId = (await readFile("/proc/sys/kernel/random/boot_id", "utf8")).trim();
   for (const id of await listContainerIds(containersFolder)) {
     // Half made or half removed when the daemon ended.

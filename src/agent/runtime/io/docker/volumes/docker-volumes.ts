@@ -1,8 +1,9 @@
 import { createHash } from "node:crypto";
-import { readFile, rename, writeFile } from "node:fs/promises";
+import { readFile } from "node:fs/promises";
 import { posix } from "node:path";
 import { z } from "zod";
 import { codeOf, type Logger, messageOf, type NodeId } from "../../../../../lib/index.ts";
+import { writeFileAtomic } from "../../../../../lib/io/atomic-file.ts";
 import type { MountSpec } from "../../../../../model/spec/index.ts";
 import { containerLabels } from "../../../container-labels.ts";
 import type { ContainerRequest } from "../../../container-runtime.ts";
@@ -108,9 +109,7 @@ export class LeftVolumes {
   async #write(names: ReadonlyMap<string, string>): Promise<void> {
     if (this.#file === undefined) return;
     try {
-      const text = JSON.stringify(Object.fromEntries(names));
-      await writeFile(`${this.#file}.new`, text, { mode: 0o600, flush: true });
-      await rename(`${this.#file}.new`, this.#file);
+      await writeFileAtomic(this.#file, JSON.stringify(Object.fromEntries(names)));
     } catch (error) {
       // A full disk must not keep containers from being removed.
       this.#logger.warn({ reason: messageOf(error) }, "the owners of volumes cannot be noted");

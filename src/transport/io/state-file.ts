@@ -1,37 +1,5 @@
-import {
-  chmodSync,
-  closeSync,
-  fsyncSync,
-  openSync,
-  readFileSync,
-  renameSync,
-  writeSync,
-} from "node:fs";
-import { dirname } from "node:path";
+import { readFileSync } from "node:fs";
 import { CodedError } from "../../lib/index.ts";
-
-/** Mode 0600, durable, and never half written. */
-export function writeSecretFile(file: string, content: string | Uint8Array): void {
-  const temporary = `${file}.new`;
-  const descriptor = openSync(temporary, "w", 0o600);
-  try {
-    const bytes = Buffer.from(content);
-    for (let written = 0; written < bytes.byteLength; ) {
-      written += writeSync(descriptor, bytes, written);
-    }
-    fsyncSync(descriptor);
-  } finally {
-    closeSync(descriptor);
-  }
-  chmodSync(temporary, 0o600);
-  renameSync(temporary, file);
-  const directory = openSync(dirname(file), "r");
-  try {
-    fsyncSync(directory);
-  } finally {
-    closeSync(directory);
-  }
-}
 
 /** What a node does without one of the files that make it a member. */
 const rejoin =

@@ -1,0 +1,73 @@
+import { globSync, readFileSync } from "node:fs";
+import { join } from "node:path";
+import t from "tap";
+
+const root = join(import.meta.dirname, "../..");
+const durabilityLayers = ["src/lib/io/atomic-file.ts", "src/raft/io/disk.ts"];
+
+/** Files that write without the syncs of `atomic-file.ts`: the number of calls, and why they may. */
+const exceptions: Readonly<Record<string, readonly [calls: number, reason: string]>> = {
+  "src/agent/io/note-file.ts": [1, "describes running containers, which a reboot ends"],
+  "src/agent/runtime/io/process/process-log.ts": [4, "container output is best effort"],
+  "src/agent/runtime/io/process/process-names.ts": [2, "rewritten at each container start"],
+  "src/agent/runtime/io/process/process-prepare.ts": [1, "synced with the container's record"],
+  "src/agent/runtime/io/process/process-record.ts": [2, "a missing exit file is derived again"],
+  "src/cli/exec/cp/unpack.ts": [5, "ends with syncEntries over all that it wrote"],
+  "src/cli/install/program-copy.ts": [3, "builds inside createAtomic"],
+  "src/cli/session/contexts/context-file.ts": [1, "an empty lock file"],
+  "src/daemon/start-api.ts": [1, "a directory for sockets"],
+  "src/features/events/io/event-journal.ts": [1, "events are best effort; the audit log is synced"],
+  "src/features/events/io/journal-files.ts": [1, "a torn tail is cut again at the next start"],
+  "src/features/file-sync/io/disk-steps.ts": [
+    7,
+    "must not follow a container's symlinks; syncs each step, or the file system",
+  ],
+  "src/features/offline-queue/io/intent-file.ts": [1, "a damaged file is moved aside again"],
+  "src/features/secrets/io/memory-files.ts": [3, "on tmpfs: secrets must not reach a disk"],
+  "src/features/upgrade/io/older-package.ts": [1, "the next write syncs the link's directory"],
+  "src/features/upgrade/io/running-daemon.ts": [2, "log output"],
+  "src/features/upgrade/io/stage.ts": [9, "builds inside createAtomic; pruning is repeated"],
+  "src/features/volumes/io/archive-file.ts": [1, "builds inside createAtomic"],
+  "src/main.mjs": [1, "the compile cache"],
+  "src/node/report/doctor-checks.ts": [1, "a scratch file that measures the disk"],
+  "src/proxy/io/control/proxy-trouble.ts": [1, "describes a running process"],
+  "src/proxy/io/control/spawn-proxy.ts": [1, "log output"],
+  "src/transport/blobs/io/file-store.ts": [
+    2,
+    "resumable, and named by its hash; syncs as it appends, then calls syncDirectory",
+  ],
+};
+
+const writer =
+  /^(writeFile|appendFile|createWriteStream|copyFile|cp|rename|symlink|link|truncate|mkdir)(Sync)?$/;
+const writeFlags = String.raw`[^;]*?(?:"(?:[wa][xs]?\+?|rs?\+)"|O_WRONLY|O_RDWR)`;
+const fsBindings =
+  /\{([^{}]*)\}\s*(?:from |=\s*(?:await import|process\.getBuiltinModule)\()"node:fs(?:\/promises)?"/g;
+/** A volatile write, or an import of the whole module, whose calls cannot be counted. */
+const alwaysCounted = /isVolatile: true|\w from "node:fs/g;
+
+function countRawWrites(source: string): number {
+  const bindings = [...source.matchAll(fsBindings)].flatMap(([, list = ""]) => list.split(","));
+  const patterns = bindings.flatMap((binding) => {
+    const [name = "", local = name] = binding.trim().split(/ as |: /);
+    const call = String.raw`(?<![\w.#])${local}\(`;
+    if (writer.test(name)) return new RegExp(call, "g");
+    return /^open(Sync)?$/.test(name) ? new RegExp(call + writeFlags, "g") : [];
+  });
+  return [...patterns, alwaysCounted].flatMap((pattern) => source.match(pattern) ?? []).length;
+}
+
+t.test("a file write uses atomic-file.ts, or is listed with the reason why not", async (t) => {
+  const found = globSync("src/**/*.{ts,mjs}", { cwd: root, exclude: durabilityLayers })
+    .map((path) => [path, countRawWrites(readFileSync(join(root, path), "utf8"))] as const)
+    .filter(([, calls]) => calls > 0);
+  const listed = Object.entries(exceptions).map(([path, [calls]]) => [path, calls]);
+  t.strictSame(Object.fromEntries(found), Object.fromEntries(listed));
+});
+
+t.test("the search for raw writes sees aliases and open flags, and ignores reads", async (t) => {
+  const imports = 'import { open, writeFile as save } from "node:fs/promises";';
+  t.equal(countRawWrites(`${imports} save(path, ""); open(path, "wx");`), 2);
+  t.equal(countRawWrites(`${imports} open(path, "r"); store.save("a");`), 0);
+  t.equal(countRawWrites('import fs from "node:fs";'), 1);
+});
