@@ -4,4 +4,26 @@ export { createMemoryNetwork, type MemoryLatency, type MemoryNetwork } from "./m
 export type { NodeSigner } from "./node-signer.ts";
 export { PeerCodec } from "./peer-codec.ts";
 export type { PeerNetwork, PeerStream } from "./peer-network.ts";
+export {
+  type CallContext,
+  describeFailure,
+  fanOut,
+  NotServedError,
+  type RpcHost,
+  serveUnary,
+  type UnaryClient,
+  unaryClient,
+  unaryProtocol,
+} from "./rpc.ts";
+export {
+  type DuplexProtocol,
+  openDuplex,
+  type PullProtocol,
+  type StreamClient,
+  type StreamHandler,
+  serveDuplex,
+  servePullStream,
+  serveStream,
+  streamProtocol,
+} from "./rpc-stream.ts";
 export { type ClusterToken, decodeToken, encodeToken } from "./token.ts";
