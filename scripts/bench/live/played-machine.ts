@@ -4,9 +4,10 @@ import {
   type ClusterEvent,
   taskStatusEvents,
 } from "../../../src/features/events/index.ts";
-import { EventExchange } from "../../../src/features/events/io/event-exchange.ts";
+import { serveEvents } from "../../../src/features/events/io/event-exchange.ts";
 import type { EventJournal } from "../../../src/features/events/io/event-journal.ts";
 import { Cell, type NodeId, type TaskId } from "../../../src/lib/index.ts";
+import { systemClock } from "../../../src/lib/io/system.ts";
 import {
   type ClusterState,
   encodeReport,
@@ -35,7 +36,7 @@ export class PlayedMachine {
       head: this.#head,
       seenAfter: (sequence) => this.#events.filter((event) => event.sequence > sequence),
     };
-    new EventExchange({ self: id, network, journal: journal as EventJournal });
+    serveEvents({ network, clock: systemClock }, journal as EventJournal);
   }
 
   /** Runs these tasks and no others. Returns whether that changes anything. */

@@ -9,21 +9,23 @@ import {
   whenCell,
 } from "../../lib/index.ts";
 import type { ClusterState } from "../../model/state/index.ts";
-import { PeerCodec, type PeerNetwork } from "../../transport/index.ts";
+import { type PeerNetwork, serveUnary, unaryProtocol } from "../../transport/index.ts";
 import { clockProblemMs } from "./clock-warning.ts";
 import { tryPort } from "./doctor-checks.ts";
 
-const protocol = "/skein/dial-back/1";
-const packr = new PeerCodec();
-const answerSchema = z.object({
-  port: z.string().max(32),
-  /** The other's wall clock; absent from a node of an earlier version. */
-  nowMs: z.number().optional(),
+export const dialBackProtocol = unaryProtocol({
+  id: "/skein/dial-back/1",
+  request: z.undefined(),
+  response: z.object({
+    port: z.string().max(32),
+    /** The other's wall clock; absent from a node of an earlier version. */
+    nowMs: z.number().optional(),
+  }),
+  timeoutMs: 4_000,
 });
 
 /** Asked at a time; one that can connect is proof. */
 const maxAsked = 3;
-const askMs = 4_000;
 /** Until the first answer, and afterwards. */
 const firstMs = 1_000;
 const intervalMs = 60_000;
@@ -57,18 +59,16 @@ export function watchReachability(options: {
   const { self, network, state, clock, logger, signal } = options;
   const isDialOutOnly = new Cell(false);
   const clockAheadMs = new Cell<number | undefined>(undefined);
-  network.handle(protocol, async (from, _, { signal: gone }) => {
+  const dialBack = serveUnary(options, dialBackProtocol, async (_, { from, signal: gone }) => {
     const address = state.get().nodes.get(from)?.address;
     const port = address === undefined ? "unknown" : await tryPort(address, gone);
-    return packr.pack({ port, nowMs: clock.now() });
+    return { port, nowMs: clock.now() };
   });
 
   async function ask(node: NodeId): Promise<Answer | undefined> {
-    const bounded = AbortSignal.any([signal, AbortSignal.timeout(askMs)]);
     try {
       const fromMs = clock.monotonic();
-      const body = await network.request(node, protocol, new Uint8Array(), { signal: bounded });
-      const { port, nowMs } = answerSchema.parse(packr.unpack(body));
+      const { port, nowMs } = await dialBack(node, undefined, { signal });
       // Written some time during the question, which takes seconds at the most.
       const halfwayMs = clock.now() - (clock.monotonic() - fromMs) / 2;
       return { port, aheadMs: nowMs === undefined ? undefined : halfwayMs - nowMs };

@@ -1,4 +1,5 @@
 import { type Logger, messageOf, type NodeId, type ReadableCell } from "../../../lib/index.ts";
+import { systemClock as clock } from "../../../lib/io/system.ts";
 import {
   type ClusterState,
   memberStatus,
@@ -9,7 +10,7 @@ import type { PeerNetwork } from "../../../transport/index.ts";
 import type { ClusterEvent } from "../../events/index.ts";
 import type { EventJournal } from "../../events/io/event-journal.ts";
 import { narrowed, type Stretch } from "../index.ts";
-import { AuditExchange, isIn } from "./audit-exchange.ts";
+import { type FetchAudit, isIn, serveAudit } from "./audit-exchange.ts";
 
 /** Beside the voters, so many of those that are members longest are asked. */
 const elders = 5;
@@ -32,13 +33,13 @@ export type AuditGapsOptions = {
  */
 export class AuditGaps {
   readonly #options: AuditGapsOptions;
-  readonly #exchange: AuditExchange;
+  readonly #fetch: FetchAudit;
   #filling: Promise<void> | undefined;
 
   constructor(options: AuditGapsOptions) {
     this.#options = options;
     const { network, journal, state } = options;
-    this.#exchange = new AuditExchange({ network, journal, appliedIndex: () => state.get().index });
+    this.#fetch = serveAudit({ network, clock }, journal, () => state.get().index);
   }
 
   /** One at a time, whoever asks. Rejects where somebody who may have the rest does not answer. */
@@ -60,7 +61,7 @@ export class AuditGaps {
       if (missing.length === 0) break;
       try {
         if (memberStatus(observations.get(), node) !== "alive") throw new Error("It is not alive.");
-        missing = narrowed(missing, await this.#exchange.ask(node, missing, take, { signal }));
+        missing = narrowed(missing, await this.#fetch(node, missing, take, { signal }));
       } catch (error) {
         signal.throwIfAborted();
         logger.debug({ node, error: messageOf(error) }, "audit not to be had");

@@ -1,8 +1,8 @@
 import { z } from "zod";
 import { readCallers } from "../../../agent/io/socket-tables.ts";
 import type { WhyView } from "../../../api/contract/index.ts";
+import { type Abortable, withTimeout } from "../../../lib/async.ts";
 import {
-  type NodeId,
   type ReadableCell,
   type ServiceKey,
   serviceKey,
@@ -11,7 +11,7 @@ import {
 import type { TaskMeter } from "../../../lib/stats/index.ts";
 import { autoscaleOf, isAsleep, replicasOf, type TaskStatus } from "../../../model/state/index.ts";
 import type { NodeContext, Submit } from "../../../node/context.ts";
-import { PeerCodec, type PeerNetwork } from "../../../transport/index.ts";
+import { serveUnary, unaryProtocol } from "../../../transport/index.ts";
 import { serviceObject } from "../../events/index.ts";
 import type { EventRecorder } from "../../events/io/event-recorder.ts";
 import { CpuMeter } from "../cpu-meter.ts";
@@ -21,10 +21,22 @@ import { startWakeLoop } from "./wake-loop.ts";
 
 const answerMs = 1_500;
 const agreeMs = 5_000;
-const codec = new PeerCodec();
-const serviceSchema = z.object({ namespace: z.string(), name: z.string() });
 
-type Cancellable = { readonly signal: AbortSignal };
+/** The load of each service on one node. */
+export const loadProtocol = unaryProtocol({
+  id: "/skein/figures/1",
+  request: z.object({}),
+  response: nodeFiguresSchema,
+  timeoutMs: answerMs,
+});
+
+/** The leader's explanation of its last decision on a service. */
+export const scalingProtocol = unaryProtocol({
+  id: "/skein/scaling/1",
+  request: z.object({ namespace: z.string(), name: z.string() }),
+  response: z.string(),
+  timeoutMs: answerMs,
+});
 
 type ScalingParts = {
   readonly events: EventRecorder;
@@ -34,7 +46,7 @@ type ScalingParts = {
 
 export type ExplainScaling = (
   service: ServiceKey,
-  options: Cancellable,
+  options: Abortable,
 ) => Promise<Pick<WhyView, "scaling">>;
 
 /** Every node measures and wakes; the leader decides all else. */
@@ -42,7 +54,9 @@ export function startScaling(context: NodeContext, parts: ScalingParts): Explain
   const { state, network, raft, clock, resources } = context;
   const { events } = parts;
   const submit: Submit = (command, { signal }) =>
-    context.submit(command, { signal: AbortSignal.any([signal, AbortSignal.timeout(agreeMs)]) });
+    withTimeout(clock, { timeoutMs: agreeMs, signal }, (signal) =>
+      context.submit(command, { signal }),
+    );
   const shared = {
     ...context,
     ...parts,
@@ -50,31 +64,28 @@ export function startScaling(context: NodeContext, parts: ScalingParts): Explain
     logger: context.logger.child({ part: "scaling" }),
   };
   const cpu = new CpuMeter(parts.meter, clock);
-  const askFigures = serve(network, "/skein/figures/1", (_, wanted) =>
+  const askFigures = serveUnary({ network, clock }, loadProtocol, (_, wanted) =>
     measureNode({ ...shared, cpu, readCallers }, wanted),
   );
   resources.use(startWakeLoop(shared));
   const loop = resources.use(
     new ScalingLoop({
       ...shared,
-      figuresOf: async (node, wanted) =>
-        nodeFiguresSchema.parse(await askFigures(node, {}, wanted)),
+      figuresOf: (node, wanted) => askFigures(node, {}, wanted),
       onMissing: (key, message) =>
         events.note({ reason: "LoadUnknown", object: serviceObject(key), message }),
     }),
   );
-  const askVerdict = serve(network, "/skein/scaling/1", async (question) => {
-    const { namespace, name } = serviceSchema.parse(question);
+  const askVerdict = serveUnary({ network, clock }, scalingProtocol, async (service) => {
+    const { namespace, name } = service;
     return loop.explain(serviceKey(namespace, name)) ?? "The leader has just begun to measure.";
   });
 
-  async function verdictOn(key: ServiceKey, wanted: Cancellable): Promise<string> {
+  async function verdictOn(key: ServiceKey, wanted: Abortable): Promise<string> {
     const { leader } = raft.status.get();
     const answer =
       leader && (await askVerdict(leader, splitServiceKey(key), wanted).catch(() => undefined));
-    return typeof answer === "string"
-      ? answer
-      : "No leader answers: the replicas stay as they are.";
+    return answer ?? "No leader answers: the replicas stay as they are.";
   }
 
   return async (key, wanted) => {
@@ -91,21 +102,5 @@ export function startScaling(context: NodeContext, parts: ScalingParts): Explain
           : await verdictOn(key, wanted),
       },
     };
-  };
-}
-
-/** Answers a question of other nodes, and gives the way to put it to any node, this one too. */
-function serve(
-  network: PeerNetwork,
-  protocol: string,
-  answer: (question: unknown, options: Cancellable) => Promise<unknown>,
-) {
-  network.handle(protocol, async (_, body, wanted) =>
-    codec.pack(await answer(codec.unpack(body), wanted)),
-  );
-  return async (node: NodeId, question: unknown, { signal }: Cancellable): Promise<unknown> => {
-    const limited = { signal: AbortSignal.any([signal, AbortSignal.timeout(answerMs)]) };
-    if (node === network.self) return await answer(question, limited);
-    return codec.unpack(await network.request(node, protocol, codec.pack(question), limited));
   };
 }

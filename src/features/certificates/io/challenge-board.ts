@@ -1,16 +1,19 @@
 import { z } from "zod";
 import { CodedError, type Logger, messageOf, type NodeId } from "../../../lib/index.ts";
+import { systemClock as clock } from "../../../lib/io/system.ts";
 import type { ServingKeys } from "../../../proxy/index.ts";
-import { PeerCodec, type PeerNetwork } from "../../../transport/index.ts";
+import {
+  type PeerNetwork,
+  serveUnary,
+  type UnaryClient,
+  unaryProtocol,
+} from "../../../transport/index.ts";
 import type { Challenge, Wanted } from "../index.ts";
 import { challengeCertificate } from "./mint.ts";
 import type { ServedKeys } from "./served-keys.ts";
 
-const protocol = "/skein/challenge/1";
-const answerMs = 5_000;
 /** Far more than are under way: the oldest are those that a lost leader has left. */
 const maxPosted = 64;
-const codec = new PeerCodec();
 
 const noticeSchema = z.object({
   host: z.string().max(300),
@@ -18,11 +21,19 @@ const noticeSchema = z.object({
   /** Absent: it is over. */
   answer: z.string().max(512).optional(),
 });
+
+export const challengeProtocol = unaryProtocol({
+  id: "/skein/challenge/1",
+  request: noticeSchema,
+  response: z.literal(true),
+  timeoutMs: 5_000,
+});
+
 type Notice = z.infer<typeof noticeSchema>;
 type Answers = ServingKeys["challenges"];
 
 type Options = {
-  readonly network: Pick<PeerNetwork, "self" | "request" | "handle">;
+  readonly network: PeerNetwork;
   /** The other machines that are not known to be gone. */
   readonly others: () => readonly NodeId[];
   readonly voters: () => readonly NodeId[];
@@ -36,16 +47,18 @@ type Options = {
  */
 export class ChallengeBoard {
   readonly #options: Options;
+  readonly #notify: UnaryClient<Notice, true>;
   readonly #posted = new Map<string, { http: Answers["http"][0]; alpn: Answers["alpn"][0] }>();
 
   constructor(options: Options) {
     this.#options = options;
-    options.network.handle(protocol, async (from, body, wanted) => {
-      if (!options.voters().includes(from)) {
+    const { network } = options;
+    this.#notify = serveUnary({ network, clock }, challengeProtocol, async (notice, context) => {
+      if (!options.voters().includes(context.from)) {
         throw new CodedError("forbidden", "Only a voter orders certificates.");
       }
-      await this.#take(noticeSchema.parse(codec.unpack(body)), wanted);
-      return codec.pack(true);
+      await this.#take(notice, context);
+      return true as const;
     });
   }
 
@@ -61,10 +74,9 @@ export class ChallengeBoard {
 
   /** A machine that does not answer holds nothing up: the name may not lead there. */
   async #tell(notice: Notice, { signal }: Wanted): Promise<void> {
-    const { network, others, logger } = this.#options;
-    const inTime = { signal: AbortSignal.any([signal, AbortSignal.timeout(answerMs)]) };
+    const { others, logger } = this.#options;
     const told = others().map((node) =>
-      network.request(node, protocol, codec.pack(notice), inTime).catch((error: unknown) => {
+      this.#notify(node, notice, { signal }).catch((error: unknown) => {
         logger.info({ node, error: messageOf(error) }, "a challenge was not handed over");
       }),
     );

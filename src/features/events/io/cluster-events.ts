@@ -1,3 +1,4 @@
+import { deadline } from "../../../lib/async.ts";
 import {
   type Clock,
   type Logger,
@@ -8,7 +9,7 @@ import {
 } from "../../../lib/index.ts";
 import type { ClusterState, Observations } from "../../../model/state/index.ts";
 import { memberStatus, nodeName } from "../../../model/state/index.ts";
-import type { PeerNetwork } from "../../../transport/index.ts";
+import { fanOut, type PeerNetwork } from "../../../transport/index.ts";
 import {
   type ClusterEvent,
   type EventSelection,
@@ -18,7 +19,7 @@ import {
   maxSelectedEvents,
   NewestEvents,
 } from "../index.ts";
-import { type EventAnswer, EventExchange } from "./event-exchange.ts";
+import { type EventAnswer, type FetchEvents, serveEvents } from "./event-exchange.ts";
 import type { EventJournal } from "./event-journal.ts";
 
 export type ClusterEventsOptions = {
@@ -72,11 +73,11 @@ type Following = {
  */
 export class ClusterEvents {
   readonly #options: ClusterEventsOptions;
-  readonly #exchange: EventExchange;
+  readonly #fetch: FetchEvents;
 
   constructor(options: ClusterEventsOptions) {
     this.#options = options;
-    this.#exchange = new EventExchange(options);
+    this.#fetch = serveEvents(options, options.journal);
   }
 
   async list(
@@ -149,7 +150,7 @@ export class ClusterEvents {
       this.#others(),
       async (node, limited) => {
         const cursor = { sequence: -1, sinceMs };
-        const answer = await this.#exchange.ask(node, { selection, ...cursor, gaps }, limited);
+        const answer = await this.#fetch(node, { selection, ...cursor, gaps }, limited);
         for (const event of answer.events) newest.add(event);
         cursors.set(node, cursorAfter(cursor, answer, clock.now()));
         isCut ||= answer.isCut;
@@ -210,7 +211,7 @@ export class ClusterEvents {
         restsUntilMs.set(node, clock.monotonic() + askAgainMs);
         const sinceMs = gaps.length > 0 ? fromMs : cursor.sinceMs;
         const question = { selection, sequence: cursor.sequence, sinceMs, gaps };
-        const answer = await this.#exchange.ask(node, question, limited);
+        const answer = await this.#fetch(node, question, limited);
         restsUntilMs.delete(node);
         for (const event of answer.events) newest.add(event);
         cursors.set(node, cursorAfter(cursor, answer, clock.now()));
@@ -236,21 +237,20 @@ export class ClusterEvents {
     ask: (node: NodeId, options: { readonly signal: AbortSignal }) => Promise<void>,
     signal: AbortSignal,
   ): Promise<readonly string[]> {
-    const { state, logger } = this.#options;
-    const inTime = AbortSignal.any([signal, AbortSignal.timeout(askAllMs)]);
-    const waiting = nodes.filter((node) => this.#mayAnswer(node));
+    const { state, clock, logger } = this.#options;
+    using all = deadline(clock, { timeoutMs: askAllMs, signal });
+    const reachable = nodes.filter((node) => this.#mayAnswer(node));
     const missing = nodes.filter((node) => !this.#mayAnswer(node));
-    const worker = async () => {
-      for (let node = waiting.pop(); node !== undefined; node = waiting.pop()) {
-        try {
-          await ask(node, { signal: AbortSignal.any([inTime, AbortSignal.timeout(askMs)]) });
-        } catch (error) {
-          logger.debug({ node, error: messageOf(error) }, "events not to be had");
-          missing.push(node);
-        }
-      }
-    };
-    await Promise.all(Array.from({ length: maxAskedAtOnce }, worker));
+    const { failures } = await fanOut(reachable, ask, {
+      clock,
+      signal: all.signal,
+      timeoutMs: askMs,
+      concurrency: maxAskedAtOnce,
+    });
+    for (const [node, error] of failures) {
+      logger.debug({ node, error: messageOf(error) }, "events not to be had");
+      missing.push(node);
+    }
     signal.throwIfAborted();
     return missing.map((node) => nodeName(state.get(), node)).sort();
   }

@@ -1,20 +1,24 @@
 import { z } from "zod";
 import type { Handlers } from "../../../api/contract/index.ts";
+import { deadline } from "../../../lib/async.ts";
 import { whenCell } from "../../../lib/index.ts";
 import type { NodeContext } from "../../../node/context.ts";
-import { PeerCodec } from "../../../transport/index.ts";
+import { serveUnary, unaryProtocol } from "../../../transport/index.ts";
 import type { Registries } from "./image-parts.ts";
 import { RegistryAccess, type RegistryAccessOptions } from "./registry-access.ts";
 
-const protocol = "/skein/registry-pin/1";
 const answerMs = 8_000;
-const codec = new PeerCodec();
 
-const questionSchema = z.object({
-  image: z.string().max(1_000),
-  namespace: z.string().max(256),
-  /** How far the asker's log is: the login was stored a moment ago. */
-  index: z.number(),
+export const registryPinProtocol = unaryProtocol({
+  id: "/skein/registry-pin/1",
+  request: z.object({
+    image: z.string().max(1_000),
+    namespace: z.string().max(256),
+    /** How far the asker's log is: the login was stored a moment ago. */
+    index: z.number(),
+  }),
+  response: z.string().optional(),
+  handlerTimeoutMs: answerMs,
 });
 
 /**
@@ -22,16 +26,15 @@ const questionSchema = z.object({
  * not run, so the leader finds out for it what a tag stands for.
  */
 export function startRegistries(
-  { self, state, runtime, network, raft, trust }: NodeContext,
+  { self, state, runtime, network, raft, trust, clock }: NodeContext,
   open: RegistryAccessOptions["open"],
 ): Registries & { readonly handlers: Pick<Handlers, "checkLogin"> } {
   const access = new RegistryAccess({ self, state, runtime, open });
-  network.handle(protocol, async (_from, body, wanted) => {
-    const { image, namespace, index } = questionSchema.parse(codec.unpack(body));
-    const signal = inTime(wanted.signal);
+  const pinOn = serveUnary({ network, clock }, registryPinProtocol, async (request, { signal }) => {
+    const { image, namespace, index } = request;
     await whenCell(state, (known) => known.index >= index, { signal });
-    if (access.loginsFor(image, namespace).length === 0) return codec.pack(undefined);
-    return codec.pack(await access.pin(image, { namespace, isFresh: true, signal }));
+    if (access.loginsFor(image, namespace).length === 0) return undefined;
+    return await access.pin(image, { namespace, isFresh: true, signal });
   });
 
   const pinWithLogins: Registries["pin"] = async (image, options) => {
@@ -42,11 +45,7 @@ export function startRegistries(
     if (leader === undefined || namespace === undefined) return undefined;
     // A copy that is present decides.
     if (!isFresh && (await runtime.images?.find(image, { signal }))) return undefined;
-    const question = codec.pack({ image, namespace, index: state.get().index });
-    return z
-      .string()
-      .optional()
-      .parse(codec.unpack(await network.request(leader, protocol, question, { signal })));
+    return await pinOn(leader, { image, namespace, index: state.get().index }, { signal });
   };
 
   return {
@@ -55,12 +54,11 @@ export function startRegistries(
       if (access.loginsFor(image, options.namespace).length === 0)
         return await access.pin(image, options);
       // However many logins there are, a silent registry holds up a submission only so long.
-      return await pinWithLogins(image, { ...options, signal: inTime(options.signal) }).catch(
-        () => {
-          options.signal.throwIfAborted();
-          return undefined;
-        },
-      );
+      using limit = deadline(clock, { timeoutMs: answerMs, signal: options.signal });
+      return await pinWithLogins(image, { ...options, signal: limit.signal }).catch(() => {
+        options.signal.throwIfAborted();
+        return undefined;
+      });
     },
     handlers: {
       checkLogin: async ({ body: { registry, login }, signal }) =>
@@ -70,8 +68,4 @@ export function startRegistries(
         },
     },
   };
-}
-
-function inTime(signal: AbortSignal): AbortSignal {
-  return AbortSignal.any([signal, AbortSignal.timeout(answerMs)]);
 }

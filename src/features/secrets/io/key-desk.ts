@@ -1,20 +1,23 @@
 import { hash, timingSafeEqual } from "node:crypto";
 import { z } from "zod";
+import type { Abortable } from "../../../lib/async.ts";
 import { messageOf, type NodeId, type ReadableCell, whenCell } from "../../../lib/index.ts";
+import { systemClock as clock } from "../../../lib/io/system.ts";
 import {
   type ClusterState,
   type Envelope,
   nodeName,
   valueKey,
 } from "../../../model/state/index.ts";
-import { NetworkError, PeerCodec, type PeerNetwork } from "../../../transport/index.ts";
+import {
+  type PeerNetwork,
+  serveUnary,
+  type UnaryClient,
+  unaryProtocol,
+} from "../../../transport/index.ts";
 import { envelopesOf, keysNeededOn, type SealedName, SecretsError, sealedKinds } from "../index.ts";
 import { closeEnvelope, openEnvelope, passKeyOn } from "./envelope.ts";
 import type { GrantedKeys } from "./granted-keys.ts";
-
-const protocol = "/skein/value-key/1";
-const answerMs = 5_000;
-const codec = new PeerCodec();
 
 const questionSchema = z.object({
   value: z.object({ kind: z.enum(sealedKinds), name: z.string().max(400) }),
@@ -25,11 +28,20 @@ const questionSchema = z.object({
   /** Asks whether this holds the same. Absent: asks for the key. */
   other: z.object({ key: z.string().max(256), box: z.string() }).optional(),
 });
+
+/** Returns the key sealed for the caller or, given `other`, whether the values are equal. */
+export const valueKeyProtocol = unaryProtocol({
+  id: "/skein/value-key/1",
+  request: questionSchema,
+  response: z.union([z.string(), z.boolean()]),
+  timeoutMs: 5_000,
+  handlerTimeoutMs: 5_000,
+});
+
 type Question = z.infer<typeof questionSchema>;
-type Wanted = { readonly signal: AbortSignal };
 
 type KeyDeskOptions = {
-  readonly network: Pick<PeerNetwork, "self" | "request" | "handle">;
+  readonly network: PeerNetwork;
   readonly state: ReadableCell<ClusterState>;
   readonly voters: () => readonly NodeId[];
   readonly grants: GrantedKeys;
@@ -46,14 +58,14 @@ type KeyDeskOptions = {
  */
 export class KeyDesk {
   readonly #options: KeyDeskOptions;
+  readonly #call: UnaryClient<Question, string | boolean>;
 
   constructor(options: KeyDeskOptions) {
     this.#options = options;
-    options.network.handle(protocol, async (from, body, { signal }) => {
-      const question = questionSchema.parse(codec.unpack(body));
-      const inTime = AbortSignal.any([signal, AbortSignal.timeout(answerMs)]);
-      await whenCell(options.state, ({ index }) => index >= question.index, { signal: inTime });
-      return codec.pack(this.#answer(from, question));
+    const { network, state } = options;
+    this.#call = serveUnary({ network, clock }, valueKeyProtocol, async (question, context) => {
+      await whenCell(state, ({ index }) => index >= question.index, context);
+      return this.#answer(context.from, question);
     });
   }
 
@@ -64,7 +76,7 @@ export class KeyDesk {
   async open(
     value: SealedName,
     { key, box }: Envelope,
-    wanted: Wanted & { readonly isSavedLater?: boolean },
+    wanted: Abortable & { readonly isSavedLater?: boolean },
   ): Promise<Uint8Array> {
     const { grants, ownSeed, state } = this.#options;
     const { index } = state.get();
@@ -95,7 +107,7 @@ export class KeyDesk {
   async holds(
     value: SealedName,
     { envelope, plain }: { readonly envelope: Envelope; readonly plain: Uint8Array },
-    wanted: Wanted,
+    wanted: Abortable,
   ): Promise<boolean> {
     const { grants, state } = this.#options;
     const { key } = envelope;
@@ -137,25 +149,22 @@ export class KeyDesk {
   }
 
   /** All voters at once: the first answer counts, and one that is gone delays nothing. */
-  async #ask(question: Question, { signal }: Wanted): Promise<unknown> {
+  async #ask(question: Question, { signal }: Abortable): Promise<unknown> {
     const { network, voters, clusterSeed, state } = this.#options;
     if (clusterSeed() !== undefined) return this.#answer(network.self, question);
     const { kind, name } = question.value;
-    const body = codec.pack({ ...question, value: { kind, name } });
-    const inTime = { signal: AbortSignal.any([signal, AbortSignal.timeout(answerMs)]) };
+    const request = { ...question, value: { kind, name } };
     const failures: string[] = [];
     const answers = voters()
       .filter((voter) => voter !== network.self)
       .map((voter) =>
-        network.request(voter, protocol, body, inTime).catch((error: unknown) => {
-          const isOld = error instanceof NetworkError && error.remoteCode === "not_served";
-          const why = isOld ? "It has to be upgraded." : messageOf(error);
-          failures.push(`${nodeName(state.get(), voter)}: ${why}`);
+        this.#call(voter, request, { signal }).catch((error: unknown) => {
+          failures.push(`${nodeName(state.get(), voter)}: ${messageOf(error)}`);
           throw error;
         }),
       );
     const answer = await Promise.any(answers).catch(() => signal.throwIfAborted());
-    if (answer !== undefined) return codec.unpack(answer);
+    if (answer !== undefined) return answer;
     const what = `No voter opens the ${valueKey(question.value)} for this machine.`;
     throw new SecretsError("no_quorum", [what, ...failures.sort(), "See: skein status"].join(" "));
   }

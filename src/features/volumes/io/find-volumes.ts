@@ -6,6 +6,7 @@ import {
   homesOfVolume,
   nodeName,
 } from "../../../model/state/index.ts";
+import { fanOut } from "../../../transport/index.ts";
 import type { VolumeLocks } from "./volume-locks.ts";
 import type { VolumeParts, Wanted } from "./volume-parts.ts";
 import type { VolumePeers } from "./volume-peers.ts";
@@ -37,19 +38,16 @@ export async function gatherVolumes(
   query: Query,
   wanted: Wanted,
 ): Promise<VolumeList> {
-  const unanswered: VolumeList["unanswered"] = [];
-  const lists = await Promise.all(
-    desk.state
-      .get()
-      .nodes.values()
-      .map((node) =>
-        volumesOn(desk, node, query, wanted).catch((error: unknown) => {
-          unanswered.push({ node: node.name, message: messageOf(error) });
-          return [];
-        }),
-      ),
+  const { results, failures } = await fanOut(
+    desk.state.get().nodes.values(),
+    (node, options) => volumesOn(desk, node, query, options),
+    { clock: desk.clock, signal: wanted.signal },
   );
-  const volumes = lists
+  const unanswered = [...failures].map(([node, error]) => ({
+    node: node.name,
+    message: messageOf(error),
+  }));
+  const volumes = [...results.values()]
     .flat()
     .sort((a, b) => compareText(a.name, b.name) || compareText(a.node, b.node));
   return { volumes, unanswered };

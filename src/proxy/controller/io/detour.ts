@@ -2,15 +2,21 @@ import { rm } from "node:fs/promises";
 import { connect, createServer, type Socket } from "node:net";
 import { type Logger, messageOf, type NodeId, nodeId } from "../../../lib/index.ts";
 import { listenPrivately } from "../../../lib/io/private-socket.ts";
-import type { PeerNetwork, PeerStream } from "../../../transport/index.ts";
+import { systemClock as clock } from "../../../lib/io/system.ts";
+import {
+  type DuplexProtocol,
+  openDuplex,
+  type PeerNetwork,
+  type PeerStream,
+  serveDuplex,
+} from "../../../transport/index.ts";
 
-const protocol = "/skein/detour/1";
+export const detourProtocol: DuplexProtocol = { id: "/skein/detour/1", openTimeoutMs: 3_000 };
 /** At a time, in each direction; what is over it is closed at once. */
 const maxDetours = 512;
 /** The line with the node's id, and how long it may take. */
 const maxLineBytes = 160;
 const lineMs = 2_000;
-const openMs = 3_000;
 
 type DetourOptions = {
   readonly network: PeerNetwork;
@@ -38,7 +44,7 @@ export async function startDetours(options: DetourOptions): Promise<AsyncDisposa
     socket.once("close", () => sockets.delete(socket));
   };
 
-  network.handleStream(protocol, async (_, stream) => {
+  serveDuplex({ network, clock }, detourProtocol, async (stream) => {
     if (sockets.size >= maxDetours) throw new Error("Too many detours end here.");
     const socket = connect({ ...edge, allowHalfOpen: true, noDelay: true });
     track(socket);
@@ -53,8 +59,8 @@ export async function startDetours(options: DetourOptions): Promise<AsyncDisposa
       return;
     }
     try {
-      const inTime = AbortSignal.any([signal, AbortSignal.timeout(openMs)]);
-      await join(socket, await network.openStream(node, protocol, { signal: inTime }), signal);
+      const stream = await openDuplex({ network, clock }, detourProtocol, node, { signal });
+      await join(socket, stream, signal);
     } catch (error) {
       logger.debug({ peer: node, error: messageOf(error) }, "no detour");
       socket.destroy();

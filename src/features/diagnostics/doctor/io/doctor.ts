@@ -1,6 +1,7 @@
 import { z } from "zod";
 import type { ContainerRuntime } from "../../../../agent/runtime/index.ts";
 import type { DoctorView } from "../../../../api/contract/index.ts";
+import { deadline } from "../../../../lib/async.ts";
 import {
   type Clock,
   messageOf,
@@ -18,14 +19,15 @@ import {
 } from "../../../../node/report/doctor-checks.ts";
 import { tlsFiles } from "../../../../node/start-proxy.ts";
 import { tlsIdentity } from "../../../../proxy/io/mesh/data-path.ts";
-import { PeerCodec, type PeerNetwork } from "../../../../transport/index.ts";
+import {
+  type PeerNetwork,
+  serveUnary,
+  type UnaryClient,
+  unaryProtocol,
+} from "../../../../transport/index.ts";
 import type { Credentials } from "../../../../transport/io/pki/credentials.ts";
 import { type Sight, sightSchema } from "../../network/io/on-site.ts";
 import { diagnose, type Examination, type ExaminedNode } from "./diagnose.ts";
-
-const examineProtocol = "/skein/doctor/1";
-const pingProtocol = "/skein/doctor-ping/1";
-const packr = new PeerCodec();
 
 /** One node examines no more links than this; more than so many nodes are sampled. */
 const maxLinks = 64;
@@ -72,7 +74,19 @@ const examinationSchema = z.object({
     .max(maxLinks),
 });
 
-const pongSchema = z.object({ nowMs: z.number() });
+export const examineProtocol = unaryProtocol<object, Examination>({
+  id: "/skein/doctor/1",
+  request: z.object({}),
+  response: examinationSchema,
+  timeoutMs: examineMs + pingMs,
+  handlerTimeoutMs: examineMs,
+});
+
+export const pingProtocol = unaryProtocol({
+  id: "/skein/doctor-ping/1",
+  request: z.undefined(),
+  response: z.object({ nowMs: z.number() }),
+});
 
 type DoctorOptions = {
   readonly self: NodeId;
@@ -94,16 +108,17 @@ type DoctorOptions = {
 /** Tests the links between nodes, and the nodes themselves; every node can be asked. */
 export class Doctor {
   readonly #options: DoctorOptions;
+  readonly #callExamine: UnaryClient<object, Examination>;
+  readonly #callPing: UnaryClient<undefined, { readonly nowMs: number }>;
   #underWay = 0;
 
   constructor(options: DoctorOptions) {
     this.#options = options;
-    const { network, clock } = options;
-    network.handle(pingProtocol, async () => packr.pack({ nowMs: clock.now() }));
-    network.handle(examineProtocol, async (_, __, { signal }) => {
-      const bounded = AbortSignal.any([signal, AbortSignal.timeout(examineMs)]);
-      return packr.pack(await this.#examine(bounded));
-    });
+    const { clock } = options;
+    this.#callPing = serveUnary(options, pingProtocol, async () => ({ nowMs: clock.now() }));
+    this.#callExamine = serveUnary(options, examineProtocol, (_, { signal }) =>
+      this.#examine(signal),
+    );
   }
 
   /** Asks every node to test itself and its links, and says what is wrong. */
@@ -116,14 +131,8 @@ export class Doctor {
   }
 
   async #ask(node: ClusterNode, signal: AbortSignal): Promise<ExaminedNode> {
-    const { self, network } = this.#options;
-    const bounded = AbortSignal.any([signal, AbortSignal.timeout(examineMs + pingMs)]);
     try {
-      if (node.id === self) return { node, result: await this.#examine(bounded) };
-      const body = await network.request(node.id, examineProtocol, packr.pack({}), {
-        signal: bounded,
-      });
-      return { node, result: examinationSchema.parse(packr.unpack(body)) };
+      return { node, result: await this.#callExamine(node.id, {}, { signal }) };
     } catch (error) {
       return { node, error: messageOf(error) };
     }
@@ -170,8 +179,8 @@ export class Doctor {
 
   async #examineEngine(signal: AbortSignal): Promise<Pick<Examination, "engine" | "engineError">> {
     try {
-      const bounded = AbortSignal.any([signal, AbortSignal.timeout(engineMs)]);
-      const { kind, version } = await this.#options.runtime.info({ signal: bounded });
+      using limit = deadline(this.#options.clock, { timeoutMs: engineMs, signal });
+      const { kind, version } = await this.#options.runtime.info(limit);
       return { engine: `${kind} ${version}`.trim(), engineError: null };
     } catch (error) {
       return { engine: "", engineError: messageOf(error).slice(0, 2_000) };
@@ -179,9 +188,9 @@ export class Doctor {
   }
 
   async #leftovers(signal: AbortSignal): Promise<readonly string[]> {
-    const bounded = AbortSignal.any([signal, AbortSignal.timeout(engineMs)]);
+    using limit = deadline(this.#options.clock, { timeoutMs: engineMs, signal });
     // That the engine does not answer is a finding of its own.
-    const names = await this.#options.runtime.leftovers?.({ signal: bounded }).catch(() => []);
+    const names = await this.#options.runtime.leftovers?.(limit).catch(() => []);
     return (names ?? []).slice(0, maxLeftovers).map((name) => name.slice(0, 256));
   }
 
@@ -213,15 +222,14 @@ export class Doctor {
     to: NodeId,
     signal: AbortSignal,
   ): Promise<{ readonly roundTripMs: number | null; readonly clockAheadMs: number | null }> {
-    const { network, clock } = this.#options;
-    const bounded = AbortSignal.any([signal, AbortSignal.timeout(pingMs)]);
+    const { clock } = this.#options;
+    using limit = deadline(clock, { timeoutMs: pingMs, signal });
     try {
-      await network.request(to, pingProtocol, new Uint8Array(), { signal: bounded });
+      await this.#callPing(to, undefined, limit);
       const sentMs = clock.now();
       const from = clock.monotonic();
-      const body = await network.request(to, pingProtocol, new Uint8Array(), { signal: bounded });
+      const { nowMs } = await this.#callPing(to, undefined, limit);
       const roundTripMs = clock.monotonic() - from;
-      const { nowMs } = pongSchema.parse(packr.unpack(body));
       return { roundTripMs, clockAheadMs: nowMs - (sentMs + roundTripMs / 2) };
     } catch {
       return { roundTripMs: null, clockAheadMs: null };
