@@ -26,19 +26,16 @@ import {
   templateOf,
 } from "../../model/state/index.ts";
 import {
-  NetworkError,
-  PeerCodec,
+  type CallContext,
+  NotServedError,
   type PeerNetwork,
-  type PeerStream,
+  type StreamClient,
+  serveStream,
+  streamProtocol,
 } from "../../transport/index.ts";
 import type { LogOptions } from "./log-handlers.ts";
 import { isSearch, searchLog } from "./log-search.ts";
 import { mergeStreams } from "./merge-streams.ts";
-
-const protocol = "/skein/logs/1";
-/** The same with `match` and `untilMs`: under a name of its own, which an older node refuses. */
-const searchProtocol = "/skein/log-search/1";
-const packr = new PeerCodec();
 
 const requestSchema = z.object({
   taskId: z.string().max(64).transform(taskId),
@@ -55,6 +52,14 @@ const lineSchema = z.object({
   timeMs: z.number(),
   text: z.string(),
 });
+
+export const logsProtocol = streamProtocol({
+  id: "/skein/logs/1",
+  request: requestSchema,
+  response: lineSchema,
+});
+/** The same with `match` and `untilMs`: under a name of its own, which an older node refuses. */
+export const logSearchProtocol = { ...logsProtocol, id: "/skein/log-search/1" };
 
 type LogRequest = z.infer<typeof requestSchema>;
 
@@ -74,12 +79,13 @@ const reopenMaxMs = 2_000;
 /** Reads what tasks print, wherever in the cluster they run. */
 export class TaskLogs {
   readonly #options: TaskLogsOptions;
+  readonly #read: StreamClient<LogRequest, LogLine>;
+  readonly #search: StreamClient<LogRequest, LogLine>;
 
   constructor(options: TaskLogsOptions) {
     this.#options = options;
-    for (const name of [protocol, searchProtocol]) {
-      options.network.handleStream(name, (_, stream) => this.#serve(stream));
-    }
+    this.#read = serveStream(options, logsProtocol, this.#serve.bind(this));
+    this.#search = serveStream(options, logSearchProtocol, this.#serve.bind(this));
   }
 
   /** The lines of all tasks that are wanted as they come; new tasks too, while following. */
@@ -159,9 +165,26 @@ export class TaskLogs {
   }
 
   /** The lines of the container that there is now. */
-  #once(task: Task, options: LogOptions): AsyncIterable<LogLine> {
-    if (task.nodeId === this.#options.self) return this.#local(task.id, options);
-    return isSearch(options) ? this.#remoteSearch(task, options) : this.#remote(task, options);
+  async *#once(task: Task, options: LogOptions): AsyncIterable<LogLine> {
+    const read = (wanted: LogOptions) => this.#read(task.nodeId, toRequest(task, wanted), wanted);
+    if (!isSearch(options)) return yield* read(options);
+    try {
+      yield* this.#search(task.nodeId, toRequest(task, options), options);
+    } catch (error) {
+      if (!(error instanceof NotServedError)) throw error;
+      // A node that is too old to search sends all lines, and they are searched here.
+      const { sinceMs, container, signal } = options;
+      yield* searchLog((reading) => read({ sinceMs, container, signal, ...reading }), options);
+    }
+  }
+
+  async *#serve(request: LogRequest, { from, signal }: CallContext): AsyncIterable<LogLine> {
+    try {
+      yield* this.#local(request.taskId, { ...request, signal });
+    } catch (error) {
+      // The protocol has no error frame, and a reset would discard the lines still in transit.
+      if (from === this.#options.self) throw error;
+    }
   }
 
   async *#local(id: TaskId, options: LogOptions): AsyncIterable<LogLine> {
@@ -197,61 +220,17 @@ export class TaskLogs {
       .filter(({ labels }) => wanted === undefined || labels[containerLabels.container] === wanted)
       .toSorted((a, b) => startsOf(b) - startsOf(a))[0];
   }
+}
 
-  /** A node that is too old to search sends all lines, and they are searched here. */
-  async *#remoteSearch(task: Task, options: LogOptions): AsyncIterable<LogLine> {
-    try {
-      yield* this.#remote(task, options);
-    } catch (error) {
-      if (!(error instanceof NetworkError && error.remoteCode === "not_served")) throw error;
-      const { sinceMs, container, signal } = options;
-      const all = { sinceMs, container, signal };
-      yield* searchLog((reading) => this.#remote(task, { ...all, ...reading }), options);
-    }
-  }
-
-  async *#remote(task: Task, options: LogOptions): AsyncIterable<LogLine> {
-    const { follow, tail, sinceMs, container, match, untilMs, signal } = options;
-    const spoken = isSearch(options) ? searchProtocol : protocol;
-    const stream = await this.#options.network.openStream(task.nodeId, spoken, { signal });
-    const abort = () => stream.abort(new Error("no longer wanted"));
-    signal.addEventListener("abort", abort, { once: true });
-    try {
-      const request: LogRequest = {
-        taskId: task.id,
-        follow,
-        ...(tail === undefined ? {} : { tail }),
-        ...(sinceMs === undefined ? {} : { sinceMs }),
-        ...(container === undefined ? {} : { container }),
-        ...(match === undefined ? {} : { match }),
-        ...(untilMs === undefined ? {} : { untilMs }),
-      };
-      await stream.send(packr.pack(request), { signal });
-      for await (const frame of stream.frames()) yield lineSchema.parse(packr.unpack(frame));
-    } finally {
-      signal.removeEventListener("abort", abort);
-      await stream.close().catch(() => undefined);
-    }
-  }
-
-  async #serve(stream: PeerStream): Promise<void> {
-    const gone = new AbortController();
-    const frames = stream.frames()[Symbol.asyncIterator]();
-    const first = await frames.next();
-    if (first.done === true) return;
-    const { taskId: id, ...wanted } = requestSchema.parse(packr.unpack(first.value));
-    // The asker sends nothing more: the next thing to come is its end.
-    const watching = frames.next().then(
-      () => gone.abort(),
-      () => gone.abort(),
-    );
-    try {
-      for await (const line of this.#local(id, { ...wanted, signal: gone.signal })) {
-        await stream.send(packr.pack(line), { signal: gone.signal });
-      }
-    } finally {
-      await stream.close().catch(() => undefined);
-      await watching;
-    }
-  }
+function toRequest(task: Task, options: LogOptions): LogRequest {
+  const { follow, tail, sinceMs, container, match, untilMs } = options;
+  return {
+    taskId: task.id,
+    follow,
+    ...(tail === undefined ? {} : { tail }),
+    ...(sinceMs === undefined ? {} : { sinceMs }),
+    ...(container === undefined ? {} : { container }),
+    ...(match === undefined ? {} : { match }),
+    ...(untilMs === undefined ? {} : { untilMs }),
+  };
 }

@@ -1,19 +1,24 @@
 import { z } from "zod";
-import { codeOf, type NodeId } from "../../lib/index.ts";
+import type { Abortable } from "../../lib/async.ts";
+import { codeOf, messageOf, type NodeId } from "../../lib/index.ts";
 import { type Bytes, type Piece, pieceSchema } from "../../lib/piece.ts";
-import { PeerCodec } from "../index.ts";
+import { serveUnary, type UnaryClient, unaryProtocol } from "../index.ts";
 import { serveChecks } from "./damage.ts";
 import { ContentError } from "./errors.ts";
-import { Fetcher, type FetcherOptions, type FetchOptions, failureText } from "./fetcher.ts";
+import { Fetcher, type FetcherOptions, type FetchOptions } from "./fetcher.ts";
 import { servePieces } from "./transfer.ts";
 
-/** Asks a member to fetch pieces from the asker; answered when it has them. */
-const takeProtocol = "/skein/content-take/1";
 const piecesPerRequest = 1_000;
-const takeSchema = z.object({ pieces: z.array(pieceSchema).max(piecesPerRequest) });
-const codec = new PeerCodec();
-/** A request may take 30 s, many files longer: the next one goes on where it has ended. */
-const turnMs = 25_000;
+
+/** Asks a member to fetch pieces from the asker; answered when it has them. */
+export const takeProtocol = unaryProtocol({
+  id: "/skein/content-take/1",
+  request: z.object({ pieces: z.array(pieceSchema).max(piecesPerRequest).readonly() }),
+  response: z.object({}),
+  // A request may take 30 s, many files longer: the next one goes on where it has ended.
+  timeoutMs: 25_000,
+});
+
 /** A line that takes less is given up. */
 const leastBytesPerTurn = 2 ** 20;
 
@@ -21,13 +26,13 @@ const fetchesAtOnce = 8;
 /** From an upload to the change that names it, and from a cut transfer to the next try. */
 export const unusedForMs = 3_600_000;
 
-type Wanted = { readonly signal: AbortSignal };
-type Roots = (wanted: Wanted) => Iterable<Piece> | Promise<Iterable<Piece>>;
+type Roots = (wanted: Abortable) => Iterable<Piece> | Promise<Iterable<Piece>>;
 
 /** The pieces of a cluster, as one machine sees them. Failures are {@link ContentError}s. */
 export class Content {
   readonly #options: FetcherOptions;
   readonly #fetcher: Fetcher;
+  readonly #take: UnaryClient<{ readonly pieces: readonly Piece[] }, unknown>;
   readonly #roots: Roots[] = [];
   readonly #holds = new Map<string, number>();
   /** Monotonic, ms. */
@@ -36,15 +41,15 @@ export class Content {
   constructor(options: FetcherOptions) {
     this.#options = options;
     this.#fetcher = new Fetcher(options);
-    const { store, network } = options;
+    const { store } = options;
     servePieces(
       (digest, offset) => (this.has(digest) ? store.readFrom(digest, offset) : undefined),
       options,
     );
-    serveChecks(store, network);
-    network.handle(takeProtocol, async (from, body, { signal }) => {
-      await this.fetchAll(takeSchema.parse(codec.unpack(body)).pieces, { from: [from], signal });
-      return codec.pack({});
+    serveChecks(store, options);
+    this.#take = serveUnary(options, takeProtocol, async ({ pieces }, { from, signal }) => {
+      await this.fetchAll(pieces, { from: [from], signal });
+      return {};
     });
   }
 
@@ -55,7 +60,7 @@ export class Content {
     return store.has(digest);
   }
 
-  async put(bytes: Bytes, options: Wanted & { readonly expected?: Piece }): Promise<Piece> {
+  async put(bytes: Bytes, options: Abortable & { readonly expected?: Piece }): Promise<Piece> {
     const piece = await this.#options.store.put(bytes, options);
     this.#usedAtMs.set(piece.digest, this.#options.clock.monotonic());
     return piece;
@@ -93,7 +98,7 @@ export class Content {
   }
 
   /** Resolves when they are as safe as what is agreed: on the disks of a majority of the voters. */
-  async spread(pieces: readonly Piece[], wanted: Wanted): Promise<void> {
+  async spread(pieces: readonly Piece[], wanted: Abortable): Promise<void> {
     await this.fetchAll(pieces, wanted);
     const voters = this.#options.voters();
     const majority = Math.floor(voters.length / 2) + 1;
@@ -111,8 +116,7 @@ export class Content {
       void this.#handTo(voter, pieces, wanted)
         .then(
           () => (copies += 1),
-          (error: unknown) =>
-            failures.push(`${this.#options.nameOf(voter)}: ${failureText(error)}`),
+          (error: unknown) => failures.push(`${this.#options.nameOf(voter)}: ${messageOf(error)}`),
         )
         .then(count);
     }
@@ -140,7 +144,7 @@ export class Content {
     this.#roots.push(roots);
   }
 
-  async kept(wanted: Wanted): Promise<ReadonlyMap<string, Piece>> {
+  async kept(wanted: Abortable): Promise<ReadonlyMap<string, Piece>> {
     const kept = new Map<string, Piece>();
     for (const roots of this.#roots) {
       for (const { digest, size } of await roots(wanted)) kept.set(digest, { digest, size });
@@ -166,19 +170,18 @@ export class Content {
     for (const [digest, atMs] of this.#usedAtMs) if (isOld(atMs)) this.#usedAtMs.delete(digest);
   }
 
-  async #handTo(node: NodeId, pieces: readonly Piece[], wanted: Wanted): Promise<void> {
+  async #handTo(node: NodeId, pieces: readonly Piece[], wanted: Abortable): Promise<void> {
     if (node === this.#options.network.self) return;
     for (let first = 0; first < pieces.length; first += piecesPerRequest) {
       await this.#askToTake(node, pieces.slice(first, first + piecesPerRequest), wanted);
     }
   }
 
-  async #askToTake(node: NodeId, pieces: readonly Piece[], wanted: Wanted): Promise<void> {
+  async #askToTake(node: NodeId, pieces: readonly Piece[], wanted: Abortable): Promise<void> {
     const bytes = pieces.reduce((sum, { size }) => sum + size, 0);
     for (let turnsLeft = Math.ceil(bytes / leastBytesPerTurn); ; turnsLeft -= 1) {
-      const signal = AbortSignal.any([wanted.signal, AbortSignal.timeout(turnMs)]);
       try {
-        await this.#options.network.request(node, takeProtocol, codec.pack({ pieces }), { signal });
+        await this.#take(node, { pieces }, wanted);
         return;
       } catch (error) {
         if (turnsLeft === 0 || wanted.signal.aborted || codeOf(error) !== "timed_out") throw error;

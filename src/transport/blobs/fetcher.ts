@@ -107,7 +107,7 @@ export class Fetcher {
           search.holders.delete(node);
           await askToCheck(node, search.piece.digest, { ...this.#options, signal: search.signal });
         } else if (!(error instanceof NetworkError)) throw error;
-        failures.set(node, failureText(error));
+        failures.set(node, messageOf(error));
       }
     }
     return failures;
@@ -141,9 +141,4 @@ export class Fetcher {
       await store.resume(piece, rest, { signal });
     });
   }
-}
-
-export function failureText(error: unknown): string {
-  const isOld = error instanceof NetworkError && error.remoteCode === "not_served";
-  return isOld ? "It is starting, or has to be upgraded." : messageOf(error);
 }

@@ -1,22 +1,25 @@
 import { z } from "zod";
+import type { Abortable } from "../../lib/async.ts";
 import type { Clock, NodeId } from "../../lib/index.ts";
 import { type Bytes, digestSchema, type Piece } from "../../lib/piece.ts";
-import { NetworkError, PeerCodec, type PeerNetwork, type PeerStream } from "../index.ts";
+import { NetworkError, openDuplex, type PeerStream, type RpcHost, serveDuplex } from "../index.ts";
+import { decodeMessage, encodeMessage } from "../rpc.ts";
 import { askToCheck } from "./damage.ts";
 import { ContentError } from "./errors.ts";
 import { Pace, type Portion } from "./pace.ts";
 
 /** One piece a stream: the question, whether it is there, then its bytes, each frame for a receipt. */
-const protocol = "/skein/content/1";
-const questionSchema = z.object({ digest: digestSchema, offset: z.int().nonnegative() });
-const answerSchema = z.object({ isThere: z.boolean() });
-const codec = new PeerCodec();
+export const transferProtocol = {
+  id: "/skein/content/1",
+  request: z.object({ digest: digestSchema, offset: z.int().nonnegative() }),
+  response: z.object({ isThere: z.boolean() }),
+};
 const receipt = new Uint8Array(1);
 
 /** A line that was cut looks open for minutes. */
 const silenceMs = 15_000;
 
-type Line = { readonly network: PeerNetwork; readonly clock: Clock; readonly signal: AbortSignal };
+type Line = RpcHost & Abortable;
 
 /** Hands pieces to members that ask. `open` gives undefined for one that is not here. */
 export function servePieces(
@@ -24,14 +27,14 @@ export function servePieces(
   line: Line,
 ): void {
   const paces = new Map<NodeId, { readonly pace: Pace; streams: number }>();
-  line.network.handleStream(protocol, async (to, stream) => {
+  serveDuplex(line, transferProtocol, async (stream, to) => {
     using ending = new DisposableStack();
     const watch = ending.use(new SilenceWatch(line));
     watch.guard(stream);
     const frames = stream.frames()[Symbol.asyncIterator]();
-    const { digest, offset } = questionSchema.parse(codec.unpack((await frames.next()).value));
+    const { digest, offset } = decodeMessage(transferProtocol.request, (await frames.next()).value);
     const chunks = open(digest, offset);
-    await stream.send(codec.pack({ isThere: chunks !== undefined }), watch);
+    await stream.send(encodeMessage({ isThere: chunks !== undefined }), watch);
 
     const shared = paces.getOrInsertComputed(to, () => ({
       pace: new Pace(line.clock),
@@ -89,14 +92,14 @@ export async function* restFrom(
   line: Line,
 ): AsyncIterable<Uint8Array> {
   using watch = new SilenceWatch(line);
-  const stream = await line.network.openStream(node, protocol, watch);
+  const stream = await openDuplex(line, transferProtocol, node, watch);
   watch.guard(stream);
-  await stream.send(codec.pack({ digest, offset }), watch);
+  await stream.send(encodeMessage({ digest, offset }), watch);
   let isThere: boolean | undefined;
   let left = size - offset;
   for await (const frame of stream.frames()) {
     watch.moved();
-    if (isThere === undefined) ({ isThere } = answerSchema.parse(codec.unpack(frame)));
+    if (isThere === undefined) ({ isThere } = decodeMessage(transferProtocol.response, frame));
     else {
       left -= frame.byteLength;
       await stream.send(receipt, watch);

@@ -4,6 +4,7 @@ import { Gatherer } from "../../../src/features/metrics/io/gatherer.ts";
 import { Recorder } from "../../../src/features/metrics/io/recorder.ts";
 import { answer } from "../../../src/features/metrics/io/shares.ts";
 import { TrafficLedger } from "../../../src/features/metrics/io/traffic-ledger.ts";
+import type { UsageRequest } from "../../../src/features/metrics/io/usage-protocol.ts";
 import {
   Cell,
   type Clock,
@@ -103,7 +104,7 @@ export class Fleet {
       machine.recorder.run({ signal }).catch(() => undefined);
       this.#machines.set(nodeId(name), machine);
     }
-    const ask = async (node: NodeId, question: Uint8Array, wanted: { signal: AbortSignal }) => {
+    const ask = async (node: NodeId, question: UsageRequest, wanted: { signal: AbortSignal }) => {
       const machine = this.machine(node);
       machine.asked += 1;
       if (machine.answers === "not known") throw new Error("not_served");

@@ -10,6 +10,7 @@ import {
   consoleTiming,
 } from "../../../api/contract/console/index.ts";
 import { ApiError } from "../../../api/contract/index.ts";
+import { deadline, onAbort, withTimeout } from "../../../lib/async.ts";
 import {
   type Clock,
   codeOf,
@@ -18,18 +19,29 @@ import {
   type NodeId,
   type ReadableCell,
 } from "../../../lib/index.ts";
+import { timeoutSignal } from "../../../lib/io/system.ts";
 import { type ClusterState, nodeName, type Task, taskName } from "../../../model/state/index.ts";
-import { NetworkError, type PeerNetwork, type PeerStream } from "../../../transport/index.ts";
+import {
+  type DuplexProtocol,
+  describeFailure,
+  NotServedError,
+  openDuplex,
+  type PeerNetwork,
+  type PeerStream,
+  serveDuplex,
+} from "../../../transport/index.ts";
 import { containersOf, openOwnConsole, StartError } from "./own-consoles.ts";
 
+const version1: DuplexProtocol = { id: "/skein/console/1" };
+const version2: DuplexProtocol = { id: "/skein/console/2" };
 /** A node that is too old for a kind of request refuses its protocol. */
-const protocols: Readonly<Record<ConsoleRequest["kind"], string>> = {
-  exec: "/skein/console/1",
-  attach: "/skein/console/1",
-  stat: "/skein/console/2",
-  download: "/skein/console/2",
-  upload: "/skein/console/2",
-  connect: "/skein/console/2",
+export const consoleProtocols: Readonly<Record<ConsoleRequest["kind"], DuplexProtocol>> = {
+  exec: version1,
+  attach: version1,
+  stat: version2,
+  download: version2,
+  upload: version2,
+  connect: version2,
 };
 /** Commands with consoles that run on this node at a time. */
 const maxServed = 64;
@@ -61,8 +73,8 @@ export class Consoles {
 
   constructor(options: ConsolesOptions) {
     this.#options = options;
-    for (const protocol of new Set(Object.values(protocols))) {
-      options.network.handleStream(protocol, (_, stream) => this.#answer(stream));
+    for (const protocol of [version1, version2]) {
+      serveDuplex(options, protocol, (stream) => this.#answer(stream));
     }
   }
 
@@ -79,7 +91,7 @@ export class Consoles {
     } catch (error) {
       // What was ended on purpose says why, and not what broke because of it.
       const why = signal.reason instanceof ApiError ? signal.reason : error;
-      const inTime = { signal: AbortSignal.timeout(farewellMs) };
+      const inTime = { signal: timeoutSignal(farewellMs) };
       await client.send(endOfFailure(why), inTime).catch(() => undefined);
     }
     await client.close();
@@ -88,16 +100,16 @@ export class Consoles {
   async #answer(stream: PeerStream): Promise<void> {
     const { clock, timing = consoleTiming } = this.#options;
     const client = new ConsoleLink(stream, clock, timing);
-    const over = new AbortController();
-    const late = () => client.abort(new Error("no request came"));
-    clock.sleep(requestMs, { signal: over.signal }).then(late, () => undefined);
-    const first = await client.next().finally(() => over.abort());
+    const { signal } = new AbortController();
+    const first = await withTimeout(clock, { timeoutMs: requestMs, signal }, async (late) => {
+      using _abort = onAbort(late, () => client.abort(new Error("no request came")));
+      return await client.next();
+    });
     if (first?.kind !== "request") {
       client.abort(new Error("a console begins with a request"));
       return;
     }
     // Handed on already: a node that does not have the task must not hand it on once more.
-    const { signal } = new AbortController();
     try {
       await this.#serve(first.request, client, signal);
     } catch (error) {
@@ -174,20 +186,20 @@ export class Consoles {
     client: ConsolePort,
     signal: AbortSignal,
   ): Promise<void> {
-    const { network, state, clock, timing = consoleTiming } = this.#options;
+    const { state, clock, timing = consoleTiming } = this.#options;
     if (this.#relayed >= maxRelayed) {
       throw new ApiError("busy", `${this.#ownName()} carries ${this.#relayed} consoles already.`);
     }
     this.#relayed += 1;
     const name = nodeName(state.get(), nodeId);
     let peer: ConsoleLink | undefined;
-    const end = () => peer?.abort(new Error("this node is stopping"));
-    signal.addEventListener("abort", end, { once: true });
+    using _stop = onAbort(signal, () => peer?.abort(new Error("this node is stopping")));
     try {
-      const inTime = AbortSignal.any([signal, AbortSignal.timeout(openStreamMs)]);
-      const stream = await network.openStream(nodeId, protocols[request.kind], { signal: inTime });
+      using opening = deadline(clock, { timeoutMs: openStreamMs, signal });
+      const protocol = consoleProtocols[request.kind];
+      const stream = await openDuplex(this.#options, protocol, nodeId, opening);
       peer = new ConsoleLink(stream, clock, timing);
-      await peer.send({ kind: "request", request }, { signal: inTime });
+      await peer.send({ kind: "request", request }, opening);
       // A client that has gone ends the other half, too.
       const gone = (error?: unknown) =>
         peer?.abort(new Error(error === undefined ? "the client is gone" : messageOf(error)));
@@ -195,8 +207,8 @@ export class Consoles {
       const last = await carry(peer, client, signal);
       if (!isEnd(last)) throw new Error("it ended without a word");
     } catch (error) {
-      if (error instanceof NetworkError && error.remoteCode === "not_served") {
-        const message = `Node ${name} is starting, or is too old for this and has to be upgraded. See: skein node ls`;
+      if (error instanceof NotServedError) {
+        const message = `${describeFailure(error, `Node ${name}`)} See: skein node ls`;
         throw new ApiError("unreachable", message, { cause: error });
       }
       const why = messageOf(error).replaceAll(nodeId, name).replace(/\.$/, "");
@@ -207,7 +219,6 @@ export class Consoles {
     } finally {
       this.#relayed -= 1;
       await peer?.close().catch(() => undefined);
-      signal.removeEventListener("abort", end);
     }
   }
 

@@ -1,27 +1,21 @@
-import type {
-  CheckedDelivery,
-  DeliveriesView,
-  Handlers,
-  Obstacles,
-} from "../../../api/contract/index.ts";
-import {
-  type DeliveryCheck,
-  deliveryCheckSchema,
-  obstaclesSchema,
-} from "../../../api/contract/storage/file-sync.ts";
+import type { DeliveriesView, Handlers, Obstacles } from "../../../api/contract/index.ts";
+import { deliveryCheckSchema, obstaclesSchema } from "../../../api/contract/storage/file-sync.ts";
 import { messageOf, type NodeId, type ReadableCell } from "../../../lib/index.ts";
+import { systemClock as clock } from "../../../lib/io/system.ts";
 import { mountsOf } from "../../../model/spec/index.ts";
 import { type ClusterState, templateOf } from "../../../model/state/index.ts";
-import { PeerCodec, type PeerNetwork } from "../../../transport/index.ts";
+import { fanOut, type PeerNetwork, serveUnary, unaryProtocol } from "../../../transport/index.ts";
 import { type Depot, nothingUndelivered } from "./depot.ts";
 
-const checkProtocol = "/skein/delivery-check/1";
-const codec = new PeerCodec();
-/** A node may have to read as much as a delivery holds. */
-const checkMs = 60_000;
-const maxNamedPaths = 20;
+export const deliveryCheckProtocol = unaryProtocol({
+  id: "/skein/delivery-check/1",
+  request: deliveryCheckSchema,
+  response: obstaclesSchema,
+  // A node may have to read as much as a delivery holds.
+  timeoutMs: 60_000,
+});
 
-type Wanted = { readonly signal: AbortSignal };
+const maxNamedPaths = 20;
 
 /** What `up` asks before it submits. Without a depot this node has no volumes, and asks others. */
 export function deliveryHandlers(parts: {
@@ -31,36 +25,29 @@ export function deliveryHandlers(parts: {
   readonly living: () => readonly NodeId[];
 }): Pick<Handlers, "listDeliveries" | "checkDelivery"> {
   const { depot, state, network, living } = parts;
-  async function checkHere(check: DeliveryCheck, wanted: Wanted): Promise<Obstacles> {
+  const checkOn = serveUnary({ network, clock }, deliveryCheckProtocol, async (check, wanted) => {
     const { conflicts, stuck } = (await depot?.check(check, wanted)) ?? nothingUndelivered;
     return { conflicts: someOf(conflicts), stuck: someOf(stuck) };
-  }
-  async function checkOn(node: NodeId, check: DeliveryCheck, wanted: Wanted): Promise<Obstacles> {
-    const signal = AbortSignal.any([wanted.signal, AbortSignal.timeout(checkMs)]);
-    if (node === network.self) return await checkHere(check, { signal });
-    if (!living().includes(node)) throw new Error("It is down.");
-    const body = await network.request(node, checkProtocol, codec.pack(check), { signal });
-    return obstaclesSchema.parse(codec.unpack(body));
-  }
-  network.handle(checkProtocol, async (_, body, wanted) =>
-    codec.pack(await checkHere(deliveryCheckSchema.parse(codec.unpack(body)), wanted)),
-  );
+  });
   return {
     listDeliveries: async ({ params }) => deliveriesOf(state.get(), params.namespace),
     checkDelivery: async ({ body, signal }) => {
       const holders = holdersOf(state.get(), body.volume);
-      const checked: CheckedDelivery = { answers: [], silent: [] };
-      const ask = async (id: NodeId) => {
-        const node = nameOf(state.get(), id);
-        try {
-          checked.answers.push({ node, ...(await checkOn(id, body, { signal })) });
-        } catch (error) {
-          if (holders.has(id)) checked.silent.push({ node, reason: messageOf(error) });
-        }
+      const { results, failures } = await fanOut(
+        // What a removed service has left may lie anywhere.
+        holders.size > 0 ? holders : living(),
+        async (node, options) => {
+          if (node !== network.self && !living().includes(node)) throw new Error("It is down.");
+          return await checkOn(node, body, options);
+        },
+        { clock, signal },
+      );
+      return {
+        answers: [...results].map(([id, found]) => ({ node: nameOf(state.get(), id), ...found })),
+        silent: [...failures]
+          .filter(([id]) => holders.has(id))
+          .map(([id, error]) => ({ node: nameOf(state.get(), id), reason: messageOf(error) })),
       };
-      // What a removed service has left may lie anywhere.
-      await Promise.all([...(holders.size > 0 ? holders : living())].map(ask));
-      return checked;
     },
   };
 }

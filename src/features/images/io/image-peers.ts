@@ -1,14 +1,22 @@
 import { z } from "zod";
 import { imageCopySchema, imageTransferSchema } from "../../../api/contract/storage/images.ts";
+import type { Abortable } from "../../../lib/async.ts";
 import { CodedError, messageOf, type NodeId, type ReadableCell } from "../../../lib/index.ts";
-import { timeoutSignal } from "../../../lib/io/system.ts";
+import { systemClock as clock } from "../../../lib/io/system.ts";
 import { fingerprintIn } from "../../../model/spec/index.ts";
 import { parcelSchema } from "../../../model/spec/parcel.ts";
 import type { ClusterState, Observations } from "../../../model/state/index.ts";
-import { NetworkError, PeerCodec, type PeerNetwork } from "../../../transport/index.ts";
-
-const protocol = "/skein/images/1";
-const codec = new PeerCodec();
+import {
+  describeFailure,
+  fanOut,
+  NetworkError,
+  NotServedError,
+  type PeerNetwork,
+  serveUnary,
+  type UnaryClient,
+  unaryClient,
+  unaryProtocol,
+} from "../../../transport/index.ts";
 
 /** A request may take 30 s, an image longer: after this the answer is to ask again. */
 const turnMs = 20_000;
@@ -41,15 +49,22 @@ const answers = {
 
 const questionSchema = z.object({
   kind: z.object(answers).keyof(),
-  image: z.string().max(1_024).default(""),
+  image: z.string().max(1_024).optional(),
 });
 const replySchema = z.object({ isDone: z.boolean(), answer: z.unknown().optional() });
 
-type Wanted = { readonly signal: AbortSignal };
+/** A long poll: the caller repeats its request until the response says `isDone`. */
+export const imagesProtocol = unaryProtocol({
+  id: "/skein/images/1",
+  request: questionSchema,
+  response: replySchema,
+  handlerTimeoutMs: turnMs,
+});
+
 type Kind = keyof typeof answers;
 type Answer<K extends Kind> = z.infer<(typeof answers)[K]>;
 type Question<K extends Kind> = { readonly kind: K; readonly image?: string };
-type Answerers = { readonly [K in Kind]: (image: string, wanted: Wanted) => Promise<Answer<K>> };
+type Answerers = { readonly [K in Kind]: (image: string, wanted: Abortable) => Promise<Answer<K>> };
 
 export type Machine = { readonly id: NodeId; readonly name: string; readonly platform: string };
 export type Holder = z.infer<typeof copySchema> & { readonly machine: Machine };
@@ -63,22 +78,22 @@ type Options = {
 /** The machines that have images, this one among them. */
 export class ImagePeers {
   readonly #options: Options;
-  #answerers: Answerers | undefined;
+  #call: UnaryClient<Question<Kind>, z.infer<typeof replySchema>>;
 
   constructor(options: Options) {
     this.#options = options;
+    this.#call = unaryClient({ network: options.network, clock }, imagesProtocol);
   }
 
   serve(answerers: Answerers): void {
-    this.#answerers = answerers;
-    this.#options.network.handle(protocol, async (_from, body, { signal }) => {
-      const { kind, image } = questionSchema.parse(codec.unpack(body));
-      const turn = timeoutSignal(turnMs);
+    const { network } = this.#options;
+    this.#call = serveUnary({ network, clock }, imagesProtocol, async (request, context) => {
+      const { kind, image = "" } = request;
+      const { from, signal } = context;
       try {
-        const answer = await answerers[kind](image, { signal: AbortSignal.any([signal, turn]) });
-        return codec.pack({ isDone: true, answer });
+        return { isDone: true, answer: await answerers[kind](image, { signal }) };
       } catch (error) {
-        if (turn.aborted) return codec.pack({ isDone: false });
+        if (from !== network.self && signal.aborted) return { isDone: false };
         throw error;
       }
     });
@@ -109,61 +124,54 @@ export class ImagePeers {
   async ask<K extends Kind>(
     { id, name }: Machine,
     question: Question<K>,
-    wanted: Wanted,
+    wanted: Abortable,
   ): Promise<Answer<K>> {
-    const { network } = this.#options;
-    if (id === network.self && this.#answerers !== undefined) {
-      return await this.#answerers[question.kind](question.image ?? "", wanted);
-    }
     try {
       for (;;) {
-        const reply = await network.request(id, protocol, codec.pack(question), wanted);
-        const { isDone, answer } = replySchema.parse(codec.unpack(reply));
+        const { isDone, answer } = await this.#call(id, question, { signal: wanted.signal });
         if (isDone) return answers[question.kind].parse(answer) as Answer<K>;
       }
     } catch (cause) {
-      if (!(cause instanceof NetworkError)) throw cause;
-      if (cause.code !== "refused")
-        throw new CodedError("unreachable", `${name} does not answer.`, { cause });
-      if (cause.remoteCode !== "not_served") throw cause;
-      throw new CodedError("conflict", `${name} is starting, or has to be upgraded.`, { cause });
+      const message = describeFailure(cause, name);
+      if (cause instanceof NotServedError) throw new CodedError("conflict", message, { cause });
+      if (!(cause instanceof NetworkError) || cause.code === "refused") throw cause;
+      throw new CodedError("unreachable", message, { cause });
     }
   }
 
   /** Some at a time; one that fails or takes too long is named. */
   async each<Result>(
     machines: readonly Machine[],
-    work: (machine: Machine, wanted: Wanted) => Promise<Result>,
-    { signal, withinMs }: Wanted & { readonly withinMs: number },
+    work: (machine: Machine, wanted: Abortable) => Promise<Result>,
+    { signal, withinMs }: Abortable & { readonly withinMs: number },
   ): Promise<{
     readonly results: Result[];
     readonly failures: { node: string; message: string }[];
   }> {
-    const results = new Map<Machine, [Result]>();
-    const failures: { node: string; message: string }[] = [];
-    const queue = machines.values();
-    const worker = async () => {
-      for (const machine of queue) {
-        if (signal.aborted) return;
-        await work(machine, { signal: AbortSignal.any([signal, timeoutSignal(withinMs)]) }).then(
-          (result) => results.set(machine, [result]),
-          (error: unknown) => failures.push({ node: machine.name, message: messageOf(error) }),
-        );
-      }
+    const { results, failures } = await fanOut(machines, work, {
+      clock,
+      signal,
+      timeoutMs: withinMs,
+      concurrency: asksAtOnce,
+    });
+    return {
+      results: [...results.values()],
+      failures: [...failures].map(([{ name }, error]) => ({
+        node: name,
+        message: messageOf(error),
+      })),
     };
-    await Promise.all(Array.from({ length: asksAtOnce }, worker));
-    return { results: machines.flatMap((machine) => results.get(machine) ?? []), failures };
   }
 
   /** The other machines that have an image, the newest copy first; with why some did not say. */
   async holders(
     image: string,
-    wanted: Wanted,
+    wanted: Abortable,
   ): Promise<{ readonly holders: readonly Holder[]; readonly silent: string }> {
     const others = this.machines().filter(({ id }) => id !== this.#options.network.self);
     const enough = new AbortController();
     let timer: NodeJS.Timeout | undefined;
-    const find = async (machine: Machine, limited: Wanted) => {
+    const find = async (machine: Machine, limited: Abortable) => {
       const copy = await this.ask(machine, { kind: "find", image }, limited);
       if (copy === null) return [];
       timer ??= setTimeout(() => enough.abort(), searchMs);

@@ -1,7 +1,10 @@
+import { type Abortable, deadline } from "../../../lib/async.ts";
 import { type Clock, type NodeId, raceAbort } from "../../../lib/index.ts";
 import { Slots } from "../../../lib/slots.ts";
+import { fanOut, type UnaryClient } from "../../../transport/index.ts";
 import { type Present, sampledStep } from "./recorder.ts";
-import { type Past, packQuestion, type Question, readPast, readPresent } from "./shares.ts";
+import { type Past, readPast, readPresent } from "./shares.ts";
+import type { UsageRequest } from "./usage-protocol.ts";
 
 /** For all machines together. Who has not answered by then is told of as unreachable. */
 const deadlineMs = 2_500;
@@ -13,10 +16,8 @@ const freshMs = { present: 2_000, past: 5_000 };
 /** Of more different questions at once, the oldest answers are forgotten early. */
 const maxKept = 32;
 
-type Cancellable = { readonly signal: AbortSignal };
-
 type GathererOptions = {
-  readonly ask: (node: NodeId, question: Uint8Array, options: Cancellable) => Promise<Uint8Array>;
+  readonly ask: UnaryClient<UsageRequest, unknown>;
   readonly clock: Clock;
   /** The daemon's end. */
   readonly signal: AbortSignal;
@@ -42,7 +43,7 @@ export class Gatherer {
     this.#options = options;
   }
 
-  present(nodes: readonly NodeId[], options: Cancellable): Promise<Gathered<Present>> {
+  present(nodes: readonly NodeId[], options: Abortable): Promise<Gathered<Present>> {
     const question = { kind: "present" } as const;
     return this.#shared(this.#kept.present, { nodes, question, read: readPresent }, options);
   }
@@ -50,7 +51,7 @@ export class Gatherer {
   past(
     nodes: readonly NodeId[],
     of: { readonly object: string; readonly namespace?: string | undefined },
-    options: Cancellable,
+    options: Abortable,
   ): Promise<Gathered<Past>> {
     const question = { kind: "past", ...of } as const;
     return this.#shared(this.#kept.past, { nodes, question, read: readPast }, options);
@@ -60,7 +61,7 @@ export class Gatherer {
   #shared<Share>(
     kept: Map<string, Promise<Gathered<Share>>>,
     inquiry: Inquiry<Share>,
-    { signal }: Cancellable,
+    { signal }: Abortable,
   ): Promise<Gathered<Share>> {
     // What was gathered before the machines measured anew serves nobody after it.
     const step = sampledStep(this.#options.clock.now());
@@ -84,31 +85,20 @@ export class Gatherer {
   async #gather<Share>({ nodes, question, read }: Inquiry<Share>): Promise<Gathered<Share>> {
     const { ask, clock } = this.#options;
     const atMs = clock.now();
-    const bytes = packQuestion(question);
-    const shares = new Map<NodeId, Share>();
-    using all = this.#deadline(deadlineMs, this.#options.signal);
-    await Promise.allSettled(
-      nodes.map(async (node) => {
-        using _place = await this.#slots.take(all);
-        using own = this.#deadline(answerMs, all.signal);
-        shares.set(node, read(await ask(node, bytes, own)));
-      }),
-    );
-    return { atMs, shares };
-  }
-
-  #deadline(ms: number, outer: AbortSignal): Cancellable & Disposable {
-    const over = new AbortController();
-    const end = () => over.abort();
-    const done = new AbortController();
-    outer.addEventListener("abort", end, { signal: done.signal });
-    this.#options.clock.sleep(ms, done).then(end, () => undefined);
-    return { signal: over.signal, [Symbol.dispose]: () => done.abort(null) };
+    using all = deadline(clock, { timeoutMs: deadlineMs, signal: this.#options.signal });
+    const shareOf = async (node: NodeId, { signal }: Abortable) => {
+      // The limit is shared by all gatherings, so it cannot be the fan-out's own.
+      using _slot = await this.#slots.take({ signal });
+      using limit = deadline(clock, { timeoutMs: answerMs, signal });
+      return read(await ask(node, question, limit));
+    };
+    const { results } = await fanOut(nodes, shareOf, { clock, signal: all.signal });
+    return { atMs, shares: results };
   }
 }
 
 type Inquiry<Share> = {
   readonly nodes: readonly NodeId[];
-  readonly question: Question;
-  readonly read: (bytes: Uint8Array) => Share;
+  readonly question: UsageRequest;
+  readonly read: (response: unknown) => Share;
 };

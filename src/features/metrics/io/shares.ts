@@ -7,24 +7,14 @@ import {
   type Subject,
   trafficWidth,
 } from "../../../lib/stats/index.ts";
-import { PeerCodec } from "../../../transport/index.ts";
 import type { Present, Recorder } from "./recorder.ts";
+import { text, type UsageRequest } from "./usage-protocol.ts";
 
 /** What machines ask each other about their figures, and answer. Rows travel as 32-bit floats. */
 
 /** With so many an answer stays below the most that one may carry. */
 const maxTasks = 5_000;
 const maxRoutes = 2_000;
-
-const codec = new PeerCodec();
-const text = z.string().max(2_000);
-
-const questionSchema = z.discriminatedUnion("kind", [
-  z.object({ kind: z.literal("present") }),
-  z.object({ kind: z.literal("past"), object: text, namespace: text.optional() }),
-]);
-
-export type Question = z.infer<typeof questionSchema>;
 
 const row = z
   .instanceof(Uint8Array)
@@ -57,18 +47,13 @@ export type Past = {
   readonly points: readonly Point[];
 };
 
-export function packQuestion(question: Question): Uint8Array {
-  return codec.pack(question);
-}
-
 export function answer(
-  bytes: Uint8Array,
+  question: UsageRequest,
   { recorder, monotonicMs }: { readonly recorder: Recorder; readonly monotonicMs: number },
-): Uint8Array {
-  const question = questionSchema.parse(codec.unpack(bytes));
+): unknown {
   if (question.kind === "past") {
     const { history } = recorder;
-    return codec.pack({
+    return {
       ageMs: monotonicMs - history.newestAtMs,
       points: history
         .select(selectionOf(question))
@@ -76,23 +61,23 @@ export function answer(
           usage ? bytesOf(usage) : null,
           traffic ? trimmed(traffic) : null,
         ]),
-    });
+    };
   }
   const { machine, tasks, routes } = recorder.present();
-  return codec.pack({
+  return {
     machine: bytesOf(machine),
     tasks: [...tasks].slice(0, maxTasks).map(([task, usage]) => [task, bytesOf(usage)]),
     routes: routes?.slice(0, maxRoutes).map((route) => ({ ...route, row: trimmed(route.row) })),
-  });
+  };
 }
 
-export function readPresent(bytes: Uint8Array): Present {
-  const { machine, tasks, routes } = presentSchema.parse(codec.unpack(bytes));
+export function readPresent(response: unknown): Present {
+  const { machine, tasks, routes } = presentSchema.parse(response);
   return { machine, tasks: new Map(tasks), routes };
 }
 
-export function readPast(bytes: Uint8Array): Past {
-  const { ageMs, points } = pastSchema.parse(codec.unpack(bytes));
+export function readPast(response: unknown): Past {
+  const { ageMs, points } = pastSchema.parse(response);
   return {
     ageMs,
     points: points.map(([usage, traffic]) => ({
@@ -108,7 +93,7 @@ export function splitObject(object: string): { readonly kind: string; readonly n
   return { kind: object.slice(0, slash), name: object.slice(slash + 1) };
 }
 
-function selectionOf({ object, namespace }: Extract<Question, { kind: "past" }>): Selection {
+function selectionOf({ object, namespace }: Extract<UsageRequest, { kind: "past" }>): Selection {
   const { kind, name } = splitObject(object);
   const namespaceOf = (key: ServiceKey) => splitServiceKey(key).namespace;
   const those = (isWanted: (subject: Subject) => boolean) => (subject: Subject) =>

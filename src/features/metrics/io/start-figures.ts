@@ -13,10 +13,10 @@ import type { MachineUsage } from "../../../model/state/index.ts";
 import type { NodeContext } from "../../../node/context.ts";
 import { type MachineMeter, machineMeter } from "../../../node/report/machine-usage.ts";
 import { countedRoutesOf } from "../../../proxy/index.ts";
+import { serveUnary } from "../../../transport/index.ts";
 import { Recorder } from "./recorder.ts";
 import { TrafficLedger } from "./traffic-ledger.ts";
-
-const protocol = "/skein/usage/1";
+import { usageProtocol } from "./usage-protocol.ts";
 
 /** The counters as they stand. */
 export type Readings = {
@@ -60,21 +60,15 @@ export function startFigures(context: NodeContext, agent: Agent): Measuring {
   // Ends with the signal's reason, which is no news.
   recorder.run({ signal }).catch(() => undefined);
 
-  const tell = async (question: Uint8Array) => {
+  const ask = serveUnary({ network, clock }, usageProtocol, async (question) => {
     const { answer } = await import("./shares.ts");
     return answer(question, { recorder, monotonicMs: clock.monotonic() });
-  };
-  network.handle(protocol, (_, question) => tell(question));
+  });
 
   async function load(): Promise<FigureHandlers> {
     const { figureHandlers } = await import("./figure-handlers.ts");
     const { Gatherer } = await import("./gatherer.ts");
-    const gatherer = new Gatherer({
-      ask: (node, question, wanted) =>
-        node === self ? tell(question) : network.request(node, protocol, question, wanted),
-      clock,
-      signal,
-    });
+    const gatherer = new Gatherer({ ask, clock, signal });
     return figureHandlers({ self, state, observations, gatherer });
   }
   let loading: Promise<FigureHandlers> | undefined;

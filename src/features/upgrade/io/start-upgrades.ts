@@ -1,22 +1,22 @@
-import {
-  type Question,
-  questionSchema,
-  type Standing,
-  standingSchema,
-} from "../../../api/contract/cluster/upgrade.ts";
+import { questionSchema, standingSchema } from "../../../api/contract/cluster/upgrade.ts";
 import type { UpgradeHandlers } from "../../../api/contract/contract.ts";
 import {
   abortOnDispose,
   Cell,
   messageOf,
-  type NodeId,
   type ReadableCell,
   whenCell,
 } from "../../../lib/index.ts";
 import { nodeName, rulesOf } from "../../../model/state/index.ts";
 import type { NodeContext } from "../../../node/context.ts";
 import type { UpgradeNews } from "../../../node/report/report-loop.ts";
-import { NetworkError, PeerCodec } from "../../../transport/index.ts";
+import {
+  describeFailure,
+  NetworkError,
+  NotServedError,
+  serveUnary,
+  unaryProtocol,
+} from "../../../transport/index.ts";
 import { nodeObject } from "../../events/index.ts";
 import type { EventRecorder } from "../../events/io/event-recorder.ts";
 import { UpgradeError } from "../index.ts";
@@ -26,8 +26,12 @@ import { proveWell, spreadMs, type Vitals } from "./prove-well.ts";
 import { renewProxy } from "./renew-proxy.ts";
 import { Versions } from "./versions.ts";
 
-const protocol = "/skein/upgrade/1";
-const codec = new PeerCodec();
+export const upgradeProtocol = unaryProtocol({
+  id: "/skein/upgrade/1",
+  request: questionSchema,
+  response: standingSchema,
+});
+
 /** A request may take 30 s, a package longer: after this the answer is that it is not staged yet. */
 const turnMs = 20_000;
 
@@ -70,16 +74,12 @@ export function startUpgrades(
     },
   });
 
-  async function answer(from: NodeId, question: Question): Promise<Standing> {
+  const call = serveUnary({ network, clock }, upgradeProtocol, async (question, { from }) => {
     if (question.kind !== "stage") return await desk.answer(question);
     asker = from;
     await Promise.race([desk.answer(question), clock.sleep(turnMs, { signal })]);
     return desk.standing();
-  }
-
-  network.handle(protocol, async (from, body) =>
-    codec.pack(await answer(from, questionSchema.parse(codec.unpack(body)))),
-  );
+  });
 
   const askUpgrade: UpgradeHandlers["askUpgrade"] = async ({ params, body, signal }) => {
     const node = store.state
@@ -87,16 +87,12 @@ export function startUpgrades(
       .nodes.values()
       .find(({ name }) => name === params.node);
     if (node === undefined) throw new UpgradeError("invalid", `There is no node "${params.node}".`);
-    if (node.id === context.self) return await answer(node.id, body);
     // Since there are upgrades, reports name the proxy.
     const report = context.observations.get().reports.get(node.id);
-    if (report !== undefined && report.proxyPid === undefined) {
+    if (node.id !== network.self && report !== undefined && report.proxyPid === undefined) {
       throw new UpgradeError("not_found", "Its daemon is older than upgrades.");
     }
-    const reply = await network
-      .request(node.id, protocol, codec.pack(body), { signal })
-      .catch(inWords);
-    return standingSchema.parse(codec.unpack(reply));
+    return await call(node.id, body, { signal }).catch(inWords);
   };
 
   async function settleIn(): Promise<void> {
@@ -130,9 +126,9 @@ function tellOfFailedTrial(
 
 function inWords(cause: unknown): never {
   if (!(cause instanceof NetworkError)) throw cause;
-  if (cause.code !== "refused")
-    throw new UpgradeError("unreachable", "Its daemon does not answer.", { cause });
-  if (cause.remoteCode !== "not_served")
-    throw new UpgradeError("conflict", cause.message, { cause });
-  throw new UpgradeError("unreachable", "Its daemon is starting.", { cause });
+  // The caller has ruled out a daemon that is too old.
+  if (cause instanceof NotServedError)
+    throw new UpgradeError("unreachable", "Its daemon is starting.", { cause });
+  const code = cause.code === "refused" ? "conflict" : "unreachable";
+  throw new UpgradeError(code, describeFailure(cause, "Its daemon"), { cause });
 }

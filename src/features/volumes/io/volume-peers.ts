@@ -5,7 +5,7 @@ import { volumeViewSchema } from "../../../api/contract/storage/volumes.ts";
 import { type NodeId, nodeId } from "../../../lib/index.ts";
 import { type Piece, pieceSchema } from "../../../lib/piece.ts";
 import { oneAhead, portions } from "../../../lib/portions.ts";
-import { errand } from "./errands.ts";
+import { serveVolumeRpc } from "./errands.ts";
 import { fillVolume } from "./fill-volume.ts";
 import type { OwnVolumes } from "./own-volumes.ts";
 import type { VolumeParts, Wanted } from "./volume-parts.ts";
@@ -31,38 +31,37 @@ const fillSchema = z.object({
 });
 const progressSchema = z.object({ step: z.string(), bytes: z.number() });
 
+export const volumeProtocols = {
+  list: {
+    id: "/skein/volume-list/1",
+    request: named.partial().extend({ withSize: z.boolean().optional() }),
+    response: z.array(volumeViewSchema),
+  },
+  remove: { id: "/skein/volume-remove/1", request: named, response: named },
+  path: { id: "/skein/volume-path/1", request: named, response: z.boolean() },
+  send: { id: "/skein/volume-send/1", request: named, response: pieceSchema },
+  fingerprint: { id: "/skein/volume-fingerprint/1", request: named, response: z.string() },
+  fill: { id: "/skein/volume-fill/1", request: fillSchema, response: progressSchema },
+};
+
 export type VolumePeers = ReturnType<typeof serveVolumes>;
 
 /** What every member does with its volumes for any other. */
 export function serveVolumes(parts: VolumeParts, own: OwnVolumes) {
-  const list = {
-    request: named.partial().extend({ withSize: z.boolean().optional() }),
-    answer: z.array(volumeViewSchema),
-  };
   return {
-    list: errand(parts, "list", list, async function* ({ name, withSize }, wanted) {
+    list: serveVolumeRpc(parts, volumeProtocols.list, async function* ({ name, withSize }, wanted) {
       const views = await own.views(name, wanted);
       for (const view of withSize ? views : [])
         view.sizeBytes = (await own.store.size(view.name, wanted)) ?? null;
       while (views.length > 0) yield views.splice(0, viewsPerAnswer);
     }),
-    remove: errand(
-      parts,
-      "remove",
-      { request: named, answer: named },
-      async function* ({ name }, wanted) {
-        await own.remove(name, wanted);
-        yield { name };
-      },
-    ),
-    hasPath: errand(
-      parts,
-      "path",
-      { request: named, answer: z.boolean() },
-      async function* ({ name }, wanted) {
-        yield await own.offerPath(name, wanted);
-      },
-    ),
+    remove: serveVolumeRpc(parts, volumeProtocols.remove, async function* ({ name }, wanted) {
+      await own.remove(name, wanted);
+      yield { name };
+    }),
+    hasPath: serveVolumeRpc(parts, volumeProtocols.path, async function* ({ name }, wanted) {
+      yield await own.offerPath(name, wanted);
+    }),
     ...serveFiles(parts, own),
   };
 }
@@ -71,23 +70,17 @@ function serveFiles(parts: VolumeParts, own: OwnVolumes) {
   const { content, self } = parts;
   const filling = new Set<string>();
 
-  const send = errand(
-    parts,
-    "send",
-    { request: named, answer: pieceSchema },
-    async function* ({ name }, wanted) {
-      for await (const portion of oneAhead(portions(read(self, name, wanted), pieceBytes))) {
-        const piece = await content.put([portion], wanted);
-        await using _lent = lent(piece);
-        yield piece;
-      }
-    },
-  );
+  const send = serveVolumeRpc(parts, volumeProtocols.send, async function* ({ name }, wanted) {
+    for await (const portion of oneAhead(portions(read(self, name, wanted), pieceBytes))) {
+      const piece = await content.put([portion], wanted);
+      await using _lent = lent(piece);
+      yield piece;
+    }
+  });
 
-  const fingerprint = errand(
+  const fingerprint = serveVolumeRpc(
     parts,
-    "fingerprint",
-    { request: named, answer: z.string() },
+    volumeProtocols.fingerprint,
     async function* ({ name }, wanted) {
       yield await fingerprintOf(own.store.read(name, wanted));
     },
@@ -130,10 +123,9 @@ function serveFiles(parts: VolumeParts, own: OwnVolumes) {
     );
   }
 
-  const fill = errand(
+  const fill = serveVolumeRpc(
     parts,
-    "fill",
-    { request: fillSchema, answer: progressSchema },
+    volumeProtocols.fill,
     async function* ({ definition, from, pieces, replace }, asked) {
       const { name } = definition;
       if (filling.has(name))

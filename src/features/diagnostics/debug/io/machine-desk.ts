@@ -2,35 +2,24 @@ import { open } from "node:fs/promises";
 import { loadavg, release } from "node:os";
 import { z } from "zod";
 import { ApiError, type LogLevelsView } from "../../../../api/contract/index.ts";
-import {
-  levelChangeSchema,
-  logLevelsViewSchema,
-} from "../../../../api/contract/observability/debug.ts";
+import { logLevelsViewSchema } from "../../../../api/contract/observability/debug.ts";
 import { settingsForStrangers } from "../../../../api/server/for-strangers.ts";
+import type { Abortable } from "../../../../lib/async.ts";
 import { codeOf, messageOf } from "../../../../lib/index.ts";
 import type { LevelChange, LevelInForce } from "../../../../lib/io/log-level.ts";
-import { timeoutSignal } from "../../../../lib/io/system.ts";
 import { timeText } from "../../../../lib/time-text.ts";
 import { type ClusterNode, compareText } from "../../../../model/state/index.ts";
 import type { NodeContext } from "../../../../node/context.ts";
-import { NetworkError, PeerCodec } from "../../../../transport/index.ts";
+import { describeFailure, NetworkError, type UnaryClient } from "../../../../transport/index.ts";
+import type { DebugRequest } from "./debug-protocol.ts";
 
 type DebugParts = Pick<
   NodeContext,
-  "version" | "settings" | "paths" | "state" | "network" | "proxy" | "ownLog" | "logger"
-> & { readonly protocol: string };
+  "version" | "settings" | "paths" | "state" | "proxy" | "ownLog" | "logger"
+> & { readonly call: UnaryClient<DebugRequest, unknown> };
 
-type Wanted = { readonly signal: AbortSignal };
-
-const codec = new PeerCodec();
-const answerMs = 10_000;
 /** With the daemon's own lines it fits into one answer. */
 const proxyLogBytes = 128 * 1024;
-
-const questionSchema = z.discriminatedUnion("kind", [
-  z.object({ kind: z.literal("levels"), change: levelChangeSchema.optional() }),
-  z.object({ kind: z.literal("account") }),
-]);
 
 const accountSchema = z.object({
   about: z.record(z.string(), z.unknown()),
@@ -38,7 +27,6 @@ const accountSchema = z.object({
   proxyLog: z.array(z.string()),
 });
 
-type Question = z.infer<typeof questionSchema>;
 /** What a machine tells of itself. */
 export type Account = z.infer<typeof accountSchema>;
 
@@ -56,14 +44,10 @@ export class MachineDesk {
     return [...nodes.values()].sort((a, b) => compareText(a.name, b.name));
   }
 
-  async serve(body: Uint8Array, wanted: Wanted): Promise<Uint8Array> {
-    return codec.pack(await this.#answer(questionSchema.parse(codec.unpack(body)), wanted));
-  }
-
   /** Of the machines with these names, or of all. One that does not answer has its row, too. */
   async levels(
     names: string,
-    { change, signal }: Wanted & { readonly change?: LevelChange },
+    { change, signal }: Abortable & { readonly change?: LevelChange },
   ): Promise<LogLevelsView[]> {
     const asked = names.split(",").filter((name) => name !== "");
     const unknown = asked.find((name) => !this.nodes.some((node) => node.name === name));
@@ -82,28 +66,20 @@ export class MachineDesk {
   }
 
   /** Rejects with why the machine gives none. */
-  async account(node: ClusterNode, { signal }: Wanted): Promise<Account> {
+  async account(node: ClusterNode, { signal }: Abortable): Promise<Account> {
     return accountSchema.parse(await this.#ask(node, { kind: "account" }, signal));
   }
 
-  async #ask({ id }: ClusterNode, question: Question, signal: AbortSignal): Promise<unknown> {
-    const { network, protocol } = this.#parts;
-    const wanted = { signal: AbortSignal.any([signal, timeoutSignal(answerMs)]) };
-    if (id === network.self) return await this.#answer(question, wanted);
+  async #ask({ id }: ClusterNode, question: DebugRequest, signal: AbortSignal): Promise<unknown> {
     try {
-      return codec.unpack(await network.request(id, protocol, codec.pack(question), wanted));
+      return await this.#parts.call(id, question, { signal });
     } catch (cause) {
       if (!(cause instanceof NetworkError)) throw cause;
-      const refusal =
-        cause.remoteCode === "not_served"
-          ? "It is resources, or has to be upgraded."
-          : cause.message;
-      const message = cause.code === "refused" ? refusal : "It does not answer.";
-      throw new ApiError("unreachable", message, { cause });
+      throw new ApiError("unreachable", describeFailure(cause, "It"), { cause });
     }
   }
 
-  async #answer(question: Question, wanted: Wanted): Promise<LogLevelsView | Account> {
+  async answer(question: DebugRequest, wanted: Abortable): Promise<LogLevelsView | Account> {
     if (question.kind === "levels") return await this.#ownLevels(question.change, wanted);
     const { version, settings, paths, ownLog } = this.#parts;
     const about = {
@@ -119,7 +95,7 @@ export class MachineDesk {
     return { about, daemonLog: [...ownLog.recent], proxyLog: await lastLinesOf(paths.proxyLog) };
   }
 
-  async #ownLevels(change: LevelChange | undefined, wanted: Wanted): Promise<LogLevelsView> {
+  async #ownLevels(change: LevelChange | undefined, wanted: Abortable): Promise<LogLevelsView> {
     const { ownLog, settings, logger } = this.#parts;
     if (change !== undefined) {
       // Before, so that a log that falls silent says why.

@@ -1,8 +1,9 @@
 import type { DebugHandlers } from "../../../../api/contract/contract.ts";
 import type { Handlers } from "../../../../api/contract/index.ts";
 import type { NodeContext } from "../../../../node/context.ts";
-
-const protocol = "/skein/debug/1";
+import { serveUnary } from "../../../../transport/index.ts";
+import { debugProtocol } from "./debug-protocol.ts";
+import type { MachineDesk } from "./machine-desk.ts";
 
 /** Bundles and log levels, for this machine and of it. Loads nothing until somebody asks. */
 export function startDebugging(
@@ -10,9 +11,11 @@ export function startDebugging(
   /** The handlers whose responses make up a bundle. */
   sources: Omit<Handlers, keyof DebugHandlers>,
 ) {
-  const desk = async () =>
-    new (await import("./machine-desk.ts")).MachineDesk({ ...context, protocol });
-  context.network.handle(protocol, async (_, body, wanted) => (await desk()).serve(body, wanted));
+  const desk = async (): Promise<MachineDesk> =>
+    new (await import("./machine-desk.ts")).MachineDesk({ ...context, call });
+  const call = serveUnary(context, debugProtocol, async (request, options) =>
+    (await desk()).answer(request, options),
+  );
   const handlers: DebugHandlers = {
     listLogLevels: async ({ query, signal }) => (await desk()).levels(query.nodes, { signal }),
     setLogLevel: async ({ query, body, signal }) =>

@@ -1,15 +1,12 @@
 import { z } from "zod";
 import { targetSchema } from "../../../../api/contract/network/connectivity.ts";
 import type { NodeId } from "../../../../lib/index.ts";
-import { timeoutSignal } from "../../../../lib/io/system.ts";
+import { systemClock as clock } from "../../../../lib/io/system.ts";
 import type { TaskStatus } from "../../../../model/state/index.ts";
-import { PeerCodec, type PeerNetwork } from "../../../../transport/index.ts";
+import { type PeerNetwork, serveUnary, unaryProtocol } from "../../../../transport/index.ts";
 import { listensOnLoopback } from "../../../exec/io/loopback-listener.ts";
 import { type OnSite, sightSchema } from "./on-site.ts";
 import type { MachineNames } from "./own-names.ts";
-
-const protocol = "/skein/names-visit/1";
-const packr = new PeerCodec();
 
 export const maxHoldMs = 5_000;
 const limitsMs = { names: 3_000, listener: 3_000, call: 15_000 };
@@ -22,6 +19,13 @@ const errandSchema = z.discriminatedUnion("kind", [
   z.object({ kind: z.literal("call"), ...about, holdMs: z.int().min(0).max(maxHoldMs) }),
 ]);
 const answerSchema = sightSchema.extend({ isOnLoopback: z.boolean().optional() });
+
+export const visitProtocol = unaryProtocol({
+  id: "/skein/names-visit/1",
+  request: errandSchema,
+  response: answerSchema,
+  handlerTimeoutMs: limitsMs.call,
+});
 
 type Errand = z.infer<typeof errandSchema>;
 type Answer = z.infer<typeof answerSchema>;
@@ -41,14 +45,11 @@ export function serveVisits(options: {
   readonly statuses: () => readonly TaskStatus[];
 }): Visit {
   const { network, onSite, names, statuses } = options;
-  const bounded = ({ kind }: Errand, signal: AbortSignal) =>
-    AbortSignal.any([signal, timeoutSignal(limitsMs[kind])]);
-
-  async function answer(errand: Errand, signal: AbortSignal): Promise<Answer> {
+  const call = serveUnary({ network, clock }, visitProtocol, async (errand, { signal }) => {
     if (errand.kind === "names") return { names: names() };
     const { task, target } = errand;
     if (errand.kind === "call") {
-      return await onSite.call(task, { ...target, holdMs: errand.holdMs }, bounded(errand, signal));
+      return await onSite.call(task, { ...target, holdMs: errand.holdMs }, signal);
     }
     const { pid, address } = statuses().find(({ taskId }) => taskId === task)?.network ?? {};
     if (pid === undefined || address === undefined || target.port === undefined)
@@ -57,19 +58,12 @@ export function serveVisits(options: {
       names: names(),
       isOnLoopback: await listensOnLoopback(pid, target.protocol, target.port),
     };
-  }
-
-  network.handle(protocol, async (_, body, { signal }) =>
-    packr.pack(await answer(errandSchema.parse(packr.unpack(body)), signal)),
-  );
+  });
   return async (node, errand, signal) => {
-    if (node === network.self) return await answer(errand, signal);
     try {
-      const body = await network.request(node, protocol, packr.pack(errand), {
-        signal: bounded(errand, signal),
-      });
-      return answerSchema.parse(packr.unpack(body));
-    } catch {
+      return await call(node, errand, { signal, timeoutMs: limitsMs[errand.kind] });
+    } catch (error) {
+      if (node === network.self) throw error;
       signal.throwIfAborted();
       return undefined;
     }

@@ -1,0 +1,18 @@
+import { z } from "zod";
+import { unaryProtocol } from "../../../transport/index.ts";
+
+export const text = z.string().max(2_000);
+
+/** The response depends on the kind; `shares.ts`, which is loaded on demand, validates it. */
+export const usageProtocol = unaryProtocol({
+  id: "/skein/usage/1",
+  request: z.lazy(() =>
+    z.discriminatedUnion("kind", [
+      z.object({ kind: z.literal("present") }),
+      z.object({ kind: z.literal("past"), object: text, namespace: text.optional() }),
+    ]),
+  ),
+  response: z.unknown(),
+});
+
+export type UsageRequest = z.infer<typeof usageProtocol.request>;
