@@ -25,6 +25,7 @@ const layers = [
  */
 const mayImport = {
   lib: [],
+  "model/reasons": ["lib"],
   transport: ["lib"],
   "transport/blobs": ["lib", "transport"],
   gossip: ["lib", "transport"],
@@ -430,6 +431,9 @@ const mayImport = {
   ],
 };
 
+/** Modules that any module may import, as far as the layers allow. */
+const shared = ["model/reasons"];
+
 const modules = Object.keys(mayImport);
 
 // A module may list only modules above it in the table, which rules out cycles between modules.
@@ -460,7 +464,7 @@ const rules = [
   ...modules.map((name) => ({
     name: `module-${name}`,
     from: { path: modulePattern(name) },
-    to: { path: "^src/", pathNot: [name, ...mayImport[name]].map(modulePattern) },
+    to: { path: "^src/", pathNot: [name, ...shared, ...mayImport[name]].map(modulePattern) },
   })),
   {
     name: "unlisted-module",

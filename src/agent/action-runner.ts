@@ -10,6 +10,7 @@ import {
   withTimeout,
 } from "../lib/index.ts";
 import { Slots } from "../lib/slots.ts";
+import type { TaskFailure } from "../model/reasons/schemas.ts";
 import type { TaskTemplate } from "../model/spec/index.ts";
 import type { Task } from "../model/state/index.ts";
 import { runStopHooks } from "./hooks.ts";
@@ -22,6 +23,7 @@ import {
   engineNameOf,
   makeContainerLabels,
 } from "./runtime/index.ts";
+import { startFailureOf } from "./start-failure.ts";
 import { volumeOwnerOf } from "./task-record.ts";
 
 /** With more the last one runs no sooner, the first one later, and an engine computes more. */
@@ -46,7 +48,7 @@ export type ActionOutcome =
       readonly kind: "start_failed";
       readonly taskId: TaskId;
       readonly template: TaskTemplate;
-      readonly message: string;
+      readonly failure: TaskFailure;
     }
   /** Stopped, given up, or not possible now: the next pass looks again. */
   | { readonly kind: "ended"; readonly taskId: TaskId };
@@ -208,12 +210,17 @@ export class ActionRunner {
     const stop = async (order: StopOrder) => {
       const { id, isRunning, isKept, graceMs, stopSignal, volumeOwner } = order;
       if (isRunning && order.hooks !== undefined) {
-        const message = await runStopHooks(this.#options, id, order.hooks, {
+        const failure = await runStopHooks(this.#options, id, order.hooks, {
           timeoutMs: graceMs,
           signal,
         });
-        if (message !== undefined)
-          this.#options.onIncident?.({ taskId, reason: "HookFailed", message });
+        if (failure !== undefined)
+          this.#options.onIncident?.({
+            taskId,
+            reason: "HookFailed",
+            message: failure.message,
+            failure,
+          });
       }
       const timeoutMs = graceMs + stopSlackMs;
       await withTimeout(clock, { timeoutMs, signal }, async (limited) => {
@@ -240,7 +247,12 @@ export class ActionRunner {
     logger.warn({ task: taskId, action: action.kind, code, message }, "action failed");
     if (action.kind === "start" && !this.#isPassing(taskId, code)) {
       this.#troubledSinceMs.delete(taskId);
-      return { kind: "start_failed", taskId, template: action.template, message };
+      return {
+        kind: "start_failed",
+        taskId,
+        template: action.template,
+        failure: startFailureOf(error),
+      };
     }
     // The task stays busy for the while, so that the next passes do not try at once.
     await clock.sleep(restMs, { signal }).catch(() => undefined);

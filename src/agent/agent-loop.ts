@@ -251,8 +251,8 @@ class RunningAgent implements Agent {
         break;
       }
       case "start_failed": {
-        const { template, message } = outcome;
-        const end = { cause: "start_failed", message, workedForMs: 0 } as const;
+        const { template, failure } = outcome;
+        const end = { cause: "start_failed", failure, workedForMs: 0 } as const;
         records.set(outcome.taskId, recordEnd(record, template, end, clock.monotonic()));
         break;
       }

@@ -1,4 +1,6 @@
 import { type Clock, messageOf, raceAbort, withTimeout } from "../lib/index.ts";
+import { formatHook } from "../model/reasons/failure.ts";
+import type { FailureDetails, TaskFailure } from "../model/reasons/schemas.ts";
 import type { HookSpec } from "../model/spec/index.ts";
 import { plain } from "./last-output.ts";
 import type { ContainerRuntime } from "./runtime/index.ts";
@@ -10,6 +12,17 @@ export type HookTools = {
   readonly clock: Clock;
 };
 type Limits = { readonly timeoutMs: number; readonly signal: AbortSignal };
+
+class HookExitError extends Error {
+  readonly exitCode: number;
+  readonly output: string;
+
+  constructor(exitCode: number, output: string) {
+    super(`It ended with status ${exitCode}.${output && ` It printed last: "${output}".`}`);
+    this.exitCode = exitCode;
+    this.output = output;
+  }
+}
 
 /** Runs one hook to its end. Rejects with a sentence where it fails, or takes too long. */
 export async function runHook(
@@ -28,20 +41,30 @@ export async function runHook(
     }
     const outcome = await running.outcome();
     if (outcome.kind !== "exited" || outcome.exitCode === 0) return;
-    const said = output === "" ? "" : ` It printed last: "${plain(output)}".`;
-    throw new Error(`It ended with status ${outcome.exitCode}.${said}`);
+    throw new HookExitError(outcome.exitCode, plain(output));
   };
   // One that is given up takes a while to be killed, which no stop may wait for.
   await withTimeout(clock, limits, (signal) => raceAbort(run(signal), signal));
 }
 
-/** Without its arguments, among which may be a password. */
-export function hookText(
-  key: "post_start" | "pre_stop",
+/** Identifies a hook without its arguments, among which may be a password. */
+export function hookDetails(
+  hook: "post_start" | "pre_stop",
   index: number,
   { command }: HookSpec,
-): string {
-  return `${key} hook ${index + 1} (${command[0]?.split(/\s/)[0]})`;
+): FailureDetails {
+  return { hook, hookNumber: index + 1, program: command[0]?.split(/\s/)[0] ?? "" };
+}
+
+/** The failure for an error of {@link runHook}. */
+export function hookFailure(hook: FailureDetails, error: unknown, message: string): TaskFailure {
+  const exit = error instanceof HookExitError ? error : undefined;
+  return {
+    reason: "hook_failed",
+    message,
+    details: { ...hook, summary: messageOf(error), ...(exit && { exitCode: exit.exitCode }) },
+    ...(exit?.output && { output: exit.output }),
+  };
 }
 
 /** Runs them in order, within one time for all. Tells what went wrong with the first that fails. */
@@ -50,7 +73,7 @@ export async function runStopHooks(
   containerId: string,
   hooks: readonly HookSpec[],
   limits: Limits,
-): Promise<string | undefined> {
+): Promise<TaskFailure | undefined> {
   return await withTimeout(tools.clock, limits, async (signal) => {
     for (const [i, hook] of hooks.entries()) {
       try {
@@ -58,7 +81,9 @@ export async function runStopHooks(
       } catch (error) {
         limits.signal.throwIfAborted();
         const remedy = signal.aborted ? " Raise stop_grace_period to give it more time." : "";
-        return `The ${hookText("pre_stop", i, hook)} failed, and the stop goes on: ${messageOf(error)}${remedy}`;
+        const details = hookDetails("pre_stop", i, hook);
+        const message = `The ${formatHook(details)} failed, and the stop goes on: ${messageOf(error)}${remedy}`;
+        return hookFailure(details, error, message);
       }
     }
     return undefined;

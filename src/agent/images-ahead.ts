@@ -18,6 +18,7 @@ import {
   type TaskStatus,
 } from "../model/state/index.ts";
 import type { ContainerRuntime } from "./runtime/index.ts";
+import { startFailureOf } from "./start-failure.ts";
 
 const maxConcurrentPulls = 4;
 const pullTimeoutMs = 900_000;
@@ -108,7 +109,7 @@ async function fetchImage(
       // An engine that does not answer says nothing about the image.
       const isNodesFault = ["engine_unreachable", "stopped"].includes(codeOf(error) ?? "");
       if (!isNodesFault) failures += 1;
-      told({ image, isThere: false, failures, message });
+      told({ image, isThere: false, failures, ...startFailureOf(error) });
     }
     await clock.sleep(pauseMs, { signal });
   }

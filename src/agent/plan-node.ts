@@ -15,9 +15,9 @@ import type { Container, ContainerRequest } from "./runtime/index.ts";
 import {
   adoptedRecord,
   containerNameOf,
-  containerText,
   endOfExited,
   endOfMissing,
+  endOfUnhealthy,
   isLeftAsItEnded,
   recordEnd,
   recordFencedOff,
@@ -140,7 +140,8 @@ function planTask(input: NodePlanInput, task: Task, containers: readonly Contain
   const record = known ?? adoptedRecord(containers);
   const template = input.templateOf(task);
   if (template === undefined) {
-    return { record: { ...record, message: "The template of this task is not known." } };
+    const message = "The template of this task is not known.";
+    return { record: { ...record, failure: { reason: "start_failed", message, details: {} } } };
   }
   return planRunning(input, { task, template }, record, containers);
 }
@@ -343,9 +344,7 @@ function endOfPresent(
   const isKept =
     healthCheck === undefined ? restart.condition === "none" : healthCheck.keepUnhealthy === true;
   if (health?.health !== "unhealthy" || (isKept && !health.isForGood)) return undefined;
-  const how = health.isForGood ? "was stopped" : "is unhealthy";
-  const message = `${containerText(container.name)} ${how}: ${health.message}`;
-  return { cause: "unhealthy", message, workedForMs: health.wasHealthyForMs };
+  return endOfUnhealthy(container.name, health);
 }
 
 function stopAll(

@@ -1,4 +1,7 @@
 import type { TaskId } from "../lib/index.ts";
+import { truncateFailure } from "../model/reasons/failure.ts";
+import { decodeStoredFailure } from "../model/reasons/legacy/state.ts";
+import type { TaskFailure } from "../model/reasons/schemas.ts";
 import type { TaskTemplate } from "../model/spec/index.ts";
 import {
   type ContainerStatus,
@@ -11,10 +14,10 @@ import {
   type TaskStatus,
 } from "../model/state/index.ts";
 import type { ContainerHealth } from "./health/health.ts";
-import { probeText } from "./health/probe-text.ts";
+import { healthFailure } from "./health/health-failure.ts";
 import { containerStatuses, healthOfPod, isPodUp } from "./pod-status.ts";
 import { type Container, engineNameOf } from "./runtime/index.ts";
-import { isLeftAsItEnded, restartsOf, type TaskRecord } from "./task-record.ts";
+import { isLeftAsItEnded, newTaskRecord, restartsOf, type TaskRecord } from "./task-record.ts";
 
 /** What this node is doing about a task at this moment. */
 export type Activity = "preparing" | "starting" | "stopping";
@@ -121,14 +124,17 @@ function statusOfRunning(
   healthSeen: TaskStatus["health"],
   record?: TaskRecord,
 ): TaskStatus {
-  const message = record?.message ?? "";
   const { state } = container;
   const pause = pauseOf(input, container);
   // As good as not there yet. Unhealthy would be a fault, and count against its version.
   const health = pause === undefined || phase === "stopping" ? healthSeen : "starting";
   const probe = input.healthOf(container.id);
   // Before its first start that serves nothing else tells why it has no requests yet.
-  const isTelling = health === "unhealthy" || (health === "starting" && message === "");
+  const isTelling =
+    health === "unhealthy" || (health === "starting" && record?.failure === undefined);
+  const current = isTelling
+    ? healthFailure(probe, container, input.networkOf(container.taskId))
+    : undefined;
   return {
     taskId: container.taskId,
     phase,
@@ -141,11 +147,7 @@ function statusOfRunning(
     hostPorts: container.hostPorts,
     // Of the container before.
     ...(record?.exitCode === undefined ? {} : { exitCode: record.exitCode }),
-    message: (
-      pause ??
-      ((isTelling && probe && probeText(probe, container, input.networkOf(container.taskId))) ||
-        message)
-    ).slice(0, maxMessageLength),
+    ...failureFields(pause ?? current ?? record?.failure),
     sinceMs:
       phase === "running" && state.kind === "running"
         ? upSinceMs(input, container, state)
@@ -181,13 +183,14 @@ function withVolumes(
 }
 
 /** What to say where any container of the task is paused: it is to get no requests meanwhile. */
-function pauseOf({ containers }: ReportInput, { taskId }: Container): string | undefined {
+function pauseOf({ containers }: ReportInput, { taskId }: Container): TaskFailure | undefined {
   const paused = containers.find(
     (each) => each.taskId === taskId && each.state.kind === "running" && each.state.isPaused,
   );
   if (paused === undefined) return undefined;
   const name = engineNameOf(paused.labels);
-  return `paused by somebody, and left alone; it serves again after: docker unpause ${name}`;
+  const message = `paused by somebody, and left alone; it serves again after: docker unpause ${name}`;
+  return { reason: "paused", message, details: { engineName: name } };
 }
 
 /** Since when it is as it is: it serves no sooner than its first probe that passed. */
@@ -232,7 +235,14 @@ function statusOfEnded(
 ): TaskStatus {
   const phase = outcome === "succeeded" ? "completed" : "failed";
   const code = exitCode === undefined ? {} : { exitCode };
-  return { ...statusAtRest(input, task, record, phase), ...code, message, sinceMs: atMs };
+  const failure = decodeStoredFailure(message);
+  const { failure: _, ...history } = record ?? newTaskRecord;
+  return {
+    ...statusAtRest(input, task, history, phase),
+    ...failureFields(failure),
+    ...code,
+    sinceMs: atMs,
+  };
 }
 
 function statusAtRest(
@@ -253,9 +263,13 @@ function statusAtRest(
     endpoints: [],
     hostPorts: [],
     ...(record?.exitCode === undefined ? {} : { exitCode: record.exitCode }),
-    message: (record?.message ?? "").slice(0, maxMessageLength),
+    ...failureFields(record?.failure),
     sinceMs: now,
   };
+}
+
+function failureFields(failure: TaskFailure | undefined) {
+  return failure === undefined ? { message: "" } : truncateFailure(failure, maxMessageLength);
 }
 
 /** What is perhaps no fault of the task. */

@@ -1,4 +1,5 @@
 import { backoffMs } from "../lib/index.ts";
+import type { TaskFailure } from "../model/reasons/schemas.ts";
 import type { TaskTemplate } from "../model/spec/index.ts";
 
 /** Below this a run counts as failed at once; a kill after it is not one of a row of kills. */
@@ -45,7 +46,7 @@ export type ContainerEnd = {
   readonly cause: "exited" | "killed" | "interrupted" | "unhealthy" | "start_failed";
   readonly exitCode?: number;
   /** A sentence for people. */
-  readonly message: string;
+  readonly failure: TaskFailure;
   /** How long it did its work. */
   readonly workedForMs: number;
 };

@@ -1,7 +1,9 @@
 import { codeOf, messageOf } from "../lib/index.ts";
+import { formatHook } from "../model/reasons/failure.ts";
+import type { FailureDetails } from "../model/reasons/schemas.ts";
 import type { HookSpec } from "../model/spec/index.ts";
 import { type ContainerHealth, startingHealth } from "./health/health.ts";
-import { type HookTools, hookText, runHook } from "./hooks.ts";
+import { type HookTools, hookDetails, hookFailure, runHook } from "./hooks.ts";
 import { keepNotesOf, lifeOf, type Notes } from "./notes.ts";
 import type { Container } from "./runtime/index.ts";
 
@@ -17,7 +19,7 @@ type StartHooksOptions = HookTools & {
   readonly onChange: () => void;
 };
 
-type Attempt = { readonly stopping: AbortController; failure?: string };
+type Attempt = { readonly stopping: AbortController; failure?: { readonly error: unknown } };
 
 /**
  * Runs the `post_start` hooks of containers, one after the other. One that was under way when a
@@ -53,7 +55,10 @@ export class StartHooks implements Disposable {
       if (hook === undefined || state.kind !== "running") continue;
       due.add(life);
       if (!this.#attempts.has(life) && !state.isPaused) void this.#attempt(container, hook, index);
-      unready.set(id, healthDuring(hookText("post_start", index, hook), this.#attempts.get(life)));
+      unready.set(
+        id,
+        healthDuring(hookDetails("post_start", index, hook), this.#attempts.get(life)),
+      );
     }
     this.#unready = unready;
     this.#keepOnly(due);
@@ -84,7 +89,7 @@ export class StartHooks implements Disposable {
     } catch (error) {
       const isOfEngine = codeOf(error) === "engine_unreachable";
       await clock.sleep(isOfEngine ? retryMs : doubtMs, { signal }).catch(() => undefined);
-      if (!isOfEngine) attempt.failure = messageOf(error);
+      if (!isOfEngine) attempt.failure = { error };
     }
     if (signal.aborted) return;
     if (attempt.failure === undefined) this.#attempts.delete(life);
@@ -92,8 +97,12 @@ export class StartHooks implements Disposable {
   }
 }
 
-function healthDuring(hook: string, attempt: Attempt | undefined): ContainerHealth {
-  if (attempt?.failure === undefined) return { ...startingHealth, message: `Its ${hook} runs.` };
-  const message = `Its ${hook} failed: ${attempt.failure}`;
-  return { ...startingHealth, health: "unhealthy", message, isForGood: true };
+function healthDuring(details: FailureDetails, attempt: Attempt | undefined): ContainerHealth {
+  const hook = formatHook(details);
+  if (attempt?.failure === undefined) {
+    return { ...startingHealth, reason: "hook_running", message: `Its ${hook} runs.`, details };
+  }
+  const { error } = attempt.failure;
+  const failure = hookFailure(details, error, `Its ${hook} failed: ${messageOf(error)}`);
+  return { ...startingHealth, ...failure, health: "unhealthy", isForGood: true };
 }

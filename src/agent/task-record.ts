@@ -1,5 +1,7 @@
+import type { TaskFailure } from "../model/reasons/schemas.ts";
 import type { TaskContainer, TaskTemplate } from "../model/spec/index.ts";
 import type { Task } from "../model/state/index.ts";
+import type { ContainerHealth } from "./health/health.ts";
 import {
   type ContainerEnd,
   decideRestart,
@@ -19,8 +21,8 @@ export type TaskRecord = {
   readonly runningSinceMs?: number;
   /** Not to be started before this, monotonic, ms. */
   readonly startAtMs: number;
-  /** What went wrong last; empty when nothing did. */
-  readonly message: string;
+  /** What went wrong last. */
+  readonly failure?: TaskFailure;
   /** How many starts have failed since the last one that did not. */
   readonly startFailures?: number;
   readonly exitCode?: number;
@@ -31,7 +33,7 @@ export type TaskRecord = {
   readonly stoppingSinceMs?: number;
 };
 
-export const newTaskRecord: TaskRecord = { history: newRestartHistory, startAtMs: 0, message: "" };
+export const newTaskRecord: TaskRecord = { history: newRestartHistory, startAtMs: 0 };
 
 /** A record for a task of which only containers are known: from before the daemon started. */
 export function adoptedRecord(containers: readonly Container[]): TaskRecord {
@@ -68,9 +70,9 @@ export function recordRunning(
   { id, startedAtMs }: { readonly id: string; readonly startedAtMs: number },
 ): TaskRecord {
   if (record.runningId === id) return record;
-  const { startFailures = 0, ...rest } = record;
-  const message = startFailures > 0 ? "" : record.message;
-  return { ...rest, message, runningId: id, runningSinceMs: startedAtMs };
+  const { startFailures = 0, failure, ...rest } = record;
+  const kept = startFailures === 0 && failure && { failure };
+  return { ...rest, ...kept, runningId: id, runningSinceMs: startedAtMs };
 }
 
 /** Notes an end and what follows from it by the template's restart policy. */
@@ -87,12 +89,12 @@ export function recordEnd(
     ...withoutContainer(record),
     ...exitCode,
     history: decision.history,
-    message: end.message,
+    failure: end.failure,
     startFailures,
   };
   if (decision.kind === "restart") return { ...next, startAtMs: monotonicMs + decision.delayMs };
-  const message = decision.kind === "completed" ? "" : end.message;
-  return { ...next, message, final: decision.kind };
+  const { failure: _, ...succeeded } = next;
+  return { ...(decision.kind === "completed" ? succeeded : next), final: decision.kind };
 }
 
 /**
@@ -103,19 +105,19 @@ export function recordFencedOff(record: TaskRecord): TaskRecord {
   if (record.runningId === undefined) return record;
   const message =
     "Stopped here: this node had lost the majority of the voters, so that another one could run it.";
-  return recordInterrupted(record, { message });
+  return recordInterrupted(record, { failure: { reason: "fenced", message, details: {} } });
 }
 
 /** Notes an end that has nothing to do with the task: it goes on at once, and nothing is counted. */
 export function recordInterrupted(
   record: TaskRecord,
-  { message }: Pick<ContainerEnd, "message">,
+  { failure }: Pick<ContainerEnd, "failure">,
 ): TaskRecord {
   const { restarts, interruptions } = record.history;
   return {
     ...withoutContainer(record),
     history: { ...record.history, restarts: restarts + 1, interruptions: interruptions + 1 },
-    message,
+    failure,
     startAtMs: 0,
   };
 }
@@ -124,6 +126,12 @@ function withoutContainer(record: TaskRecord): TaskRecord {
   const { runningId: _id, runningSinceMs: _since, exitCode: _code, ...rest } = record;
   return rest;
 }
+
+const endings = {
+  oom_killed: "was killed because it used more memory than its limit",
+  killed: "was killed from outside",
+  exited: "exited",
+};
 
 /** How a container that stands still came to its end. */
 export function endOfExited(
@@ -134,25 +142,29 @@ export function endOfExited(
   const { exitCode, isOomKilled, isInterrupted, error, finishedAtMs, lastOutput } = state;
   const startedAtMs = record.runningSinceMs ?? finishedAtMs;
   const workedForMs = Math.max(0, finishedAtMs - startedAtMs);
+  const details = { ...(name && { container: name }), exitCode };
   if (isInterrupted === true) {
     const message = `${containerText(name)} ended with the container engine or the machine (exit code ${exitCode}).`;
-    return { cause: "interrupted", exitCode, message, workedForMs };
+    return {
+      cause: "interrupted",
+      exitCode,
+      failure: { reason: "interrupted", message, details },
+      workedForMs,
+    };
   }
   // 137 and 143: SIGKILL and SIGTERM, which nobody sends to himself.
   const isKilled = (exitCode === 137 || exitCode === 143) && !isOomKilled;
-  const how = isOomKilled
-    ? "was killed because it used more memory than its limit"
-    : isKilled
-      ? "was killed from outside"
-      : "exited";
+  const reason = isOomKilled ? "oom_killed" : isKilled ? "killed" : "exited";
   const detail = error === "" ? "" : `: ${error}`;
   // Who kills a program from outside knows why.
-  const said = lastOutput === "" || isKilled ? "" : ` It printed last: "${lastOutput}".`;
+  const output = isKilled ? "" : lastOutput;
+  const said = output && ` It printed last: "${output}".`;
+  const message = `${containerText(name)} ${endings[reason]} (exit code ${exitCode})${detail}.${said}`;
   return {
     cause: isKilled ? "killed" : "exited",
     // That a companion ends well is no success of the task.
     ...(role === "main" || exitCode !== 0 ? { exitCode } : {}),
-    message: `${containerText(name)} ${how} (exit code ${exitCode})${detail}.${said}`,
+    failure: { reason, message, details, ...(output && { output }) },
     workedForMs,
   };
 }
@@ -161,9 +173,26 @@ export function endOfExited(
 export function endOfMissing(record: TaskRecord, name: string, now: number): ContainerEnd {
   return {
     cause: "killed",
-    message: `${containerText(name)} was removed from outside.`,
+    failure: {
+      reason: "killed",
+      message: `${containerText(name)} was removed from outside.`,
+      details: { ...(name && { container: name }) },
+    },
     workedForMs: Math.max(0, now - (record.runningSinceMs ?? now)),
   };
+}
+
+/** The end of a container that is stopped because a probe or a hook failed. */
+export function endOfUnhealthy(name: string, health: ContainerHealth): ContainerEnd {
+  const { reason, message, details, output } = health;
+  const isHook = reason === "hook_failed";
+  const failure: TaskFailure = {
+    reason: isHook ? reason : "unhealthy",
+    message: `${containerText(name)} ${isHook ? "was stopped" : "is unhealthy"}: ${message}`,
+    details: { summary: message, ...details, ...(name && { container: name }) },
+    ...(output && { output }),
+  };
+  return { cause: "unhealthy", failure, workedForMs: health.wasHealthyForMs };
 }
 
 /** The beginning of a sentence about a container. */

@@ -9,6 +9,7 @@ import type { TaskLogs } from "../features/logs/task-logs.ts";
 import type { ApiBackend } from "../features/services/handlers.ts";
 import { onChange } from "../lib/coalesce.ts";
 import type { Clock, NodeId, ReadableCell, ServiceKey } from "../lib/index.ts";
+import type { PendingReason } from "../model/reasons/schemas.ts";
 import { type ClusterState, type Observations, rulesOf, type Token } from "../model/state/index.ts";
 import type { Submit } from "../node/context.ts";
 import { newSecret } from "../node/pki/tokens.ts";
@@ -26,7 +27,7 @@ type BackendOptions = {
   readonly observations: ReadableCell<Observations>;
   readonly log: ReadableCell<RaftStatus>;
   /** Why services are not as they should be; empty on others than the leader. */
-  readonly pending: ReadableCell<ReadonlyMap<ServiceKey, readonly string[]>>;
+  readonly pending: ReadableCell<ReadonlyMap<ServiceKey, readonly PendingReason[]>>;
   /** What a person has to look at. */
   readonly warnings: () => readonly string[];
   readonly taskLogs: TaskLogs;
@@ -135,7 +136,7 @@ function pendingOf({
   log,
   observations,
   pending,
-}: BackendOptions): ReadonlyMap<ServiceKey, readonly string[]> {
+}: BackendOptions): ReadonlyMap<ServiceKey, readonly PendingReason[]> {
   const { leader, hasQuorum } = log.get();
   // What held a service back when somebody could decide says nothing of what holds it now.
   if (!hasQuorum) return new Map();

@@ -6,5 +6,6 @@ export type { Gossip, GossipOptions } from "./gossip.ts";
 export { startGossip } from "./gossip-runner.ts";
 export type { Claim, MemberStatus } from "./member-table.ts";
 export type { KnownMember } from "./member-view.ts";
+export { maxRecordBytes } from "./message.ts";
 export { type GossipTiming, gossipTimings } from "./presets.ts";
 export type { StateRecord } from "./record-table.ts";

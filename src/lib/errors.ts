@@ -2,13 +2,29 @@
  * The base of every failure that Skein throws: a closed union of codes per folder,
  * a sentence for the user, and the cause. Code decides by `code`, never by text.
  */
-export class CodedError<Code extends string> extends Error {
+export class CodedError<
+  Code extends string,
+  Reason extends string = string,
+  Details extends object = object,
+> extends Error {
   readonly code: Code;
+  /** Distinguishes failures of one `code`, where a caller needs that. */
+  declare readonly reason?: Reason;
+  declare readonly details?: Details;
 
-  constructor(code: Code, message: string, options?: ErrorOptions) {
+  constructor(
+    code: Code,
+    message: string,
+    options?: ErrorOptions & {
+      readonly reason?: Reason | undefined;
+      readonly details?: Details | undefined;
+    },
+  ) {
     super(message, options);
     this.name = new.target.name;
     this.code = code;
+    if (options?.reason !== undefined) this.reason = options.reason;
+    if (options?.details !== undefined) this.details = options.details;
   }
 }
 

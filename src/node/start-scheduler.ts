@@ -1,11 +1,12 @@
 import { Cell, type ReadableCell, type ServiceKey } from "../lib/index.ts";
+import type { PendingReason } from "../model/reasons/schemas.ts";
 import { type Explanations, startSchedulerLoop } from "../scheduler/index.ts";
 import type { NodeContext } from "./context.ts";
 
 export type Scheduling = {
   readonly explanations: ReadableCell<Explanations>;
   /** Why services have pending replicas. Empty unless this node leads. */
-  readonly pending: ReadableCell<ReadonlyMap<ServiceKey, readonly string[]>>;
+  readonly pending: ReadableCell<ReadonlyMap<ServiceKey, readonly PendingReason[]>>;
 };
 
 /** Runs the scheduler whenever this node leads. */
@@ -32,14 +33,14 @@ export async function startScheduler(context: NodeContext): Promise<Scheduling> 
 }
 
 /** Those that wait for nothing but another task's end need no words. */
-function sentencesOf(explanations: Explanations): Map<ServiceKey, readonly string[]> {
-  const sentences = new Map<ServiceKey, readonly string[]>();
+function sentencesOf(explanations: Explanations): Map<ServiceKey, readonly PendingReason[]> {
+  const sentences = new Map<ServiceKey, readonly PendingReason[]>();
   for (const [key, pending] of explanations) {
     const stuck = pending.filter(({ cause }) => cause !== "waiting_for_stop");
     if (stuck.length > 0) {
       sentences.set(
         key,
-        stuck.map(({ message }) => message),
+        stuck.map(({ reason, message, details }) => ({ reason, message, details })),
       );
     }
   }

@@ -1,20 +1,22 @@
 import { type ServiceKey, serviceKey } from "../lib/index.ts";
+import { conditionTexts } from "../model/reasons/codes.ts";
 import { type DependencySpec, isJobMode } from "../model/spec/index.ts";
 import { isAsleep, type JobRun, type Service, type Task } from "../model/state/index.ts";
 import type { Draft } from "./draft.ts";
+import type { UnmetDependency } from "./explain/explain.ts";
 import { isUpToDate } from "./facts.ts";
 import { hasSlept } from "./sleepers.ts";
 
 /**
- * What keeps the newest revision of a service from being started for the first time: the end
- * of a sentence, undefined when nothing does. Once a task of the revision was made, nothing
+ * What keeps the newest revision of a service from being started for the first time;
+ * undefined when nothing does. Once a task of the revision was made, nothing
  * does any more: what was started is started again whatever became of the others.
  */
 export function whatIsWaitedFor(
   draft: Draft,
   key: ServiceKey,
   service: Service,
-): string | undefined {
+): UnmetDependency | undefined {
   const { dependsOn = [] } = service.spec;
   if (dependsOn.length === 0) return undefined;
   const isStarted = draft.everyTaskOf(key).some((task) => isUpToDate(service, task.revision));
@@ -44,24 +46,27 @@ function keyOf({ spec }: Service, { service }: DependencySpec): ServiceKey {
   return serviceKey(spec.namespace, service);
 }
 
-const states: Readonly<Record<DependencySpec["condition"], string>> = {
-  started: "to run",
-  healthy: "to be healthy",
-  completed: "to complete",
-};
-
-function whyUnmet(draft: Draft, service: Service, dependency: DependencySpec): string | undefined {
+function whyUnmet(
+  draft: Draft,
+  service: Service,
+  dependency: DependencySpec,
+): UnmetDependency | undefined {
   const key = keyOf(service, dependency);
   const other = draft.facts.state.services.get(key);
-  const what = `${dependency.service} ${states[dependency.condition]}`;
+  const { service: name, condition } = dependency;
+  const unmet = (progress: string, details: UnmetDependency["details"] = {}) => ({
+    text: `${name} ${conditionTexts[condition]}${progress}`,
+    details: { dependency: name, condition, ...details },
+  });
   if (other === undefined) {
-    return dependency.isRequired ? `${what}, and there is no such service` : undefined;
+    return dependency.isRequired ? unmet(", and there is no such service") : undefined;
   }
   const run = newestRun(other);
   if (run?.state === "succeeded") return undefined;
   if (dependency.condition === "completed") {
-    if (run === undefined) return what;
-    return run.state === "active" ? `${what} (run ${run.number})` : `${what}: ${endOf(run)}`;
+    if (run === undefined) return unmet("");
+    if (run.state === "active") return unmet(` (run ${run.number})`);
+    return unmet(`: ${endOf(run)}`, run.state === "failed" ? { failedRun: run.number } : {});
   }
   // It has served, and the first call wakes it.
   if (isAsleep(other)) return undefined;
@@ -71,7 +76,7 @@ function whyUnmet(draft: Draft, service: Service, dependency: DependencySpec): s
   const isMet = tasks.some((task) =>
     dependency.condition === "healthy" ? draft.facts.isSettled(task) : hasStarted(draft, task),
   );
-  return isMet ? undefined : `${what}${statusText(draft, tasks)}`;
+  return isMet ? undefined : unmet(statusText(draft, tasks));
 }
 
 /** Of what the job is made of now; an older revision's success is none of this one's. */

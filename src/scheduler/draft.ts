@@ -1,4 +1,6 @@
 import type { NodeId, ServiceKey, TaskId } from "../lib/index.ts";
+import { reportedFailure } from "../model/reasons/failure.ts";
+import { encodeStoredFailure } from "../model/reasons/legacy/state.ts";
 import type { TaskTemplate } from "../model/spec/index.ts";
 import type {
   Command,
@@ -168,7 +170,9 @@ export class Draft {
   }
 
   /** A task has ended by itself, as its node says, and is never to be started again. */
-  finish(task: Task, { phase, exitCode, message, sinceMs }: TaskStatus): void {
+  finish(task: Task, status: TaskStatus): void {
+    const { phase, exitCode, sinceMs } = status;
+    const message = encodeStoredFailure(reportedFailure(status));
     const outcome = phase === "completed" ? "succeeded" : "failed";
     const code = exitCode === undefined ? {} : { exitCode };
     const result = { outcome, ...code, message, atMs: sinceMs } as const;

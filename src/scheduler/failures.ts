@@ -1,4 +1,6 @@
 import { backoffMs, type NodeId, type ServiceKey, type TaskId } from "../lib/index.ts";
+import { reportedFailure } from "../model/reasons/failure.ts";
+import { wasStoppedAsFailed } from "../model/reasons/legacy/state.ts";
 import {
   rolloutOf,
   type Service,
@@ -11,7 +13,7 @@ import {
 import type { Draft } from "./draft.ts";
 import type { Facts } from "./facts.ts";
 import type { Position } from "./positions.ts";
-import { failedReason, notStartedReason, wasNotStarted, wasStoppedAsFailed } from "./reasons.ts";
+import { failedReason, notStartedReason, wasNotStarted } from "./reasons.ts";
 
 const backOffFirstMs = 1_000;
 const backOffMaxMs = 60_000;
@@ -36,7 +38,7 @@ export function stopFailedTasks(draft: Draft, key: ServiceKey): void {
     const status = draft.facts.status(task);
     if (moveToAnother(draft, task)) continue;
     if (status?.phase !== "failed") continue;
-    if (isReplaceable(draft.facts, task)) draft.stop(task, failedReason(status.message));
+    if (isReplaceable(draft.facts, task)) draft.stop(task, failedReason(reportedFailure(status)));
     // Agreed: its node would start it anew once the daemon there has forgotten how it ended.
     else if (task.result === undefined) draft.finish(task, status);
   }
@@ -151,12 +153,12 @@ export function moveToAnother(draft: Draft, task: Task): boolean {
   const { facts } = draft;
   const service = facts.state.services.get(task.service);
   const status = facts.status(task);
-  const { startFailures = 0, phase, message = "" } = status ?? {};
+  const { startFailures = 0, phase } = status ?? {};
   const isDue = startFailures >= startsBeforeMove || (phase === "failed" && startFailures > 0);
   if (!isDue || service === undefined || runsEverywhere(service)) return false;
   if (!hasAnother(facts, service, task) || !isMachinesFault(facts, service, task)) return false;
   const name = facts.nodes.get(task.nodeId)?.node.name ?? task.nodeId;
-  draft.stop(task, notStartedReason(name, message));
+  draft.stop(task, notStartedReason(name, reportedFailure(status)));
   return true;
 }
 

@@ -1,16 +1,11 @@
 import type { ServiceKey } from "../lib/index.ts";
+import { hasLeftVolumes, wasStoppedAsFailed } from "../model/reasons/legacy/state.ts";
 import { isJobMode } from "../model/spec/index.ts";
 import { replicasOf, rolloutOf, type Service, type Task } from "../model/state/index.ts";
 import type { Draft } from "./draft.ts";
 import { isUpToDate } from "./facts.ts";
 import { maxRememberedFailures, rememberedFailures } from "./failures.ts";
-import {
-  leftVolumes,
-  wasLockedOut,
-  wasPreempted,
-  wasStoppedAsFailed,
-  wasStoppedFirst,
-} from "./reasons.ts";
+import { wasLockedOut, wasPreempted, wasStoppedFirst } from "./reasons.ts";
 import { wasStoppedForUpdate } from "./rollout/rollout.ts";
 import { lastWithVolumes } from "./rollout/stops-first.ts";
 
@@ -59,7 +54,7 @@ function keepsSlot(draft: Draft, service: Service, task: Task): boolean {
 
 /** Nothing else tells where volumes without a name are, until the next task of the place runs. */
 function showsWhereVolumesLie(draft: Draft, service: Service, task: Task): boolean {
-  if (service.spec.mode.kind !== "replicated" || !leftVolumes(task)) return false;
+  if (service.spec.mode.kind !== "replicated" || !hasLeftVolumes(task)) return false;
   if (lastWithVolumes(draft, task) !== task) return false;
   const running = draft.runningOf(task.service);
   const next = running.filter(({ slot }) => slot === task.slot);

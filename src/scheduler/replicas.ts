@@ -1,4 +1,5 @@
 import { counted, type ServiceKey } from "../lib/index.ts";
+import { wasStoppedAsFailed } from "../model/reasons/legacy/state.ts";
 import {
   boundVolumes,
   replicasOf,
@@ -9,7 +10,7 @@ import {
 import { countByNode, type Draft } from "./draft.ts";
 import { mayRunUnseen } from "./fencing.ts";
 import { occupiedSlots, type Position } from "./positions.ts";
-import { wasLockedOut, wasStoppedAsFailed, wasStoppedFirst } from "./reasons.ts";
+import { wasLockedOut, wasStoppedFirst } from "./reasons.ts";
 import { hasProven } from "./rollout/rollout.ts";
 
 /**

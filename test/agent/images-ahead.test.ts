@@ -57,7 +57,14 @@ t.test("what cannot be fetched is tried again after growing pauses, and counted"
   );
   await clock.advance(3_500);
   t.equal(asked.length, 3, "at once, after 1 s and after 2 s more");
-  const image = { image: "web:2", isThere: false, failures: 3, message: "no such image" };
+  const image = {
+    image: "web:2",
+    isThere: false,
+    failures: 3,
+    reason: "start_failed",
+    message: "no such image",
+    details: {},
+  };
   t.strictSame(images.get(), [image]);
   await clock.advance(3_000);
   t.equal(asked.length, 3);

@@ -96,7 +96,16 @@ t.test("a task whose template is unknown is left as it is, and says so", async (
   t.strictSame(found.steps, []);
   t.strictSame(
     found.record,
-    record({ message: "The template of this task is not known." }, { restarts: 2 }),
+    record(
+      {
+        failure: {
+          reason: "start_failed",
+          message: "The template of this task is not known.",
+          details: {},
+        },
+      },
+      { restarts: 2 },
+    ),
   );
 });
 
@@ -252,7 +261,7 @@ t.test("a pod", async (t) => {
 
   t.test("ends for the reason of the container that ended first", async (t) => {
     const messageOf = (...containers: Container[]) =>
-      planOf(containers, { templateOf }).record?.message;
+      planOf(containers, { templateOf }).record?.failure?.message;
     const log = (finishedAtMs: number) => part("log", exited(2, { finishedAtMs }));
     t.equal(messageOf(part("web", exited(1)), log(499)), "The container log exited (exit code 2).");
     t.equal(messageOf(part("web", exited(1)), log(501)), "The container web exited (exit code 1).");

@@ -6,6 +6,7 @@ import type { TaskRecord } from "../../src/agent/task-record.ts";
 import { taskId } from "../../src/lib/index.ts";
 import type { TaskStatus } from "../../src/model/state/index.ts";
 import { task, template } from "../builders.ts";
+import { uncoded } from "../model/reasons/uncoded.ts";
 import {
   container,
   exited,
@@ -72,10 +73,10 @@ t.test("a task that pauses says by the wall clock when it is tried again", async
 
 t.test("what went wrong before is told, in at most 1,000 characters", async (t) => {
   const known = record(
-    { exitCode: 3, startFailures: 2, message: "x".repeat(1_001) },
+    { exitCode: 3, startFailures: 2, failure: uncoded("x".repeat(1_001)) },
     { interruptions: 1 },
   );
-  const told = { exitCode: 3, startFailures: 2, interruptions: 1, message: "x".repeat(1_000) };
+  const told = { exitCode: 3, startFailures: 2, interruptions: 1, ...uncoded("x".repeat(1_000)) };
   t.strictSame(reportOf([], { known }), [{ ...waiting, ...told }]);
   t.strictSame(reportOf([up], { known }), [{ ...running, ...told }]);
 });
@@ -103,7 +104,7 @@ t.test("a stopped task is gone when nothing is left of it and nothing is done to
 t.test("an agreed result is reported as it is, with what still runs", async (t) => {
   const failed = [task({ result: { outcome: "failed", exitCode: 4, message: "no", atMs: 7 } })];
   t.strictSame(reportOf([up], { tasks: failed }), [
-    { ...running, phase: "failed", exitCode: 4, message: "no", sinceMs: 7 },
+    { ...running, phase: "failed", exitCode: 4, ...uncoded("no"), sinceMs: 7 },
   ]);
   const done = [task({ result: { outcome: "succeeded", message: "", atMs: 7 } })];
   t.strictSame(reportOf([], { tasks: done }), [{ ...waiting, phase: "completed", sinceMs: 7 }]);
@@ -134,9 +135,10 @@ for (const [state, before, told] of [
     `a task that is ${state} after "${before}" says "${told}" of a refused probe`,
     async (t) => {
       const healthOf = () => health(state, { message: "refused" });
-      t.strictSame(reportOf([up], { healthOf, known: record({ message: before }) }), [
-        { ...running, health: state, message: told },
-      ]);
+      t.strictSame(
+        reportOf([up], { healthOf, known: record(before ? { failure: uncoded(before) } : {}) }),
+        [{ ...running, health: state, ...(told && uncoded(told)) }],
+      );
     },
   );
 }
@@ -148,12 +150,13 @@ t.test("volumes and a pause of any container count for its own task alone", asyn
     state: { ...upSince(100), isPaused: true },
   });
   const message = "paused by somebody, and left alone; it serves again after: docker unpause log";
+  const pause = { reason: "paused", message, details: { engineName: "log" } };
   t.strictSame(reportOf([up, paused, { ...up, taskId: t2 }]), [
-    { ...running, health: "starting", holdsVolumes: true, isPaused: true, message },
+    { ...running, health: "starting", holdsVolumes: true, isPaused: true, ...pause },
     { ...running, taskId: t2 },
   ]);
   t.strictSame(reportOf([up, paused], { tasks: stopped }), [
-    { ...stopping, holdsVolumes: true, isPaused: true, message },
+    { ...stopping, holdsVolumes: true, isPaused: true, ...pause },
   ]);
 });
 
@@ -205,7 +208,7 @@ for (const [restarts, phase, isKept] of [
 t.test("who waits for a port is told on which the task listens", async (t) => {
   const messageWith = (tcp: readonly number[]) =>
     reportOf([up], {
-      healthOf: () => ({ ...startingHealth, message: "Not on 81.", awaited: [81] }),
+      healthOf: () => ({ ...startingHealth, message: "Not on 81.", details: { ports: [81] } }),
       networkOf: () => ({ tcp, udp: [] }),
     })[0]?.message;
   t.match(messageWith([8000]), /^Not on 81\. It listens on port 8000: /);

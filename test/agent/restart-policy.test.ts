@@ -7,9 +7,11 @@ import {
   type RestartHistory,
 } from "../../src/agent/restart-policy.ts";
 import type { HealthCheckSpec, TaskTemplate } from "../../src/model/spec/index.ts";
+import { uncoded } from "../model/reasons/uncoded.ts";
 
 const any: TaskTemplate["restart"] = { condition: "any", delayMs: 0, windowMs: 0 };
-const crash: ContainerEnd = { cause: "exited", exitCode: 1, message: "", workedForMs: 100 };
+const failure = uncoded("It ended.");
+const crash: ContainerEnd = { cause: "exited", exitCode: 1, failure, workedForMs: 100 };
 
 /** Decides about each end in turn; "800" is a pause, other words are final. */
 function decisions(policy: TaskTemplate["restart"], ends: readonly ContainerEnd[]): unknown[] {
@@ -64,28 +66,28 @@ const cases: readonly {
   {
     name: "what cannot be started is not tried again in the same instant",
     policy: any,
-    ends: times(3, { cause: "start_failed", message: "", workedForMs: 0 }),
+    ends: times(3, { cause: "start_failed", failure, workedForMs: 0 }),
     expected: [1_000, 2_000, 4_000],
   },
   {
     name: "kills from outside are free ten times in a row",
     policy: any,
-    ends: times(12, { cause: "killed", message: "", workedForMs: 2_000 }),
+    ends: times(12, { cause: "killed", failure, workedForMs: 2_000 }),
     expected: [0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 1_000],
   },
   {
     name: "[B3] a container that works is there again at once after each of any number of kills",
     policy: any,
-    ends: times(30, { cause: "killed", message: "", workedForMs: 12_000 }),
+    ends: times(30, { cause: "killed", failure, workedForMs: 12_000 }),
     expected: Array.from({ length: 30 }, () => 0),
   },
   {
     name: "a run of ten seconds ends a row of kills",
     policy: any,
     ends: [
-      ...times(9, { cause: "killed", message: "", workedForMs: 2_000 }),
-      { cause: "killed", message: "", workedForMs: 10_000 },
-      ...times(11, { cause: "killed", message: "", workedForMs: 2_000 }),
+      ...times(9, { cause: "killed", failure, workedForMs: 2_000 }),
+      { cause: "killed", failure, workedForMs: 10_000 },
+      ...times(11, { cause: "killed", failure, workedForMs: 2_000 }),
     ],
     expected: [...Array.from({ length: 20 }, () => 0), 1_000],
   },

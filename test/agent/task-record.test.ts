@@ -11,8 +11,10 @@ import {
   type TaskRecord,
   volumeOwnerOf,
 } from "../../src/agent/task-record.ts";
+import { parseLegacyFailure } from "../../src/model/reasons/legacy/failures.ts";
 import type { TaskTemplate } from "../../src/model/spec/index.ts";
 import { task, template } from "../builders.ts";
+import { uncoded } from "../model/reasons/uncoded.ts";
 import { container, exited, record } from "./containers.ts";
 
 const up = record({ runningId: "a", runningSinceMs: 100 });
@@ -28,7 +30,10 @@ t.test("restarts are read from labels, where these hold a count", async (t) => {
 t.test("a container runs since it was first seen to", async (t) => {
   t.equal(recordRunning(up, { id: "a", startedAtMs: 200 }), up);
   t.strictSame(
-    recordRunning(record({ startFailures: 1, message: "no image" }), { id: "a", startedAtMs: 100 }),
+    recordRunning(record({ startFailures: 1, failure: uncoded("no image") }), {
+      id: "a",
+      startedAtMs: 100,
+    }),
     up,
   );
 });
@@ -52,7 +57,7 @@ t.test("an end is told by its cause", async (t) => {
     t.strictSame(endOfExited(up, { name: "", role: "main" }, { ...state, lastOutput: "bye" }), {
       cause,
       exitCode: state.exitCode,
-      message: `The container ${how}`,
+      failure: parseLegacyFailure(`The container ${how}`),
       workedForMs: 400,
     });
   }
@@ -61,7 +66,11 @@ t.test("an end is told by its cause", async (t) => {
 t.test("that a companion ends well is no success of its task", async (t) => {
   t.strictSame(
     endOfExited(record(), { name: "log", role: "companion" }, { ...exited(0), lastOutput: "" }),
-    { cause: "exited", message: "The container log exited (exit code 0).", workedForMs: 0 },
+    {
+      cause: "exited",
+      failure: parseLegacyFailure("The container log exited (exit code 0)."),
+      workedForMs: 0,
+    },
   );
 });
 
@@ -87,7 +96,7 @@ t.test("after an end", async (t) => {
     return recordEnd(
       before,
       template({ restart }),
-      { cause: "exited", message: "why", workedForMs: 0, ...end },
+      { cause: "exited", failure: uncoded("why"), workedForMs: 0, ...end },
       50,
     );
   }
@@ -97,7 +106,7 @@ t.test("after an end", async (t) => {
     t.strictSame(
       after(before, { cause: "start_failed" }),
       record(
-        { startFailures: 3, message: "why", startAtMs: 1_050 },
+        { startFailures: 3, failure: uncoded("why"), startAtMs: 1_050 },
         { restarts: 1, attempts: 1, quickFailures: 1, backOffSteps: 2 },
       ),
     );
@@ -111,7 +120,7 @@ t.test("after an end", async (t) => {
     );
     t.strictSame(
       after(up, { exitCode: 1 }, { condition: "none" }),
-      record({ final: "failed", exitCode: 1, startFailures: 0, message: "why" }),
+      record({ final: "failed", exitCode: 1, startFailures: 0, failure: uncoded("why") }),
     );
     t.equal(after(up, { exitCode: 0 }).final, undefined);
   });

@@ -1,4 +1,5 @@
 import t from "tap";
+import { hasLeftVolumes, wasStoppedAsFailed } from "../../src/model/reasons/legacy/state.ts";
 import {
   failuresAgainst,
   isFailing,
@@ -9,17 +10,16 @@ import {
 import {
   dependencyReason,
   failedReason,
-  leftVolumes,
   notStartedReason,
   preemptedReason,
   updateReason,
   wasNotStarted,
   wasPreempted,
-  wasStoppedAsFailed,
   wasStoppedFirst,
   withVolumesLeft,
 } from "../../src/scheduler/reasons.ts";
 import { task } from "../builders.ts";
+import { uncoded } from "../model/reasons/uncoded.ts";
 import {
   draining,
   everywhere,
@@ -43,7 +43,7 @@ import { web } from "./world.ts";
 
 const never = { restart: { condition: "none", delayMs: 0, windowMs: 0 } } as const;
 const refused = { status: { phase: "preparing", startFailures: 2, message: "no space" } } as const;
-const notStarted = { ...gone, stopReason: notStartedReason("n1", "no space") };
+const notStarted = { ...gone, stopReason: notStartedReason("n1", uncoded("no space")) };
 
 function judged(a: TaskSketch, service: ServiceSketch = {}, others: Tasks = {}, nodes: Nodes = {}) {
   const scene = new Scene(service, { a, ...others }, nodes);
@@ -111,18 +111,18 @@ t.test("a start that failed speaks against its node for every place of the revis
 });
 
 t.test("a reason for a failure is never empty, nor longer than 500 characters", async (t) => {
-  t.equal(failedReason(""), "Failed: its node gave it up.");
-  t.equal(failedReason("x".repeat(600)), "Failed: ".padEnd(500, "x"));
-  t.equal(notStartedReason("n1", "x".repeat(600)).length, 500);
+  t.equal(failedReason(undefined), "Failed: its node gave it up.");
+  t.equal(failedReason(uncoded("x".repeat(600))), "Failed: ".padEnd(500, "x"));
+  t.equal(notStartedReason("n1", uncoded("x".repeat(600))).length, 500);
 });
 
 t.test("a reason is read back from stopped tasks that have it, and no others", async (t) => {
   for (const [test, stopReason] of [
-    [wasStoppedAsFailed, failedReason("")],
+    [wasStoppedAsFailed, failedReason(undefined)],
     [wasNotStarted, notStarted.stopReason],
     [wasPreempted, preemptedReason("x", { higher: 1, lower: 0 })],
     [wasStoppedFirst, dependencyReason],
-    [leftVolumes, withVolumesLeft(updateReason({ revision: 2 }))],
+    [hasLeftVolumes, withVolumesLeft(updateReason({ revision: 2 }))],
   ] as const) {
     t.strictSame(
       [

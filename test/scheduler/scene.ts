@@ -17,6 +17,7 @@ import { defaultSchedulerSettings, Facts, type FactsInput } from "../../src/sche
 import { plan } from "../../src/scheduler/plan.ts";
 import { failedReason, updateReason } from "../../src/scheduler/reasons.ts";
 import { clusterNode, clusterOf, serviceSpec, task, template } from "../builders.ts";
+import { uncoded } from "../model/reasons/uncoded.ts";
 import { reportOf } from "../model/state/reports.ts";
 
 export const now = 1_000_000;
@@ -69,7 +70,7 @@ export const gone = { ...stopping, status: null } as const;
 export const emptied = { ...gone, stopReason: updateReason({ revision: 2 }) } as const;
 
 export function failedAgo(ms: number): TaskSketch {
-  return { ...gone, stopReason: failedReason("boom"), createdAtMs: now - ms };
+  return { ...gone, stopReason: failedReason(uncoded("boom")), createdAtMs: now - ms };
 }
 
 export function upFor(ms: number): TaskSketch {

@@ -157,7 +157,13 @@ export class HealthMonitor implements AsyncDisposable {
         signal,
       });
       if (exitCode === 0) return { kind: "passed" };
-      return failed(`The command ended with exit code ${exitCode}. ${output}`);
+      const message = `The command ended with exit code ${exitCode}. ${output}`;
+      return {
+        kind: "failed",
+        message: oneLine(message),
+        details: { exitCode },
+        output: oneLine(output),
+      };
     }
     const endpoint = target.endpoints.find((each) => each.target === test.port);
     if (endpoint === undefined) {
@@ -174,6 +180,9 @@ export class HealthMonitor implements AsyncDisposable {
 }
 
 function failed(message: string): ProbeResult {
-  const line = message.replace(/\s+/g, " ").trim();
-  return { kind: "failed", message: line.slice(0, maxMessageLength) };
+  return { kind: "failed", message: oneLine(message) };
+}
+
+function oneLine(text: string): string {
+  return text.replace(/\s+/g, " ").trim().slice(0, maxMessageLength);
 }

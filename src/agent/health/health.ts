@@ -1,16 +1,17 @@
 import { backoffMs } from "../../lib/index.ts";
+import type { FailureFields } from "../../model/reasons/failure.ts";
+import type { TaskFailure } from "../../model/reasons/schemas.ts";
 import type { HealthCheckSpec } from "../../model/spec/index.ts";
 import type { TaskHealth } from "../../model/state/index.ts";
 import type { Container } from "../runtime/index.ts";
 
 /** What is known of the health of one container that is checked. */
-export type ContainerHealth = {
+export type ContainerHealth = FailureFields & {
   /** `none`: it has no check, and was seen to listen. */
   readonly health: TaskHealth;
   /** What the last probe said when it failed; empty otherwise. */
   readonly message: string;
-  /** The ports on which it has yet to listen. */
-  readonly awaited?: readonly number[];
+
   readonly failuresInARow: number;
   /** Those of them that ended within the start period, and do not count. */
   readonly excusedFailures: number;
@@ -21,9 +22,9 @@ export type ContainerHealth = {
   readonly isForGood?: true;
 };
 
-export type ProbeResult =
-  | { readonly kind: "passed" }
-  | { readonly kind: "failed"; readonly message: string };
+export type ProbeResult = { readonly kind: "passed" } | ({ readonly kind: "failed" } & FailedProbe);
+
+type FailedProbe = Omit<FailureFields, "reason"> & { readonly message: string };
 
 /** What asks a container from outside. Resolves with the result; rejects only at the abort. */
 export interface Probes {
@@ -72,7 +73,7 @@ export function nextHealth(
   }
   const failed = {
     ...before,
-    message: result.message,
+    ...probeFailure(result),
     failuresInARow: before.failuresInARow + 1,
   };
   if (before.health === "starting") {
@@ -89,14 +90,20 @@ export function nextHealth(
 
 /** The health after the engine has told what the check of the image found. */
 export function healthOfImage(
-  { status, message }: NonNullable<Container["imageHealth"]>,
+  { status, ...check }: NonNullable<Container["imageHealth"]>,
   before: ContainerHealth,
   now: number,
 ): ContainerHealth {
-  if (status === before.health) return { ...before, message: status === "healthy" ? "" : message };
+  if (status === before.health)
+    return status === "healthy" ? before : { ...before, ...probeFailure(check) };
   if (status === "healthy") return { ...startingHealth, health: status, healthySinceMs: now };
   const wasHealthyForMs = now - (before.healthySinceMs ?? now);
-  return { ...startingHealth, health: status, message, wasHealthyForMs };
+  return { ...startingHealth, health: status, ...probeFailure(check), wasHealthyForMs };
+}
+
+/** Sets every field, so that none of an earlier probe remains. */
+function probeFailure({ message, details = {}, output }: FailedProbe): TaskFailure {
+  return { reason: "probe_failed", message, details, output };
 }
 
 /**

@@ -103,9 +103,15 @@ export class PortWatch implements AsyncDisposable {
       if (closed.length < before) firstAtMs ??= clock.monotonic();
       const isOver = firstAtMs !== undefined && clock.monotonic() - firstAtMs >= patienceMs;
       if (closed.length === 0 || isOver) break;
-      const message = `It does not listen yet on port ${closed.map(({ target }) => target).join(", ")}, or only on its own localhost.`;
-      const isKnown = watch.health?.message === message;
-      watch.health = { ...startingHealth, message, awaited: closed.map(({ target }) => target) };
+      const awaited = closed.map(({ target }) => target);
+      const message = `It does not listen yet on port ${awaited.join(", ")}, or only on its own localhost.`;
+      const isKnown = watch.health?.details?.ports?.join() === awaited.join();
+      watch.health = {
+        ...startingHealth,
+        reason: "not_listening",
+        message,
+        details: { ports: awaited },
+      };
       if (!isKnown) onChange();
       const pauseMs = backoffMs(retry, { initialMs: firstPauseMs, maxMs: maxPauseMs });
       await clock.sleep(Math.min(pauseMs, longestPauseMs(target, "tcp", clock.now())), { signal });

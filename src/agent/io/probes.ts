@@ -31,7 +31,11 @@ async function askHttp(
   // So frameworks refuse requests for host names that they do not know, and seldom say it.
   const isRefusal = status === 400 || status === 403 || status === 421;
   const advice = ` It was asked for the host ${host}; \`host\` in \`x-healthcheck\` names another.`;
-  return { kind: "failed", message: isRefusal ? answer + advice : answer };
+  return {
+    kind: "failed",
+    message: isRefusal ? answer + advice : answer,
+    details: { httpStatus: status },
+  };
 }
 
 async function openTcp(

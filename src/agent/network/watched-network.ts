@@ -157,7 +157,7 @@ export class WatchedNetwork {
     if (tcp.length > 0) this.#giveUpAtMs = Math.min(this.#giveUpAtMs, now + movedPatienceMs);
     if (now < this.#giveUpAtMs && !ports.some((port) => tcp.includes(port))) {
       const message = `It does not listen yet on port ${ports.join(" or ")}, as the task before it does.`;
-      this.health = { ...startingHealth, message, awaited: ports };
+      this.health = { ...startingHealth, reason: "awaiting_ports", message, details: { ports } };
       return;
     }
     const since = this.health !== undefined && { healthySinceMs: this.#clock.now() };

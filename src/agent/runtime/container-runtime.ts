@@ -1,4 +1,5 @@
 import type { TaskId } from "../../lib/index.ts";
+import type { FailureDetails } from "../../model/reasons/schemas.ts";
 import type { RegistryLogin } from "../../model/spec/images/registry-login.ts";
 import type { Equipment, TaskTemplate } from "../../model/spec/index.ts";
 import type { ContainerConsole, ExecRequest } from "./container-console.ts";
@@ -74,6 +75,8 @@ export type Container = {
     readonly status: "starting" | "healthy" | "unhealthy";
     /** What the last check said when it failed; empty otherwise. */
     readonly message: string;
+    readonly details?: FailureDetails;
+    readonly output?: string;
   };
   /** Where its exposed ports are reached from this machine; empty unless it runs. */
   readonly endpoints: readonly {

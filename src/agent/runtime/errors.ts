@@ -1,4 +1,5 @@
 import { CodedError } from "../../lib/index.ts";
+import type { FailureCode, FailureDetails } from "../../model/reasons/schemas.ts";
 
 /**
  * - `image_not_found`: neither present nor pullable.
@@ -18,7 +19,7 @@ export type RuntimeErrorCode =
   | "engine_unreachable"
   | "engine_failed";
 
-export class RuntimeError extends CodedError<RuntimeErrorCode> {}
+export class RuntimeError extends CodedError<RuntimeErrorCode, FailureCode, FailureDetails> {}
 
 export function stillRunning(containerId: string): RuntimeError {
   return new RuntimeError("still_running", `The container ${containerId} has not ended.`);

@@ -267,6 +267,7 @@ export class MemoryMachine {
         throw new RuntimeError(
           "port_in_use",
           `The port ${published} of this machine is taken, so the container ${name} cannot start.`,
+          { reason: "port_in_use", details: { ports: [published] } },
         );
       }
       return { target, hostPort: published, protocol };
@@ -306,5 +307,6 @@ export function missingImage(image: string): RuntimeError {
   return new RuntimeError(
     "image_not_found",
     `The image ${image} is not on this machine and cannot be pulled.`,
+    { reason: "image_unavailable", details: { image } },
   );
 }

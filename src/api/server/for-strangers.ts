@@ -1,6 +1,7 @@
+import { mask } from "../../model/reasons/mask.ts";
 import type { ServiceSpec } from "../../model/spec/index.ts";
 import type { ClusterState } from "../../model/state/index.ts";
-import { mask, shownText, shownValue } from "../views/secret-looks.ts";
+import { shownText, shownValue } from "../views/secret-looks.ts";
 import { withoutQuotations } from "./rbac/sentences.ts";
 import { specWithoutValues } from "./rbac/without-values.ts";
 

@@ -1,7 +1,8 @@
+import { mask } from "../../model/reasons/mask.ts";
 import { type ServiceSpec, shownOption } from "../../model/spec/index.ts";
 import { type ClusterState, keyOf } from "../../model/state/index.ts";
 import { ApiError } from "../contract/problem.ts";
-import { mask, shownText, shownValue } from "./secret-looks.ts";
+import { shownText, shownValue } from "./secret-looks.ts";
 
 type Path = readonly string[];
 

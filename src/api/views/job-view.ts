@@ -1,4 +1,5 @@
 import { timeText } from "../../lib/time-text.ts";
+import { decodeStoredFailure } from "../../model/reasons/legacy/state.ts";
 import { isJobMode, nextDueMs, parseCron } from "../../model/spec/index.ts";
 import { countResults, type JobRun, type Service, type Task } from "../../model/state/index.ts";
 import type { JobView, RunView } from "../contract/workloads/services.ts";
@@ -29,6 +30,7 @@ function nextDue({ spec, dueAfterMs = 0 }: Service, nowMs: number): string | nul
 
 function runView(run: JobRun, tasks: readonly Task[]): RunView {
   const { succeeded, failed } = run.counts ?? countResults(run, tasks);
+  const failure = decodeStoredFailure(run.message);
   return {
     number: run.number,
     trigger: run.trigger,
@@ -40,5 +42,6 @@ function runView(run: JobRun, tasks: readonly Task[]): RunView {
     succeeded,
     failed,
     message: run.message,
+    ...(failure && { failure }),
   };
 }

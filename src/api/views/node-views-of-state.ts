@@ -1,5 +1,6 @@
 import type { NodeId, ServiceKey } from "../../lib/index.ts";
 import { timeText } from "../../lib/time-text.ts";
+import type { PendingReason } from "../../model/reasons/schemas.ts";
 import { reservationOf } from "../../model/spec/index.ts";
 import {
   type ClusterState,
@@ -13,7 +14,7 @@ import {
   templateOf,
 } from "../../model/state/index.ts";
 import type { NodeDetail, NodeTask, NodeView } from "../contract/cluster/nodes.ts";
-import { type Facts, isWanted, taskView } from "./views-of-state.ts";
+import { type Facts, isWanted, pendingFields, taskView } from "./views-of-state.ts";
 
 export function nodeViews(facts: Facts): NodeView[] {
   const { state } = facts;
@@ -111,7 +112,7 @@ export function nodeDetail(facts: Facts, id: NodeId, nowMs: number): NodeDetail 
     taskList: present
       .map((task) => nodeTask(facts, task))
       .sort((a, b) => compareText(a.namespace, b.namespace) || compareText(a.name, b.name)),
-    pending: view.eligibility === "drain" ? reasonsOf(facts, present) : [],
+    ...pendingFields(view.eligibility === "drain" ? reasonsOf(facts, present) : []),
   };
 }
 
@@ -124,11 +125,23 @@ function isPresent(observations: Observations, task: Task): boolean {
 
 function nodeTask(facts: Facts, task: Task): NodeTask {
   const view = taskView(facts, task);
-  const { id, namespace, name, desired, status, health, restarts, exitCode, message } = view;
-  return { id, namespace, name, desired, status, health, restarts, exitCode, message };
+  const { id, namespace, name, desired, status, health, restarts, exitCode, message, failure } =
+    view;
+  return {
+    id,
+    namespace,
+    name,
+    desired,
+    status,
+    health,
+    restarts,
+    exitCode,
+    message,
+    ...(failure && { failure }),
+  };
 }
 
-function reasonsOf({ pending }: Facts, tasks: readonly Task[]): string[] {
+function reasonsOf({ pending }: Facts, tasks: readonly Task[]): PendingReason[] {
   const services = new Set<ServiceKey>(tasks.map(({ service }) => service));
   return [...services].sort(compareText).flatMap((service) => pending.get(service) ?? []);
 }

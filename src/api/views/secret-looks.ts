@@ -1,5 +1,4 @@
-/** What stands in a view for a value, or a part of one, that looks like a secret. */
-export const mask = "<hidden by skein>";
+import { mask } from "../../model/reasons/mask.ts";
 
 /** Also within a longer word, as in `PGPASSWORD`. */
 const secretParts =

@@ -1,3 +1,4 @@
+import { reportedFailure } from "../../model/reasons/failure.ts";
 import {
   type ClusterState,
   isAlike,
@@ -53,6 +54,7 @@ export function troublesOf(
       task: taskName(state, task),
       node: nodeName(state, task.nodeId),
       message,
+      failure: reportedFailure(status),
       ...(endsWell && { remedy: runsOnce }),
     });
     if (troubles.length === maxTroubles) break;

@@ -1,12 +1,14 @@
 import { type NodeId, type ServiceKey, splitServiceKey } from "../../lib/index.ts";
 import { timeText } from "../../lib/time-text.ts";
+import { reportedFailure } from "../../model/reasons/failure.ts";
+import { decodeStoredFailure, wasStoppedAsFailed } from "../../model/reasons/legacy/state.ts";
+import type { PendingReason } from "../../model/reasons/schemas.ts";
 import { endpointText, isJobMode } from "../../model/spec/index.ts";
 import {
   type ClusterNode,
   type ClusterState,
   compareText,
   containerNames,
-  failedPrefix,
   getsTraffic,
   isAlike,
   isAsleep,
@@ -45,7 +47,7 @@ export type Facts = {
   readonly observations: Observations;
   readonly log: LogStatus;
   /** Sentences of the scheduler about what it could not place; empty on other nodes than the leader. */
-  readonly pending: ReadonlyMap<ServiceKey, readonly string[]>;
+  readonly pending: ReadonlyMap<ServiceKey, readonly PendingReason[]>;
   /** Sentences about what a person has to look at. */
   readonly warnings?: readonly string[];
   /** Wall clock, ms; tells when a schedule is due next. */
@@ -97,12 +99,21 @@ export function serviceView(
     image: spec.template.image,
     ...(address && { address }),
     endpoints: endpointsOf(facts, service),
-    pending: [...(facts.pending.get(key) ?? [])],
+    ...pendingFields(facts.pending.get(key) ?? []),
     ...troublesOf(facts, service, tasks),
     createdAt: timeText(service.createdAtMs),
     updatedAt: timeText(service.updatedAtMs),
     job: jobView(service, tasks, facts.nowMs ?? 0),
     spec: withSecretsHidden(spec),
+  };
+}
+
+export function pendingFields(
+  reasons: readonly PendingReason[],
+): Pick<ServiceView, "pending" | "pendingReasons"> {
+  return {
+    pending: reasons.map(({ message }) => message),
+    ...(reasons.length > 0 && { pendingReasons: [...reasons] }),
   };
 }
 
@@ -150,6 +161,9 @@ export function taskView(facts: Facts, task: Task): TaskView {
   const status = statusOf(observations, task);
   const isReachable = isWithinReach(facts.observations, task.nodeId, facts.nowMs ?? 0);
   const shown = statusText(task, isReachable, status);
+  const failure =
+    reportedFailure(isReachable ? status : undefined) ??
+    decodeStoredFailure(task.stopReason || task.result?.message);
   return {
     id: task.id,
     name: taskName(state, task),
@@ -183,6 +197,7 @@ export function taskView(facts: Facts, task: Task): TaskView {
     ),
     exitCode: task.result?.exitCode ?? status?.exitCode ?? null,
     message: messageText(facts, task, isReachable ? status : undefined),
+    ...(failure && { failure }),
     reason: task.reason,
     createdAt: timeText(task.createdAtMs),
   };
@@ -235,7 +250,8 @@ function statusText(
   if (isKnown) return result.outcome === "succeeded" ? "completed" : "failed";
   if (!isReachable) return "unknown";
   // It is kept for a while, to tell why.
-  if (stopReason?.startsWith(failedPrefix) && status?.containerId === undefined) return "failed";
+  if (wasStoppedAsFailed({ desired, stopReason }) && status?.containerId === undefined)
+    return "failed";
   // One that is to stop, and whose container is gone, does not wait for anything.
   return status?.phase ?? (desired === "running" ? "pending" : "stopping");
 }

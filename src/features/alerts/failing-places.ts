@@ -1,5 +1,5 @@
+import { wasStoppedAsFailed } from "../../model/reasons/legacy/state.ts";
 import {
-  failedPrefix,
   isAlike,
   isServing,
   nodeName,
@@ -101,7 +101,7 @@ export function failingPlaces(
 }
 
 function wasGivenUp({ desired, stopReason = "", run }: Task): boolean {
-  return desired === "stopped" && run === undefined && stopReason.startsWith(failedPrefix);
+  return desired === "stopped" && run === undefined && wasStoppedAsFailed({ desired, stopReason });
 }
 
 /** `before`: the tasks of its place that were given up, the newest first. */

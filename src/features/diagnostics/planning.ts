@@ -147,13 +147,15 @@ function byName<Each extends { readonly nodeName: string }>(
 }
 
 function pendingView(pending: Pending): PendingView {
-  const { service, slot, nodeName: node = null, cause, message, nodes } = pending;
+  const { service, slot, nodeName: node = null, cause, reason, message, details, nodes } = pending;
   return {
     service,
     slot,
     node,
     cause,
+    reason,
     message,
+    details,
     nodes: byName(nodes).map((refusal) => ({
       node: refusal.nodeName,
       fits: false,

@@ -1,4 +1,6 @@
 import { counted, type ServiceKey } from "../../lib/index.ts";
+import { decodeStoredFailure } from "../../model/reasons/legacy/state.ts";
+import type { TaskFailure } from "../../model/reasons/schemas.ts";
 import { describeDifference } from "../../model/spec/index.ts";
 import {
   type ClusterState,
@@ -119,7 +121,7 @@ function pauseOf(
   state: ClusterState,
   key: ServiceKey,
   { revision, pauseCause }: Service,
-): Pick<EventDraft, "reason" | "message"> {
+): Pick<EventDraft, "reason" | "message" | "failure"> {
   const goOn = `Let it go on with: skein rollout resume ${key}`;
   switch (pauseCause) {
     case "canary":
@@ -127,8 +129,12 @@ function pauseOf(
     case "asked":
       return { reason: "RolloutHalted", message: `Revision ${revision} goes no further. ${goOn}` };
     default: {
-      const why = failuresOf(state, key, revision);
-      return { reason: "RolloutPaused", message: `Revision ${revision} goes no further: ${why}` };
+      const { why, ...cause } = failuresOf(state, key, revision);
+      return {
+        reason: "RolloutPaused",
+        message: `Revision ${revision} goes no further: ${why}`,
+        ...cause,
+      };
     }
   }
 }
@@ -140,9 +146,9 @@ function newRevision(state: ClusterState, key: ServiceKey, change: Change): Even
   const about = { object, revision };
   switch (record?.cause) {
     case "failed": {
-      const why = failuresOf(state, key, known.revision);
+      const { why, ...cause } = failuresOf(state, key, known.revision);
       const message = `Revision ${known.revision} failed: ${why} ${broughtBack(record)}`;
-      return { reason: "RolledBack", ...about, message };
+      return { reason: "RolledBack", ...about, message, ...cause };
     }
     case "restart": {
       const message = `Revision ${revision} is as the one before, in new containers.`;
@@ -166,7 +172,11 @@ function differenceOf(known: Service, service: Service): string {
 }
 
 /** Why tasks of a revision were given up, the newest words first, each once. */
-function failuresOf(state: ClusterState, key: ServiceKey, revision: number): string {
+function failuresOf(
+  state: ClusterState,
+  key: ServiceKey,
+  revision: number,
+): { readonly why: string; readonly failure?: TaskFailure } {
   const reasons = new Map<string, string>();
   for (const task of state.tasks.values()) {
     if (task.service !== key || task.revision !== revision) continue;
@@ -174,7 +184,10 @@ function failuresOf(state: ClusterState, key: ServiceKey, revision: number): str
     if (stopReason !== "") reasons.set(stopReason, taskObject(state, task).name);
   }
   const [latest] = [...reasons].toReversed();
-  return latest === undefined ? "its new tasks failed." : `${latest[1]}: ${latest[0]}`;
+  if (latest === undefined) return { why: "its new tasks failed." };
+  const [stopReason, task] = latest;
+  const failure = decodeStoredFailure(stopReason);
+  return { why: `${task}: ${stopReason}`, ...(failure && { failure }) };
 }
 
 /** Runs that began or ended. */
@@ -193,9 +206,12 @@ function runEvents(
     const ended = `Run ${run.number}: ${run.message || endTexts[run.state]}`;
     const hasBegun = was === undefined && run.state !== "skipped";
     const reason = endReasons[run.state];
+    const failure = decodeStoredFailure(run.message);
     return [
       ...(hasBegun ? [{ reason: "RunStarted", ...about, message: began } as const] : []),
-      ...(reason === undefined ? [] : [{ reason, ...about, message: ended }]),
+      ...(reason === undefined
+        ? []
+        : [{ reason, ...about, message: ended, ...(failure && { failure }) }]),
     ];
   });
 }

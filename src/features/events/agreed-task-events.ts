@@ -1,4 +1,5 @@
 import type { ServiceKey } from "../../lib/index.ts";
+import { decodeStoredFailure } from "../../model/reasons/legacy/state.ts";
 import { isJobMode, runsPerNode } from "../../model/spec/index.ts";
 import {
   type ClusterState,
@@ -39,7 +40,8 @@ export function taskEvents({ before, after }: AgreedStep): readonly EventDraft[]
 }
 
 function stopping(state: ClusterState, task: Task, message: string): EventDraft {
-  return { reason: "Stopping", ...about(state, task), message };
+  const failure = decodeStoredFailure(task.stopReason);
+  return { reason: "Stopping", ...about(state, task), message, ...(failure && { failure }) };
 }
 
 function placed(state: ClusterState, task: Task, predecessor: Task | undefined): EventDraft {

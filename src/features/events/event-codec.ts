@@ -1,5 +1,7 @@
 import { z } from "zod";
 import { nodeId } from "../../lib/index.ts";
+import { upgradeEvent } from "../../model/reasons/legacy/events.ts";
+import { failureSchema, pendingReasonSchema } from "../../model/reasons/schemas.ts";
 import { askerSchema, detailsSchema } from "../../model/state/index.ts";
 import { type ClusterEvent, type EventAuthor, maxEventMessageLength } from "./event.ts";
 
@@ -29,10 +31,12 @@ const eventSchema = z.object({
   key: z.string().max(2_000).optional(),
   asker: askerSchema.optional(),
   details: detailsSchema.optional(),
+  failure: failureSchema.optional(),
+  pending: pendingReasonSchema.optional(),
 });
 
 /** Undefined for what is no event. */
 export function readEvent(value: unknown): ClusterEvent | undefined {
   const parsed = eventSchema.safeParse(value);
-  return parsed.success ? parsed.data : undefined;
+  return parsed.success ? upgradeEvent(parsed.data) : undefined;
 }

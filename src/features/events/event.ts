@@ -1,4 +1,6 @@
 import { type NodeId, type ServiceKey, splitServiceKey } from "../../lib/index.ts";
+import { truncateFailure } from "../../model/reasons/failure.ts";
+import type { PendingReason, TaskFailure } from "../../model/reasons/schemas.ts";
 import {
   type Asker,
   type ClusterState,
@@ -22,8 +24,14 @@ export type EventObject = {
   readonly id?: string | undefined;
 };
 
+/** The structured form of what an event's message quotes. */
+type EventCauses = {
+  readonly failure?: TaskFailure | undefined;
+  readonly pending?: PendingReason | undefined;
+};
+
 /** What whoever knows of a happening says about it. */
-export type EventDraft = {
+export type EventDraft = EventCauses & {
   readonly reason: EventReason;
   readonly object: EventObject;
   /** A sentence with names and numbers; cut off where it is too long. */
@@ -39,7 +47,7 @@ export type EventDraft = {
 export type EventAuthor = "log" | NodeId;
 
 /** Something that happened, as it is kept and shown. */
-export type ClusterEvent = {
+export type ClusterEvent = EventCauses & {
   readonly by: EventAuthor;
   /** Of the log: which one of its entry. Of a node: counts up, also over restarts. */
   readonly sequence: number;
@@ -65,7 +73,7 @@ export const maxEventMessageLength = 1_000;
 
 /** The event that a draft becomes. */
 export function eventOf(
-  { reason, object, message, node, revision, key }: EventDraft,
+  { reason, object, message, node, revision, key, failure, pending }: EventDraft,
   place: Pick<ClusterEvent, "by" | "sequence" | "index" | "timeMs" | "asker">,
 ): ClusterEvent {
   return {
@@ -77,6 +85,10 @@ export function eventOf(
     ...(node === undefined ? {} : { node }),
     ...(revision === undefined ? {} : { revision }),
     ...(key === undefined ? {} : { key }),
+    ...(failure && { failure: truncateFailure(failure, maxEventMessageLength) }),
+    ...(pending && {
+      pending: { ...pending, message: pending.message.slice(0, maxEventMessageLength) },
+    }),
   };
 }
 

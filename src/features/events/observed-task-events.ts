@@ -1,4 +1,6 @@
 import type { TaskId } from "../../lib/index.ts";
+import { reportedFailure } from "../../model/reasons/failure.ts";
+import type { TaskFailure } from "../../model/reasons/schemas.ts";
 import type { ClusterState, TaskStatus } from "../../model/state/index.ts";
 import { type EventDraft, type EventObject, taskObject } from "./event.ts";
 
@@ -20,7 +22,9 @@ export function taskStatusEvents(
     if (was === status) continue;
     const { placedAtMs, ...where } = about(status.taskId);
     const found = changesOf(was, status, { startedAtMs, placedAtMs });
-    for (const [reason, message] of found) drafts.push({ reason, ...where, message });
+    for (const [reason, message, failure] of found) {
+      drafts.push({ reason, ...where, message, ...(failure && { failure }) });
+    }
   }
   for (const { taskId, phase, startFailures } of known.values()) {
     if (phase === "completed" || phase === "failed") continue;
@@ -34,7 +38,11 @@ export function taskStatusEvents(
   return drafts;
 }
 
-type Told = readonly [reason: EventDraft["reason"], message: string];
+type Told = readonly [
+  reason: EventDraft["reason"],
+  message: string,
+  failure?: TaskFailure | undefined,
+];
 
 function changesOf(
   was: TaskStatus | undefined,
@@ -60,10 +68,10 @@ function changesOf(
     const isFromBefore = isAdopted || (!isNewContainer && was.sinceMs < startedAtMs);
     const isFirst = wasHealth === "starting" && isFromBefore;
     if (now.health === "healthy" && !isFirst) told.push(["Healthy", "The health check passes."]);
-    if (now.health === "unhealthy") told.push(["Unhealthy", now.message]);
+    if (now.health === "unhealthy") told.push(["Unhealthy", now.message, reportedFailure(now)]);
   }
   if (now.phase === "failed" && was?.phase !== "failed" && now.sinceMs >= startedAtMs) {
-    told.push(["Failed", `${now.message || "It ended."}${codeText(now)}`]);
+    told.push(["Failed", `${now.message || "It ended."}${codeText(now)}`, reportedFailure(now)]);
   }
   if (now.phase === "completed" && was?.phase !== "completed" && now.sinceMs >= startedAtMs) {
     told.push(["Completed", `It ended${codeText(now)}.`]);
@@ -79,13 +87,17 @@ function restarted(was: TaskStatus, now: TaskStatus): Told {
   // An engine's or a probe's words may end without a full stop.
   const why = (now.message || "The container ended.").replace(/(?<![.!?])$/, ".");
   return hasRun
-    ? ["Restarted", `${why}${codeText(now)} Restart ${now.restarts}, ${after}.`]
-    : ["StartFailed", `${why} Attempt ${now.restarts + 1}, ${after}.`];
+    ? [
+        "Restarted",
+        `${why}${codeText(now)} Restart ${now.restarts}, ${after}.`,
+        reportedFailure(now),
+      ]
+    : ["StartFailed", `${why} Attempt ${now.restarts + 1}, ${after}.`, reportedFailure(now)];
 }
 
-/** The message names it mostly. */
-function codeText({ exitCode, message }: TaskStatus): string {
-  if (exitCode === undefined || message.includes(`exit code ${exitCode}`)) return "";
+/** The exit code, unless the failure names it already. */
+function codeText({ exitCode, details }: TaskStatus): string {
+  if (exitCode === undefined || details?.exitCode === exitCode) return "";
   return ` (exit code ${exitCode})`;
 }
 

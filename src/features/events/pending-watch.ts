@@ -1,14 +1,14 @@
 import type { ServiceKey } from "../../lib/index.ts";
+import type { PendingReason } from "../../model/reasons/schemas.ts";
 import { type EventDraft, serviceObject } from "./event.ts";
 
 /** Why a replica is not placed, as far as it is told. */
-export type PendingReplica = {
+export type PendingReplica = PendingReason & {
   readonly service: ServiceKey;
   readonly slot: number;
   /** Of a service that runs on every node: the one where it is missing. */
   readonly nodeName?: string;
   readonly cause: "unplaceable" | "backing_off" | "waiting_for_stop" | "waiting_for_dependency";
-  readonly message: string;
   readonly nodes: readonly { readonly nodeName: string; readonly code: string }[];
   readonly retryAtMs?: number;
 };
@@ -33,7 +33,10 @@ export class PendingWatch {
       if (first === undefined || this.#told.has(signature)) return [];
       const more = others.length === 0 ? "" : ` (And ${others.length} more of the service.)`;
       const reason = first.cause === "backing_off" ? "BackingOff" : "Pending";
-      return [{ reason, object: replicaObject(first), message: `${first.message}${more}` }];
+      const pending = { reason: first.reason, message: first.message, details: first.details };
+      return [
+        { reason, object: replicaObject(first), message: `${first.message}${more}`, pending },
+      ];
     });
     this.#told = new Set(groups.keys());
     return drafts;

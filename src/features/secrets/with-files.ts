@@ -1,3 +1,4 @@
+import { withRemedy } from "../../model/reasons/failure.ts";
 import type { TaskTemplate } from "../../model/spec/index.ts";
 import { SecretsError } from "./errors.ts";
 
@@ -34,6 +35,9 @@ export function withNamedFiles(template: TaskTemplate, paths: Paths): TaskTempla
   if (unnamed.size === 0) return named;
   throw new SecretsError(
     "invalid",
-    `The process runtime cannot put a file at ${[...unnamed].join(", ")}: give that path to the program in a variable or as an argument, where the real one takes its place; or run a container engine.`,
+    ...withRemedy(
+      `The process runtime cannot put a file at ${[...unnamed].join(", ")}`,
+      "give that path to the program in a variable or as an argument, where the real one takes its place; or run a container engine",
+    ),
   );
 }

@@ -106,6 +106,7 @@ function taskRow(view: TaskView): LiveTask {
     ...pick(view, ["id", "name", "namespace", "service", "slot", "revision", "run", "node"]),
     ...pick(view, ["desired", "status", "health", "isStandby", "restarts", "exitCode"]),
     ...pick(view, ["message", "createdAt"]),
+    ...(view.failure && { failure: view.failure }),
     ...(view.hasStopped && { hasStopped: true }),
     ...(view.isPaused && { isPaused: true }),
   };

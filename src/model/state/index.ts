@@ -186,7 +186,6 @@ export {
 export {
   type BoundHostPort,
   type ContainerStatus,
-  failedPrefix,
   type Held,
   isFinal,
   isServing,

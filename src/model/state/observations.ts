@@ -1,4 +1,6 @@
 import type { NodeId, ServiceKey, TaskId } from "../../lib/index.ts";
+import type { FailureFields } from "../reasons/failure.ts";
+import type { PendingReason } from "../reasons/schemas.ts";
 import type { Equipment } from "../spec/index.ts";
 import type { StateDigest } from "./fsm/state-digest.ts";
 import type { TaskStatus } from "./task.ts";
@@ -56,7 +58,7 @@ export type NodeReport = {
   readonly portAddresses?: Readonly<Record<string, boolean>>;
   /** What a person has to look at on this machine, in sentences. The first ones only. */
   readonly warnings?: readonly string[];
-  /** Of the leader: why services are not as they should be, in sentences. The first ones only. */
+  /** Of the leader: why services are not as they should be. The first ones only. */
   readonly pending?: readonly PendingService[];
   /** Since when all this is wrong, so that every machine tells the same time. The first ones only. */
   readonly onsets?: readonly Onset[];
@@ -73,7 +75,7 @@ export type Onset = {
 
 export type SoughtVolume = { readonly name: string; readonly isThere: boolean };
 
-export type ImageAhead = {
+export type ImageAhead = FailureFields & {
   readonly image: string;
   readonly isThere: boolean;
   /** How often it could not be fetched so far, and why the last time. */
@@ -95,7 +97,7 @@ export type MachineUsage = {
 
 export type PendingService = {
   readonly service: ServiceKey;
-  readonly reasons: readonly string[];
+  readonly reasons: readonly PendingReason[];
 };
 
 export type PortProblem = {

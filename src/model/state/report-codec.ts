@@ -1,6 +1,11 @@
 import { Packr } from "msgpackr";
 import { z } from "zod";
 import { nodeId, type ServiceKey, taskId } from "../../lib/index.ts";
+import { reportedFailure } from "../reasons/failure.ts";
+import { upgradeStatus } from "../reasons/legacy/failures.ts";
+import { parseLegacyPending } from "../reasons/legacy/pending.ts";
+import { encodeStoredFailure } from "../reasons/legacy/state.ts";
+import { failureSchema, pendingReasonSchema } from "../reasons/schemas.ts";
 import {
   maxAwaitedTasks,
   maxImagesAhead,
@@ -60,6 +65,8 @@ const networkSchema = z.object({
   hasNames: z.literal(true).optional(),
 });
 
+const failureFields = failureSchema.omit({ message: true }).partial().shape;
+
 const statusSchema = z.object({
   taskId: z.string().max(64).transform(taskId),
   phase: z.enum(["preparing", "starting", "running", "stopping", "completed", "failed"]),
@@ -76,6 +83,7 @@ const statusSchema = z.object({
   exitCode: z.number().int().optional(),
   containers: z.array(containerSchema).max(maxContainers).optional(),
   message: z.string().max(2_000),
+  ...failureFields,
   sinceMs: z.number(),
   interruptions: z.number().int().nonnegative().optional(),
   startFailures: z.number().int().nonnegative().optional(),
@@ -134,6 +142,7 @@ const reportSchema = z.object({
         isThere: z.boolean(),
         failures: z.int().nonnegative(),
         message: z.string().max(maxReasonLength).optional(),
+        ...failureFields,
       }),
     )
     .max(maxImagesAhead)
@@ -165,6 +174,11 @@ const reportSchema = z.object({
           .max(256)
           .transform((text) => text as ServiceKey),
         reasons: z.array(z.string().max(maxReasonLength)).max(maxPendingReasons),
+        /** One for each of `reasons`. */
+        codes: z
+          .array(pendingReasonSchema.omit({ message: true }))
+          .max(maxPendingReasons)
+          .optional(),
       }),
     )
     .max(maxPendingServices)
@@ -181,8 +195,60 @@ const reportSchema = z.object({
     .optional(),
 });
 
-export function encodeReport(report: NodeReport): Uint8Array {
-  return packr.pack(report);
+type WireReport = z.infer<typeof reportSchema>;
+
+/**
+ * A report larger than `maxBytes` is sent without the reason fields of its tasks, since a report that
+ * is not sent stops all routing updates. Receivers then parse the messages, as for an older node.
+ */
+export function encodeReport(report: NodeReport, maxBytes = Number.POSITIVE_INFINITY): Uint8Array {
+  const wire = toWire(report);
+  const bytes = packr.pack(wire);
+  if (bytes.length <= maxBytes) return bytes;
+  const tasks = report.tasks.map((status) => {
+    const { reason: _reason, details: _details, output: _output, ...rest } = status;
+    return { ...rest, message: encodeStoredFailure(reportedFailure(status)) };
+  });
+  return packr.pack({ ...wire, tasks });
+}
+
+/** Older nodes expect lists of sentences, so the codes travel in lists beside them. */
+function toWire({ pending, ...report }: NodeReport) {
+  const messages = (list: readonly { message: string }[]) => list.map(({ message }) => message);
+  const codes = (list: readonly { message: string }[]) =>
+    list.map(({ message: _, ...code }) => code);
+  return {
+    ...report,
+    ...(pending && {
+      pending: pending.map(({ service, reasons }) => ({
+        service,
+        reasons: messages(reasons),
+        codes: codes(reasons),
+      })),
+    }),
+  };
+}
+
+function fromWire({ pending, images, ...report }: WireReport) {
+  return {
+    ...report,
+    tasks: report.tasks.map(upgradeStatus),
+    ...(images && { images: images.map(upgradeStatus) }),
+    ...(pending && {
+      pending: pending.map(({ service, reasons, codes }) => ({
+        service,
+        reasons: withCodes(reasons, codes, parseLegacyPending),
+      })),
+    }),
+  };
+}
+
+function withCodes<Code extends object>(
+  messages: readonly string[],
+  codes: readonly Code[] | undefined,
+  parse: (message: string) => Code,
+) {
+  return messages.map((message, index) => ({ ...(codes?.[index] ?? parse(message)), message }));
 }
 
 /**
@@ -204,5 +270,5 @@ export function decodeReport(
   const known = before && sameValue(value.tasks, before.tasks) ? before.tasks : undefined;
   const parsed = reportSchema.safeParse(known ? { ...value, tasks: [] } : value);
   if (!parsed.success || parsed.data.nodeId !== owner) return undefined;
-  return { ...parsed.data, tasks: known ?? parsed.data.tasks } as NodeReport;
+  return { ...fromWire(parsed.data), ...(known && { tasks: known }) } as NodeReport;
 }

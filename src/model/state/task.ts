@@ -1,4 +1,5 @@
 import type { NodeId, ServiceKey, TaskId } from "../../lib/index.ts";
+import type { FailureFields } from "../reasons/failure.ts";
 import type { GenericResource } from "../spec/index.ts";
 import type { TaskResult } from "./job-run.ts";
 
@@ -46,9 +47,6 @@ export type Task = {
   /** Once its service was removed, and the template with it: what it has until it has ended. */
   readonly held?: Held;
 };
-
-/** How the `stopReason` of a task begins that its node had given up. */
-export const failedPrefix = "Failed: ";
 
 /** `preparing` covers pulling the image; `failed` is final: the leader replaces the task. */
 export type TaskPhase = "preparing" | "starting" | "running" | "stopping" | "completed" | "failed";
@@ -104,7 +102,7 @@ export type ContainerStatus = {
 };
 
 /** The observed half of a task, reported by its node only. `(restarts, phase)` never goes back. */
-export type TaskStatus = {
+export type TaskStatus = FailureFields & {
   readonly taskId: TaskId;
   readonly phase: TaskPhase;
   readonly health: TaskHealth;

@@ -1,5 +1,8 @@
+import { maxRecordBytes } from "../../gossip/index.ts";
 import { onChange } from "../../lib/coalesce.ts";
 import type { Clock, NodeId, ReadableCell, ServiceKey, TaskId } from "../../lib/index.ts";
+import { reportedFailure, truncateFailure } from "../../model/reasons/failure.ts";
+import type { PendingReason } from "../../model/reasons/schemas.ts";
 import {
   type ClusterState,
   encodeReport,
@@ -78,7 +81,7 @@ type ReportOptions = {
   readonly warnedBy?: readonly ReadableCell<unknown>[];
   readonly eventsHead: ReadableCell<number>;
   /** Empty on others than the leader. */
-  readonly pending: ReadableCell<ReadonlyMap<ServiceKey, readonly string[]>>;
+  readonly pending: ReadableCell<ReadonlyMap<ServiceKey, readonly PendingReason[]>>;
   readonly publish: (body: Uint8Array) => void;
   readonly clock: Clock;
 };
@@ -144,7 +147,7 @@ export function startReportLoop(options: ReportOptions): Disposable {
       ...(feeder === undefined ? {} : { feeder }),
       ...(used === undefined ? {} : { usage: used }),
       ...(digested === undefined ? {} : { digest: digested }),
-      ...optional("portProblems", portProblems.get().slice(0, maxPortProblems).map(shortProblem)),
+      ...optional("portProblems", portProblems.get().slice(0, maxPortProblems).map(shortMessage)),
       ...(addresses && { portAddresses: addresses }),
       ...optional("warnings", shortWarnings()),
       ...optional("images", images.get().slice(0, maxImagesAhead).map(shortImage)),
@@ -162,7 +165,7 @@ export function startReportLoop(options: ReportOptions): Disposable {
   function send(report: NodeReport): void {
     last = report;
     sentAtMs = clock.monotonic();
-    publish(encodeReport(report));
+    publish(encodeReport(report, maxRecordBytes));
   }
 
   function look(): void {
@@ -243,17 +246,20 @@ function shortText(text: string): string {
   return text.slice(0, maxReasonLength);
 }
 
-function shortImage({ message, ...image }: ImageAhead): ImageAhead {
-  return message === undefined ? image : { ...image, message: shortText(message) };
+function shortImage(image: ImageAhead): ImageAhead {
+  const failure = reportedFailure(image);
+  return { ...image, ...(failure && truncateFailure(failure, maxReasonLength)) };
 }
 
-function shortProblem({ message, ...port }: PortProblem): PortProblem {
-  return { ...port, message: shortText(message) };
+function shortMessage<Some extends { readonly message: string }>(item: Some): Some {
+  return { ...item, message: shortText(item.message) };
 }
 
-function shortened(pending: ReadonlyMap<ServiceKey, readonly string[]>): readonly PendingService[] {
+function shortened(
+  pending: ReadonlyMap<ServiceKey, readonly PendingReason[]>,
+): readonly PendingService[] {
   return [...pending].slice(0, maxPendingServices).map(([service, reasons]) => ({
     service,
-    reasons: reasons.slice(0, maxPendingReasons).map(shortText),
+    reasons: reasons.slice(0, maxPendingReasons).map(shortMessage),
   }));
 }

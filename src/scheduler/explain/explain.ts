@@ -1,4 +1,5 @@
 import { counted, type NodeId, type ServiceKey } from "../../lib/index.ts";
+import type { PendingReason } from "../../model/reasons/schemas.ts";
 import { compareText } from "../../model/state/index.ts";
 
 export type RefusalCode =
@@ -22,6 +23,10 @@ export type Refusal = {
   readonly nodeName: string;
   readonly code: RefusalCode;
   readonly message: string;
+  /** Of `volume_elsewhere`: the volume whose data is on another node. */
+  readonly volume?: string;
+  /** Of `constraint`: the address of a host port that the node does not have. */
+  readonly address?: string;
   /** How much more of it would have to be free, where that is what is short. */
   readonly missing?: { readonly cpuMillis?: number; readonly memoryBytes?: number };
   /** Only of a node that would not have as much if nothing else ran there. */
@@ -29,7 +34,7 @@ export type Refusal = {
 };
 
 /** Why one replica is not where it should be yet. */
-export type Pending = {
+export type Pending = PendingReason & {
   readonly service: ServiceKey;
   readonly slot: number;
   /** Of a service that runs on every node: the one where it is missing. */
@@ -42,8 +47,6 @@ export type Pending = {
    *   image cannot be had.
    */
   readonly cause: "unplaceable" | "backing_off" | "waiting_for_stop" | "waiting_for_dependency";
-  /** A sentence with names and numbers. */
-  readonly message: string;
   readonly nodes: readonly Refusal[];
   /** Wall clock, ms. */
   readonly retryAtMs?: number;
@@ -54,10 +57,34 @@ export type Explanations = ReadonlyMap<ServiceKey, readonly Pending[]>;
 
 type Replica = Pick<Pending, "service" | "slot" | "nodeName">;
 
-/** What is the same whatever it waits for, and the name that its task will have. */
-function replicaOf({ service, slot, nodeName }: Replica) {
-  const replica = { service, slot, ...(nodeName === undefined ? {} : { nodeName }) };
-  return { replica, name: `${service}.${nodeName ?? slot}` };
+const causes = {
+  unplaceable: "unplaceable",
+  backing_off: "backing_off",
+  preempting: "waiting_for_stop",
+  awaiting_stop: "waiting_for_stop",
+  fetching_image: "waiting_for_stop",
+  image_unavailable: "waiting_for_dependency",
+  dependency: "waiting_for_dependency",
+} as const;
+
+/** `predicate` continues a sentence that begins with the task's name. */
+function pending(
+  { service, slot, nodeName }: Replica,
+  reason: keyof typeof causes,
+  predicate: string,
+  details: PendingReason["details"] = {},
+): Pending {
+  const task = `${service}.${nodeName ?? slot}`;
+  return {
+    service,
+    slot,
+    ...(nodeName !== undefined && { nodeName }),
+    cause: causes[reason],
+    reason,
+    message: `${task} ${predicate}`,
+    details: { task, ...details },
+    nodes: [],
+  };
 }
 
 export function explainUnplaceable(
@@ -66,16 +93,13 @@ export function explainUnplaceable(
   /** Why its last task was stopped, where that was to make room for another one. */
   preempted?: string,
 ): Pending {
-  const { replica, name } = replicaOf(place);
   const nodes = [...Map.groupBy(refusals.toSorted(byName), ({ message }) => message)]
     .map(([message, alike]) => `${alike.map(({ nodeName }) => nodeName).join(", ")}: ${message}`)
     .join("; ");
   const before = preempted === undefined ? "" : ` ${preempted}`;
-  const message =
-    refusals.length === 0
-      ? `${name} is pending: the cluster has no node for it.${before}`
-      : `${name} is pending: ${nodes}.${before}`;
-  return { ...replica, cause: "unplaceable", message, nodes: refusals };
+  const predicate = `is pending: ${nodes || "the cluster has no node for it"}.${before}`;
+  const volume = refusals.toSorted(byName).find((each) => each.volume !== undefined)?.volume;
+  return { ...pending(place, "unplaceable", predicate, volume ? { volume } : {}), nodes: refusals };
 }
 
 export function explainBackOff(
@@ -86,12 +110,11 @@ export function explainBackOff(
     now,
   }: { readonly failures: number; readonly retryAtMs: number; readonly now: number },
 ): Pending {
-  const { replica, name } = replicaOf(place);
   // Tasks are counted, of which each may have been started many times.
   const tasks = failures === 1 ? "" : ` with ${failures} tasks in a row`;
   const seconds = Math.max(1, Math.ceil((retryAtMs - now) / 1_000));
-  const message = `${name} has failed${tasks}; a new task is tried in ${seconds} s.`;
-  return { ...replica, cause: "backing_off", message, nodes: [], retryAtMs };
+  const predicate = `has failed${tasks}; a new task is tried in ${seconds} s.`;
+  return { ...pending(place, "backing_off", predicate), retryAtMs };
 }
 
 /** It has a higher priority than what is stopping there now, or was told to stop for it. */
@@ -99,25 +122,22 @@ export function explainMakingRoom(
   place: Replica,
   { nodeName, victims }: { readonly nodeName: string; readonly victims: readonly string[] },
 ): Pending {
-  const { replica, name } = replicaOf(place);
   const whom = victims.length === 0 ? "what stops there now" : victims.join(", ");
-  const message = `${name} waits for room on ${nodeName}: until ${whom} has stopped.`;
-  return { ...replica, cause: "waiting_for_stop", message, nodes: [] };
+  const predicate = `waits for room on ${nodeName}: until ${whom} has stopped.`;
+  return pending(place, "preempting", predicate, { node: nodeName });
 }
 
 export function explainWaitingForStop(place: Replica, nodeName: string): Pending {
-  const { replica, name } = replicaOf(place);
-  const message = `${name} waits until its predecessor on ${nodeName} has stopped.`;
-  return { ...replica, cause: "waiting_for_stop", message, nodes: [] };
+  const predicate = `waits until its predecessor on ${nodeName} has stopped.`;
+  return pending(place, "awaiting_stop", predicate, { node: nodeName });
 }
 
 export function explainAwaitedImage(
   place: Replica,
   { image, nodeName }: { readonly image: string; readonly nodeName: string },
 ): Pending {
-  const { replica, name } = replicaOf(place);
-  const message = `${name} is updated when ${nodeName} has fetched ${image}.`;
-  return { ...replica, cause: "waiting_for_stop", message, nodes: [] };
+  const predicate = `is updated when ${nodeName} has fetched ${image}.`;
+  return pending(place, "fetching_image", predicate, { node: nodeName, image });
 }
 
 export function explainMissingImage(
@@ -128,15 +148,15 @@ export function explainMissingImage(
     message,
   }: { readonly image: string; readonly nodeName: string; readonly message: string },
 ): Pending {
-  const { replica, name } = replicaOf(place);
-  const text = `${name} is not updated: ${nodeName} cannot fetch ${image}: ${message}`;
-  return { ...replica, cause: "waiting_for_dependency", message: text, nodes: [] };
+  const predicate = `is not updated: ${nodeName} cannot fetch ${image}: ${message}`;
+  return pending(place, "image_unavailable", predicate, { node: nodeName, image });
 }
 
-export function explainDependency(place: Replica, what: string): Pending {
-  const { replica, name } = replicaOf(place);
-  const message = `${name} waits for ${what}.`;
-  return { ...replica, cause: "waiting_for_dependency", message, nodes: [] };
+/** `text` continues "waits for". */
+export type UnmetDependency = { readonly text: string; readonly details: PendingReason["details"] };
+
+export function explainDependency(place: Replica, { text, details }: UnmetDependency): Pending {
+  return pending(place, "dependency", `waits for ${text}.`, details);
 }
 
 /**

@@ -1,4 +1,5 @@
 import { backoffMs, type NodeId, type ServiceKey } from "../../lib/index.ts";
+import { encodeRunFailure } from "../../model/reasons/legacy/state.ts";
 import type { ServiceSpec, TaskTemplate } from "../../model/spec/index.ts";
 import {
   countResults,
@@ -274,9 +275,8 @@ function end(
 
 function whyFailed({ slot, only }: Place, failures: readonly Task[]): string {
   const last = failures.at(-1)?.result;
-  const where = only === undefined ? `task ${slot}` : "the task of one node";
-  const times = failures.length === 1 ? "once" : `${failures.length} times`;
-  return `${where} failed ${times}: ${last?.message || `exit code ${last?.exitCode ?? "unknown"}`}`;
+  const message = last?.message || `exit code ${last?.exitCode ?? "unknown"}`;
+  return encodeRunFailure(only === undefined ? slot : undefined, failures.length, message);
 }
 
 /** Stops what belongs to no run that goes on, and forgets the output of old ones. */

@@ -33,8 +33,11 @@ export function refusalOf(
     message,
   });
   // First of all: that the data is elsewhere explains more than that there is no room here.
-  const elsewhere = needs.volumes.find(({ nodes }) => !nodes.includes(node.id))?.why;
-  if (elsewhere !== undefined) return refuse("volume_elsewhere", elsewhere);
+  const elsewhere = needs.volumes.find(({ nodes }) => !nodes.includes(node.id));
+  if (elsewhere !== undefined) {
+    const { why, volume } = elsewhere;
+    return { ...refuse("volume_elsewhere", why), ...(volume && { volume }) };
+  }
   if (status !== "alive") return refuse("not_alive", notAliveMessage(facts, candidate));
   if (node.eligibility !== "active") return refuse("draining", "the node is draining");
   const unmet = unmetConstraint(request.service.spec, candidate);
@@ -45,7 +48,10 @@ export function refusalOf(
     return refuse("engine_silent", "its container engine does not answer");
   const address = lackingAddress(request, report);
   if (address !== undefined)
-    return refuse("constraint", `it does not have the address ${address} of a host port`);
+    return {
+      ...refuse("constraint", `it does not have the address ${address} of a host port`),
+      address,
+    };
 
   const siblings = request.siblings.get(node.id) ?? 0;
   const most = request.service.spec.placement.maxReplicasPerNode;

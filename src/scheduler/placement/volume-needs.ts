@@ -13,7 +13,12 @@ import type { PlacementRequest } from "./placement-request.ts";
 import { sharersOf } from "./shared-volumes.ts";
 
 /** Its volumes let a task run on these nodes only. */
-export type VolumeNeed = { readonly nodes: readonly NodeId[]; readonly why: string };
+export type VolumeNeed = {
+  readonly nodes: readonly NodeId[];
+  readonly why: string;
+  /** Set if these nodes hold its data. */
+  readonly volume?: string;
+};
 
 /** A task follows the data of its named volumes, wherever else there may be room. */
 export function volumeNeeds(
@@ -99,5 +104,5 @@ function dataOn(facts: Facts, volume: string, nodes: readonly NodeId[]): VolumeN
     const down = there !== undefined && there.status !== "alive" ? ` (${there.status})` : "";
     return `${there?.node.name ?? id}${down}`;
   });
-  return { nodes, why: `the data of volume ${volume} is on ${names.join(", ")}` };
+  return { nodes, volume, why: `the data of volume ${volume} is on ${names.join(", ")}` };
 }

@@ -1,7 +1,7 @@
+import { hasLeftVolumes } from "../../model/reasons/legacy/state.ts";
 import { rolloutOf, type Service, type Task, writesDeliveries } from "../../model/state/index.ts";
 import type { Draft } from "../draft.ts";
 import type { Position } from "../positions.ts";
-import { leftVolumes } from "../reasons.ts";
 
 /** Whether the old tasks of a place have to end before the new one may start. */
 export function stopsFirst(draft: Draft, service: Service, leaving: Position["leaving"]): boolean {
@@ -28,7 +28,7 @@ export function lastWithVolumes(
   const indexOf = (task: Task) => task.stoppedAtIndex ?? Number.MAX_SAFE_INTEGER;
   return draft
     .stoppedOf(service)
-    .filter((task) => task.slot === slot && leftVolumes(task))
+    .filter((task) => task.slot === slot && hasLeftVolumes(task))
     .sort((a, b) => indexOf(a) - indexOf(b))
     .at(-1);
 }

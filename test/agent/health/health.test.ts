@@ -19,13 +19,15 @@ t.test("failures are excused until the start period is over", async (t) => {
   t.equal(failedAt(4_000, health("starting")).excusedFailures, 0);
 });
 
+const failure = { reason: "probe_failed", message: "no", details: {}, output: undefined } as const;
+
 t.test("health lasts from the first pass to the failure that ends it", async (t) => {
   t.strictSame(passedAt(5_000, failedAt(4_000, well)), well);
   const sick = failedAt(5_000, failedAt(4_000, well));
   t.strictSame(sick, {
     ...well,
     health: "unhealthy",
-    message: "no",
+    ...failure,
     failuresInARow: 2,
     wasHealthyForMs: 3_000,
   });
@@ -36,7 +38,7 @@ t.test("health lasts from the first pass to the failure that ends it", async (t)
 t.test("so it does by the check of an image", async (t) => {
   t.strictSame(healthOfImage({ status: "healthy", message: "no" }, well, 5_000), well);
   const sick = healthOfImage({ status: "unhealthy", message: "no" }, well, 5_000);
-  t.strictSame(sick, health("unhealthy", { message: "no", wasHealthyForMs: 3_000 }));
+  t.strictSame(sick, health("unhealthy", { ...failure, wasHealthyForMs: 3_000 }));
   t.strictSame(healthOfImage({ status: "unhealthy", message: "still" }, sick, 6_000), {
     ...sick,
     message: "still",

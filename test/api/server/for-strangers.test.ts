@@ -1,6 +1,6 @@
 import t from "tap";
 import { forStrangers, settingsForStrangers } from "../../../src/api/server/for-strangers.ts";
-import { mask } from "../../../src/api/views/secret-looks.ts";
+import { mask } from "../../../src/model/reasons/mask.ts";
 import { applyAll, clusterOf, serviceSpec, template } from "../../builders.ts";
 
 const specWith = (environment: Record<string, string>) =>

@@ -1,6 +1,7 @@
 import t from "tap";
 import { withSecretsHidden, withSecretsRestored } from "../../../src/api/views/hidden-values.ts";
-import { mask, shownValue } from "../../../src/api/views/secret-looks.ts";
+import { shownValue } from "../../../src/api/views/secret-looks.ts";
+import { mask } from "../../../src/model/reasons/mask.ts";
 import { serviceSpec, template } from "../../builders.ts";
 import { put, stateAfter } from "../../model/state/states.ts";
 

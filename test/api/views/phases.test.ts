@@ -7,6 +7,7 @@ import { nodeId, serviceKey, taskId } from "../../../src/lib/index.ts";
 import type { Member, NodeReport, TaskStatus } from "../../../src/model/state/index.ts";
 import { applyAll, clusterOf, serviceSpec, task, template } from "../../builders.ts";
 import { matchWhole } from "../../match-whole.ts";
+import { uncoded } from "../../model/reasons/uncoded.ts";
 
 const n1 = nodeId("n1");
 const companion = {
@@ -162,7 +163,7 @@ t.test("[C4] [D2] what waits for room is shown as Pending, with the reason", asy
   const text = await printed({
     ...of,
     state: applyAll([put], of.state),
-    pending: new Map([[serviceKey("shop", "web"), ["no node has 2 CPUs free"]]]),
+    pending: new Map([[serviceKey("shop", "web"), [uncoded("no node has 2 CPUs free")]]]),
   });
   t.match(
     text,

@@ -7,12 +7,13 @@ import { sentenceFor } from "../../../src/api/server/rbac/sentences.ts";
 import { failureOf, isInterruption } from "../../../src/features/alerts/failure.ts";
 import { notStartedReason } from "../../../src/scheduler/reasons.ts";
 import { template } from "../../builders.ts";
+import { uncoded } from "../../model/reasons/uncoded.ts";
 
 /** In the agent's own words, so that a change of them shows here. */
 function ended(how: Partial<Parameters<typeof endOfExited>[2]>, name = ""): string {
   const state = { kind: "exited", exitCode: 1, isOomKilled: false, error: "" } as const;
   const end = { ...state, finishedAtMs: 0, lastOutput: "", ...how };
-  return endOfExited(newTaskRecord, { name, role: "main" }, end).message;
+  return endOfExited(newTaskRecord, { name, role: "main" }, end).failure.message;
 }
 
 function told(message: string): readonly string[] {
@@ -147,7 +148,7 @@ t.test("a command is hidden from a viewer also where its sentence was cut off", 
   const viewer = { seesValues: false, isWholeCluster: true } as Scope;
   const message = `The command run hunter2 ${"x".repeat(600)} is not an executable file.`;
   t.equal(
-    sentenceFor(viewer, notStartedReason("n3", message)),
+    sentenceFor(viewer, notStartedReason("n3", uncoded(message))),
     "Failed: it could not be started on n3: The command <hidden by skein>",
   );
 });

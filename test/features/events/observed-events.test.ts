@@ -7,9 +7,11 @@ import {
   taskStatusEvents,
 } from "../../../src/features/events/index.ts";
 import { nodeId, serviceKey, taskId } from "../../../src/lib/index.ts";
+import { upgradeStatus } from "../../../src/model/reasons/legacy/failures.ts";
 import type { TaskStatus } from "../../../src/model/state/index.ts";
 import { clusterOf } from "../../builders.ts";
 import { matchWhole } from "../../match-whole.ts";
+import { uncoded } from "../../model/reasons/uncoded.ts";
 
 const startedAtMs = 1_000;
 
@@ -33,7 +35,7 @@ const about = (id: string) => ({ object: { kind: "task", name: "web.1", id }, no
 function told(...steps: readonly (TaskStatus | undefined)[]): string[] {
   let before: readonly TaskStatus[] = [];
   return steps.flatMap((step) => {
-    const after = step === undefined ? [] : [step];
+    const after = step === undefined ? [] : [upgradeStatus(step)];
     const drafts = taskStatusEvents(before, after, about, { startedAtMs });
     before = after;
     return drafts.map(({ reason, message }) => `${reason}: ${message}`);
@@ -225,7 +227,7 @@ t.test("what waits is told once, not for every number that changes", async (t) =
     service: serviceKey("shop", "web"),
     slot,
     cause: "unplaceable" as const,
-    message,
+    ...uncoded(message),
     nodes: [{ nodeName: "n1", code }],
   });
   const watch = new PendingWatch();

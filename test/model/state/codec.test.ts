@@ -14,6 +14,7 @@ import {
   type NodeReport,
 } from "../../../src/model/state/index.ts";
 import { clusterNode, serviceSpec, task, template } from "../../builders.ts";
+import { uncoded } from "../reasons/uncoded.ts";
 import { taskStatus } from "./reports.ts";
 import { put } from "./states.ts";
 
@@ -241,7 +242,7 @@ t.test("a report reads back with all that a node can say", async (t) => {
     isDialOutOnly: true,
     isEngineSilent: true,
     digest: { index: 7, value: 2 ** 53 - 1 },
-    images: [{ image: "web:2", isThere: false, failures: 1, message: "denied" }],
+    images: [{ image: "web:2", isThere: false, failures: 1, ...uncoded("denied") }],
     tasks: [
       taskStatus({
         containerId: "c2",
@@ -259,7 +260,7 @@ t.test("a report reads back with all that a node can say", async (t) => {
     portAddresses: { "10.0.0.5": true, "fd00::5": false },
     portProblems: [{ port: 80, message: "taken" }],
     warnings: ["The disk is full."],
-    pending: [{ service: serviceKey("shop", "web"), reasons: ["no room"] }],
+    pending: [{ service: serviceKey("shop", "web"), reasons: [uncoded("no room")] }],
   };
   t.strictSame(decodeReport(encodeReport(full), "n1"), full);
 });

@@ -20,6 +20,7 @@ import {
 } from "../../../src/model/state/index.ts";
 import { applyAll, clusterNode, clusterOf, serviceSpec, updateTasks } from "../../builders.ts";
 import { valid } from "../../compose/parse.ts";
+import { uncoded } from "../reasons/uncoded.ts";
 import { reportOf } from "./reports.ts";
 import { web } from "./states.ts";
 
@@ -40,7 +41,7 @@ t.test("a report with as much as a node may say is read by the others", (t) => {
     restarts: 0,
     endpoints: ports.map((port) => ({ target: port, address: "10.0.0.1", port })),
     hostPorts: ports.map((port) => ({ target: port, hostPort: port, protocol: "udp" })),
-    message: "m".repeat(2_000),
+    ...uncoded("m".repeat(2_000)),
     sinceMs: 0,
   };
   const [id, report] = reportOf("n1", {
@@ -48,7 +49,9 @@ t.test("a report with as much as a node may say is read by the others", (t) => {
     awaited: Array.from({ length: maxAwaitedTasks }, (_, index) => taskId(`t${index}`)),
     pending: Array.from({ length: maxPendingServices }, (_, index) => ({
       service: serviceKey("shop", `web${index}`),
-      reasons: Array.from({ length: maxPendingReasons }, () => "r".repeat(maxReasonLength)),
+      reasons: Array.from({ length: maxPendingReasons }, () =>
+        uncoded("r".repeat(maxReasonLength)),
+      ),
     })),
   });
   t.strictSame(decodeReport(encodeReport(report), id), report);

@@ -1,5 +1,6 @@
 import t from "tap";
 import { type NodeId, nodeId, serviceKey } from "../../../src/lib/index.ts";
+import { parseLegacyPending } from "../../../src/model/reasons/legacy/pending.ts";
 import type { Member } from "../../../src/model/state/index.ts";
 import {
   explainAwaitedImage,
@@ -80,14 +81,28 @@ t.test("a replica that waits says what for, and blames no node", async (t) => {
       "waiting_for_dependency",
       "is not updated: n1 cannot fetch web:2: denied",
     ],
-    [explainDependency(replica, "db"), "waiting_for_dependency", "waits for db."],
+    [
+      explainDependency(replica, {
+        text: "db to run",
+        details: { dependency: "db", condition: "started" },
+      }),
+      "waiting_for_dependency",
+      "waits for db to run.",
+    ],
   ] as const) {
-    t.strictSame(found, { ...replica, cause, message: `shop/web.2 ${text}`, nodes: [] });
+    t.strictSame(found, {
+      ...replica,
+      cause,
+      ...parseLegacyPending(`shop/web.2 ${text}`),
+      nodes: [],
+    });
   }
   const onNode = { ...replica, nodeName: "n1" };
   t.strictSame(explainBackOff(onNode, { failures: 2, retryAtMs: now + 2_001, now }), {
     ...onNode,
     cause: "backing_off",
+    reason: "backing_off",
+    details: { task: "shop/web.n1" },
     message: "shop/web.n1 has failed with 2 tasks in a row; a new task is tried in 3 s.",
     nodes: [],
     retryAtMs: now + 2_001,

@@ -96,7 +96,7 @@ t.test("a place that pauses or fits nowhere leaves its turn to the next", async 
 });
 
 t.test("an attempt avoids a node that could not start a task of its own run", async (t) => {
-  const a = { ...gone, stopReason: notStartedReason("n1", "") };
+  const a = { ...gone, stopReason: notStartedReason("n1", undefined) };
   t.equal(stepsOf(job(), { a: { ...a, run: 1 } })[0], "start web.1 r1 on n2");
   t.equal(
     stepsOf(job(), { a: { ...a, run: 2 }, b: { ...gone, run: 1 } })[0],
@@ -296,7 +296,7 @@ t.test("what depends on another service", async (t) => {
       many(tasks.length, (slot) => ({ of: "db", slot, ...tasks[slot - 1] })),
       { n2: suspect },
     ).beside("db", db);
-    return whatIsWaitedFor(scene.draft(), web, scene.service);
+    return whatIsWaitedFor(scene.draft(), web, scene.service)?.text;
   }
 
   t.test("waits for the newest run of a job as it is now", async (t) => {

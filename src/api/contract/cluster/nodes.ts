@@ -1,4 +1,5 @@
 import { z } from "zod";
+import { failureSchema, pendingReasonSchema } from "../../../model/reasons/schemas.ts";
 import type { RouteContracts } from "../route-contract.ts";
 
 /** What the API shows of machines beyond the list, and what the doctor found. */
@@ -49,6 +50,8 @@ export const nodeTaskSchema = z.object({
   /** How the container before ended; null when none did. */
   exitCode: z.number().nullable(),
   message: z.string(),
+  /** The failure that `message` quotes. */
+  failure: failureSchema.optional(),
 });
 
 export const nodeDetailSchema = nodeViewSchema.extend({
@@ -66,6 +69,8 @@ export const nodeDetailSchema = nodeViewSchema.extend({
   taskList: z.array(nodeTaskSchema),
   /** While it drains: why tasks are still there, in sentences. */
   pending: z.array(z.string()),
+  /** The same with reason codes. */
+  pendingReasons: z.array(pendingReasonSchema).optional(),
 });
 
 export type NodeView = z.infer<typeof nodeViewSchema>;

@@ -1,4 +1,5 @@
 import { z } from "zod";
+import { failureSchema, pendingReasonSchema } from "../../../model/reasons/schemas.ts";
 import { namespaceName } from "../common/names.ts";
 import type { RouteContracts } from "../route-contract.ts";
 
@@ -30,6 +31,10 @@ export const eventViewSchema = z.object({
   service: z.string().nullable(),
   node: z.string().nullable(),
   message: z.string(),
+  /** The failure that `message` quotes. */
+  failure: failureSchema.optional(),
+  /** Of `Pending` and `BackingOff`. */
+  pending: pendingReasonSchema.optional(),
   revision: z.number().nullable(),
   /** Log index: of the decision; else how far the node that saw it had come. */
   index: z.number(),

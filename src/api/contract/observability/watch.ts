@@ -77,6 +77,7 @@ export const liveTaskSchema = taskViewSchema.pick({
   node: true,
   exitCode: true,
   message: true,
+  failure: true,
   createdAt: true,
 });
 

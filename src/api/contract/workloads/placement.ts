@@ -1,4 +1,5 @@
 import { z } from "zod";
+import { pendingReasonSchema } from "../../../model/reasons/schemas.ts";
 import { serviceParams } from "../common/names.ts";
 import { eventViewSchema } from "../observability/events.ts";
 import type { RouteContracts } from "../route-contract.ts";
@@ -15,6 +16,7 @@ export const pendingViewSchema = z.object({
   node: z.string().nullable().default(null),
   cause: z.enum(["unplaceable", "backing_off", "waiting_for_stop", "waiting_for_dependency"]),
   message: z.string(),
+  ...pendingReasonSchema.omit({ message: true }).partial().shape,
   nodes: z.array(nodeVerdictSchema),
   /** What could be done; empty when waiting is enough. */
   wouldHelp: z.string(),

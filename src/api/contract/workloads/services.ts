@@ -1,4 +1,5 @@
 import { z } from "zod";
+import { failureSchema, pendingReasonSchema } from "../../../model/reasons/schemas.ts";
 import { serviceSpecSchema, submittedServiceSchema } from "../../../model/spec/service-spec.ts";
 import { submittedSchema } from "../common/changes.ts";
 import { seenVersions } from "../common/expecting.ts";
@@ -23,6 +24,8 @@ export const runViewSchema = z.object({
   succeeded: z.number(),
   failed: z.number(),
   message: z.string(),
+  /** The failure that `message` quotes. */
+  failure: failureSchema.optional(),
 });
 
 export const jobViewSchema = z.object({
@@ -72,6 +75,8 @@ export const serviceViewSchema = z.object({
   endpoints: z.array(z.string()),
   /** Why something is pending, in sentences. */
   pending: z.array(z.string()),
+  /** The same with reason codes. */
+  pendingReasons: z.array(pendingReasonSchema).optional(),
   /** Why tasks do not start or stay up: a few causes, each with one task that has it. */
   troubles: z
     .array(
@@ -79,6 +84,8 @@ export const serviceViewSchema = z.object({
         task: z.string(),
         node: z.string(),
         message: z.string(),
+        /** The failure that `message` quotes. */
+        failure: failureSchema.optional(),
         remedy: z.string().optional(),
       }),
     )

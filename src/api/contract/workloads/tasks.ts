@@ -1,4 +1,5 @@
 import { z } from "zod";
+import { failureSchema } from "../../../model/reasons/schemas.ts";
 import { anyNamespace, serviceName } from "../common/names.ts";
 import type { RouteContracts } from "../route-contract.ts";
 
@@ -73,6 +74,8 @@ export const taskViewSchema = z.object({
   ports: z.array(z.string()),
   exitCode: z.number().nullable(),
   message: z.string(),
+  /** The failure that `message` quotes. */
+  failure: failureSchema.optional(),
   reason: z.string(),
   createdAt: time,
 });

@@ -1,4 +1,5 @@
 import type { z } from "zod";
+import { failureSchema, pendingReasonSchema } from "../../../model/reasons/schemas.ts";
 import { serviceSpecSchema, taskTemplateSchema } from "../../../model/spec/service-spec.ts";
 import { statusViewSchema } from "../../contract/cluster/cluster.ts";
 import { nodeDetailSchema, nodeViewSchema } from "../../contract/cluster/nodes.ts";
@@ -24,6 +25,8 @@ const named: Readonly<Record<string, z.ZodType>> = {
   TaskTemplate: taskTemplateSchema,
   Service: serviceViewSchema,
   Task: taskViewSchema,
+  TaskFailure: failureSchema,
+  PendingReason: pendingReasonSchema,
   Node: nodeViewSchema,
   NodeDetail: nodeDetailSchema,
   Status: statusViewSchema,

@@ -1,4 +1,4 @@
-import { mask } from "../../views/secret-looks.ts";
+import { mask } from "../../../model/reasons/mask.ts";
 import type { Scope } from "./scope.ts";
 
 /** Explanations are written once for all readers: what one of them may not know is taken out here. */

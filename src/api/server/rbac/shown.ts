@@ -1,3 +1,4 @@
+import { mask } from "../../../model/reasons/mask.ts";
 import { covers } from "../../../model/spec/index.ts";
 import { valueKinds } from "../../../model/spec/storage/value-spec.ts";
 import type { ClusterState } from "../../../model/state/index.ts";
@@ -8,7 +9,7 @@ import { isCommonEvent } from "../../contract/observability/events.ts";
 import type { RouteResponse as Answer } from "../../contract/routes.ts";
 import type { ValueView } from "../../contract/storage/secrets.ts";
 import type { ServiceView } from "../../contract/workloads/services.ts";
-import { mask } from "../../views/secret-looks.ts";
+
 import { statusView } from "../../views/status-view.ts";
 import type { Facts } from "../../views/views-of-state.ts";
 import type { Scope } from "./scope.ts";

@@ -1,10 +1,10 @@
+import { mask } from "../../../model/reasons/mask.ts";
 import type {
   HookSpec,
   IngressRule,
   ServiceSpec,
   TaskTemplate,
 } from "../../../model/spec/index.ts";
-import { mask } from "../../views/secret-looks.ts";
 
 /** Where people write what they like, a viewer sees the names and none of the values. */
 

@@ -223,6 +223,8 @@ function eventView(event: ClusterEvent): EventView {
     revision: revision ?? null,
     index,
     isAgreed: by === "log",
+    ...(event.failure && { failure: event.failure }),
+    ...(event.pending && { pending: event.pending }),
     ...(event.asker && { by: askerView(event.asker) }),
   };
 }

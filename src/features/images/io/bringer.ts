@@ -1,6 +1,8 @@
+import { RuntimeError } from "../../../agent/runtime/errors.ts";
 import type { ImageTransfer } from "../../../api/contract/index.ts";
-import { CodedError, codeOf, messageOf } from "../../../lib/index.ts";
+import { codeOf, messageOf } from "../../../lib/index.ts";
 import { timeoutSignal } from "../../../lib/io/system.ts";
+import type { FailureDetails } from "../../../model/reasons/schemas.ts";
 import { runsOn } from "../../../model/spec/images/platform.ts";
 import { fingerprintIn, withoutPin } from "../../../model/spec/index.ts";
 import { piecesOf } from "../../../model/spec/parcel.ts";
@@ -60,9 +62,11 @@ export class Bringer {
     }
     if (sources.length > 0) return await this.#fetchFromAny(image, sources, wanted);
     if (holders[0] !== undefined) throw otherPlatform(image, holders[0].platform, platform);
-    throw new CodedError(
-      "image_not_found",
-      `No machine that answers has this build of ${withoutPin(image)}.${silent} Where it is, run: skein image push ${withoutPin(image)}; or build it anew: skein up --build`,
+    const summary = `No machine that answers has this build of ${withoutPin(image)}.`;
+    throw unavailable(
+      image,
+      `${summary}${silent} Where it is, run: skein image push ${withoutPin(image)}; or build it anew: skein up --build`,
+      { summary, imageProblem: "not_pushed" },
     );
   }
 
@@ -96,8 +100,8 @@ export class Bringer {
         failures.push(`from ${machine.name}: ${messageOf(error)}`);
       }
     }
-    throw new CodedError(
-      "image_not_found",
+    throw unavailable(
+      image,
       `The image ${withoutPin(image)} did not come ${failures.join(" Nor ")}`,
     );
   }
@@ -136,8 +140,14 @@ export class Bringer {
 }
 
 function otherPlatform(image: string, its: string, own: string): Error {
-  return new CodedError(
-    "image_not_found",
-    `The image ${withoutPin(image)} is for ${its}, and this machine is ${own}. Say in \`platform\` what the service is built for and runs on.`,
-  );
+  const summary = `The image ${withoutPin(image)} is for ${its}, and this machine is ${own}`;
+  const remedy = "Say in `platform` what the service is built for and runs on";
+  return unavailable(image, `${summary}. ${remedy}.`, { summary, remedy });
+}
+
+function unavailable(image: string, message: string, details: FailureDetails = {}): Error {
+  return new RuntimeError("image_not_found", message, {
+    reason: "image_unavailable",
+    details: { image: withoutPin(image), ...details },
+  });
 }

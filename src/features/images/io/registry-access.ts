@@ -1,3 +1,4 @@
+import { RuntimeError } from "../../../agent/runtime/errors.ts";
 import type { ContainerRuntime } from "../../../agent/runtime/index.ts";
 import {
   CodedError,
@@ -25,9 +26,6 @@ export type RegistryAccessOptions = {
   readonly open: (value: ValueName, options: Wanted) => Promise<Uint8Array>;
 };
 
-/** With another login it would take as long, and end the same. */
-const silence = /in time|timeout|timed out/i;
-
 /**
  * Asks registries with the logins that serve an image, the best first, and at last with none:
  * a login that has run out must not keep a public image away.
@@ -51,11 +49,12 @@ export class RegistryAccess implements Registries {
       } catch (error) {
         if (signal.aborted || codeOf(error) === "engine_unreachable") throw error;
         failures.push(error);
-        if (codeOf(error) === "image_not_found" && silence.test(messageOf(error))) break;
+        // With another login it would take as long, and end the same.
+        if (error instanceof RuntimeError && error.details?.imageProblem === "timeout") break;
       }
     }
     const [first] = failures;
-    if (failures.length === 1) throw first;
+    if (failures.length === 1 || codeOf(first) === "image_not_found") throw first;
     throw new CodedError("image_not_found", messageOf(first), { cause: first });
   }
 

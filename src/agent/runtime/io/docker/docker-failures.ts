@@ -27,6 +27,7 @@ export function explainRunFailure({ template, name }: ContainerRequest, error: u
     return new RuntimeError(
       "invalid_request",
       `The container ${name} cannot be started: ${remedy}${reason}`,
+      { details: { summary: `${remedy}${reason}` } },
     );
   }
   if (isOfEngineItself(reason)) {
@@ -40,18 +41,24 @@ export function explainRunFailure({ template, name }: ContainerRequest, error: u
     // The first address is the machine's; Docker 28 names the container's after it.
     const port = /(?:\d+\.\d+\.\d+\.\d+|\]|\s(?:::)?):(\d+)\b/.exec(reason)?.[1];
     const wanted = template.hostPorts.map(askedText).join(", ");
+    const summary = `The port ${port ?? wanted} of this machine is taken`;
+    const remedy = "free it, or publish another";
+    const ports = port === undefined ? [] : [Number(port)];
     return new RuntimeError(
       "port_in_use",
-      `The port ${port ?? wanted} of this machine is taken, so the container ${name} cannot start: free it, or publish another.`,
-      { cause: error },
+      `${summary}, so the container ${name} cannot start: ${remedy}.`,
+      { cause: error, reason: "port_in_use", details: { ports, summary, remedy } },
     );
   }
   const isOfTheRequest =
     status < 500 ||
     /OCI runtime|executable file not found|no such file|network .* not found|mount/i.test(reason);
   const code = isOfTheRequest ? "invalid_request" : "engine_failed";
+  const command = /exec: ".*?(?=(?:: unknown\.?)?$)/s.exec(reason)?.[0];
   return new RuntimeError(code, `The container ${name} cannot be started: ${reason}`, {
     cause: error,
+    reason: command === undefined ? "start_failed" : "command_not_found",
+    details: { summary: command ?? reason },
   });
 }
 

@@ -2,7 +2,8 @@ import { constants } from "node:fs";
 import { access, stat } from "node:fs/promises";
 import { userInfo } from "node:os";
 import { delimiter, isAbsolute, join, resolve } from "node:path";
-import type { TaskTemplate } from "../../../../model/spec/index.ts";
+import { withRemedy } from "../../../../model/reasons/failure.ts";
+import { type TaskTemplate, withoutPin } from "../../../../model/spec/index.ts";
 import { RuntimeError } from "../../errors.ts";
 import type { ProcessRecord } from "./process-record.ts";
 
@@ -29,10 +30,14 @@ export async function resolveImage(image: string): Promise<ProcessImage> {
     const path = await findOnPath(image, process.env["PATH"] ?? defaultPath);
     if (path !== undefined) return { kind: "program", path };
   }
-  throw new RuntimeError(
-    "image_not_found",
-    `The process runtime has no container images, and ${image} is neither a folder nor a program of this machine: give an absolute path or a command on PATH, or run a container engine.`,
-  );
+  const cause = (name: string) =>
+    `The process runtime has no container images, and ${name} is neither a folder nor a program of this machine`;
+  const remedy = "give an absolute path or a command on PATH, or run a container engine";
+  const unpinned = withoutPin(image);
+  throw new RuntimeError("image_not_found", `${cause(image)}: ${remedy}.`, {
+    reason: "image_unavailable",
+    details: { image: unpinned, summary: cause(unpinned), remedy },
+  });
 }
 
 /** When the program that an image names was last put there, wall clock, ms; 0 where there is none. */
@@ -66,7 +71,10 @@ export function refuseUnsupported({
   if (networkMode === "none") {
     throw new RuntimeError(
       "invalid_request",
-      "The process runtime cannot take the network from a program (network_mode: none): leave it out, or run a container engine.",
+      ...withRemedy(
+        "The process runtime cannot take the network from a program (network_mode: none)",
+        "leave it out, or run a container engine",
+      ),
     );
   }
   // That it has no terminal and no input is true of every process.
@@ -76,20 +84,29 @@ export function refuseUnsupported({
     const words = option.replace(/[A-Z]/g, (letter) => ` ${letter.toLowerCase()}`);
     throw new RuntimeError(
       "invalid_request",
-      `The process runtime cannot set what only a container engine can (${words}): leave it out, or run a container engine.`,
+      ...withRemedy(
+        `The process runtime cannot set what only a container engine can (${words})`,
+        "leave it out, or run a container engine",
+      ),
     );
   }
   const mount = mounts[0];
   if (mount !== undefined) {
     throw new RuntimeError(
       "invalid_request",
-      `The process runtime cannot mount ${mount.target}, because its programs see the machine's own files: name the path directly, or run a container engine.`,
+      ...withRemedy(
+        `The process runtime cannot mount ${mount.target}, because its programs see the machine's own files`,
+        "name the path directly, or run a container engine",
+      ),
     );
   }
   if (volumesFrom !== undefined) {
     throw new RuntimeError(
       "invalid_request",
-      "The process runtime has no mounts that a container could take over from another (volumes_from): leave it out, or run a container engine.",
+      ...withRemedy(
+        "The process runtime has no mounts that a container could take over from another (volumes_from)",
+        "leave it out, or run a container engine",
+      ),
     );
   }
   const name = user?.split(":")[0];
@@ -97,7 +114,10 @@ export function refuseUnsupported({
   if (name !== undefined && name !== String(uid) && name !== username) {
     throw new RuntimeError(
       "invalid_request",
-      `The process runtime runs programs as ${username}, not as ${user}: leave the user out, or run a container engine.`,
+      ...withRemedy(
+        `The process runtime runs programs as ${username}, not as ${user}`,
+        "leave the user out, or run a container engine",
+      ),
     );
   }
 }
@@ -124,6 +144,7 @@ export async function resolveArgv(
     throw new RuntimeError(
       "invalid_request",
       `The command ${name.replace(/\s.*/s, " …")} is not an executable file of this machine.`,
+      { reason: "command_not_found" },
     );
   }
   return { argv: [path, ...rest], imageFolder };

@@ -1,6 +1,7 @@
 import { randomInt } from "node:crypto";
 import { createSocket } from "node:dgram";
 import { createServer } from "node:net";
+import { withRemedy } from "../../../../model/reasons/failure.ts";
 import {
   askedText,
   type PortSpec,
@@ -90,7 +91,12 @@ export class PortBook {
     }
     throw new RuntimeError(
       "port_in_use",
-      `The port ${askedText(port)} of this machine is taken: free it, or publish another.`,
+      ...withRemedy(
+        `The port ${askedText(port)} of this machine is taken`,
+        "free it, or publish another",
+        "port_in_use",
+        { ports: port.published === undefined ? [] : [port.published] },
+      ),
     );
   }
 

@@ -157,20 +157,24 @@ function isKilledUnwatched({
 
 function imageHealthOf({ Health }: Inspection["State"]): Container["imageHealth"] {
   const last = Health?.Log?.at(-1);
-  const message =
+  const result =
     last === undefined || last.ExitCode === 0
-      ? ""
-      : `The health check of the image ended with exit code ${last.ExitCode}. ${last.Output}`
-          .replace(/\s+/g, " ")
-          .trim();
+      ? { message: "" }
+      : failedCheck(last.ExitCode, last.Output);
   switch (Health?.Status) {
     case "starting":
     case "healthy":
     case "unhealthy":
-      return { status: Health.Status, message };
+      return { status: Health.Status, ...result };
     default: // `none`, or nothing at all.
       return undefined;
   }
+}
+
+function failedCheck(exitCode: number, printed: string) {
+  const output = printed.replace(/\s+/g, " ").trim();
+  const message = `The health check of the image ended with exit code ${exitCode}. ${output}`;
+  return { message: message.trim(), details: { exitCode }, output };
 }
 
 /** Milliseconds of the engine's timestamps, whose nanoseconds no clock here counts. */

@@ -1,7 +1,8 @@
 import { z } from "zod";
 import { type Clock, messageOf } from "../../../../../lib/index.ts";
+import type { FailureDetails } from "../../../../../model/reasons/schemas.ts";
 import { registryOf } from "../../../../../model/spec/images/registry-login.ts";
-import { isPinTag } from "../../../../../model/spec/index.ts";
+import { isPinTag, withoutPin } from "../../../../../model/spec/index.ts";
 import type { PullOptions } from "../../../container-runtime.ts";
 import { RuntimeError } from "../../../errors.ts";
 import { type DockerEngine, engineReasonOf, engineStatusOf } from "../docker-engine.ts";
@@ -81,7 +82,7 @@ async function ensureDockerImage(
   } catch (error) {
     signal.throwIfAborted();
     if (stall.signal.aborted || timeout.aborted) {
-      throw notFound(image, "the registry did not deliver it in time", error);
+      throw notFound(image, "the registry did not deliver it in time", error, "timeout");
     }
     if (error instanceof RuntimeError && error.code === "engine_unreachable") throw error;
     throw notFound(image, engineReasonOf(error), error);
@@ -139,13 +140,32 @@ function pullLineOf(text: string): z.infer<typeof pullLineSchema> {
   }
 }
 
-export function notFound(image: string, reason: string, cause: unknown): RuntimeError {
-  const remedy = isRefusal(reason)
-    ? ` If it is private, the cluster needs a login that may pull it: skein registry login ${registryOf(image)}`
-    : "";
+/** Classifies the engine's text about a failed pull. */
+function classifyPull(engineText: string): FailureDetails["imageProblem"] {
+  if (isRefusal(engineText)) return "denied";
+  if (/timeout|timed out/i.test(engineText)) return "timeout";
+  return engineText.includes("dial tcp") ? "unreachable" : undefined;
+}
+
+export function notFound(
+  image: string,
+  reason: string,
+  cause: unknown,
+  imageProblem = classifyPull(reason),
+): RuntimeError {
+  const details = {
+    image: withoutPin(image),
+    summary: `The image ${withoutPin(image)} cannot be pulled: ${reason}`,
+    ...(imageProblem && { imageProblem }),
+    ...(imageProblem === "denied" && { registry: registryOf(image) }),
+  };
+  const remedy =
+    imageProblem === "denied"
+      ? ` If it is private, the cluster needs a login that may pull it: skein registry login ${registryOf(image)}`
+      : "";
   return new RuntimeError(
     "image_not_found",
     `The image ${image} is not on this machine and cannot be pulled: ${reason}.${remedy}`,
-    { cause },
+    { cause, reason: "image_unavailable", details },
   );
 }

@@ -114,11 +114,11 @@ export class DockerVolumeStore implements VolumeStore {
       )
       .catch((error: unknown) => {
         if (engineStatusOf(error) !== 404) return failDiscreetly(error, options);
-        const remedy = "Install it with `docker plugin install`.";
-        throw new RuntimeError(
-          "invalid_request",
-          `This machine's engine has no driver ${driver} for the volume ${name}. ${remedy}`,
-        );
+        const summary = `This machine's engine has no driver ${driver} for the volume ${name}`;
+        const remedy = "Install it with `docker plugin install`";
+        throw new RuntimeError("invalid_request", `${summary}. ${remedy}.`, {
+          details: { summary, remedy },
+        });
       });
     return await this.#require(name, wanted);
   }

@@ -1,0 +1,45 @@
+import { mask } from "./mask.ts";
+import type { FailureCode, FailureDetails, TaskFailure } from "./schemas.ts";
+
+/** The fields of a failure in a record that has them only while something is wrong. */
+export type FailureFields = {
+  readonly reason?: FailureCode | undefined;
+  readonly details?: FailureDetails | undefined;
+  readonly output?: string | undefined;
+};
+
+/** The failure that a status reports. Undefined if its message is empty. */
+export function reportedFailure(
+  status: (FailureFields & { readonly message?: string | undefined }) | undefined,
+): TaskFailure | undefined {
+  if (!status?.message) return undefined;
+  const { reason = "unknown", message, details = {}, output } = status;
+  return { reason, message, details, ...(output && { output }) };
+}
+
+/** Limits every text of a failure to `maxLength` characters. */
+export function truncateFailure(failure: TaskFailure, maxLength: number): TaskFailure {
+  const truncate = <Fields extends object>(fields: Fields) =>
+    Object.fromEntries(
+      Object.entries(fields).map(([key, value]) => [
+        key,
+        typeof value === "string" ? value.slice(0, maxLength) : value,
+      ]),
+    ) as Fields;
+  return { ...truncate(failure), details: truncate(failure.details) };
+}
+
+/** The message and options of an error that fails a start and has a known remedy. */
+export function withRemedy(
+  summary: string,
+  remedy: string,
+  reason: FailureCode = "start_failed",
+  details: FailureDetails = {},
+) {
+  return [`${summary}: ${remedy}.`, { reason, details: { ...details, summary, remedy } }] as const;
+}
+
+/** `post_start hook 1 (migrate)`. */
+export function formatHook({ hook, hookNumber, program = mask }: FailureDetails): string {
+  return `${hook} hook ${hookNumber} (${program})`;
+}

@@ -1,0 +1,88 @@
+import type { TaskFailure } from "../schemas.ts";
+import { parseLegacyFailure } from "./failures.ts";
+import { formatFailure } from "./format.ts";
+
+/**
+ * The replicated state has only a sentence for why a task stopped or a run ended, and a new field
+ * would change the state digest. These sentences are therefore a stored format, and this is its codec.
+ */
+
+/** How a stop reason begins. The first match counts. */
+export const stopPrefixes = {
+  not_started: "Failed: it could not be started on ",
+  failed: "Failed: ",
+  preempted: "Preempted by ",
+  update: "Stopped first, to be updated to revision ",
+  dependency_update: "Stopped, to start anew after a service that it depends on was updated.",
+  volume_locked: "Stopped while its volume is being ",
+} as const;
+
+export const volumesLeftSuffix = " Its volumes wait on its node.";
+
+type StopCode = keyof typeof stopPrefixes;
+type Stopped = { readonly desired: string; readonly stopReason?: string | undefined };
+
+const stopCodes = Object.keys(stopPrefixes) as StopCode[];
+
+/** Undefined for a task that was not stopped, or for a reason that no decision depends on. */
+export function stopCodeOf({ desired, stopReason }: Stopped): StopCode | undefined {
+  if (desired !== "stopped" || stopReason === undefined) return undefined;
+  return stopCodes.find((code) => stopReason.startsWith(stopPrefixes[code]));
+}
+
+/** Whether the scheduler stopped the task because its node could not run it. */
+export function wasStoppedAsFailed({ desired, stopReason = "" }: Stopped): boolean {
+  return desired === "stopped" && stopReason.startsWith(stopPrefixes.failed);
+}
+
+/** Whether the task left volumes for its successor that only its own node has. */
+export function hasLeftVolumes({ desired, stopReason = "" }: Stopped): boolean {
+  return desired === "stopped" && stopReason.endsWith(volumesLeftSuffix);
+}
+
+/** The text to store for a failure: its message, unless that would decode to another reason. */
+export function encodeStoredFailure(failure: TaskFailure | undefined): string {
+  if (failure === undefined) return "";
+  const { reason, message } = failure;
+  const isGeneric = reason === "start_failed" || reason === "unknown";
+  return isGeneric || parseLegacyFailure(message).reason === reason
+    ? message
+    : formatFailure(failure);
+}
+
+/** The message of a run that failed. `slot` is absent in a global job. */
+export function encodeRunFailure(slot: number | undefined, attempts: number, last: string): string {
+  const task = slot === undefined ? "the task of one node" : `task ${slot}`;
+  return `${task} failed ${attempts === 1 ? "once" : `${attempts} times`}: ${last}`;
+}
+
+/** The stop reasons and run messages that quote nothing from a task. */
+const routine = [
+  /^Its (?:node|container engine) (?:was lost|was removed|is draining|(?:is draining or )?does not meet the constraints any more)$/,
+  /^(?:Updated to|Replaced by|Stopped first, to be updated to) revision \d+(?: before it got traffic)?$/,
+  /^[Tt]he service (?:was removed|was stopped|became a job|is no job any more)$/,
+  /^(?:A|Stopped, to start anew after a) service that it depends on was updated$/,
+  /^Stopped while its volume is being \w+(?: (?:from|to) \S+)*$/,
+  /^Preempted by \S+ \(priority -?\d+ > -?\d+\)$/,
+  /^Scaled down to \d+ replicas?$/,
+  /^(?:Another task does the same work|The task on \S+ has done its work)$/,
+  /^Run \d+ (?:of the job (?:has succeeded|has failed|is over)|was still going on|took its place)$/,
+  /^(?:The last \d+ runs are kept|\d+ earlier due times were missed)$/,
+  /^(?:The job was changed \(revision \d+\)|Revision \d+ is not known any more)$/,
+];
+const routineEnding =
+  /(?:; a new task on \S+ replaces it|; it stops before another one starts)?\.$/;
+const failurePrefix =
+  /^(?:Failed: (?:it could not be started on \S+: )?|(?:task \d+|the task of one node) failed (?:once|\d+ times): )/;
+
+/**
+ * The failure in a stop reason, a task result or a run's message. Undefined only for text that is
+ * known to hold none, so that redaction treats any other text as a failure.
+ */
+export function decodeStoredFailure(stored: string | undefined): TaskFailure | undefined {
+  if (!stored) return undefined;
+  const text = stored.replace(volumesLeftSuffix, "");
+  const core = text.replace(routineEnding, "");
+  if (routine.some((pattern) => pattern.test(core))) return undefined;
+  return parseLegacyFailure(text.replace(failurePrefix, ""));
+}

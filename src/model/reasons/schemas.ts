@@ -1,0 +1,71 @@
+import { z } from "zod";
+import { failureCodes, pendingCodes } from "./codes.ts";
+
+/** A code of a later version decodes as `unknown` instead of failing the whole document. */
+function codeSchema<Code extends string>(codes: Readonly<Record<Code | "unknown", string>>) {
+  const schema: z.ZodType<Code | "unknown"> = z.literal(Object.keys(codes) as Code[]);
+  return schema.catch("unknown");
+}
+
+const text = z.string().optional();
+const integer = z.int().optional();
+const ports = z.array(z.int()).readonly().optional();
+
+export const failureSchema = z.object({
+  reason: codeSchema(failureCodes),
+  message: z.string(),
+  details: z.object({
+    /** The container's name within a pod. */
+    container: text,
+    /** The container's name in the engine. */
+    engineName: text,
+    /** Of the container, or of the probe or hook that failed. */
+    exitCode: integer,
+    httpStatus: integer,
+    hook: text,
+    /** Counts from 1. */
+    hookNumber: integer,
+    /** The hook's program, without arguments. */
+    program: text,
+    ports,
+    /** The ports that the container listens on instead of `ports`. */
+    otherPorts: ports,
+    image: text,
+    imageProblem: z
+      .enum(["denied", "unreachable", "timeout", "not_pushed"])
+      .optional()
+      .catch(undefined),
+    registry: text,
+    /** The cause alone, if `message` also holds context or a remedy. */
+    summary: text,
+    remedy: text,
+  }),
+  /** The last output of the container, probe or hook. */
+  output: text,
+});
+
+export const pendingReasonSchema = z.object({
+  reason: codeSchema(pendingCodes),
+  message: z.string(),
+  details: z.object({
+    /** The task that is missing: `shop/web.2`. */
+    task: text,
+    node: text,
+    image: text,
+    /** The volume whose data ties the task to certain nodes. */
+    volume: text,
+    /** The awaited service, in the same namespace. */
+    dependency: text,
+    condition: z.enum(["started", "healthy", "completed"]).optional().catch(undefined),
+    /** The number of the awaited job's last run, if it failed. */
+    failedRun: integer,
+  }),
+});
+
+/** Why a task failed or does not serve. Code decides by `reason` and `details`, never by `message`. */
+export type TaskFailure = Readonly<z.infer<typeof failureSchema>>;
+export type FailureCode = TaskFailure["reason"];
+export type FailureDetails = TaskFailure["details"];
+
+/** Why the scheduler has not created a task yet. */
+export type PendingReason = Readonly<z.infer<typeof pendingReasonSchema>>;
