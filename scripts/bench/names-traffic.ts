@@ -55,7 +55,13 @@ const connectFigures: readonly Figure[] = [
   ...cpuFigures("µs each", 1e6, null),
 ];
 const exchangeFigures: readonly Figure[] = [
-  { name: "p50", unit: "µs", better: "less", of: (s) => s.p50Us, bars: speedBars },
+  {
+    name: "p50",
+    unit: "µs",
+    better: "less",
+    of: (s) => s.p50Us,
+    bars: { ...speedBars, haproxy: null },
+  },
   { name: "p99", unit: "µs", better: "less", of: (s) => s.p99Us, bars: shown },
 ];
 const streamFigures: readonly Figure[] = [

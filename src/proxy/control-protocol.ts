@@ -12,7 +12,7 @@ import { servingKeysSchema } from "./serving-keys.ts";
 export const controlProtocolVersion = 1;
 
 /** Counts up with each release that changes what a proxy does: one that runs outlives an upgrade. */
-export const proxyRevision = 4;
+export const proxyRevision = 5;
 
 export const proxyWorkersMax = 16;
 

@@ -10,18 +10,13 @@ import { namesNode } from "../../node-name.ts";
 import { encodePreamble, type Preamble, tunnelStatus } from "../../preamble.ts";
 import { tunnelTimeoutMs } from "../limits.ts";
 import { absorbErrors } from "../sockets/connect-tcp.ts";
-import { canReadInto } from "../sockets/direct-io.ts";
 
 /** The data path's names in the TLS handshake, the preferred one first. */
 export const dataProtocols: readonly string[] = ["skein-data/2", "skein-data/1"];
 /** What proxies speak that do not know services: of a preamble they read the task alone. */
 const taskOnlyProtocol = "skein-data/1";
-/** The connection that calls between services share: it goes on in records, or stays within TLS. */
-export const sealedCallsProtocol = "skein-calls/2";
-export const callsProtocols: readonly string[] = [
-  ...(canReadInto ? [sealedCallsProtocol] : []),
-  "skein-calls/1",
-];
+/** ALPN names of the link that service connections share. `skein-calls/2` is reserved (decision 41). */
+export const callsProtocols: readonly string[] = ["skein-calls/1"];
 
 /** All of TLS 1.3. Node's own first choice, AES-256, costs more and is stronger than the keys are. */
 export const tlsSettings = {

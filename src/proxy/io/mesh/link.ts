@@ -40,8 +40,6 @@ export class Link {
   readonly #events: LinkEvents;
   readonly #streams = new Map<number, Stream>();
   #lastId = 0;
-  /** Who answers asks nothing until a second frame shows that the other side has left TLS too. */
-  #framesToAwait: number;
   #heard: { readonly reads: number; readonly atMs: number } | undefined;
   /** Of the ping that is not answered yet. */
   #pingedAtMs: number | undefined;
@@ -52,10 +50,7 @@ export class Link {
 
   constructor(socket: TLSSocket, events: LinkEvents) {
     this.#events = events;
-    const hasDialled = events.onOpen === undefined;
-    this.#framesToAwait = hasDialled ? 0 : 2;
     this.#line = new Line(socket, {
-      hasDialled,
       reader: new FrameReader((frame) => !this.#isClosed && this.#onFrame(frame)),
       onOver: () => this.cut(),
     });
@@ -130,7 +125,7 @@ export class Link {
     if (this.#pingedAtMs !== undefined) return;
     this.#pingedAtMs = performance.now();
     this.#readsAtPing = this.reads;
-    if (this.#framesToAwait === 0) this.send(frameKinds.ping, 0);
+    this.send(frameKinds.ping, 0);
   }
 
   /** It is cut soon, unless it answers. */
@@ -168,9 +163,6 @@ export class Link {
   }
 
   #onFrame(frame: Frame): boolean {
-    if (this.#framesToAwait > 0 && --this.#framesToAwait === 0 && this.#pingedAtMs !== undefined) {
-      this.send(frameKinds.ping, 0);
-    }
     switch (frame.kind) {
       case frameKinds.open:
         return frame.stream > this.#lastId && this.#events.onOpen?.(frame) === true;
@@ -179,11 +171,8 @@ export class Link {
         return true;
       case frameKinds.ping:
         this.send(frameKinds.pong, 0);
-        // Who has dialled greets with a ping, and says no more until it has the answer.
-        this.#line.leaveTls();
         return true;
       case frameKinds.pong:
-        this.#line.leaveTls();
         this.#roundTripMs = this.#pingAgeMs;
         this.#pingedAtMs = undefined;
         this.#isDoubted = false;

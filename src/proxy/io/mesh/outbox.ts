@@ -1,8 +1,13 @@
-import { type FrameKind, frameKinds, headerBytes, writeFrame } from "../../call-frames.ts";
+import {
+  type FrameKind,
+  frameKinds,
+  headerBytes,
+  payloadMaxBytes,
+  writeFrame,
+} from "../../call-frames.ts";
 import { linkBacklogBytes, linkBacklogFramesMax } from "../limits.ts";
 import { Room } from "../sockets/room.ts";
 import { turn } from "../sockets/turn.ts";
-import { textMaxBytes } from "./cipher.ts";
 import type { Line } from "./line.ts";
 
 type Outlet = Pick<Line, "isWritable" | "write" | "destroy">;
@@ -15,6 +20,7 @@ type Batch = {
   readonly waiting: (() => void)[];
 };
 
+const batchMaxBytes = 2 * (headerBytes + payloadMaxBytes);
 const sparesMax = 16;
 /** Of all links, so that an idle one holds none. */
 const spares: Room[] = [];
@@ -59,32 +65,28 @@ export class Outbox {
     this.#bytes += size;
     this.#frames += 1;
     if (isCongested && onSent !== undefined) batch.waiting.push(onSent);
-    if (this.#leaving === undefined && !this.#awaitsCompany()) this.#sendAll();
+    if (this.#leaving === undefined && !this.#awaitsCompany()) this.#sendNext();
     return !isCongested;
   }
 
   /** At the end of a turn of the loop in which a frame has waited. */
   flush(): void {
     this.#awaitsFlush = false;
-    if (this.#leaving === undefined) this.#sendAll();
+    if (this.#leaving === undefined) this.#sendNext();
   }
 
-  /** The frames of one turn leave together while the longest would still fit: each record is dear. */
+  /** The frames of one turn leave together while the longest would still fit: writes are expensive. */
   #awaitsCompany(): boolean {
-    if (this.#bytes > textMaxBytes / 2 || !turn.admits()) return false;
+    if (this.#bytes > batchMaxBytes / 2 || !turn.admits()) return false;
     if (!this.#awaitsFlush) turn.writes.add(this, 0);
     this.#awaitsFlush = true;
     return true;
   }
 
-  #sendAll(): void {
-    for (;;) {
-      const batch = this.#next();
-      this.#leaving = batch;
-      if (batch === undefined) return;
-      if (!this.#line.write(batch.room.first(batch.length), this.#onSent)) return;
-      this.#release(batch);
-    }
+  #sendNext(): void {
+    const batch = this.#next();
+    this.#leaving = batch;
+    if (batch !== undefined) this.#line.write(batch.room.first(batch.length), this.#onSent);
   }
 
   /**
@@ -104,7 +106,7 @@ export class Outbox {
   readonly #onSent = (error?: Error | null): void => {
     if (error || this.#leaving === undefined) return;
     this.#release(this.#leaving);
-    this.#sendAll();
+    this.#sendNext();
   };
 
   #release(batch: Batch): void {
@@ -117,8 +119,8 @@ export class Outbox {
 
 function batchWithRoom(queue: Batch[], size: number): Batch {
   const last = queue.at(-1);
-  if (last !== undefined && last.length + size <= textMaxBytes) return last;
-  const room = spares.pop() ?? Room.of(textMaxBytes);
+  if (last !== undefined && last.length + size <= batchMaxBytes) return last;
+  const room = spares.pop() ?? Room.of(batchMaxBytes);
   const batch = { room, length: 0, frames: 0, waiting: [] };
   queue.push(batch);
   return batch;

@@ -42,9 +42,6 @@ const [buffer, callback] = ["kBuffer", "kBufferCb"].map((name) =>
   Object.getOwnPropertySymbols(sample).find(({ description }) => description === name),
 );
 
-/** Whether the sockets of this Node are made as expected. */
-export const canReadInto = buffer !== undefined && callback !== undefined && "_parent" in sample;
-
 /** Where Node leaves the length of a read, or its error. */
 const { streamBaseState: outcomes, kReadBytesOrError: lengthAt } = streamBinding();
 /** Node's own, the same for all handles. */
@@ -146,16 +143,6 @@ export function encryptsAtOnce(socket: Socket): boolean {
   const isIdle = (socket as Innards)._writableState?.writing === false;
   if (!isIdle || !("encrypted" in socket) || socket.connecting) return false;
   return socket.writable && socket.writableCorked === 0;
-}
-
-/** Reads the connection beneath TLS, which gets no more of it. They still close together. */
-export function readBeneath(
-  secure: Socket,
-  room: Uint8Array,
-  onRead: (length: number) => void,
-): Socket | undefined {
-  const plain = (secure as Innards)._parent;
-  return plain && readInto(plain, room, { onLength: onRead }) ? plain.resume() : undefined;
 }
 
 /** Writes lent octets to a plain socket that is connected, and that nobody else writes to. */

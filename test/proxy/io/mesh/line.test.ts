@@ -32,14 +32,13 @@ async function overheard(t: Test, protocols?: readonly string[]): Promise<Buffer
   return chunks;
 }
 
-t.test("calls travel in records, with a key for each link and direction", async (t) => {
-  const chunks = [...(await overheard(t)), ...(await overheard(t))];
+t.test("service traffic stays in TLS, also when a 0.2 proxy offers its record layer", async (t) => {
+  const offeredBy02 = ["skein-calls/2", "skein-calls/1"];
+  const chunks = [...(await overheard(t)), ...(await overheard(t, offeredBy02))];
   t.strictSame(
-    chunks.map((chunk) => chunk.readUInt32BE()),
-    Array(4).fill(8 + word.length),
+    chunks.map(([kind]) => kind),
+    Array(4).fill(tlsData),
   );
-  // Text and nonce are the same in all four.
-  t.equal(new Set(chunks.map((chunk) => chunk.toString("hex"))).size, 4);
 });
 
 t.test("nodes agree on a hybrid key exchange", async (t) => {

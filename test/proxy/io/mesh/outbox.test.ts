@@ -1,6 +1,6 @@
 import { PassThrough } from "node:stream";
 import { setImmediate as endOfTurn } from "node:timers/promises";
-import t from "tap";
+import t, { type Test } from "tap";
 import {
   FrameReader,
   frameKinds,
@@ -21,11 +21,20 @@ function outboxOn(line: PassThrough): Outbox {
     get isWritable() {
       return line.writable;
     },
-    write: (bytes, onSent) => {
-      line.write(bytes, onSent);
-      return false;
-    },
+    write: (bytes, onSent) => line.write(bytes, onSent),
     destroy: () => line.destroy(),
+  });
+}
+
+/** An outbox whose writes complete immediately. */
+function instantOutbox(t: Test, onWrite: (bytes: Uint8Array) => void): Outbox {
+  return new Outbox({
+    isWritable: true,
+    write: (bytes, onSent) => {
+      onWrite(bytes);
+      onSent();
+    },
+    destroy: () => t.fail("the connection was closed"),
   });
 }
 
@@ -49,9 +58,8 @@ t.test(
 
 t.test("the longest frames leave in pairs, and the odd one at the end of the turn", async (t) => {
   const writes: number[] = [];
-  const write = ({ length }: Uint8Array) =>
-    writes.push(length / (headerBytes + payloadMaxBytes)) > 0;
-  const outbox = new Outbox({ isWritable: true, write, destroy: () => t.fail("it is hung up on") });
+  const write = ({ length }: Uint8Array) => writes.push(length / (headerBytes + payloadMaxBytes));
+  const outbox = instantOutbox(t, write);
   for (let i = 0; i < 5; i++) outbox.add(data, 1, new Uint8Array(payloadMaxBytes));
   t.strictSame(writes, [2, 2]);
   await endOfTurn();
@@ -60,8 +68,8 @@ t.test("the longest frames leave in pairs, and the odd one at the end of the tur
 
 t.test("short frames of one turn leave together, and those of a quiet link at once", async (t) => {
   const writes: number[] = [];
-  const write = (bytes: Uint8Array) => writes.push(bytes.length / headerBytes) > 0;
-  const outbox = new Outbox({ isWritable: true, write, destroy: () => t.fail("it is hung up on") });
+  const write = (bytes: Uint8Array) => writes.push(bytes.length / headerBytes);
+  const outbox = instantOutbox(t, write);
   for (let i = 0; i < 5; i++) outbox.add(data, 1, nothing);
   t.strictSame(writes, []);
   await endOfTurn();
@@ -78,8 +86,8 @@ t.test("short frames of one turn leave together, and those of a quiet link at on
 
 t.test("what a turn has for a link leaves before what came on it is handed on", async (t) => {
   const order: string[] = [];
-  const write = () => order.push("sent") > 0;
-  const outbox = new Outbox({ isWritable: true, write, destroy: () => t.fail("it is hung up on") });
+  const write = () => order.push("sent");
+  const outbox = instantOutbox(t, write);
   const read = new WaitingRead(turn.lateReads, { onWaited: (lent) => order.push(`${lent}`) });
   while (!read.keep(Buffer.from("came")));
   outbox.add(data, 1, nothing);
