@@ -453,7 +453,7 @@ function modulePattern(name) {
 const impure = ["/io/", "^src/(cli|daemon|node)/", "^src/main\\.mjs$"];
 
 /** Packages that only compute, and so may be used anywhere. */
-const purePackages = "node_modules/(zod|msgpackr|yaml|preact|get-east-asian-width)/";
+const purePackages = "node_modules/(zod|msgpackr|yaml|preact|ipaddr\\.js|get-east-asian-width)/";
 
 const rules = [
   ...layers.map((layer, index) => ({

@@ -1,3 +1,5 @@
+import { ipv6Network } from "../model/spec/index.ts";
+
 /**
  * Counts connections that have not shown yet what they are: few per source and not many in
  * all, so that one host cannot take the places of everybody else.
@@ -47,11 +49,5 @@ export class Newcomers {
 /** One host: an IPv4 address, or the 64 bits of an IPv6 address that one network is given. */
 export function sourceOf(address: string | undefined): string {
   const text = (address ?? "").replace(/^::ffff:(?=\d+\.)/, "").replace(/%.*$/, "");
-  if (!text.includes(":")) return text;
-  const [head = "", tail] = text.split("::");
-  const groups = head === "" ? [] : head.split(":");
-  const after = tail === undefined || tail === "" ? [] : tail.split(":");
-  const zeros = tail === undefined ? 0 : Math.max(0, 8 - groups.length - after.length);
-  const all = [...groups, ...Array.from({ length: zeros }, () => "0"), ...after];
-  return all.slice(0, 4).join(":");
+  return text.includes(":") ? ipv6Network(text) : text;
 }

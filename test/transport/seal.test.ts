@@ -43,3 +43,8 @@ t.test("the identity of a node is such a key", async (t) => {
   const sealed = seal(key.publicKey.raw, Buffer.from("hello"), "a");
   t.same(unseal(key.raw.subarray(0, 32), sealed, "a"), Buffer.from("hello"));
 });
+
+t.test("a message sealed by release 0.2 opens", async (t) => {
+  const sealed = "EfKkOEEr6A7sQOktIfXrl4mW9fuUqjGQKG87iaji8BQNPqoXeQPBGMMdgpRNiO5qa3IRfl10";
+  t.equal(String(unseal(Buffer.alloc(32, 7), Buffer.from(sealed, "base64"), "test")), "secret");
+});

@@ -39,8 +39,9 @@ export { neverPulls, refreshAfterMs } from "./images/pull-policy.ts";
 export { cpuLimitOn } from "./limits.ts";
 export {
   AddressRanges,
-  addressBits,
+  ipv6Network,
   isAddressRange,
+  parseIp,
   rangeShapes,
 } from "./network/address-ranges.ts";
 export { networkName, usualAttachment } from "./network/network-names.ts";

@@ -1,4 +1,4 @@
-import { addressBits } from "../../model/spec/index.ts";
+import { parseIp } from "../../model/spec/index.ts";
 import { readAddress } from "../../model/spec/network/port-address.ts";
 
 /** The header of HAProxy's PROXY protocol, by which a relay says whose connection it passes on. */
@@ -87,7 +87,8 @@ export function writeProxyHeader(version: "v1" | "v2", { source, destination }: 
 }
 
 function hexOf(address: string): string {
-  return (addressBits(address) ?? 0n).toString(16).padStart(32, "0");
+  const groups = parseIp(address)?.parts.map((part) => part.toString(16).padStart(4, "0"));
+  return groups?.join("") ?? "0".repeat(32);
 }
 
 function inGroups(hex: string): string {

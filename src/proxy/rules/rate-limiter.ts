@@ -1,4 +1,4 @@
-import { addressBits } from "../../model/spec/index.ts";
+import { ipv6Network } from "../../model/spec/index.ts";
 import type { RouteOptions } from "../../model/spec/network/ingress-spec.ts";
 
 /** A client is remembered until at least so many others have come since its last request. */
@@ -6,7 +6,7 @@ export const rememberedClients = 32_768;
 
 /** Who has one address of IPv6 has all of its /64. */
 export function clientKey(address: string): string {
-  return address.includes(":") ? `${(addressBits(address) ?? 0n) >> 64n}` : address;
+  return address.includes(":") ? ipv6Network(address) : address;
 }
 
 /** Buckets of tokens, each kept as one number: when it is full again. 0 for an unknown one. */

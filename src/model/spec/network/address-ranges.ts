@@ -1,3 +1,4 @@
+import ipaddr from "ipaddr.js";
 import { readAddress } from "./port-address.ts";
 
 /** What the word `private` stands for. */
@@ -10,9 +11,11 @@ const privateRanges = [
   "::1",
 ];
 
+const ipv4MappedPrefix = [0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0xff, 0xff];
+
 export const rangeShapes = "an address, a network such as `10.0.0.0/8`, or `private`";
 
-type Range = { readonly hostBits: bigint; readonly network: bigint };
+type Range = [network: ipaddr.IPv6, prefixLength: number];
 
 export function isAddressRange(text: string): boolean {
   return rangesOf(text).length > 0;
@@ -27,30 +30,31 @@ export class AddressRanges {
   }
 
   has(address: string): boolean {
-    const bits = addressBits(address);
-    if (bits === undefined) return false;
-    return this.#ranges.some(({ hostBits, network }) => bits >> hostBits === network);
+    const parsed = parseIp(address);
+    return parsed !== undefined && this.#ranges.some((range) => parsed.match(range));
   }
 }
 
 function rangesOf(text: string): readonly Range[] {
   if (text === "private") return privateRanges.flatMap(rangesOf);
   const [, address = "", length] = /^([^/]+)(?:\/(\d{1,3}))?$/.exec(text) ?? [];
-  const bits = addressBits(address);
+  const network = parseIp(address);
   const width = address.includes(":") ? 128 : 32;
-  const hostBits = BigInt(width - Number(length ?? width));
-  return bits === undefined || hostBits < 0n ? [] : [{ hostBits, network: bits >> hostBits }];
+  const hostBits = width - Number(length ?? width);
+  return network === undefined || hostBits < 0 ? [] : [[network, 128 - hostBits]];
 }
 
-/** The 128 bits of an address; one of IPv4 as IPv6 maps it. */
-export function addressBits(text: string): bigint | undefined {
+/** Parses an IP address strictly. An IPv4 address is returned in its IPv4-mapped IPv6 form. */
+export function parseIp(text: string): ipaddr.IPv6 | undefined {
   const known = text === "" ? undefined : readAddress(text);
   if (known === undefined) return undefined;
   const address = known || (text.includes(".") ? "0.0.0.0" : "::");
-  if (!address.includes(":")) {
-    return BigInt(address.split(".").reduce((bits, octet) => bits * 256 + Number(octet), 0xffff));
-  }
-  const [left = [], right = []] = address.split("::").map((half) => half.split(":"));
-  const groups = [...left, ...new Array(8 - left.length - right.length).fill(""), ...right];
-  return BigInt(`0x${groups.map((group) => group.padStart(4, "0")).join("")}`);
+  if (address.includes(":")) return ipaddr.IPv6.parse(address);
+  // Runs per request. `toIPv4MappedAddress` would format and parse the address a second time.
+  return new ipaddr.IPv6([...ipv4MappedPrefix, ...address.split(".").map(Number)]);
+}
+
+/** The /64 prefix of an IPv6 address, such as `2001:db8:0:1`. Empty for an invalid address. */
+export function ipv6Network(address: string): string {
+  return parseIp(address)?.toNormalizedString().split(":", 4).join(":") ?? "";
 }

@@ -1,7 +1,6 @@
 import {
   createCipheriv,
   createDecipheriv,
-  createHash,
   createPrivateKey,
   createPublicKey,
   diffieHellman,
@@ -9,6 +8,7 @@ import {
   hkdfSync,
   type KeyObject,
 } from "node:crypto";
+import { ed25519 } from "@noble/curves/ed25519.js";
 import { NetworkError } from "../../errors.ts";
 
 /**
@@ -23,7 +23,6 @@ const cipherName = "aes-256-gcm";
 /** Each key encrypts one message, so one nonce is enough. */
 const nonce = Buffer.alloc(12);
 
-const prime = 2n ** 255n - 19n;
 const privatePrefix = Buffer.from("302e020100300506032b656e04220420", "hex");
 const publicPrefix = Buffer.from("302a300506032b656e032100", "hex");
 
@@ -32,7 +31,7 @@ const publicPrefix = Buffer.from("302a300506032b656e032100", "hex");
  * @param purpose What it is for and between whom; the same has to be said when it is opened.
  */
 export function seal(publicKey: Uint8Array, plain: Uint8Array, purpose: string): Uint8Array {
-  const recipient = exchangePublicKey(publicKey);
+  const recipient = ed25519.utils.toMontgomery(publicKey);
   const once = generateKeyPairSync("x25519");
   const onceRaw = rawOf(once.publicKey);
   const shared = diffieHellman({ privateKey: once.privateKey, publicKey: importPublic(recipient) });
@@ -74,18 +73,8 @@ function keyOf(parts: {
   return new Uint8Array(hkdfSync("sha256", shared, salt, `skein seal 1: ${purpose}`, 32));
 }
 
-/** `u = (1 + y) / (1 - y)`: public values only, so that the time it takes tells nothing. */
-function exchangePublicKey(publicKey: Uint8Array): Uint8Array {
-  if (publicKey.length !== keyBytes) throw new Error("an Ed25519 public key has 32 bytes");
-  const y = fromLittleEndian(publicKey) & ((1n << 255n) - 1n);
-  const u = (1n + y) * inverse((1n - y + prime) % prime);
-  return toLittleEndian(((u % prime) + prime) % prime);
-}
-
 function exchangePrivateKey(seed: Uint8Array): KeyObject {
-  if (seed.length !== keyBytes) throw new Error("an Ed25519 private key has 32 bytes");
-  const scalar = createHash("sha512").update(seed).digest().subarray(0, keyBytes);
-  const key = Buffer.concat([privatePrefix, scalar]);
+  const key = Buffer.concat([privatePrefix, ed25519.utils.toMontgomerySecret(seed)]);
   return createPrivateKey({ key, format: "der", type: "pkcs8" });
 }
 
@@ -96,23 +85,4 @@ function importPublic(raw: Uint8Array): KeyObject {
 
 function rawOf(publicKey: KeyObject): Uint8Array {
   return publicKey.export({ format: "der", type: "spki" }).subarray(-keyBytes);
-}
-
-/** By Fermat's little theorem. */
-function inverse(value: bigint): bigint {
-  let result = 1n;
-  let base = value % prime;
-  for (let exponent = prime - 2n; exponent > 0n; exponent >>= 1n) {
-    if (exponent & 1n) result = (result * base) % prime;
-    base = (base * base) % prime;
-  }
-  return result;
-}
-
-function fromLittleEndian(bytes: Uint8Array): bigint {
-  return BigInt(`0x${Buffer.from(bytes).reverse().toString("hex")}`);
-}
-
-function toLittleEndian(value: bigint): Uint8Array {
-  return Buffer.from(value.toString(16).padStart(keyBytes * 2, "0"), "hex").reverse();
 }
