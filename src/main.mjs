@@ -41,6 +41,8 @@ if (command === "proxy") {
     const { stopCommand } = await import("./proxy/io/control/stop-command.ts");
     process.exitCode = await stopCommand(socketPath);
   } else {
+    // Worker threads inherit the environment, but not the arguments.
+    process.env["SKEIN_PROXY_DIRECT_IO"] = args.includes("--no-direct-io") ? "off" : "on";
     const { runProxyProcess } = await import("./proxy/io/proxy-process.ts");
     await runProxyProcess({ socketPath });
   }

@@ -39,6 +39,7 @@ export function addDaemonCommand(program: Command, skein: Launched): void {
     )
     .option("--proxy-protocol <PORT,…>", "where trusted proxies begin with a PROXY header")
     .option("--proxy-workers <N>", "threads that serve clients (default: auto)")
+    .option("--proxy-direct-io <MODE>", "the proxy's fast socket path: on (default) or off")
     .option("--runtime <KIND>", "docker, process or auto (default: auto)")
     .option("--docker-network <NAME>", "the engine's network for tasks (default: its bridge)")
     .option(

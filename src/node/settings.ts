@@ -45,6 +45,10 @@ const settingsSchema = z.strictObject({
   proxyProtocolPorts: z.array(z.number()).optional(),
   /** Absent: by the cores, and by the traffic. */
   proxyWorkers: z.number().optional(),
+  /** Whether the proxy may use private socket fields of the pinned Node. */
+  proxyDirectIo: z.enum(["on", "off"], {
+    error: ({ input }) => `"${input}" is not valid. Write --proxy-direct-io on or off`,
+  }),
   runtime: z.enum(["docker", "process", "auto"]),
   /** Engine network that tasks attach to; the engine's default bridge when absent. */
   dockerNetwork: z.string().optional(),
@@ -99,6 +103,7 @@ export type DaemonFlags = {
   readonly trustedProxy?: readonly string[];
   readonly proxyProtocol?: string;
   readonly proxyWorkers?: string;
+  readonly proxyDirectIo?: string;
   readonly runtime?: string;
   readonly dockerNetwork?: string;
   readonly names?: string;
@@ -153,6 +158,7 @@ export function readSettings(flags: DaemonFlags, environment: NodeJS.ProcessEnv)
       from(flags.proxyProtocol, "SKEIN_PROXY_PROTOCOL", ""),
     ),
     ...readWorkers(from(flags.proxyWorkers, "SKEIN_PROXY_WORKERS", "auto")),
+    proxyDirectIo: from(flags.proxyDirectIo, "SKEIN_PROXY_DIRECT_IO", "on"),
     runtime: from(flags.runtime, "SKEIN_RUNTIME", "auto"),
     ...(dockerNetwork === undefined ? {} : { dockerNetwork }),
     names: from(flags.names, "SKEIN_NAMES", "nftables"),

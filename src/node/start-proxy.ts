@@ -15,7 +15,7 @@ export async function startProxy(
   const { settings, mainPath, paths, credentials, libp2p, clock, logger, resources } = context;
   const proxy = await ProxyClient.start({
     socketPath: paths.proxySocket,
-    command: proxyCommand(mainPath, paths.proxySocket),
+    command: proxyCommand(mainPath, paths.proxySocket, settings.proxyDirectIo),
     logPath: paths.proxyLog,
     configuration: proxyConfiguration(context, credentials),
     logger: logger.child({ part: "proxy" }),
@@ -37,7 +37,11 @@ export async function startProxy(
   return proxy;
 }
 
-export function proxyCommand(mainPath: string, socketPath: string): readonly string[] {
+export function proxyCommand(
+  mainPath: string,
+  socketPath: string,
+  directIo: Settings["proxyDirectIo"] = "on",
+): readonly string[] {
   return [
     process.execPath,
     "--disable-sigusr1",
@@ -54,6 +58,7 @@ export function proxyCommand(mainPath: string, socketPath: string): readonly str
     "proxy",
     "--socket",
     socketPath,
+    ...(directIo === "off" ? ["--no-direct-io"] : []),
   ];
 }
 

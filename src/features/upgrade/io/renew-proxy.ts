@@ -18,11 +18,11 @@ const loadTimeoutMs = 10_000;
 export async function renewProxy(
   context: NodeContext,
 ): Promise<"kept" | "succeeded" | "restarted"> {
-  const { mainPath, paths, proxy, signal } = context;
+  const { mainPath, paths, proxy, settings, signal } = context;
   using control = await ControlConnection.open(paths.proxySocket);
   const { pid, program, revision } = await control.request({ kind: "hello" }, { signal });
   if (program === mainPath && revision === proxyRevision) return "kept";
-  const command = proxyCommand(mainPath, paths.proxySocket);
+  const command = proxyCommand(mainPath, paths.proxySocket, settings.proxyDirectIo);
   const replaced = () => whenCell(proxy.pid, (now) => now !== pid, { signal });
   if (program !== undefined) {
     await control.request({ kind: "handOver", command }, { signal });

@@ -9,9 +9,19 @@ import { Room } from "./room.ts";
  *
  * Node has the option `onread` for that, but neither for sockets that it accepts nor for TLS on top
  * of another socket. So this file, and no other, reaches into a socket and sets what the option
- * would. Where a socket is not made as expected it is used as a stream: slower, and otherwise the
- * same. `direct-io.test.ts` tells whether the pinned Node is.
+ * would.
+ *
+ * A mistake here could send one client's bytes to another, so the fast path runs only on the Node
+ * version that it was tested with. Otherwise sockets are used as ordinary streams. `stopReading` and
+ * `reset` apply in both modes: they move no data, and Node has no public equivalent.
  */
+
+/** Must equal the version pinned in package.json. Review this file before changing it. */
+export const testedNodeVersion = "26.10.0";
+
+const isEnabled =
+  process.versions.node === testedNodeVersion && process.env["SKEIN_PROXY_DIRECT_IO"] !== "off";
+
 type Innards = Socket & {
   _handle?: Handle | null;
   _events?: Partial<Record<"data" | "drain" | "end" | "close", unknown>>;
@@ -49,12 +59,13 @@ let readAsStream: Handle["onread"];
 const departures = new Departures();
 
 function streamBinding(): StreamBinding {
-  try {
-    return (process as unknown as { binding(name: string): StreamBinding }).binding("stream_wrap");
-  } catch {
-    // It is deprecated, and a later Node may refuse it.
-    return {};
-  }
+  if (!isEnabled) return {};
+  return (process as unknown as { binding(name: string): StreamBinding }).binding("stream_wrap");
+}
+
+/** The socket's native handle. Undefined once it is closed, or when the fast path is off. */
+function handleOf(socket: Socket): Handle | undefined {
+  return isEnabled ? ((socket as Innards)._handle ?? undefined) : undefined;
 }
 
 /** Starts reading. The octets are lent: the next read of any socket overwrites them. */
@@ -67,15 +78,16 @@ export function readLent(socket: Socket, onRead: (bytes: Uint8Array) => void): v
 /** Has all further reads go to the start of `room`. False where that cannot be done. */
 export function readInto(socket: Socket, room: Uint8Array, receiver: Receiver): boolean {
   const innards = socket as Innards;
-  if (!buffer || !callback || !innards._handle?.useUserBuffer) return false;
+  const handle = handleOf(socket);
+  if (!buffer || !callback || !handle?.useUserBuffer) return false;
   // What the stream holds already would be overtaken.
   if (socket.readableLength > 0) return false;
-  if (innards[buffer] !== room) innards._handle.useUserBuffer(room);
+  if (innards[buffer] !== room) handle.useUserBuffer(room);
   innards[buffer] = room;
   // By way of a name: V8 makes a function in the old generation if it is assigned to a field at once.
   const onLength = (length: number) => receiver.onLength(length);
   innards[callback] = onLength;
-  if (!socket.timeout && replaceReader(innards._handle)) innards._handle.receiver = receiver;
+  if (!socket.timeout && replaceReader(handle)) handle.receiver = receiver;
   return true;
 }
 
@@ -84,7 +96,7 @@ export function readInto(socket: Socket, room: Uint8Array, receiver: Receiver): 
  * leave at once, their ends are passed on a few at a time, as if the network had spread them out.
  */
 export function letEndWait(socket: Socket): void {
-  const handle = (socket as Innards)._handle;
+  const handle = handleOf(socket);
   if (handle && replaceReader(handle)) handle.mayEndWait = true;
   departures.onArrival();
 }
@@ -124,14 +136,14 @@ function endLater(handle: Handle, outcome: number): void {
 
 /** In the place of `setTimeout`, which is put off only by reads that pass through the stream. */
 export function afterSilence(socket: Socket, ms: number, onSilence: () => void): void {
-  const handle = (socket as Innards)._handle;
+  const handle = handleOf(socket);
   if (handle) handle.receiver = undefined;
   socket.setTimeout(ms, onSilence);
 }
 
 /** Whether its descriptor is still its own, and no time-out has to hear of each write. */
 export function mayWriteDirectly(socket: Socket): boolean {
-  return Boolean((socket as Innards)._handle) && !socket.timeout;
+  return handleOf(socket) !== undefined && !socket.timeout;
 }
 
 /**
@@ -140,7 +152,7 @@ export function mayWriteDirectly(socket: Socket): boolean {
  */
 export function encryptsAtOnce(socket: Socket): boolean {
   // Not by its length: behind an empty write the next one queues too.
-  const isIdle = (socket as Innards)._writableState?.writing === false;
+  const isIdle = isEnabled && (socket as Innards)._writableState?.writing === false;
   if (!isIdle || !("encrypted" in socket) || socket.connecting) return false;
   return socket.writable && socket.writableCorked === 0;
 }
@@ -172,7 +184,7 @@ export class LentWriter {
 
 /** Negative where there is none. Once the socket is destroyed, the number is another one's. */
 export function descriptorOf(socket: Socket): number {
-  return (socket as Innards)._handle?.fd ?? -1;
+  return handleOf(socket)?.fd ?? -1;
 }
 
 /** How many octets the kernel has taken. Of a full or broken socket none: its stream finds out which. */
@@ -203,6 +215,8 @@ export function wasReset(socket: Socket): boolean {
   const descriptor = descriptorOf(socket);
   try {
     if (descriptor >= 0) writeSync(descriptor, shared.bytes, 0, 0);
+    // Through the stream, a reset shows as an error that closes the socket.
+    else if (socket.writable && socket.writableLength === 0) socket.write("");
     return false;
   } catch {
     return true;
@@ -230,6 +244,7 @@ export function reset(socket: Socket): void {
  * generation, so all that the stream refers to is copied there as if it lived.
  */
 export function letGo(socket: Socket): void {
+  if (!isEnabled) return;
   // `removeAllListeners` would cost more than it saves.
   const events = (socket as Innards)._events ?? {};
   events.data = undefined;

@@ -1,9 +1,16 @@
+import { execFileSync } from "node:child_process";
 import { once } from "node:events";
+import { readFileSync } from "node:fs";
 import { connect, createServer, type Socket } from "node:net";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import t from "tap";
 import { endsAtOnce } from "../../../../src/proxy/io/limits.ts";
-import { afterSilence, letEndWait, readLent } from "../../../../src/proxy/io/sockets/direct-io.ts";
+import {
+  afterSilence,
+  letEndWait,
+  readLent,
+  testedNodeVersion,
+} from "../../../../src/proxy/io/sockets/direct-io.ts";
 import { startEcho } from "../../fixtures/carriers.ts";
 import { listen, until } from "../../fixtures/rig.ts";
 
@@ -77,3 +84,31 @@ for (const [leave, told] of [
     await until(() => greeted.every(({ closed }) => closed), "all are closed");
   });
 }
+
+t.test("the fast path is tested with the pinned Node", async (t) => {
+  const manifest = JSON.parse(
+    readFileSync(new URL("../../../../package.json", import.meta.url), "utf8"),
+  );
+  t.strictSame(new Set(Object.values(manifest.optionalDependencies)), new Set([testedNodeVersion]));
+});
+
+t.test("the fast path is off on another Node, and when it is switched off", async (t) => {
+  const module = new URL("../../../../src/proxy/io/sockets/direct-io.ts", import.meta.url);
+  const port = await startEcho(t);
+  const probe = (setup: string) => {
+    const code = `${setup};
+      const io = await import("${module}");
+      const socket = (await import("node:net")).connect(${port}, "127.0.0.1", () => {
+        const reads = io.readInto(socket, new Uint8Array(1), { onLength() {} });
+        console.log([reads, io.mayWriteDirectly(socket), io.descriptorOf(socket) >= 0].join());
+        socket.destroy();
+      });`;
+    return String(execFileSync(process.execPath, ["--input-type=module", "-e", code])).trim();
+  };
+  t.equal(probe(""), "true,true,true");
+  t.equal(probe('process.env.SKEIN_PROXY_DIRECT_IO = "off"'), "false,false,false");
+  t.equal(
+    probe('Object.defineProperty(process.versions, "node", { value: "27.0.0" })'),
+    "false,false,false",
+  );
+});
