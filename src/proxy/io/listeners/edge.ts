@@ -31,7 +31,7 @@ import {
 } from "../mesh/data-path.ts";
 import { confirmRemovals, hearRemovals, noticeProtocol } from "../mesh/removal-notice.ts";
 import { serveTunnel, type TunnelTargets } from "../mesh/serve-tunnel.ts";
-import { absorbErrors, connectTcp, connectUnix } from "../sockets/connect-tcp.ts";
+import { closeOnError, connectTcp, connectUnix } from "../sockets/connect-tcp.ts";
 import { endWhenSilent } from "../sockets/end-when-silent.ts";
 import { linger } from "../sockets/linger.ts";
 import { relay } from "../sockets/relay.ts";
@@ -181,7 +181,7 @@ export class Edge {
   }
 
   #onSecure(socket: TLSSocket): void {
-    absorbErrors(socket);
+    closeOnError(socket);
     this.#classified(socket);
     const protocol = socket.alpnProtocol;
     if (protocol === noticeProtocol) void this.#hearRemovals(socket);

@@ -9,7 +9,7 @@ import type { NodeId } from "../../../lib/index.ts";
 import { namesNode } from "../../node-name.ts";
 import { encodePreamble, type Preamble, tunnelStatus } from "../../preamble.ts";
 import { tunnelTimeoutMs } from "../limits.ts";
-import { absorbErrors } from "../sockets/connect-tcp.ts";
+import { closeOnError } from "../sockets/connect-tcp.ts";
 
 /** The data path's names in the TLS handshake, the preferred one first. */
 export const dataProtocols: readonly string[] = ["skein-data/2", "skein-data/1"];
@@ -100,7 +100,7 @@ export async function connectNode<T>(
         ? undefined
         : new Error(`The certificate at ${host}:${port} was not issued for node ${node.nodeId}.`),
   });
-  absorbErrors(socket);
+  closeOnError(socket);
   socket.on("session", (next: Buffer) => sessions.set(node.nodeId, next));
   const timer = setTimeout(() => {
     socket.destroy(new Error(`No answer from ${host}:${port} within ${tunnelTimeoutMs} ms.`));

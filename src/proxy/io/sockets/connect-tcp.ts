@@ -14,6 +14,11 @@ export function absorbErrors(socket: { on(event: "error", listener: () => void):
   socket.on("error", ignore);
 }
 
+/** For TLS sockets: after a corrupt record or a fatal alert, Node emits an error but stays open. */
+export function closeOnError(socket: Socket): void {
+  socket.on("error", () => socket.destroy());
+}
+
 /** A connected TCP socket that nobody reads yet. Rejects when it is refused or takes too long. */
 export function connectTcp({
   host,
