@@ -1,6 +1,6 @@
 import { readFile } from "node:fs/promises";
-import type { Schema } from "../src/api/server/openapi/components.ts";
-import { describeRoutes, type RouteShape } from "../src/api/server/openapi/document.ts";
+import type { Schema } from "../src/api/server/io/openapi/components.ts";
+import { describeRoutes, type RouteShape } from "../src/api/server/io/openapi/document.ts";
 
 /**
  * The declarations of the client: its `types.ts`, with the routes spelt out from their JSON Schemas.

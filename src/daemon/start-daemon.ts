@@ -29,8 +29,8 @@ export async function startDaemon(options: DaemonOptions): Promise<Daemon> {
   const events = await startEvents(local, audit);
   const context = await startNode(local, storage);
   const features = await startFeatures(context, events);
-  const { createToken } = await startApi(context, { ...features, audit, events });
-  startAnnouncing(context, createToken);
+  await startApi(context, { ...features, audit, events });
+  startAnnouncing(context);
 
   context.hasStarted.set(true);
   onFailure.move();

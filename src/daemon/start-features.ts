@@ -1,3 +1,4 @@
+import { bindHandlers } from "../api/server/handler.ts";
 import { startScaling } from "../features/autoscale/io/start-scaling.ts";
 import { startCertificates } from "../features/certificates/io/start-certificates.ts";
 import { discoveryWarnings } from "../features/diagnostics/network/io/start-inquiries.ts";
@@ -85,7 +86,7 @@ function startWorkloadFeatures(context: NodeContext, events: EventRecorder) {
     { prestart: reserveHttpPort(context) },
     certificates,
     registries,
-    { handlers: contentHandlers(context.content) },
+    { handlers: bindHandlers(contentHandlers, context.content) },
   ]);
   return { images, volumes, workload };
 }

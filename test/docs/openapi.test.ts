@@ -2,7 +2,8 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { Validator } from "@seriousme/openapi-schema-validator";
 import t from "tap";
 import { routeNames } from "../../src/api/contract/io/route-index.ts";
-import { openApiDocument } from "../../src/api/server/openapi/document.ts";
+import { openApiDocument } from "../../src/api/server/io/openapi/document.ts";
+import { declaredHandlers } from "../api/handlers.ts";
 
 const root = new URL("../../", import.meta.url);
 const file = new URL("docs/reference/openapi.json", root);
@@ -21,7 +22,7 @@ function laidOut(value: unknown, indent = ""): string {
   return `${line[0]}\n${parts.join(",\n")}\n${indent}${line.at(-1)}`;
 }
 
-const wanted = `${laidOut(JSON.parse(JSON.stringify(await openApiDocument(version))))}\n`;
+const wanted = `${laidOut(JSON.parse(JSON.stringify(await openApiDocument(version, await declaredHandlers()))))}\n`;
 if (process.env["SKEIN_WRITE_DOCS"] === "1") writeFileSync(file, wanted);
 
 t.test("the OpenAPI document is the one that the schemas make", async (t) => {

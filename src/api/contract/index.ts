@@ -18,7 +18,6 @@ export type { IntentView } from "./cluster/offline-queue.ts";
 export type { RecoveryView } from "./cluster/recovery.ts";
 export type { CreatedToken, TokenView, Whoami } from "./cluster/tokens.ts";
 export type { AppliedChanges, Change } from "./common/changes.ts";
-export type { Handlers } from "./contract.ts";
 export { consolePath, maxRequestBytes, metricsPaths } from "./http.ts";
 export type { NetworkView, ReachView, Target } from "./network/connectivity.ts";
 export type { FirewallView, OpenPort } from "./network/firewall.ts";

@@ -1,7 +1,14 @@
 import { listOf } from "../../api/contract/common/queries.ts";
-import type { Handlers } from "../../api/contract/contract.ts";
-import type { EventsView, PastView } from "../../api/contract/observability/events.ts";
-import type { RouteInput } from "../../api/contract/routes.ts";
+import {
+  type EventsView,
+  type EventView,
+  isCommonEvent,
+  type PastView,
+} from "../../api/contract/observability/events.ts";
+import type { RouteInput, RouteResponse } from "../../api/contract/routes.ts";
+import type { Handlers } from "../../api/server/handler.ts";
+import { checkQueryNamespace } from "../../api/server/rbac/checks.ts";
+import type { Scope } from "../../api/server/rbac/scope.ts";
 
 /** Which events are asked for. Times are wall clock, ms. */
 export type EventQuery = {
@@ -35,19 +42,39 @@ export interface EventsBackend {
   ): Promise<PastView>;
 }
 
-type EventHandlers = Pick<Handlers, "listEvents" | "watchEvents" | "whyThen">;
-
-export function eventHandlers(backend: EventsBackend): EventHandlers {
-  return {
-    listEvents: ({ query, within, signal }) =>
-      backend.events({ ...queryOf(query), within }, { signal }),
-    watchEvents: ({ query, within, signal }) =>
-      backend.followEvents({ ...queryOf(query), within }, { signal }),
-    whyThen: ({ query, within, signal }) => {
+export const eventHandlers: Handlers<"events", EventsBackend> = {
+  listEvents: {
+    permission: { role: "viewer", authorize: checkQueryNamespace, filter: filterEvents },
+    handle: ({ query, within, signal }, history) =>
+      history.events({ ...queryOf(query), within }, { signal }),
+  },
+  watchEvents: {
+    permission: { role: "viewer", authorize: checkQueryNamespace, filter: filterEvents },
+    handle: ({ query, within, signal }, history) =>
+      history.followEvents({ ...queryOf(query), within }, { signal }),
+  },
+  whyThen: {
+    permission: { role: "viewer", authorize: checkQueryNamespace, filter: filterPast },
+    handle: ({ query, within, signal }, history) => {
       const { namespace, object, at } = query;
-      return backend.whyThen({ namespace, within, object, atMs: msOf(at) ?? 0 }, { signal });
+      return history.whyThen({ namespace, within, object, atMs: msOf(at) ?? 0 }, { signal });
     },
-  };
+  },
+};
+
+function filterEvents(
+  view: RouteResponse<"listEvents">,
+  scope: Scope,
+): RouteResponse<"listEvents"> {
+  return { ...view, events: view.events.filter((event) => isOwnEvent(event, scope)) };
+}
+
+function filterPast(view: RouteResponse<"whyThen">, scope: Scope): RouteResponse<"whyThen"> {
+  return { ...view, service: view.service.filter((event) => isOwnEvent(event, scope)) };
+}
+
+function isOwnEvent({ namespace, reason }: EventView, scope: Scope): boolean {
+  return namespace === null ? scope.isWholeCluster || isCommonEvent(reason) : scope.has(namespace);
 }
 
 type Selection = RouteInput<"listEvents">["query"];

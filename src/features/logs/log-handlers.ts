@@ -1,9 +1,14 @@
 import { listOf } from "../../api/contract/common/queries.ts";
-import type { Handlers } from "../../api/contract/contract.ts";
 import type { LogEntry } from "../../api/contract/observability/logs.ts";
 import { ApiError } from "../../api/contract/problem.ts";
-import type { Facts } from "../../api/views/views-of-state.ts";
-import { type ServiceKey, serviceKey, splitServiceKey } from "../../lib/index.ts";
+import type { Handlers } from "../../api/server/handler.ts";
+import { checkQueryNamespace, unfiltered } from "../../api/server/rbac/checks.ts";
+import {
+  type ReadableCell,
+  type ServiceKey,
+  serviceKey,
+  splitServiceKey,
+} from "../../lib/index.ts";
 import { containersOf } from "../../model/spec/index.ts";
 import { type ClusterState, type Task, taskName, tasksOf } from "../../model/state/index.ts";
 import { msOf } from "../events/event-handlers.ts";
@@ -22,22 +27,31 @@ export type LogOptions = {
 };
 
 /** What the handler of logs needs of the daemon. */
-export interface LogsBackend {
-  facts(): Facts;
+type Deps = {
+  readonly state: ReadableCell<ClusterState>;
   /** Lines of all tasks that are wanted, merged as they come; later ones too, while following. */
   logs(
     isWanted: (task: Task, state: ClusterState) => boolean,
     options: LogOptions,
   ): AsyncIterable<LogEntry>;
-}
+};
 
 type Named = { readonly service: ServiceKey; readonly task: string | undefined };
 
-export function logHandlers(backend: LogsBackend): Pick<Handlers, "logs"> {
-  return {
-    logs: ({ query, within, signal }) => {
+export const logHandlers: Handlers<"logs", Deps> = {
+  logs: {
+    permission: {
+      role: "viewer",
+      authorize: (request, scope) => {
+        checkQueryNamespace(request, scope);
+        for (const object of listOf(request.query.object)) scope.need(object.split("/", 1)[0]);
+      },
+      // The handler selects tasks by `within`.
+      filter: unfiltered,
+    },
+    handle: ({ query, within, signal }, deps) => {
       const { namespace, object, follow, tail, since, until, match, container } = query;
-      const { state } = backend.facts();
+      const state = deps.state.get();
       const named = listOf(object).map(namedBy);
       for (const each of named) {
         checkThere(state, each);
@@ -46,7 +60,7 @@ export function logHandlers(backend: LogsBackend): Pick<Handlers, "logs"> {
       const namespaces = namespace === undefined ? within : [namespace];
       const isInNamespace = ({ service }: Task) =>
         namespaces?.includes(splitServiceKey(service).namespace) ?? true;
-      return backend.logs(
+      return deps.logs(
         (task, now) =>
           named.length === 0
             ? isInNamespace(task)
@@ -62,8 +76,8 @@ export function logHandlers(backend: LogsBackend): Pick<Handlers, "logs"> {
         },
       );
     },
-  };
-}
+  },
+};
 
 /** `shop/web`, or `shop/web/2`: names have no slashes, but may have dots. */
 function namedBy(text: string): Named {

@@ -1,44 +1,79 @@
-import type { Asking, Handlers } from "../../api/contract/contract.ts";
-import type { DoctorView } from "../../api/contract/observability/doctor.ts";
 import { ApiError } from "../../api/contract/problem.ts";
+import type { RouteResponse } from "../../api/contract/routes.ts";
+import { commit } from "../../api/server/commit.ts";
+import type { Handlers } from "../../api/server/handler.ts";
+import { anyRequest, unfiltered } from "../../api/server/rbac/checks.ts";
+import { filterByNamespace } from "../../api/server/rbac/filters.ts";
+import type { Scope } from "../../api/server/rbac/scope.ts";
 import { nodeDetail, nodeViews } from "../../api/views/node-views-of-state.ts";
 import type { Facts } from "../../api/views/views-of-state.ts";
-import type { ClusterNode, Command } from "../../model/state/index.ts";
+import { type ClusterNode, type Command, neededVolumesOn } from "../../model/state/index.ts";
+import type { NodeContext } from "../../node/context.ts";
+import type { FactsSource } from "../../node/facts.ts";
+import { removableNode } from "./removable-node.ts";
 
-type NodeBackend = {
-  facts(): Facts;
-  now(): number;
-  doctor(options: { readonly signal: AbortSignal }): Promise<DoctorView>;
-};
+type Deps = FactsSource & Pick<NodeContext, "submit" | "clock">;
 
-/** The handlers of the routes about machines. */
-export function nodeHandlers(
-  backend: NodeBackend,
-  submit: (command: Command, request: Asking) => Promise<unknown>,
-): Pick<Handlers, "listNodes" | "getNode" | "setEligibility" | "labelNode" | "doctor"> {
-  const find = (text: string) => findNode(backend.facts(), text);
-  const detail = (node: ClusterNode) => nodeDetail(backend.facts(), node.id, backend.now());
-  return {
-    listNodes: async () => nodeViews(backend.facts()),
-    getNode: async ({ params }) => detail(find(params.node)),
-    setEligibility: async (request) => {
-      const node = find(request.params.node);
+export const nodeHandlers: Handlers<"nodes", Deps> = {
+  listNodes: {
+    permission: { role: "viewer", authorize: anyRequest, filter: unfiltered },
+    handle: async (_, { facts }) => nodeViews(facts()),
+  },
+  getNode: {
+    permission: { role: "viewer", authorize: anyRequest, filter: filterNode },
+    handle: async ({ params }, { facts, clock }) =>
+      nodeDetail(facts(), findNode(facts(), params.node).id, clock.now()),
+  },
+  setEligibility: {
+    permission: { role: "admin" },
+    audit: "raft-log",
+    handle: async (request, { facts, submit, clock }) => {
+      const node = findNode(facts(), request.params.node);
       const { eligibility } = request.body;
       if (node.eligibility !== eligibility) {
-        await submit({ kind: "set_eligibility", nodeId: node.id, eligibility }, request);
+        await commit(submit, { kind: "set_eligibility", nodeId: node.id, eligibility }, request);
       }
-      return detail(node);
+      return nodeDetail(facts(), node.id, clock.now());
     },
-    labelNode: async (request) => {
-      const node = find(request.params.node);
+  },
+  labelNode: {
+    permission: { role: "admin" },
+    audit: "raft-log",
+    handle: async (request, { facts, submit, clock }) => {
+      const node = findNode(facts(), request.params.node);
       const { labels } = request.body;
       if (Object.keys(labels).length > 0) {
-        await submit({ kind: "label_node", nodeId: node.id, labels }, request);
+        await commit(submit, { kind: "label_node", nodeId: node.id, labels }, request);
       }
-      return detail(node);
+      return nodeDetail(facts(), node.id, clock.now());
     },
-    doctor: ({ signal }) => backend.doctor({ signal }),
-  };
+  },
+  removeNode: {
+    permission: { role: "admin" },
+    audit: "raft-log",
+    handle: async (request, { facts, submit }) => {
+      const { params, query } = request;
+      const isForced = query.force === "true";
+      const node = removableNode(facts(), params.node, {
+        isForced,
+        mayBeSelf: query.self === "true",
+      });
+      const { id, name } = node;
+      const volumes = neededVolumesOn(facts().state, [id]);
+      const index = await commit(
+        submit,
+        { kind: "remove_node", nodeId: id, onlyIfUnused: !isForced },
+        request,
+      );
+      return { index, name, volumes };
+    },
+  },
+};
+
+function filterNode(view: RouteResponse<"getNode">, scope: Scope): RouteResponse<"getNode"> {
+  const taskList = filterByNamespace(view.taskList, scope);
+  const pending = view.pending.filter((sentence) => scope.hasKey(sentence));
+  return { ...view, taskList, pending };
 }
 
 /** What a plan is to suppose of machines that stay. @throws ApiError `not_found` */

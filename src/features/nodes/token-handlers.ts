@@ -1,48 +1,48 @@
 import type { CreatedToken } from "../../api/contract/cluster/tokens.ts";
-import type { Asking, Handlers, RouteRequest } from "../../api/contract/contract.ts";
 import { ApiError } from "../../api/contract/problem.ts";
-import type { RouteName } from "../../api/contract/routes.ts";
+import { commit } from "../../api/server/commit.ts";
+import type { Asking, Handlers, RouteRequest } from "../../api/server/handler.ts";
+import { anyRequest, unfiltered } from "../../api/server/rbac/checks.ts";
 import { tokenView } from "../../api/views/token-view.ts";
-import type { Facts } from "../../api/views/views-of-state.ts";
 import { timeText } from "../../lib/time-text.ts";
-import { type Command, compareText, type Token, tokenIdOf } from "../../model/state/index.ts";
+import { compareText, tokenIdOf } from "../../model/state/index.ts";
+import type { NodeContext } from "../../node/context.ts";
+import type { WantedToken } from "../../node/pki/issue-token.ts";
 
-type WantedToken = Pick<Token, "role" | "name" | "namespaces"> & {
-  readonly ttlMs: number;
-  readonly uses?: number;
+type Deps = Pick<NodeContext, "state" | "submit"> & {
+  readonly tokenTime: Pick<NodeContext["tokenTime"], "now">;
+  readonly createToken: (wanted: WantedToken, caller: Asking) => Promise<CreatedToken>;
 };
 
-/** What the handlers of tokens need of the daemon. */
-export interface TokensBackend {
-  facts(): Facts;
-  /** By which tokens end, ms. */
-  tokenNow(tokenId: string): number;
-  createToken(
-    wanted: WantedToken,
-    options: Partial<Asking> & { readonly signal: AbortSignal },
-  ): Promise<CreatedToken>;
-}
-
-export function tokenHandlers(
-  backend: TokensBackend,
-  submit: (command: Command, request: Asking) => Promise<number>,
-): Pick<Handlers, RouteName<"tokens">> {
-  return {
-    createToken: async ({ body, author, from, signal }) =>
-      await backend.createToken(wantedToken(body), { author, from, signal }),
-    listTokens: async () =>
-      [...backend.facts().state.tokens.values()].map((token) =>
-        tokenView(token, backend.tokenNow(token.id)),
-      ),
-    revokeToken: async (request) => ({
-      index: await submit({ kind: "revoke_token", tokenId: request.params.id }, request),
+export const tokenHandlers: Handlers<"tokens", Deps> = {
+  createToken: {
+    permission: { role: "admin" },
+    audit: "raft-log",
+    handle: async ({ body, author, from, signal }, { createToken }) =>
+      await createToken(wantedToken(body), { author, from, signal }),
+  },
+  listTokens: {
+    permission: { role: "admin" },
+    handle: async (_, { state, tokenTime }) =>
+      [...state.get().tokens.values()].map((token) => tokenView(token, tokenTime.now(token.id))),
+    forLegacyClient: (tokens) =>
+      tokens.filter(({ role }) => role !== "viewer" && role !== "deploy"),
+  },
+  revokeToken: {
+    permission: { role: "admin" },
+    audit: "raft-log",
+    handle: async (request, { submit }) => ({
+      index: await commit(submit, { kind: "revoke_token", tokenId: request.params.id }, request),
     }),
-    whoami: async ({ author }) => {
+  },
+  whoami: {
+    permission: { role: "viewer", authorize: anyRequest, filter: unfiltered },
+    handle: async ({ author }, { state }) => {
       const tokenId = tokenIdOf(author);
       if (tokenId === undefined) {
         return { role: "admin", namespaces: null, tokenId: null, name: null, expiresAt: null };
       }
-      const token = backend.facts().state.tokens.get(tokenId);
+      const token = state.get().tokens.get(tokenId);
       if (token === undefined || token.role === "node") {
         throw new ApiError("unauthorized", "The token was revoked.");
       }
@@ -50,8 +50,8 @@ export function tokenHandlers(
       const expiresAt = timeText(expiresAtMs);
       return { role, namespaces: namespaces ? [...namespaces] : null, tokenId, name, expiresAt };
     },
-  };
-}
+  },
+};
 
 function wantedToken(body: RouteRequest<"createToken">["body"]): WantedToken {
   const { role, ttlMs, uses, name, namespaces } = body;

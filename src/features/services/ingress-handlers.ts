@@ -1,10 +1,15 @@
-import type { Handlers } from "../../api/contract/contract.ts";
 import type { RouteView, UrlView } from "../../api/contract/network/ingress.ts";
+import type { RouteResponse } from "../../api/contract/routes.ts";
+import type { Handlers } from "../../api/server/handler.ts";
+import { anyRequest, checkQueryNamespace } from "../../api/server/rbac/checks.ts";
+import { filterByNamespace } from "../../api/server/rbac/filters.ts";
+import type { Scope } from "../../api/server/rbac/scope.ts";
 import { balancingText } from "../../api/views/balancing-text.ts";
 import { withSecretsHidden } from "../../api/views/hidden-values.ts";
 import { servingPorts, urlsOfRule, usualPorts } from "../../api/views/ingress-urls.ts";
 import type { Facts } from "../../api/views/views-of-state.ts";
 import { nearest } from "../../lib/nearest.ts";
+import { mask } from "../../model/reasons/mask.ts";
 import { isHttpPort, routeKeys } from "../../model/spec/index.ts";
 import { certificateViews } from "../../model/state/certificates/views.ts";
 import {
@@ -15,22 +20,45 @@ import {
   taskName,
   tasksOf,
 } from "../../model/state/index.ts";
+import type { FactsSource } from "../../node/facts.ts";
 import { type HostRoute, HostRouter, planRoutes, RouteRules } from "../../proxy/index.ts";
 
 type Listed = HostRoute & { readonly value: RouteView };
 type Outcome = { readonly isServed: boolean; readonly text: string };
 
-export function ingressHandlers(backend: {
-  facts(): Facts;
-}): Pick<Handlers, "listRoutes" | "whyUrl"> {
-  return {
-    listRoutes: async ({ query }) =>
-      listed(backend.facts())
+export const ingressHandlers: Handlers<"ingress", FactsSource> = {
+  listRoutes: {
+    permission: { role: "viewer", authorize: checkQueryNamespace, filter: filterRoutes },
+    handle: async ({ query }, { facts }) =>
+      listed(facts())
         .map(({ value }) => value)
         .filter(({ namespace }) => namespace === (query.namespace ?? namespace)),
-    whyUrl: async ({ query }) => explainUrl(backend.facts(), new URL(query.url)),
-  };
+  },
+  whyUrl: {
+    permission: { role: "viewer", authorize: anyRequest, filter: filterUrl },
+    handle: async ({ query }, { facts }) => explainUrl(facts(), new URL(query.url)),
+  },
+};
+
+function filterRoutes<View extends RouteView>(views: readonly View[], scope: Scope): View[] {
+  return filterByNamespace(views, scope).map((view) => {
+    const hidden = privateRouteKeys.filter((key) => !scope.seesValues && key in view.keys);
+    return {
+      ...view,
+      keys: { ...view.keys, ...Object.fromEntries(hidden.map((key) => [key, mask])) },
+    };
+  });
 }
+
+function filterUrl(view: RouteResponse<"whyUrl">, scope: Scope): RouteResponse<"whyUrl"> {
+  const shown = filterRoutes(view.routes, scope);
+  if (scope.isWholeCluster || shown.length > 0) return { ...view, routes: shown };
+  // The notes would name paths and hosts that are near.
+  const notes = ["No route of this token's namespaces has it. See: skein route ls"];
+  return { url: view.url, isServed: false, routes: [], notes };
+}
+
+const privateRouteKeys = ["basic_auth", "request_headers"];
 
 /** Made of the table that this node's proxy gets. */
 function listed(facts: Facts): readonly Listed[] {

@@ -1,8 +1,16 @@
 import { expecting } from "../../api/contract/common/expecting.ts";
-import type { Handlers } from "../../api/contract/contract.ts";
-import { type Asking } from "../../api/contract/contract.ts";
 import { ApiError } from "../../api/contract/problem.ts";
 import type { KeptVolume, NamespaceView } from "../../api/contract/workloads/namespaces.ts";
+import {
+  commit,
+  commitOrQueue,
+  type QueueableRequest,
+  type SubmitOrQueue,
+} from "../../api/server/commit.ts";
+import type { Handlers } from "../../api/server/handler.ts";
+import { anyRequest, namespaceDeployer, unfiltered } from "../../api/server/rbac/checks.ts";
+import { filterByNamespace } from "../../api/server/rbac/filters.ts";
+import { Refusal } from "../../api/server/rbac/scope.ts";
 import type { Facts } from "../../api/views/views-of-state.ts";
 import { type ServiceKey, serviceKey } from "../../lib/index.ts";
 import { mountsOf } from "../../model/spec/index.ts";
@@ -18,66 +26,102 @@ import {
   usageOf,
   volumeName,
 } from "../../model/state/index.ts";
+import type { NodeContext } from "../../node/context.ts";
+import type { FactsSource } from "../../node/facts.ts";
 
-/** What a change that may wait needs to know of its request. */
-export type Asked = Asking & { readonly query: { readonly queue: "true" | "false" } };
+type Deps = FactsSource & Pick<NodeContext, "submit"> & { readonly change: SubmitOrQueue };
 
-type Changing = {
-  submit(command: Command, request: Asking): Promise<unknown>;
-  change(command: Command, request: Asked): Promise<number>;
-};
-
-type Names = "listNamespaces" | "setQuota" | "removeNamespace" | "removeService" | "removeServices";
-
-/** The handlers of the routes about namespaces, and of those that remove services. */
-export function namespaceHandlers(
-  { facts }: { facts(): Facts },
-  { submit, change }: Changing,
-): Pick<Handlers, Names> {
-  async function remove(command: Command, keys: readonly ServiceKey[], request: Asked) {
-    const volumes = volumesOf(facts().state, keys);
-    const unnamedVolumesOn = nodesWithUnnamedVolumes(facts(), keys);
-    return { index: await change(command, request), removed: [...keys], volumes, unnamedVolumesOn };
-  }
-
-  return {
-    listNamespaces: async () => namespaceViews(facts().state),
-    setQuota: async (request) => {
+export const namespaceHandlers: Handlers<"namespaces", Deps> = {
+  listNamespaces: {
+    permission: { role: "viewer", authorize: anyRequest, filter: filterByNamespace },
+    handle: async (_, { facts }) => namespaceViews(facts().state),
+  },
+  setQuota: {
+    permission: { role: "admin" },
+    audit: "raft-log",
+    handle: async (request, { submit, facts }) => {
       const { namespace } = request.params;
       const quota = Object.fromEntries(
         Object.entries(request.body).filter(([, amount]) => amount !== undefined),
       );
-      await submit({ kind: "set_quota", namespace, quota }, request);
+      await commit(submit, { kind: "set_quota", namespace, quota }, request);
       return namespaceView(facts().state, namespace);
     },
-    removeNamespace: async (request) => {
+  },
+  removeNamespace: {
+    permission: {
+      role: "deploy",
+      authorize: ({ params: { namespace } }, scope) => {
+        scope.need(namespace);
+        if (!scope.facts.state.quotas.has(namespace)) return;
+        throw new Refusal(`Only an admin may remove ${namespace}, as its quota would go with it.`);
+      },
+      filter: unfiltered,
+    },
+    audit: "raft-log",
+    handle: async (request, deps) => {
       const { namespace } = request.params;
-      const { state } = facts();
+      const { state } = deps.facts();
       const keys = servicesIn(state, namespace);
       if (keys.length === 0 && !state.quotas.has(namespace)) {
         throw new ApiError("not_found", `There is nothing in namespace "${namespace}".`);
       }
-      return await remove({ kind: "remove_namespace", namespace }, keys, request);
+      return await remove(deps, { kind: "remove_namespace", namespace }, keys, request);
     },
-    removeService: async (request) => {
+  },
+  removeService: {
+    permission: namespaceDeployer,
+    audit: "raft-log",
+    handle: async (request, deps) => {
       const key = serviceKey(request.params.namespace, request.params.name);
-      if (!facts().state.services.has(key)) {
+      if (!deps.facts().state.services.has(key)) {
         throw new ApiError("not_found", `There is no service ${key}. See: skein ls`);
       }
       const seen = expecting({ [key]: request.query.version });
-      return await remove({ kind: "remove_services", services: [key], ...seen }, [key], request);
+      return await remove(
+        deps,
+        { kind: "remove_services", services: [key], ...seen },
+        [key],
+        request,
+      );
     },
-    removeServices: async (request) => {
+  },
+  removeServices: {
+    permission: {
+      role: "deploy",
+      authorize: ({ body }, scope) => {
+        for (const { namespace } of body.services) scope.need(namespace);
+      },
+      filter: unfiltered,
+    },
+    audit: "raft-log",
+    handle: async (request, deps) => {
       const wanted = request.body.services.map(({ namespace, name }) =>
         serviceKey(namespace, name),
       );
-      const services = wanted.filter((key) => facts().state.services.has(key));
+      const services = wanted.filter((key) => deps.facts().state.services.has(key));
       if (services.length === 0) {
         throw new ApiError("not_found", `None of these services is there: ${wanted.join(", ")}`);
       }
       const seen = expecting(request.body.versions);
-      return await remove({ kind: "remove_services", services, ...seen }, services, request);
+      return await remove(deps, { kind: "remove_services", services, ...seen }, services, request);
     },
+  },
+};
+
+async function remove(
+  { facts, change }: Deps,
+  command: Command,
+  keys: readonly ServiceKey[],
+  request: QueueableRequest,
+) {
+  const volumes = volumesOf(facts().state, keys);
+  const unnamedVolumesOn = nodesWithUnnamedVolumes(facts(), keys);
+  return {
+    index: await commitOrQueue(change, command, request),
+    removed: [...keys],
+    volumes,
+    unnamedVolumesOn,
   };
 }
 

@@ -1,5 +1,6 @@
-import type { Asking, RouteRequest } from "../../api/contract/contract.ts";
 import { rejectionError } from "../../api/contract/problem.ts";
+import type { SubmitOrQueue } from "../../api/server/commit.ts";
+import type { Asking, RouteRequest } from "../../api/server/handler.ts";
 import { serviceKey } from "../../lib/index.ts";
 import { covers, ingressValuesOf, type ServiceSpec } from "../../model/spec/index.ts";
 import {
@@ -8,7 +9,6 @@ import {
   type Command,
   findValue,
   keyOf,
-  type Outcome,
 } from "../../model/state/index.ts";
 
 type Put = Extract<Command, { readonly kind: "put_services" }>;
@@ -62,7 +62,7 @@ export function stepsToReplace(
 /** Resolves with the index at which the services were put. No step is queued for a quorum. */
 export async function takeSteps(
   steps: readonly Command[],
-  log: { change(command: Command, how: Asking & { readonly mayQueue: boolean }): Promise<Outcome> },
+  log: { readonly change: SubmitOrQueue },
   { author, from, signal }: Asking,
 ): Promise<number> {
   let putAt = 0;

@@ -1,3 +1,4 @@
+import type { IntentView } from "../../api/contract/cluster/offline-queue.ts";
 import type { Attention, WatchDocument } from "../../api/contract/index.ts";
 import type { Facts } from "../../api/views/views-of-state.ts";
 import {
@@ -8,8 +9,9 @@ import {
   randomName,
   Wakeup,
 } from "../../lib/index.ts";
+import type { FactsSource } from "../../node/facts.ts";
 import { type Circumstances, Lookout, type Outlook } from "../alerts/index.ts";
-import type { ApiBackend } from "../services/handlers.ts";
+import type { EventsBackend } from "../events/event-handlers.ts";
 import { Feed, type FeedOptions } from "./feed.ts";
 import { type Asking, isShown, readerOf } from "./reader.ts";
 import { Recollection } from "./recollection.ts";
@@ -22,9 +24,10 @@ export const keptMs = 120_000;
 const recallMs = 500;
 
 export type LiveOptions = {
-  readonly backend: Pick<ApiBackend, "facts" | "events" | "followEvents"> & {
-    readonly intents: Pick<ApiBackend["intents"], "views">;
-  };
+  readonly backend: FactsSource &
+    Pick<EventsBackend, "events" | "followEvents"> & {
+      readonly intents: { views(): readonly IntentView[] };
+    };
   /** When one of these changes, the facts may have. */
   readonly cells: readonly ReadableCell<unknown>[];
   /** What only the daemon knows of itself. */

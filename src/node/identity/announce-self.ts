@@ -1,7 +1,8 @@
 import { resolve } from "node:path";
 import { type Abortable, abortOnDispose, messageOf, quoted, whenCell } from "../../lib/index.ts";
-import type { ClusterNode, Command } from "../../model/state/index.ts";
 import {
+  type ClusterNode,
+  type Command,
   defaultMaxVoters,
   effectiveLabels,
   knownRules,
@@ -9,6 +10,7 @@ import {
 } from "../../model/state/index.ts";
 import type { NodeContext } from "../context.ts";
 import { pathsOf } from "../paths.ts";
+import { issueToken } from "../pki/issue-token.ts";
 import { defaultDataDirectory, type Settings } from "../settings.ts";
 import { addressLook, addressTables, linkStates } from "./address-look.ts";
 import { machineAddresses, ownAddress } from "./own-address.ts";
@@ -50,14 +52,14 @@ const firstTokenTtlMs = 24 * 3_600_000;
 const lookMs = 1_000;
 
 /** Runs {@link announceSelf} for this host until the daemon stops. A refusal ends the daemon. */
-export function startAnnouncing(context: NodeContext, createToken: CreateJoinToken): void {
+export function startAnnouncing(context: NodeContext): void {
   const { paths, identity, libp2p, clock } = context;
   // A daemon also stops without its signal, for example when its node is removed.
   const signal = AbortSignal.any([context.signal, abortOnDispose(context.resources)]);
   announceSelf({
     ...context,
     signal,
-    createToken,
+    createToken: (wanted, options) => issueToken(context, wanted, options),
     addresses: addressLook({
       list: machineAddresses,
       sign: addressTables,

@@ -1,4 +1,4 @@
-import type { ApiAccess, TokenUse } from "../../api/server/server.ts";
+import type { ApiAccess, TokenUse } from "../../api/server/access.ts";
 import type { Clock, NodeId, ReadableCell } from "../../lib/index.ts";
 import { type ClusterState, endOfAccess, type Grant, grantOf } from "../../model/state/index.ts";
 import { apiRefusal } from "./tokens.ts";

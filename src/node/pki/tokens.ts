@@ -1,6 +1,6 @@
 import { createHash, randomBytes, timingSafeEqual } from "node:crypto";
 import { forMetrics, isProved, publicKeyOf } from "../../api/client/io/token-proof.ts";
-import type { TokenUse } from "../../api/server/server.ts";
+import type { TokenUse } from "../../api/server/access.ts";
 import type { NodeId } from "../../lib/index.ts";
 import {
   adminRemedy,

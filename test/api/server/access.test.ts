@@ -5,12 +5,13 @@ import t, { type Test } from "tap";
 import { createApiClient } from "../../../src/api/client/io/create-client.ts";
 import { tlsTransport } from "../../../src/api/client/io/http-transport.ts";
 import { ConsoleLink } from "../../../src/api/contract/console/index.ts";
-import { ApiError, type Handlers } from "../../../src/api/contract/index.ts";
+import { ApiError } from "../../../src/api/contract/index.ts";
+import type { ApiAccess } from "../../../src/api/server/access.ts";
 import { startApiServer } from "../../../src/api/server/io/server.ts";
-import type { ApiAccess } from "../../../src/api/server/server.ts";
 import { silentLogger, taskId } from "../../../src/lib/index.ts";
 import { systemClock as clock } from "../../../src/lib/io/system.ts";
 import { credentialsOf, startEdge } from "../edge.ts";
+import { fakeHandlers } from "../handlers.ts";
 
 const { signal } = new AbortController();
 
@@ -35,7 +36,7 @@ async function start(t: Test) {
   };
   const ending = new AbortController();
   const begun = Promise.withResolvers<void>();
-  const handlers = {
+  const handlers = fakeHandlers({
     status: ({ signal: life }: { readonly signal: AbortSignal }) => {
       begun.resolve();
       return ended(life);
@@ -44,7 +45,7 @@ async function start(t: Test) {
       yield { events: [], unreachable: [], isCut: false };
       await ended(life);
     },
-  } as unknown as Handlers;
+  });
   const server = await startApiServer({
     ...{ handlers, socketPath, access, ending: ending.signal, logger: silentLogger },
     consoles: {

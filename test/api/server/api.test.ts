@@ -6,14 +6,27 @@ import { join } from "node:path";
 import t, { type Test } from "tap";
 import { createApiClient } from "../../../src/api/client/io/create-client.ts";
 import { socketTransport } from "../../../src/api/client/io/http-transport.ts";
-import type { EventsView, Handlers } from "../../../src/api/contract/index.ts";
+import type { EventsView } from "../../../src/api/contract/index.ts";
+import { bindHandlers } from "../../../src/api/server/handler.ts";
 import { startApiServer } from "../../../src/api/server/io/server.ts";
 import type { Facts } from "../../../src/api/views/views-of-state.ts";
 import { removeNodes } from "../../../src/cli/commands/deploy/change.ts";
 import { up } from "../../../src/cli/commands/deploy/up.ts";
 import type { Session } from "../../../src/cli/session/session.ts";
-import { whatIfView, whyView } from "../../../src/features/diagnostics/planning.ts";
-import { type ApiBackend, makeHandlers } from "../../../src/features/services/handlers.ts";
+import { placementHandlers } from "../../../src/features/diagnostics/placement-handlers.ts";
+import { eventHandlers } from "../../../src/features/events/event-handlers.ts";
+import { logHandlers } from "../../../src/features/logs/log-handlers.ts";
+import { clusterHandlers } from "../../../src/features/nodes/cluster-handlers.ts";
+import { nodeHandlers } from "../../../src/features/nodes/node-handlers.ts";
+import { tokenHandlers } from "../../../src/features/nodes/token-handlers.ts";
+import { backupHandlers } from "../../../src/features/services/backup-handlers.ts";
+import { ingressHandlers } from "../../../src/features/services/ingress-handlers.ts";
+import { jobHandlers } from "../../../src/features/services/job-handlers.ts";
+import { namespaceHandlers } from "../../../src/features/services/namespace-handlers.ts";
+import { planHandlers } from "../../../src/features/services/plan-handlers.ts";
+import { rolloutHandlers } from "../../../src/features/services/rollout-handlers.ts";
+import { serviceHandlers } from "../../../src/features/services/service-handlers.ts";
+import { taskHandlers } from "../../../src/features/services/task-handlers.ts";
 import {
   Cell,
   CodedError,
@@ -23,9 +36,11 @@ import {
   splitServiceKey,
   taskId,
 } from "../../../src/lib/index.ts";
+import { systemClock } from "../../../src/lib/io/system.ts";
 import {
   apply,
   type ClusterState,
+  type Command,
   knownRules,
   type LogStatus,
   type NodeReport,
@@ -34,6 +49,7 @@ import {
 import { applyAll, clusterOf, serviceSpec, task, template, updateTasks } from "../../builders.ts";
 import { quietSession } from "../../cli/views.ts";
 import { matchWhole } from "../../match-whole.ts";
+import { fakeHandlers } from "../handlers.ts";
 
 const { signal } = new AbortController();
 
@@ -99,62 +115,77 @@ async function startApi(t: Test, options: { hasQuorum?: boolean; bearer?: string
     log,
     pending: new Map(),
   });
-  const backend: ApiBackend = {
+  const barrier = async () => {
+    if (options.hasQuorum === false) throw new CodedError("no_quorum", "No leader was found.");
+    return state.get().index;
+  };
+  const submit = async (command: Command) => {
+    await barrier();
+    const { state: next, outcome } = apply(state.get(), state.get().index + 1, command);
+    state.set(next);
+    return outcome;
+  };
+  const deps = {
     facts,
-    why: async (key) => ({ ...whyView(facts(), key, 1_000), events: [], unreachable: [] }),
-    whatIf: (supposition) => whatIfView(facts(), supposition, 1_000),
-    subscribe: (listener) => state.subscribe(listener),
-    submit: async (command) => {
-      if (options.hasQuorum === false) throw new CodedError("no_quorum", "No leader was found.");
-      const { state: next, outcome } = apply(state.get(), state.get().index + 1, command);
-      state.set(next);
-      return outcome;
-    },
+    submit,
+    change: submit,
+    raft: { barrier },
+    clock: { ...systemClock, now: () => 1_000 },
+    subscribe: (listener: () => void) => state.subscribe(listener),
     attention: async () => [],
-    change: (command, wanted) => backend.submit(command, wanted),
-    intents: {
-      concerns: () => false,
-      views: () => [],
-      cancel: () => Promise.reject(new Error("unexpected")),
-      apply: () => Promise.reject(new Error("unexpected")),
-    },
-    now: () => 1_000,
-    tokenNow: () => 1_000,
+    hasQueuedChanges: () => false,
+    recentEvents: async () => ({ events: [], unreachable: [] }),
+    explainScaling: async () => ({}),
     isPortTaken: async () => false,
-    isMadeOf: async (containerId) => containerId !== "old",
-    pinImage: async (image) => {
+    isMadeOf: async (containerId: string) => containerId !== "old",
+    pinImage: async (image: string) => {
       asked.push(image);
       return image.startsWith("hub/") ? `${image}@${digest}` : undefined;
     },
-    catchUp: async () => {
-      if (options.hasQuorum === false) throw new CodedError("no_quorum", "No leader was found.");
-    },
-    recovery: {
-      view: () => Promise.reject(new Error("unexpected")),
-      recover: () => Promise.reject(new Error("unexpected")),
-    },
-    names: { reach: () => Promise.reject(new Error("unexpected")), nameless: async () => [] },
-    doctor: () => Promise.reject(new Error("unexpected")),
-    createToken: () => Promise.reject(new Error("unexpected")),
-    events: async (query) => ({ ...someEvents, unreachable: [JSON.stringify(query)] }),
-    async *followEvents() {
-      yield someEvents;
-      yield { ...someEvents, unreachable: ["n2"] };
-    },
-    whyThen: () => Promise.reject(new Error("unexpected")),
-    async *logs(isWanted, { sinceMs }) {
-      for (const each of state.get().tasks.values()) {
-        if (!isWanted(each, state.get())) continue;
-        const time = new Date(sinceMs ?? 0).toISOString();
-        const { id, service } = each;
-        const { namespace } = splitServiceKey(service);
-        yield { time, namespace, task: id, node: "n1", stream: "stdout", text: "hi" };
-      }
-    },
+  };
+  const handlers = {
+    ...bindHandlers(clusterHandlers, deps),
+    ...bindHandlers(nodeHandlers, deps),
+    ...bindHandlers(serviceHandlers, deps),
+    ...bindHandlers(rolloutHandlers, deps),
+    ...bindHandlers(jobHandlers, deps),
+    ...bindHandlers(taskHandlers, deps),
+    ...bindHandlers(namespaceHandlers, deps),
+    ...bindHandlers(ingressHandlers, deps),
+    ...bindHandlers(planHandlers, deps),
+    ...bindHandlers(placementHandlers, deps),
+    ...bindHandlers(backupHandlers, deps),
+    ...bindHandlers(tokenHandlers, {
+      state,
+      submit,
+      tokenTime: deps.clock,
+      createToken: () => Promise.reject(new Error("unexpected")),
+    }),
+    ...fakeHandlers({ listIntents: async () => [], nameless: async () => [] }),
+    ...bindHandlers(eventHandlers, {
+      events: async (query) => ({ ...someEvents, unreachable: [JSON.stringify(query)] }),
+      async *followEvents() {
+        yield someEvents;
+        yield { ...someEvents, unreachable: ["n2"] };
+      },
+      whyThen: () => Promise.reject(new Error("unexpected")),
+    }),
+    ...bindHandlers(logHandlers, {
+      state,
+      async *logs(isWanted, { sinceMs }) {
+        for (const each of state.get().tasks.values()) {
+          if (!isWanted(each, state.get())) continue;
+          const time = new Date(sinceMs ?? 0).toISOString();
+          const { id, service } = each;
+          const { namespace } = splitServiceKey(service);
+          yield { time, namespace, task: id, node: "n1", stream: "stdout", text: "hi" };
+        }
+      },
+    }),
   };
   const socketPath = join(directory, "api.sock");
   const server = await startApiServer({
-    handlers: makeHandlers(backend) as Handlers,
+    handlers,
     socketPath,
     logger: silentLogger,
     access: {

@@ -12,7 +12,6 @@ import {
   decodeConsoleFrame,
   encodeConsoleFrame,
 } from "../../../src/api/contract/console/index.ts";
-import type { Handlers } from "../../../src/api/contract/index.ts";
 import { startApiServer } from "../../../src/api/server/io/server.ts";
 import { silentLogger, taskId } from "../../../src/lib/index.ts";
 import { systemClock as clock } from "../../../src/lib/io/system.ts";
@@ -29,7 +28,7 @@ async function start(t: Test, refusal?: string) {
   const socketPath = join(directory, "api.sock");
   const requests: ConsoleRequest[] = [];
   const server = await startApiServer({
-    handlers: {} as Handlers, // No other route is asked for.
+    handlers: {},
     socketPath,
     access: {
       refusalOf: () => refusal,

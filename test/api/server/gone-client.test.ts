@@ -4,9 +4,9 @@ import { join } from "node:path";
 import t from "tap";
 import { createApiClient } from "../../../src/api/client/io/create-client.ts";
 import { socketTransport } from "../../../src/api/client/io/http-transport.ts";
-import type { Handlers } from "../../../src/api/contract/index.ts";
 import { startApiServer } from "../../../src/api/server/io/server.ts";
 import { silentLogger } from "../../../src/lib/index.ts";
+import { fakeHandlers } from "../handlers.ts";
 
 const { signal } = new AbortController();
 
@@ -16,7 +16,7 @@ t.test("a client that goes is no error of the daemon's, what breaks is one", asy
   const errors: unknown[] = [];
   const asked = Promise.withResolvers<void>();
   const ended = Promise.withResolvers<void>();
-  const handlers = {
+  const handlers = fakeHandlers({
     status: async ({ signal }: { readonly signal: AbortSignal }) => {
       asked.resolve();
       await new Promise((resolve) => signal.addEventListener("abort", resolve));
@@ -24,7 +24,7 @@ t.test("a client that goes is no error of the daemon's, what breaks is one", asy
       throw signal.reason;
     },
     listNodes: () => Promise.reject(new Error("broken")),
-  } as unknown as Handlers;
+  });
   const error = (fields: Readonly<Record<string, unknown>>) => void errors.push(fields["url"]);
   const logger = { ...silentLogger, error };
   const server = await startApiServer({ handlers, socketPath, logger });

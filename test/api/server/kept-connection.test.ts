@@ -4,10 +4,10 @@ import { connect } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import t, { type Test } from "tap";
-import type { Handlers } from "../../../src/api/contract/index.ts";
 import { startApiServer } from "../../../src/api/server/io/server.ts";
 import { silentLogger } from "../../../src/lib/index.ts";
 import { systemClock as clock } from "../../../src/lib/io/system.ts";
+import { fakeHandlers } from "../handlers.ts";
 
 const maxRequestBytes = 4 * 2 ** 20;
 
@@ -16,10 +16,10 @@ async function start(t: Test) {
   const directory = mkdtempSync(join(tmpdir(), "skein-kept-"));
   const socketPath = join(directory, "api.sock");
   const watched = new Set<object>();
-  const handlers = {
+  const handlers = fakeHandlers({
     listTokens: async ({ author }: { readonly author: string }) => [author],
     removeServices: async () => ({ removed: [] }),
-  } as unknown as Handlers;
+  });
   const server = await startApiServer({
     ...{ handlers, socketPath, logger: silentLogger },
     access: {

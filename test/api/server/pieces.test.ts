@@ -3,7 +3,7 @@ import { buffer } from "node:stream/consumers";
 import t from "tap";
 import { createApiClient } from "../../../src/api/client/io/create-client.ts";
 import { socketTransport } from "../../../src/api/client/io/http-transport.ts";
-import type { Handlers } from "../../../src/api/contract/index.ts";
+import { bindHandlers } from "../../../src/api/server/handler.ts";
 import { startApiServer } from "../../../src/api/server/io/server.ts";
 import { silentLogger as logger } from "../../../src/lib/index.ts";
 import { contentHandlers } from "../../../src/node/content-handlers.ts";
@@ -12,7 +12,7 @@ import { pieceOf, threeMembers } from "../../transport/blobs/members.ts";
 await t.test("pieces go up and down, larger than any other request", async (t) => {
   const { a, b, root, signal } = await threeMembers(t);
   const socketPath = join(root, "api.sock");
-  const handlers = contentHandlers(a.content) as Handlers;
+  const handlers = bindHandlers(contentHandlers, a.content);
   await using _server = await startApiServer({ handlers, content: a.content, socketPath, logger });
   const client = createApiClient(socketTransport(socketPath));
   const large = Buffer.alloc(9 * 2 ** 20, "abc");

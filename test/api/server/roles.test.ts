@@ -1,6 +1,7 @@
 import t from "tap";
 import type { IntentView } from "../../../src/api/contract/index.ts";
 import type { RouteName } from "../../../src/api/contract/routes.ts";
+import { type AnyHandler, type Asking, bindHandlers } from "../../../src/api/server/handler.ts";
 import { Guard } from "../../../src/api/server/rbac/guard.ts";
 import type { Facts } from "../../../src/api/views/views-of-state.ts";
 import { parseManifest } from "../../../src/compose/parse-manifest.ts";
@@ -9,6 +10,7 @@ import type { ServiceSpec } from "../../../src/model/spec/index.ts";
 import { type Command, type Grant, noObservations } from "../../../src/model/state/index.ts";
 import { applyAll, clusterOf, task, updateTasks } from "../../builders.ts";
 import { reportOf } from "../../model/state/reports.ts";
+import { declaredHandlers } from "../handlers.ts";
 
 /** What a manifest could reach, and is refused. Every route is tried in `test/e2e/roles/roles.ci.test.ts`. */
 
@@ -24,24 +26,28 @@ const put = (...specs: ServiceSpec[]): Command => ({ kind: "put_services", specs
 const ofShop: Grant = { role: "deploy", namespaces: ["shop"] };
 const params = { namespace: "shop", name: "web" };
 
+const declared = await declaredHandlers();
+
 function guardOf(before: readonly Command[], grant = ofShop, intents: readonly IntentView[] = []) {
   const state = applyAll(before, { ...clusterOf("n1"), rules: 4 });
   const reports = new Map([reportOf("n1", { httpsPort: 443 })]);
   const facts = { self: nodeId("n1"), state, observations: { ...noObservations, reports } };
-  const guard = new Guard(grant, {
-    facts: () => facts as unknown as Facts,
-    intents: () => intents,
-  });
+  const guard = new Guard(grant, () => facts as unknown as Facts);
+  const handlers = bindHandlers(declared, { views: () => intents } as never);
+  /** Runs `respond` behind the permission of a route. */
+  const call = (name: RouteName, request: object, respond: () => unknown) =>
+    guard.call(
+      { ...(handlers[name] as AnyHandler), handle: async () => respond() },
+      request as Asking,
+    );
   /** Why it is refused; empty where its handler is reached. */
   const verdict = (name: RouteName, request: object) =>
-    guard
-      .call(name, { author: "token t1", ...request }, () => ({}))
-      .then(
-        () => "",
-        (error: unknown) => `${codeOf(error)}: ${messageOf(error)}`,
-      );
+    call(name, { author: "token t1", ...request }, () => ({})).then(
+      () => "",
+      (error: unknown) => `${codeOf(error)}: ${messageOf(error)}`,
+    );
   const submit = (spec: ServiceSpec) => verdict("applyServices", { body: { services: [spec] } });
-  return { guard, verdict, submit };
+  return { guard, call, verdict, submit };
 }
 
 const bound = "volumes: {data: {driver_opts: {type: none, o: bind, device: /etc}}}";
@@ -244,15 +250,17 @@ t.test(
 );
 
 t.test("a way in that has no line is for admins", async (t) => {
-  t.throws(() => guardOf([], { role: "deploy" }).guard.checkWay(undefined), { code: "forbidden" });
+  t.throws(() => guardOf([], { role: "deploy" }).guard.checkAccess(undefined), {
+    code: "forbidden",
+  });
 });
 
 t.test("that a port is taken is told, and not by whom", async (t) => {
-  const { guard } = guardOf([put(specOf("blog", ""))]);
+  const { call } = guardOf([put(specOf("blog", ""))]);
   const message = "Service shop/web cannot have port 80: service blog/web has it. See blog/web:1";
   const request = { author: "token t1", params };
   await t.rejects(
-    guard.call("scaleService", request, () =>
+    call("scaleService", request, () =>
       Promise.reject(Object.assign(new Error(message), { code: "port_taken" })),
     ),
     { code: "port_taken", message: message.replace("blog/web", "(another namespace)") },
@@ -262,12 +270,12 @@ t.test("that a port is taken is told, and not by whom", async (t) => {
 t.test(
   "a command that an engine repeats, or that is cut off, is hidden from a viewer",
   async (t) => {
-    const { guard } = guardOf([], { role: "viewer" });
+    const { call } = guardOf([], { role: "viewer" });
     const said = [
       'It failed: exec: "/bin/a --key=1": stat /bin/a --key=1: no such file or directory: unknown',
       'It failed: exec: "/bin/a --key=1',
     ];
-    t.strictSame(await guard.call("nameless", { author: "token t1", params }, () => said), [
+    t.strictSame(await call("nameless", { author: "token t1", params }, () => said), [
       "It failed: exec: <hidden by skein>: no such file or directory: unknown",
       "It failed: exec: <hidden by skein>",
     ]);

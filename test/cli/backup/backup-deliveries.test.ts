@@ -2,13 +2,14 @@ import { join } from "node:path";
 import t, { type Test } from "tap";
 import { createApiClient } from "../../../src/api/client/io/create-client.ts";
 import { socketTransport } from "../../../src/api/client/io/http-transport.ts";
-import type { Handlers } from "../../../src/api/contract/index.ts";
+import { bindHandlers, type RouteRequest } from "../../../src/api/server/handler.ts";
 import { startApiServer } from "../../../src/api/server/io/server.ts";
 import { backup, restore } from "../../../src/cli/commands/cluster/backup.ts";
 import { silentLogger as logger } from "../../../src/lib/index.ts";
 import type { Piece } from "../../../src/lib/piece.ts";
 import type { ServiceSpec } from "../../../src/model/spec/index.ts";
 import { contentHandlers } from "../../../src/node/content-handlers.ts";
+import { fakeHandlers } from "../../api/handlers.ts";
 import { serviceSpec, template } from "../../builders.ts";
 import { pieceOf, threeMembers } from "../../transport/blobs/members.ts";
 import { quietSession } from "../views.ts";
@@ -18,18 +19,22 @@ async function cluster(t: Test) {
   const { content } = members.a;
   const services: ServiceSpec[] = [];
   const agreed = { clusterId: "c", index: 7, takenAt: "2026-01-01T00:00:00Z", isConfirmed: true };
-  const handlers = {
-    ...contentHandlers(content),
+  const handlers = fakeHandlers({
     listValues: async () => [],
     backupHttps: async () => ({}),
     backup: async () => ({ ...agreed, services }),
-    applyServices: async ({ body }: Parameters<Handlers["applyServices"]>[0]) => {
+    applyServices: async ({ body }: RouteRequest<"applyServices">) => {
       if (!body.dryRun) services.push(...body.services);
       return { index: 8, changes: [] };
     },
-  } as unknown as Handlers;
+  });
   const socketPath = join(members.root, "api.sock");
-  const server = await startApiServer({ handlers, content, socketPath, logger });
+  const server = await startApiServer({
+    handlers: { ...handlers, ...bindHandlers(contentHandlers, content) },
+    content,
+    socketPath,
+    logger,
+  });
   t.teardown(async () => await server[Symbol.asyncDispose]());
   const notes: string[] = [];
   const client = createApiClient(socketTransport(socketPath));

@@ -8,10 +8,11 @@ import type { MachineNames } from "../../../src/features/diagnostics/network/io/
 import type { Probed } from "../../../src/features/diagnostics/network/io/probe.ts";
 import { reachView } from "../../../src/features/diagnostics/network/io/reach-view.ts";
 import { serveVisits } from "../../../src/features/diagnostics/network/io/visits.ts";
-import { type ApiBackend, makeHandlers } from "../../../src/features/services/handlers.ts";
+import type { NamesBackend } from "../../../src/features/diagnostics/network/network-handlers.ts";
 import { nodeId } from "../../../src/lib/index.ts";
 import type { MemberStatus } from "../../../src/model/state/index.ts";
 import { createMemoryNetwork } from "../../../src/transport/index.ts";
+import { declaredHandlers } from "../../api/handlers.ts";
 import { template } from "../../builders.ts";
 import {
   namedCluster,
@@ -46,18 +47,16 @@ async function run(
     });
   const visit = serve("n1", sight?.names);
   if (n2.status === undefined) serve("n2", n2.names);
-  const reach: ApiBackend["names"]["reach"] = (from, target, { signal }) =>
+  const reach: NamesBackend["reach"] = (from, target, { signal }) =>
     reachView({ ...cluster, visit, signal }, from, target);
   const facts = () => ({ ...cluster, pending: new Map(), log: { voters: [], hasQuorum: true } });
-  const handlers = makeHandlers({
-    facts,
-    names: { reach },
-    attention: async () => [],
-    intents: { views: () => [] },
-  } as unknown as ApiBackend);
+  const deps = { facts, names: { reach }, attention: async () => [], views: () => [] } as never;
+  const handlers = await declaredHandlers();
   const client = {
     call: (route: keyof typeof handlers, request: never) =>
-      route === "listEvents" ? { events: [], unreachable: [] } : handlers[route](request),
+      route === "listEvents"
+        ? { events: [], unreachable: [] }
+        : handlers[route].handle(request, deps),
   };
   const printed: string[] = [];
   const statuses = [0];

@@ -1,4 +1,5 @@
 import t from "tap";
+import { bindHandlers } from "../../../src/api/server/handler.ts";
 import { watchTransfers } from "../../../src/cli/output/transfer-watch.ts";
 import type { Session } from "../../../src/cli/session/session.ts";
 import { Bringer } from "../../../src/features/images/io/bringer.ts";
@@ -32,11 +33,11 @@ t.test("the pulls of every machine are told with their size, whichever is asked"
     const progress = { bytes: (index + 1) * 2 ** 20, totalBytes: 8 * 2 ** 20 };
     bringer.transfers = () => [{ image: "web:1", node, from: null, step: "pulling", ...progress }];
     serveImages(parts, bringer);
-    return imageHandlers(parts);
+    return bindHandlers(imageHandlers, parts);
   });
 
   const toldBy = async ({ imageTransfers }: (typeof machines)[number]) => {
-    const call = (_route: string, request: never) => imageTransfers(request);
+    const call = (_route: string, request: never) => imageTransfers.handle(request);
     const lines: string[] = [];
     const looked = Promise.withResolvers<void>();
     const note = (line: string) => {

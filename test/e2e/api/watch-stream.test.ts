@@ -7,10 +7,11 @@ import t from "tap";
 import { Crowd } from "../../../scripts/bench/live/crowd.ts";
 import { createApiClient } from "../../../src/api/client/io/create-client.ts";
 import { socketTransport } from "../../../src/api/client/io/http-transport.ts";
-import type { Handlers, WatchDocument } from "../../../src/api/contract/index.ts";
+import type { WatchDocument } from "../../../src/api/contract/index.ts";
 import { stalledReaderMs } from "../../../src/api/contract/observability/watch.ts";
 import { startApiServer } from "../../../src/api/server/io/server.ts";
 import { silentLogger } from "../../../src/lib/index.ts";
+import { fakeHandlers } from "../../api/handlers.ts";
 import { Mirror } from "../../features/watch/mirror.ts";
 import { notLong } from "../../tier.ts";
 import { shortDirectory } from "../directory.ts";
@@ -29,7 +30,7 @@ t.test("a reader that takes nothing is cut off at the bound, and no sooner", asy
   const socketPath = join(shortDirectory(t), "api.sock");
   let made = 0;
   const cut = Promise.withResolvers<void>();
-  const handlers = {
+  const handlers = fakeHandlers({
     async *watch() {
       try {
         for (; ; made += 1) yield { kind: "alive", index: "x".repeat(100_000), time: "" };
@@ -37,7 +38,7 @@ t.test("a reader that takes nothing is cut off at the bound, and no sooner", asy
         cut.resolve();
       }
     },
-  } as unknown as Handlers;
+  });
   await using _server = await startApiServer({ handlers, socketPath, logger: silentLogger });
   const client = createApiClient(socketTransport(socketPath));
   await t.rejects(

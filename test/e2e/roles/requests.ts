@@ -1,5 +1,5 @@
-import type { RouteRequest } from "../../../src/api/contract/contract.ts";
 import type { RouteName } from "../../../src/api/contract/routes.ts";
+import type { RouteRequest } from "../../../src/api/server/handler.ts";
 import type { ServiceSpec } from "../../../src/model/spec/index.ts";
 
 /** What is in one namespace. */

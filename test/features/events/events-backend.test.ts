@@ -1,11 +1,11 @@
 import t from "tap";
-import type { Facts } from "../../../src/api/views/views-of-state.ts";
 import {
   type ClusterEvent,
   type EventSelection,
   isSelected,
 } from "../../../src/features/events/index.ts";
 import { eventsBackend } from "../../../src/features/events/io/events-backend.ts";
+import { Cell } from "../../../src/lib/index.ts";
 import { applyAll, clusterOf, serviceSpec } from "../../builders.ts";
 
 const { signal } = new AbortController();
@@ -57,7 +57,7 @@ const backend = eventsBackend({
       yield found(selection);
     },
   },
-  facts: () => ({ state }) as Facts,
+  state: new Cell(state),
 });
 
 const everything = { objects: [], reasons: [], types: [], sinceMs: 0, limit: 100 };

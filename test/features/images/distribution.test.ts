@@ -1,6 +1,7 @@
 import { join } from "node:path";
 import t, { type Test } from "tap";
 import type { ImageStore } from "../../../src/agent/runtime/image-store.ts";
+import { bindHandlers } from "../../../src/api/server/handler.ts";
 import { Bringer } from "../../../src/features/images/io/bringer.ts";
 import { cleanImages } from "../../../src/features/images/io/cleaner.ts";
 import { imageHandlers } from "../../../src/features/images/io/image-handlers.ts";
@@ -86,7 +87,9 @@ t.test("a list of images names the machines that are down", async (t) => {
     state: parts.state,
     observations,
   });
-  const { failures } = await imageHandlers({ ...parts, peers }).listImages({ signal } as never);
+  const { failures } = await bindHandlers(imageHandlers, { ...parts, peers }).listImages.handle({
+    signal,
+  } as never);
   matchWhole(t, failures, [{ node: "a", message: /is down/ }]);
 });
 

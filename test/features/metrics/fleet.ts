@@ -1,5 +1,5 @@
 import type { Test } from "tap";
-import { figureHandlers } from "../../../src/features/metrics/io/figure-handlers.ts";
+import { figureQueries } from "../../../src/features/metrics/io/figure-queries.ts";
 import { Gatherer } from "../../../src/features/metrics/io/gatherer.ts";
 import { Recorder } from "../../../src/features/metrics/io/recorder.ts";
 import { answer } from "../../../src/features/metrics/io/shares.ts";
@@ -78,7 +78,7 @@ export class Fleet {
   readonly state;
   readonly #observations = new Cell<Observations>({ members: new Map(), reports: new Map() });
   readonly #machines = new Map<NodeId, Machine>();
-  readonly #handlers;
+  readonly #queries;
   readonly #signal: AbortSignal;
 
   /** By name, how far the clock of each is ahead. */
@@ -111,7 +111,7 @@ export class Fleet {
       if (machine.answers === "never") await clock.sleep(Number.MAX_SAFE_INTEGER, wanted);
       return answer(question, { recorder: machine.recorder, monotonicMs: clock.monotonic() });
     };
-    this.#handlers = figureHandlers({
+    this.#queries = figureQueries({
       self: nodeId(names[0] ?? ""),
       state: this.state,
       observations: this.#observations,
@@ -139,12 +139,12 @@ export class Fleet {
   }
 
   async list(query: { of: string; namespace?: string; node?: string }, signal = this.#signal) {
-    return await this.#handlers.listFigures({ query, signal, ...asking });
+    return await this.#queries.listFigures({ query, signal, ...asking });
   }
 
   async history(object: string, namespace?: string) {
     const query = { object, namespace };
-    return await this.#handlers.figureHistory({ query, signal: this.#signal, ...asking });
+    return await this.#queries.figureHistory({ query, signal: this.#signal, ...asking });
   }
 
   #report(): void {

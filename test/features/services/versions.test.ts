@@ -8,12 +8,14 @@ import { text } from "node:stream/consumers";
 import t from "tap";
 import { createApiClient } from "../../../src/api/client/io/create-client.ts";
 import { socketTransport } from "../../../src/api/client/io/http-transport.ts";
-import type { Handlers } from "../../../src/api/contract/index.ts";
 import { endpoints } from "../../../src/api/contract/io/route-index.ts";
 import type { RouteName } from "../../../src/api/contract/routes.ts";
+import type { Handlers } from "../../../src/api/server/handler.ts";
 import { startApiServer } from "../../../src/api/server/io/server.ts";
+import { backupHandlers } from "../../../src/features/services/backup-handlers.ts";
 import { fittedToRules } from "../../../src/features/services/half-upgraded.ts";
 import { fittedToDaemon } from "../../../src/features/services/io/deploy/first-daemons.ts";
+import { serviceHandlers } from "../../../src/features/services/service-handlers.ts";
 import { silentLogger } from "../../../src/lib/index.ts";
 import { noObservations } from "../../../src/model/state/index.ts";
 import { clusterOf } from "../../builders.ts";
@@ -85,10 +87,10 @@ t.test("a client of version 0.1 is shown no field that it would refuse", async (
   const view = serviceView({ spec });
   const services = [web("x-healthcheck: {http: ':80/'}")];
   const handlers = {
-    listServices: async () => [view],
-    backup: async () => ({ services }),
-    getService: async () => view,
-    watchServices: () => Readable.from([[view]]),
+    listServices: { ...serviceHandlers.listServices, handle: async () => [view] },
+    backup: { ...backupHandlers.backup, handle: async () => ({ services }) },
+    getService: { ...serviceHandlers.getService, handle: async () => view },
+    watchServices: { ...serviceHandlers.watchServices, handle: () => Readable.from([[view]]) },
   } as unknown as Handlers;
   const directory = mkdtempSync(join(tmpdir(), "skein-versions-"));
   t.teardown(() => rmSync(directory, { recursive: true }));

@@ -21,12 +21,12 @@ type Rig = Awaited<ReturnType<typeof volumeRig>>;
 
 const about = { params: { volume: "data" }, query: {}, author: "test" };
 const copy = ({ c, signal }: Rig, more = {}) =>
-  Array.fromAsync(c.handlers.copyVolume({ ...about, body: { to: "b", ...more }, signal }));
+  Array.fromAsync(c.handlers.copyVolume.handle({ ...about, body: { to: "b", ...more }, signal }));
 
 async function importText({ c, members, signal }: Rig, archive: Buffer) {
   const pieces = [await members.c.content.put([archive], { signal })];
   await Array.fromAsync(
-    c.handlers.importVolume({ ...about, body: { pieces, replace: true }, signal }),
+    c.handlers.importVolume.handle({ ...about, body: { pieces, replace: true }, signal }),
   );
 }
 
@@ -102,7 +102,7 @@ t.test("without its service, the copy that was left is still told from the other
   await copy(rig);
   rig.world.submit({ kind: "remove_services", services: [web] });
   rig.settle();
-  const { volumes } = await rig.c.handlers.listVolumes({
+  const { volumes } = await rig.c.handlers.listVolumes.handle({
     body: undefined,
     ...about,
     params: {},
@@ -159,10 +159,10 @@ t.test("an incomplete volume that the engine has lost is listed, and can be remo
   await a.store.remove("data", rig);
   await t.rejects(start(rig), /skein volume rm data --node a/);
   const request = { ...about, body: undefined, signal };
-  matchWhole(t, (await a.handlers.listVolumes({ ...request, params: {} })).volumes, [
+  matchWhole(t, (await a.handlers.listVolumes.handle({ ...request, params: {} })).volumes, [
     { status: "incomplete" },
   ]);
-  await a.handlers.removeVolume({ ...request, query: { node: "a" } });
+  await a.handlers.removeVolume.handle({ ...request, query: { node: "a" } });
   await t.resolves(start(rig));
 });
 
@@ -171,8 +171,9 @@ t.test("the volume of a replica that was scaled away is kept, until it is remove
   const { a, b, c, world, settle, signal } = rig;
   for (const { store } of [b, c]) await store.create({ name: "data" }, { signal });
   const request = { ...about, body: undefined, signal };
-  const listed = async () => (await a.handlers.listVolumes({ ...request, params: {} })).volumes;
-  const remove = (node: string) => a.handlers.removeVolume({ ...request, query: { node } });
+  const listed = async () =>
+    (await a.handlers.listVolumes.handle({ ...request, params: {} })).volumes;
+  const remove = (node: string) => a.handlers.removeVolume.handle({ ...request, query: { node } });
   await t.rejects(remove("c"), /is used by shop\/web/);
 
   world.scale(2);

@@ -10,13 +10,13 @@ import t, { type Test } from "tap";
 import { WebSocket } from "ws";
 import { socketTransport } from "../../../src/api/client/io/http-transport.ts";
 import { decodeConsoleFrame, encodeConsoleFrame } from "../../../src/api/contract/console/index.ts";
-import type { Handlers } from "../../../src/api/contract/index.ts";
 import { startApiServer } from "../../../src/api/server/io/server.ts";
-import type { Surroundings } from "../../../src/api/server/rbac/guard.ts";
+import type { Facts } from "../../../src/api/views/views-of-state.ts";
 import { silentLogger, taskId } from "../../../src/lib/index.ts";
 import { systemClock as clock } from "../../../src/lib/io/system.ts";
 import { BrowserDoor } from "../../../src/ui/server/io/browser-door.ts";
 import { startRelay } from "../../../src/ui/server/io/relay.ts";
+import { fakeHandlers } from "../../api/handlers.ts";
 
 type Headers = Readonly<Record<string, string>>;
 
@@ -26,17 +26,18 @@ async function startApi(t: Test, { hasDoor }: { readonly hasDoor: boolean }) {
   const socketPath = join(directory, "api.sock");
   const good = new Set(["a1.proof"]);
   const refusalOf = (bearer = "") => (good.has(bearer) ? undefined : "The token is not known.");
-  const handlers = {
+  const handlers = fakeHandlers({
     listTokens: async ({ author }: { readonly author: string }) => [author],
+    backup: async () => ({}),
     async *watchEvents({ signal }: { readonly signal: AbortSignal }) {
       yield {};
       await once(signal, "abort");
     },
-  } as unknown as Handlers;
+  });
   const server = await startApiServer({
     ...{ handlers, socketPath, logger: silentLogger },
     // A role alone is judged without them.
-    surroundings: {} as Surroundings,
+    facts: () => ({}) as Facts,
     ...(hasDoor && {
       access: { refusalOf, grantOf: () => ({ role: "admin" }), watch: () => () => undefined },
       front: new BrowserDoor({ door: { takes: "token", nodeId: "n1" }, refusalOf }),

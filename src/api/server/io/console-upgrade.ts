@@ -4,8 +4,8 @@ import type { Duplex } from "node:stream";
 import { type Clock, codeOf, messageOf } from "../../../lib/index.ts";
 import { ConsoleLink, type ConsolePort, type ConsoleStream } from "../../contract/console/link.ts";
 import type { ConsoleRequest } from "../../contract/console/request.ts";
-import type { Asking } from "../../contract/contract.ts";
 import { ApiError, isProblemCode, type ProblemCode } from "../../contract/problem.ts";
+import type { Asking } from "../handler.ts";
 import { acceptConsole, isConsoleUpgrade, refuseUpgrade } from "./accept-console.ts";
 import type { Gate } from "./gate.ts";
 

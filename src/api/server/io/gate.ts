@@ -3,19 +3,20 @@ import type { Socket } from "node:net";
 import { type Asked, authorOf, type Grant } from "../../../model/state/index.ts";
 import { roleHeader } from "../../contract/http.ts";
 import { ApiError } from "../../contract/problem.ts";
+import type { Facts } from "../../views/views-of-state.ts";
 import type { ApiAccess, TokenUse } from "../access.ts";
-import type { Guard, Surroundings } from "../rbac/guard.ts";
+import type { Guard } from "../rbac/guard.ts";
 
 /** Tells of each request of one server who asks, and what he is held to. */
 export class Gate {
   readonly #access: ApiAccess | undefined;
-  readonly #surroundings: Surroundings | undefined;
+  readonly #facts: (() => Facts) | undefined;
   readonly #addresses = new WeakMap<Socket, string>();
 
   /** Without `access` there are no tokens: whoever has come so far may do everything. */
-  constructor(options: { readonly access?: ApiAccess; readonly surroundings?: Surroundings }) {
+  constructor(options: { readonly access?: ApiAccess; readonly facts?: () => Facts }) {
     this.#access = options.access;
-    this.#surroundings = options.surroundings;
+    this.#facts = options.facts;
   }
 
   /** The proxy has said whose connection this is. */
@@ -42,9 +43,9 @@ export class Gate {
   async guardOf(request: IncomingMessage): Promise<Guard | undefined> {
     const grant = this.#grantOf(request);
     if (grant.role === "admin") return undefined;
-    if (this.#surroundings === undefined) throw new ApiError("forbidden", "This is for admins.");
+    if (this.#facts === undefined) throw new ApiError("forbidden", "This is for admins.");
     const { Guard } = await import("../rbac/guard.ts");
-    return new Guard(grant, this.#surroundings);
+    return new Guard(grant, this.#facts);
   }
 
   #grantOf(request: IncomingMessage): Grant {

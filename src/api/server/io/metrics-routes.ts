@@ -1,5 +1,6 @@
 import type { FastifyInstance } from "fastify";
 import { metricsPaths } from "../../contract/http.ts";
+import { rawEndpoints } from "../rbac/checks.ts";
 import type { LifeOf } from "./console-upgrade.ts";
 
 /** What Prometheus is told, in its own formats. */
@@ -12,7 +13,7 @@ export interface Metrics {
 }
 
 export function serveMetrics(app: FastifyInstance, metrics: Metrics, lifeOf: LifeOf): void {
-  const route = { config: { way: "metrics" } } as const;
+  const route = { config: { access: rawEndpoints.metrics } } as const;
   app.get(metricsPaths.own, route, async (request, reply) => {
     const { type, text } = await metrics.scrape({ signal: lifeOf(request.raw, reply.raw) });
     reply.type(type);

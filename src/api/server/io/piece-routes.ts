@@ -4,6 +4,7 @@ import { z } from "zod";
 import { digestSchema } from "../../../lib/piece.ts";
 import type { Content } from "../../../transport/blobs/index.ts";
 import { piecesPath } from "../../contract/http.ts";
+import { rawEndpoints } from "../rbac/checks.ts";
 import type { LifeOf } from "./console-upgrade.ts";
 
 const params = z.object({ digest: digestSchema });
@@ -15,14 +16,14 @@ export function servePieceRoutes(app: FastifyInstance, content: Content, lifeOf:
   app.register((scope, _, done) => {
     scope.removeAllContentTypeParsers();
     scope.addContentTypeParser("*", async () => undefined);
-    scope.put(url, { config: { way: "putPiece" } }, async (request, reply) => {
+    scope.put(url, { config: { access: rawEndpoints.putPiece } }, async (request, reply) => {
       const expected = { ...params.parse(request.params), ...query.parse(request.query) };
       const signal = lifeOf(request.raw, reply.raw);
       // A refusal has to reach a client that is still sending.
       const bytes = request.raw.iterator({ destroyOnReturn: false });
       return await content.put(bytes, { expected, signal }).finally(() => request.raw.resume());
     });
-    scope.get(url, { config: { way: "getPiece" } }, async (request, reply) => {
+    scope.get(url, { config: { access: rawEndpoints.getPiece } }, async (request, reply) => {
       const piece = { ...params.parse(request.params), ...query.parse(request.query) };
       const signal = lifeOf(request.raw, reply.raw);
       await content.fetch(piece, { signal });

@@ -2,15 +2,14 @@ import { rm } from "node:fs/promises";
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { Readable } from "node:stream";
 import { setTimeout as sleep } from "node:timers/promises";
-import fastify, { type FastifyInstance, type FastifyReply } from "fastify";
+import fastify, { type FastifyInstance, type FastifyReply, type FastifyRequest } from "fastify";
 import { z } from "zod";
 import { type Clock, codeOf, type Logger, messageOf } from "../../../lib/index.ts";
 import { listenPrivately } from "../../../lib/io/private-socket.ts";
 import { longestTimerMs } from "../../../lib/io/system.ts";
 import type { Content } from "../../../transport/blobs/index.ts";
-import type { Handlers } from "../../contract/contract.ts";
 import { maxRequestBytes } from "../../contract/http.ts";
-import { endpoints, loadContract, routeNames } from "../../contract/io/route-index.ts";
+import { endpoints, loadContract } from "../../contract/io/route-index.ts";
 import {
   ApiError,
   isProblemCode,
@@ -20,10 +19,11 @@ import {
 } from "../../contract/problem.ts";
 import type { RouteName } from "../../contract/routes.ts";
 import { validationText } from "../../contract/validation-text.ts";
+import type { Facts } from "../../views/views-of-state.ts";
 import type { ApiAccess } from "../access.ts";
-import { forFirstClients } from "../first-clients.ts";
-import type { Surroundings } from "../rbac/guard.ts";
-import type { DoorName } from "../rbac/permissions.ts";
+import { type NoteDeed, withAuditLog } from "../audit.ts";
+import { type AnyHandler, type Handlers, handlerEntries, mapResponses } from "../handler.ts";
+import { type EndpointAccess, rawEndpoints } from "../rbac/checks.ts";
 import { serveAnnounced } from "./announced-clients.ts";
 import { type LifeOf, type OpenConsole, serveConsoles } from "./console-upgrade.ts";
 import { Gate } from "./gate.ts";
@@ -32,8 +32,8 @@ import { servePieceRoutes } from "./piece-routes.ts";
 
 declare module "fastify" {
   interface FastifyContextConfig {
-    /** Its line among the permissions. What has none is for admins. */
-    readonly way?: RouteName | DoorName;
+    /** Absent: admins only. */
+    readonly access?: EndpointAccess;
   }
 }
 
@@ -49,7 +49,9 @@ export interface Front {
 }
 
 type ServerOptions = {
-  readonly handlers: Handlers;
+  readonly handlers: Partial<Handlers>;
+  /** Records the entries that the handlers' `audit` functions return. */
+  readonly recordAudit?: NoteDeed;
   /** Unix socket to listen on; what stands there from an earlier run is removed. */
   readonly socketPath: string;
   /** One more, for connections that begin with a PROXY header. */
@@ -57,7 +59,7 @@ type ServerOptions = {
   /** Absent on the local socket, whose file permissions are the check. */
   readonly access?: ApiAccess;
   /** What the requests of others than admins are judged by; without it they are refused. */
-  readonly surroundings?: Surroundings;
+  readonly facts?: () => Facts;
   /** Ends whatever is open; clients are told its reason where that is an ApiError. */
   readonly ending?: AbortSignal;
   /** Absent where nothing runs that a console could be opened to. */
@@ -70,7 +72,7 @@ type ServerOptions = {
 
 /** Serves the API on a unix socket. Disposing it ends open streams. */
 export async function startApiServer(options: ServerOptions): Promise<AsyncDisposable> {
-  const { handlers, socketPath, access, consoles, logger } = options;
+  const { handlers, recordAudit, socketPath, access, consoles, logger } = options;
   const app = fastify({
     bodyLimit: maxRequestBytes,
     // Without compilers of the caller's it loads its own, which every daemon would hold for nothing.
@@ -102,16 +104,16 @@ export async function startApiServer(options: ServerOptions): Promise<AsyncDispo
     });
     return AbortSignal.any([over.signal, ending]);
   };
-  app.addHook("onRequest", async (request) => {
-    const { way } = request.routeOptions.config;
-    const refusal = gate.whyUnauthorized(request.raw, { isForMetrics: way === "metrics" });
-    if (refusal !== undefined) throw new ApiError("unauthorized", refusal);
-    if (!request.is404) (await gate.guardOf(request.raw))?.checkWay(way);
-  });
+  app.addHook("onRequest", (request) => checkCaller(gate, request));
   if (consoles !== undefined) {
     serveConsoles(app.server, { ...consoles, gate, lifeOf, signal });
   }
-  for (const name of routeNames) addRoute(app, name, { handlers, gate, lifeOf });
+  for (const [name, handler] of handlerEntries(handlers)) {
+    addRoute(app, name, recordAudit ? withAuditLog(handler, recordAudit) : handler, {
+      gate,
+      lifeOf,
+    });
+  }
   app.setNotFoundHandler((request, reply) =>
     fail(reply, "not_found", `There is no ${request.method} ${request.url} in this API.`),
   );
@@ -153,6 +155,16 @@ export async function startApiServer(options: ServerOptions): Promise<AsyncDispo
   };
 }
 
+/** Checks the token and its role before the request body is read. */
+async function checkCaller(gate: Gate, request: FastifyRequest): Promise<void> {
+  const { access } = request.routeOptions.config;
+  const refusal = gate.whyUnauthorized(request.raw, {
+    isForMetrics: access === rawEndpoints.metrics,
+  });
+  if (refusal !== undefined) throw new ApiError("unauthorized", refusal);
+  if (!request.is404) (await gate.guardOf(request.raw))?.checkAccess(access);
+}
+
 function putInFront(app: FastifyInstance, front: Front): void {
   app.server.on("upgrade", (request: IncomingMessage) => front.vouch(request));
   app.addHook("onRequest", async ({ raw }, reply) => {
@@ -164,19 +176,18 @@ function putInFront(app: FastifyInstance, front: Front): void {
 function addRoute(
   app: FastifyInstance,
   name: RouteName,
-  {
-    handlers,
-    gate,
-    lifeOf,
-  }: { readonly handlers: Handlers; readonly gate: Gate; readonly lifeOf: LifeOf },
+  current: AnyHandler,
+  { gate, lifeOf }: { readonly gate: Gate; readonly lifeOf: LifeOf },
 ): void {
   const { method, path } = endpoints[name];
+  const legacy = current.forLegacyClient ? mapResponses(current, current.forLegacyClient) : current;
   app.route({
     method,
     url: path,
-    config: { way: name },
+    config: { access: current.permission },
     handler: async (request, reply) => {
       const signal = lifeOf(request.raw, reply.raw);
+      // Loaded on first use: an idle daemon would hold megabytes of schemas.
       const route = await loadContract(name);
       const checked = {
         params: route.params?.parse(request.params) ?? {},
@@ -186,17 +197,14 @@ function addRoute(
         signal,
       };
       // Clients of version 0.1 do not say what they are.
-      const own =
-        request.headers["user-agent"] === undefined ? forFirstClients(handlers) : handlers;
-      // The table ties each name to its own request type, which a loop over names cannot see.
-      const handler = own[name] as unknown as (request: typeof checked) => unknown;
+      const handler = request.headers["user-agent"] === undefined ? legacy : current;
       const guard = await gate.guardOf(request.raw);
       if (!route.stream) {
-        const answer = async () => await (guard?.call(name, checked, handler) ?? handler(checked));
+        const answer = async () => await (guard?.call(handler, checked) ?? handler.handle(checked));
         return await orEnded(answer, signal);
       }
-      const documents = (guard?.stream(name, checked, handler) ??
-        handler(checked)) as AsyncIterable<unknown>;
+      const documents = (guard?.stream(handler, checked) ??
+        handler.handle(checked)) as AsyncIterable<unknown>;
       reply.type("application/x-ndjson");
       const all = linesOf(documents, signal);
       const lines = route.stalledMs ? unlessStalled(all, reply.raw, route.stalledMs) : all;

@@ -7,8 +7,8 @@ import {
 } from "../../../model/spec/index.ts";
 import type { ValueName } from "../../../model/spec/storage/value-spec.ts";
 import { apply, type Command, keyOf, valueKey, valueUsers } from "../../../model/state/index.ts";
-import type { RouteRequest } from "../../contract/contract.ts";
 import { promotedSpec } from "../../views/promotion.ts";
+import type { RouteRequest } from "../handler.ts";
 import { Refusal, type Scope, type Thing, thingsOf } from "./scope.ts";
 
 /** What a token of the role `deploy` may have a service do. Each check throws a {@link Refusal}. */

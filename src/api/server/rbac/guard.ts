@@ -1,106 +1,81 @@
 import { codeOf, messageOf, type TaskId } from "../../../lib/index.ts";
 import { type Grant, roles } from "../../../model/state/index.ts";
-import type { IntentView } from "../../contract/cluster/offline-queue.ts";
-import type { RouteRequest } from "../../contract/contract.ts";
 import type { AuditRecord } from "../../contract/observability/audit.ts";
 import { ApiError, isProblemCode } from "../../contract/problem.ts";
-import type { RouteName } from "../../contract/routes.ts";
 import type { Facts } from "../../views/views-of-state.ts";
+import type { AnyHandler, Asking } from "../handler.ts";
+import { checkClusterWide, type EndpointAccess, rawEndpoints } from "./checks.ts";
 import { checkEntry } from "./deployable.ts";
-import { type Around, type DoorName, doors, permissions } from "./permissions.ts";
+import { isOwnRecord } from "./filters.ts";
 import { Refusal, Scope } from "./scope.ts";
 import { sentenceFor, withSentencesFor } from "./sentences.ts";
-import { isOwnRecord } from "./shown.ts";
-
-/** What requests are judged by. */
-export type Surroundings = {
-  readonly facts: () => Facts;
-  readonly intents: () => readonly IntentView[];
-};
-
-type Asked = Pick<RouteRequest<RouteName>, "author" | "within">;
-
-/** The table ties each name to its own types, which a look-up by any name cannot see. */
-type AnyPermission = {
-  readonly role: Grant["role"];
-  readonly admits?: (request: unknown, scope: Around) => void;
-  readonly shows?: (answer: unknown, scope: Scope) => unknown;
-};
 
 /** Stands between the handlers and a token that is not an admin's. What refuses throws `forbidden`. */
 export class Guard {
   readonly #grant: Grant;
-  readonly #surroundings: Surroundings;
+  readonly #facts: () => Facts;
 
-  constructor(grant: Grant, surroundings: Surroundings) {
+  constructor(grant: Grant, facts: () => Facts) {
     this.#grant = grant;
-    this.#surroundings = surroundings;
+    this.#facts = facts;
   }
 
-  /** Before anything of a request is read. Undefined: a way in that nobody has thought about. */
-  checkWay(way: RouteName | DoorName | undefined): void {
-    const isDoor = way !== undefined && Object.hasOwn(doors, way);
-    const ways: Readonly<Record<string, unknown>> = isDoor ? doors : permissions;
-    const { role = "admin", admits } = (ways[way ?? ""] ?? {}) as Partial<AnyPermission>;
+  /** Runs before the request body is read. An endpoint that declares nothing is for admins. */
+  checkAccess({ role, isClusterWide }: EndpointAccess = { role: "admin" }): void {
     const own = this.#grant.role;
     if (roles.indexOf(own) < roles.indexOf(role)) {
       const needed = roles.slice(roles.indexOf(role)).join(" or ");
       throw new Refusal(`That takes a token of the role ${needed}; this one's is ${own}.`);
     }
-    if (isDoor) admits?.(undefined, this.#scope());
+    if (isClusterWide) checkClusterWide(undefined, this.#scope());
   }
 
   checkEntry(taskId: TaskId): void {
-    this.checkWay("console");
+    this.checkAccess(rawEndpoints.console);
     checkEntry(this.#scope(), taskId);
   }
 
-  async call<Request extends Asked>(
-    name: RouteName,
-    request: Request,
-    handler: (request: Request) => unknown,
-  ): Promise<unknown> {
+  async call<Request extends Asking>(handler: AnyHandler, request: Request): Promise<unknown> {
     try {
-      return this.#shown(name, await handler(this.#admitted(name, request)));
+      return this.#shown(handler, await handler.handle(this.#admitted(handler, request)));
     } catch (error) {
       throw this.#told(error);
     }
   }
 
-  stream<Request extends Asked>(
-    name: RouteName,
-    request: Request,
-    handler: (request: Request) => unknown,
+  stream<Request extends Asking>(handler: AnyHandler, request: Request): AsyncIterable<unknown> {
+    try {
+      const documents = handler.handle(this.#admitted(handler, request)) as AsyncIterable<unknown>;
+      return this.#eachShown(handler, documents);
+    } catch (error) {
+      throw this.#told(error);
+    }
+  }
+
+  async *#eachShown(
+    handler: AnyHandler,
+    documents: AsyncIterable<unknown>,
   ): AsyncIterable<unknown> {
     try {
-      const documents = handler(this.#admitted(name, request)) as AsyncIterable<unknown>;
-      return this.#eachShown(name, documents);
+      for await (const document of documents) yield this.#shown(handler, document);
     } catch (error) {
       throw this.#told(error);
     }
   }
 
-  async *#eachShown(name: RouteName, documents: AsyncIterable<unknown>): AsyncIterable<unknown> {
-    try {
-      for await (const document of documents) yield this.#shown(name, document);
-    } catch (error) {
-      throw this.#told(error);
-    }
-  }
-
-  #admitted<Request extends Asked>(name: RouteName, request: Request): Request {
-    this.checkWay(name);
+  #admitted<Request extends Asking>(handler: AnyHandler, request: Request): Request {
+    this.checkAccess(handler.permission);
     const scope = this.#scope();
-    (permissions[name] as AnyPermission).admits?.(request, scope);
+    handler.permission.authorize?.(request, scope);
     const { namespaces } = this.#grant;
     if (namespaces === undefined) return request;
     const mayRead = (record: AuditRecord) => isOwnRecord(record, scope);
     return { ...request, within: namespaces, mayRead };
   }
 
-  #shown(name: RouteName, answer: unknown): unknown {
+  #shown(handler: AnyHandler, answer: unknown): unknown {
     const scope = this.#scope();
-    return withSentencesFor(scope, (permissions[name] as AnyPermission).shows?.(answer, scope));
+    return withSentencesFor(scope, handler.permission.filter?.(answer, scope));
   }
 
   /** That a port is taken is told, and not by whom. */
@@ -110,8 +85,7 @@ export class Guard {
     return new ApiError(code, sentenceFor(this.#scope(), messageOf(error)), { cause: error });
   }
 
-  #scope(): Around {
-    const { facts, intents } = this.#surroundings;
-    return Object.assign(new Scope(this.#grant, facts()), { intents });
+  #scope(): Scope {
+    return new Scope(this.#grant, this.#facts());
   }
 }

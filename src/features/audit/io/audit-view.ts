@@ -1,6 +1,6 @@
 import { listOf } from "../../../api/contract/common/queries.ts";
-import type { RouteRequest } from "../../../api/contract/contract.ts";
 import type { AuditRecord, AuditView } from "../../../api/contract/index.ts";
+import type { RouteRequest } from "../../../api/server/handler.ts";
 import { timeText } from "../../../lib/time-text.ts";
 import { msOf } from "../../events/event-handlers.ts";
 import { type ClusterEvent, identityOf, NewestEvents, objectText } from "../../events/index.ts";

@@ -1,13 +1,13 @@
 import { join } from "node:path";
-import type { AuditHandlers } from "../../../api/contract/contract.ts";
-import type { NoteDeed } from "../../../api/server/server.ts";
+import type { NoteDeed } from "../../../api/server/audit.ts";
+import { bindHandlers, type Handlers } from "../../../api/server/handler.ts";
 import { filterChanges, startController } from "../../../lib/index.ts";
 import { askerOf } from "../../../model/state/index.ts";
 import type { LocalContext, NodeContext } from "../../../node/context.ts";
 import { openEventJournal } from "../../events/io/event-journal.ts";
 import { auditLimits } from "../index.ts";
 import { AuditGaps } from "./audit-gaps.ts";
-import { auditView } from "./audit-view.ts";
+import { auditHandlers } from "./audit-handlers.ts";
 import { AuditWitness } from "./audit-witness.ts";
 import { DeedNotes } from "./deed-notes.ts";
 
@@ -15,8 +15,6 @@ import { DeedNotes } from "./deed-notes.ts";
 const format = "1";
 const resyncMs = 3_600_000;
 const retryMaxMs = 300_000;
-/** How long a question waits for what is being copied; the copying goes on. */
-const patienceMs = 10_000;
 
 /** Opens the audit, for the store to tell. Before the log starts. */
 export async function openAudit(context: LocalContext): Promise<AuditWitness> {
@@ -39,7 +37,7 @@ export async function openAudit(context: LocalContext): Promise<AuditWitness> {
 export function startAudit(
   context: NodeContext,
   audit: AuditWitness,
-): { readonly handlers: AuditHandlers; readonly note: NoteDeed } {
+): { readonly handlers: Handlers<"audit">; readonly note: NoteDeed } {
   const { self, paths, state, raft, clock, resources } = context;
   const { journal } = audit;
   const logger = context.logger.child({ part: "audit" });
@@ -55,17 +53,7 @@ export function startAudit(
   const gaps = startFilling({ ...context, logger }, audit);
   return {
     note: (deed, asking) => notes.note(deed, askerOf(state.get(), { ...asking, self })),
-    handlers: {
-      listAudit: async (request) => {
-        const waited = new AbortController();
-        const signal = AbortSignal.any([request.signal, waited.signal]);
-        // The answer says whether it is whole.
-        await Promise.race([gaps.fill(), clock.sleep(patienceMs, { signal })])
-          .catch(() => undefined)
-          .finally(() => waited.abort());
-        return await auditView(journal, request);
-      },
-    },
+    handlers: bindHandlers(auditHandlers, { journal, gaps, clock }),
   };
 }
 

@@ -1,23 +1,29 @@
-import type { Handlers } from "../../../api/contract/index.ts";
+import type { RouteInput } from "../../../api/contract/routes.ts";
+import { auditEntry } from "../../../api/server/audit.ts";
+import type { Handlers } from "../../../api/server/handler.ts";
 import { isAcme } from "../../../model/state/certificates/wanted.ts";
 import { type Envelope, httpsRules, rulesOf, storedHost } from "../../../model/state/index.ts";
-import type { Submit } from "../../../node/context.ts";
+import type { NodeContext } from "../../../node/context.ts";
 import { accountKey, authorityKey, certificateKey, type SealedName } from "../../secrets/index.ts";
 import type { KeyDesk } from "../../secrets/io/key-desk.ts";
 import type { IssuingParts } from "../index.ts";
 import { submitterFor } from "./certificate-handlers.ts";
 
-type Restored = Parameters<Handlers["restoreHttps"]>[0]["body"];
+type Restored = RouteInput<"restoreHttps">["body"];
 
-/** A backup has what cannot be made again at will: the local authority, the account, what was ordered. */
-export function backupHandlers(
-  parts: IssuingParts,
-  submit: Submit,
-  desk: Pick<KeyDesk, "sealFor">,
-): Pick<Handlers, "backupHttps" | "restoreHttps"> {
-  const { state, seal } = parts;
-  return {
-    backupHttps: async ({ body: { publicKey } }) => {
+type Deps = Pick<NodeContext, "state" | "submit"> & {
+  readonly issuing: IssuingParts;
+  readonly desk: Pick<KeyDesk, "sealFor">;
+};
+
+/** A backup holds what cannot be recreated at will: the CA, the ACME account and its certificates. */
+export const certificateBackupHandlers: Handlers<"certificateBackup", Deps> = {
+  backupHttps: {
+    permission: { role: "admin" },
+    audit: ({ body }) =>
+      body.publicKey !== undefined &&
+      auditEntry("export", { kind: "certificate", name: "*" }, "keys"),
+    handle: async ({ body: { publicKey } }, { state, desk }) => {
       if (rulesOf(state.get()) < httpsRules) return {};
       const { authority, account, plainHosts = [], hosts = [] } = state.get().https ?? {};
       if (publicKey === undefined) {
@@ -39,24 +45,30 @@ export function backupHandlers(
         },
       };
     },
-    restoreHttps: async (request) => {
+  },
+  restoreHttps: {
+    permission: { role: "admin" },
+    audit: "raft-log",
+    handle: async (request, { submit, state, issuing }) => {
       const { plainHosts = [], authority, account, certificates } = request.body;
       const agree = submitterFor(request, submit);
       // Under older rules all names become plain ones with the new.
       const hasPlain = plainHosts.length > 0 && rulesOf(state.get()) >= httpsRules;
       const shared = {
         ...(hasPlain && { plainHosts }),
-        ...(authority && { authority: { ...authority, key: seal(authorityKey, authority.key) } }),
-        ...(account && { account: seal(accountKey, account) }),
+        ...(authority && {
+          authority: { ...authority, key: issuing.seal(authorityKey, authority.key) },
+        }),
+        ...(account && { account: issuing.seal(accountKey, account) }),
       };
       if (Object.keys(shared).length > 0) await agree({ kind: "put_https", shared });
-      const changes = restoredHosts(parts, certificates);
+      const changes = restoredHosts(issuing, certificates);
       if (changes.length > 0) await agree({ kind: "put_hosts", changes });
       const kept = state.get().https?.authority?.rootPem;
       return { hasOtherAuthority: authority !== undefined && authority.rootPem !== kept };
     },
-  };
-}
+  },
+};
 
 /** Those that are still good, of names that have none. */
 function restoredHosts(

@@ -1,6 +1,9 @@
 import { X509Certificate } from "node:crypto";
-import { ApiError, type Handlers } from "../../../api/contract/index.ts";
+import { ApiError } from "../../../api/contract/index.ts";
 import { rejectionError } from "../../../api/contract/problem.ts";
+import type { Handlers } from "../../../api/server/handler.ts";
+import { anyDeployer, anyRequest, unfiltered } from "../../../api/server/rbac/checks.ts";
+import { isOwnHost } from "../../../api/server/rbac/filters.ts";
 import { timeText } from "../../../lib/time-text.ts";
 import { toStore } from "../../../model/state/certificates/own-secrets.ts";
 import { certificateViews } from "../../../model/state/certificates/views.ts";
@@ -11,27 +14,46 @@ import {
   type HttpsCommand,
   storedHost,
 } from "../../../model/state/index.ts";
-import type { Submit } from "../../../node/context.ts";
+import type { NodeContext, Submit } from "../../../node/context.ts";
 import { ensureAuthority, type IssuingParts, type Wanted } from "../index.ts";
 
-type Names = "listCertificates" | "renewCertificate" | "localAuthority";
+type Deps = Pick<NodeContext, "state" | "clock" | "submit"> & { readonly issuing: IssuingParts };
 
-export function certificateHandlers(parts: IssuingParts, submit: Submit): Pick<Handlers, Names> {
-  const { state, clock } = parts;
-  return {
-    listCertificates: async () => [...certificateViews(state.get(), clock.now()).values()],
-    renewCertificate: async (request) => {
+export const certificateHandlers: Handlers<"certificates", Deps> = {
+  listCertificates: {
+    permission: {
+      role: "viewer",
+      authorize: anyRequest,
+      filter: (views, scope) => views.filter(({ host }) => isOwnHost(host, scope)),
+    },
+    handle: async (_, { state, clock }) => [...certificateViews(state.get(), clock.now()).values()],
+  },
+  renewCertificate: {
+    permission: {
+      role: "deploy",
+      authorize: ({ body: { host } }, scope) => {
+        if (!isOwnHost(host.toLowerCase(), scope)) throw scope.refusal(`not for ${host}`);
+      },
+      filter: unfiltered,
+    },
+    audit: "raft-log",
+    handle: async (request, { state, clock, submit }) => {
       const command = renewalOf(state.get(), request.body.host.toLowerCase(), clock.now());
       const { index } = await submitterFor(request, submit)(command);
       return { index };
     },
-    localAuthority: async (request) => {
-      const asked = { ...parts, submit: submitterFor(request, submit) };
+  },
+  localAuthority: {
+    // Not for viewers: it creates the CA if there is none.
+    permission: anyDeployer,
+    audit: "raft-log",
+    handle: async (request, { issuing, submit }) => {
+      const asked = { ...issuing, submit: submitterFor(request, submit) };
       const { rootPem } = await ensureAuthority(asked, request);
       return { rootPem, fingerprint: new X509Certificate(rootPem).fingerprint256 };
     },
-  };
-}
+  },
+};
 
 /** Submits in the name of who has asked, and tells him of a rejection. */
 export function submitterFor({ author, from, signal }: Wanted & Asked, submit: Submit) {

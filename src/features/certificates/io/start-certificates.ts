@@ -1,3 +1,4 @@
+import { bindHandlers } from "../../../api/server/handler.ts";
 import { Cell } from "../../../lib/index.ts";
 import { chosenIssuer, issuerWarnings } from "../../../model/state/certificates/issuer-choice.ts";
 import { certificateWarnings } from "../../../model/state/certificates/views.ts";
@@ -5,7 +6,7 @@ import { httpsRules, rulesOf } from "../../../model/state/index.ts";
 import type { NodeContext } from "../../../node/context.ts";
 import type { KeyDesk } from "../../secrets/io/key-desk.ts";
 import { type IssuingParts, startIssuing } from "../index.ts";
-import { backupHandlers } from "./backup-handlers.ts";
+import { certificateBackupHandlers } from "./backup-handlers.ts";
 import { certificateHandlers } from "./certificate-handlers.ts";
 import { ChallengeBoard } from "./challenge-board.ts";
 import { mint } from "./mint.ts";
@@ -46,7 +47,10 @@ export function startCertificates(context: NodeContext, desk: KeyDesk) {
   };
   resources.use(startIssuing(issuing));
   return {
-    handlers: { ...certificateHandlers(issuing, submit), ...backupHandlers(issuing, submit, desk) },
+    handlers: {
+      ...bindHandlers(certificateHandlers, { state, clock, submit, issuing }),
+      ...bindHandlers(certificateBackupHandlers, { state, submit, issuing, desk }),
+    },
     statusWarnings: () => [
       ...issuerWarnings({ state: state.get(), observations: observations.get() }),
       ...certificateWarnings(state.get(), clock.now()),

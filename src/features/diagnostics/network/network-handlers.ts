@@ -1,9 +1,14 @@
-import type { Handlers } from "../../../api/contract/contract.ts";
 import type { NetworkView, ReachView, Target } from "../../../api/contract/network/connectivity.ts";
 import { ApiError } from "../../../api/contract/problem.ts";
+import type { RouteResponse } from "../../../api/contract/routes.ts";
+import type { Handlers } from "../../../api/server/handler.ts";
+import { namespaceDeployer, namespaceViewer } from "../../../api/server/rbac/checks.ts";
+import { ownKeys } from "../../../api/server/rbac/filters.ts";
+import type { Scope } from "../../../api/server/rbac/scope.ts";
 import type { Facts } from "../../../api/views/views-of-state.ts";
 import { type ServiceKey, serviceKey, splitServiceKey } from "../../../lib/index.ts";
 import { membersWithout, namesRules } from "../../../model/state/index.ts";
+import type { FactsSource } from "../../../node/facts.ts";
 import {
   barrierBetween,
   Directory,
@@ -26,19 +31,34 @@ export interface NamesBackend {
   nameless(namespace: string, options: Wanted): Promise<string[]>;
 }
 
-export function networkHandlers(backend: {
-  facts(): Facts;
-  readonly names: NamesBackend;
-}): Pick<Handlers, "serviceNetwork" | "reach" | "nameless"> {
-  return {
-    serviceNetwork: async ({ params }) =>
-      networkView(findInDirectory(backend.facts(), serviceKey(params.namespace, params.name))),
-    reach: ({ params, body: { task, ...target }, signal }) => {
+type Deps = FactsSource & { readonly names: NamesBackend };
+
+export const networkHandlers: Handlers<"connectivity", Deps> = {
+  serviceNetwork: {
+    permission: { ...namespaceViewer, filter: filterNetwork },
+    handle: async ({ params }, { facts }) =>
+      networkView(findInDirectory(facts(), serviceKey(params.namespace, params.name))),
+  },
+  reach: {
+    // It opens a connection from inside a task.
+    permission: namespaceDeployer,
+    audit: "none",
+    handle: ({ params, body: { task, ...target }, signal }, { names }) => {
       const service = serviceKey(params.namespace, params.name);
-      return backend.names.reach({ service, task }, target, { signal });
+      return names.reach({ service, task }, target, { signal });
     },
-    nameless: ({ params, signal }) => backend.names.nameless(params.namespace, { signal }),
-  };
+  },
+  nameless: {
+    permission: namespaceViewer,
+    handle: ({ params, signal }, { names }) => names.nameless(params.namespace, { signal }),
+  },
+};
+
+function filterNetwork(
+  view: RouteResponse<"serviceNetwork">,
+  scope: Scope,
+): RouteResponse<"serviceNetwork"> {
+  return { ...view, callers: ownKeys(view.callers, scope), callees: ownKeys(view.callees, scope) };
 }
 
 type Listed = { readonly directory: Directory; readonly service: NamedService };

@@ -5,8 +5,7 @@ import {
   type EventView,
   type WhyView,
 } from "../../../api/contract/index.ts";
-import type { Facts } from "../../../api/views/views-of-state.ts";
-import type { ServiceKey } from "../../../lib/index.ts";
+import type { ReadableCell, ServiceKey } from "../../../lib/index.ts";
 import { nearest } from "../../../lib/nearest.ts";
 import { timeText } from "../../../lib/time-text.ts";
 import type { Asker, ClusterState } from "../../../model/state/index.ts";
@@ -34,10 +33,10 @@ const maxShownEvents = 20;
 /** The history, as the API shows it. */
 export function eventsBackend({
   events,
-  facts,
+  state,
 }: {
   readonly events: Pick<ClusterEvents, "list" | "follow">;
-  readonly facts: () => Facts;
+  readonly state: ReadableCell<ClusterState>;
 }): EventsBackend {
   async function* follow(...wanted: Parameters<ClusterEvents["follow"]>) {
     for await (const found of events.follow(...wanted)) yield eventsView(found);
@@ -49,9 +48,7 @@ export function eventsBackend({
       const found = await events.list(query, wanted);
       if (found.events.length === 0) {
         const past = { ...query, reasons: [], types: [], sinceMs: 0, limit: maxSelectedEvents };
-        const unknown = query.objects.filter(
-          (name) => !isInState(facts().state, name, query.within),
-        );
+        const unknown = query.objects.filter((name) => !isInState(state.get(), name, query.within));
         const known = unknown.length === 0 ? [] : (await events.list(past, wanted)).events;
         checkObjects(unknown, known);
       }
@@ -74,7 +71,7 @@ export function eventsBackend({
         limit: maxSelectedEvents,
       };
       const found = await events.list(selection, wanted);
-      const remembered = rememberedPlacings(facts().state, selection).filter((event) =>
+      const remembered = rememberedPlacings(state.get(), selection).filter((event) =>
         isWithin(event.object, within),
       );
       // Who asks for `web.1` is not given what became of `web` with it.

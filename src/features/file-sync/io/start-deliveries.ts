@@ -1,4 +1,5 @@
 import type { Volume, VolumeStore } from "../../../agent/runtime/index.ts";
+import { bindHandlers } from "../../../api/server/handler.ts";
 import { abortOnDispose, type Controller, startController } from "../../../lib/index.ts";
 import type { Piece } from "../../../lib/piece.ts";
 import { mountsOf } from "../../../model/spec/index.ts";
@@ -8,7 +9,8 @@ import type { PrestartHook } from "../../../node/feature.ts";
 import { serviceObject } from "../../events/index.ts";
 import type { EventRecorder } from "../../events/io/event-recorder.ts";
 import type { Folder } from "../index.ts";
-import { deliveryHandlers } from "./checks.ts";
+import { serveChecks } from "./checks.ts";
+import { deliveryHandlers } from "./delivery-handlers.ts";
 import { Depot } from "./depot.ts";
 import { openDiskFolder } from "./disk-folder.ts";
 import { shareReceipts } from "./inheritance.ts";
@@ -49,7 +51,9 @@ export function startDeliveries(context: NodeContext, events: EventRecorder) {
     : async (request) => request;
   const beforeFilling: Depot["beforeFilling"] = async (volume, wanted) =>
     await depot?.beforeFilling(volume, wanted);
-  return { prestart, beforeFilling, handlers: deliveryHandlers({ depot, state, network, living }) };
+  const checkOn = serveChecks({ depot, network, living });
+  const handlers = bindHandlers(deliveryHandlers, { ...context, living, checkOn });
+  return { prestart, beforeFilling, handlers };
 }
 
 /** Of every revision that runs or can be brought back. */

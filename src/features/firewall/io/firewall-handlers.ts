@@ -1,40 +1,65 @@
-import type { FirewallHandlers } from "../../../api/contract/contract.ts";
 import type { FirewallView } from "../../../api/contract/index.ts";
+import { auditEntry } from "../../../api/server/audit.ts";
+import type { Handlers } from "../../../api/server/handler.ts";
 import type { Clock } from "../../../lib/index.ts";
 import { runTool } from "../../../lib/io/run-tool.ts";
 import { readExceptions } from "../exceptions.ts";
 import type { MachineFirewall } from "./machine-firewall.ts";
 import type { MachineNeeds } from "./machine-needs.ts";
 
-export function firewallHandlers(parts: {
+const firewallObject = { kind: "firewall", name: "own" };
+
+type Deps = {
   readonly firewall: MachineFirewall;
   readonly needs: MachineNeeds;
   readonly name: () => string;
   readonly warnings: () => readonly string[];
   readonly wake: () => void;
   readonly clock: Clock;
-}): FirewallHandlers {
-  const { firewall, needs, clock } = parts;
-  async function viewAfter(change?: () => Promise<void>): Promise<FirewallView> {
-    needs.forgetSsh();
-    await change?.();
-    parts.wake();
-    const { trial, confirmed } = firewall;
-    const { allowed = [], trusted = [] } = trial?.exceptions ?? confirmed ?? {};
-    return {
-      node: parts.name(),
-      state: trial ? "trial" : confirmed ? "on" : "off",
-      secondsLeft: trial ? Math.floor((trial.untilMs - clock.monotonic()) / 1_000) : null,
-      ports: [...(await needs.ports()), ...allowed],
-      trusted,
-      warnings: [...parts.warnings(), ...(await otherFirewalls())],
-    };
-  }
+};
+
+export const firewallHandlers: Handlers<"firewall", Deps> = {
+  getFirewall: {
+    permission: { role: "admin" },
+    handle: (_, deps) => viewAfter(deps),
+  },
+  tryFirewall: {
+    permission: { role: "admin" },
+    audit: ({ body }) =>
+      auditEntry(
+        "try",
+        firewallObject,
+        ...body.allow.map((each) => `allow ${each}`),
+        ...body.trust.map((each) => `trust ${each}`),
+      ),
+    handle: ({ body }, deps) => viewAfter(deps, () => deps.firewall.try(readExceptions(body))),
+  },
+  confirmFirewall: {
+    permission: { role: "admin" },
+    audit: () => auditEntry("confirm", firewallObject),
+    handle: (_, deps) => viewAfter(deps, () => deps.firewall.confirm()),
+  },
+  disableFirewall: {
+    permission: { role: "admin" },
+    audit: () => auditEntry("disable", firewallObject),
+    handle: (_, deps) => viewAfter(deps, () => deps.firewall.disable()),
+  },
+};
+
+async function viewAfter(deps: Deps, change?: () => Promise<void>): Promise<FirewallView> {
+  const { firewall, needs, clock } = deps;
+  needs.forgetSsh();
+  await change?.();
+  deps.wake();
+  const { trial, confirmed } = firewall;
+  const { allowed = [], trusted = [] } = trial?.exceptions ?? confirmed ?? {};
   return {
-    getFirewall: () => viewAfter(),
-    tryFirewall: ({ body }) => viewAfter(() => firewall.try(readExceptions(body))),
-    confirmFirewall: () => viewAfter(() => firewall.confirm()),
-    disableFirewall: () => viewAfter(() => firewall.disable()),
+    node: deps.name(),
+    state: trial ? "trial" : confirmed ? "on" : "off",
+    secondsLeft: trial ? Math.floor((trial.untilMs - clock.monotonic()) / 1_000) : null,
+    ports: [...(await needs.ports()), ...allowed],
+    trusted,
+    warnings: [...deps.warnings(), ...(await otherFirewalls())],
   };
 }
 

@@ -1,4 +1,4 @@
-import type { FirewallHandlers } from "../../../api/contract/contract.ts";
+import { bindHandlers, type Handlers } from "../../../api/server/handler.ts";
 import { filterChanges, selectChanges, startController } from "../../../lib/index.ts";
 import { type ClusterState, compareText, splitAddress } from "../../../model/state/index.ts";
 import type { NodeContext } from "../../../node/context.ts";
@@ -17,7 +17,7 @@ const strayWarning =
   "this machine still has the firewall rules of a former data directory, which open no port for new services. Enable the firewall anew, or remove them: skein firewall disable";
 
 type Firewall = {
-  readonly handlers: FirewallHandlers;
+  readonly handlers: Handlers<"firewall">;
   readonly warnings: () => readonly string[];
 };
 
@@ -83,7 +83,14 @@ export function startFirewall(context: NodeContext): Firewall {
   };
   return {
     warnings,
-    handlers: firewallHandlers({ firewall, needs, name, warnings, wake: wakeAll, clock }),
+    handlers: bindHandlers(firewallHandlers, {
+      firewall,
+      needs,
+      name,
+      warnings,
+      wake: wakeAll,
+      clock,
+    }),
   };
 }
 

@@ -1,9 +1,19 @@
-import type { SupplyHandlers } from "../../../api/contract/contract.ts";
 import { ApiError } from "../../../api/contract/index.ts";
-import type { RouteName } from "../../../api/contract/routes.ts";
+import type { RouteResponse } from "../../../api/contract/routes.ts";
+import { auditEntry } from "../../../api/server/audit.ts";
+import type { Handlers } from "../../../api/server/handler.ts";
+import {
+  anyDeployer,
+  anyRequest,
+  checkQueryNamespace,
+  unfiltered,
+} from "../../../api/server/rbac/checks.ts";
+import { ownKeys } from "../../../api/server/rbac/filters.ts";
+import type { Scope } from "../../../api/server/rbac/scope.ts";
 import { codeOf } from "../../../lib/index.ts";
 import { runsOn } from "../../../model/spec/images/platform.ts";
 import { isPinned, pinnedByContent, withoutPin } from "../../../model/spec/index.ts";
+import { imagesOf } from "../../../model/state/index.ts";
 import { imageUses } from "../image-uses.ts";
 import type { ImageParts, Wanted } from "./image-parts.ts";
 import type { Machine } from "./image-peers.ts";
@@ -15,22 +25,11 @@ const pushMs = 6 * 3_600_000;
 /** Before each new try at a machine whose line has broken. */
 const retriesMs = [1_000, 2_000, 4_000, 8_000, 16_000, 30_000];
 
-export function imageHandlers(parts: ImageParts): Pick<SupplyHandlers, RouteName<"images">> {
-  const { state, peers, own, registries } = parts;
-  const copiesOf = async (
-    kind: "list" | "unused" | "prune",
-    options: Wanted & { readonly withinMs: number },
-  ) => {
-    const { results, failures } = await peers.each(
-      peers.machines(),
-      (machine, wanted) => peers.ask(machine, { kind }, wanted),
-      options,
-    );
-    return { copies: results.flat(), failures };
-  };
-  return {
-    listImages: async ({ signal }) => {
-      const { copies, failures } = await copiesOf("list", { signal, withinMs: listMs });
+export const imageHandlers: Handlers<"images", ImageParts> = {
+  listImages: {
+    permission: { role: "viewer", authorize: anyRequest, filter: filterImages },
+    handle: async ({ signal }, { peers, state }) => {
+      const { copies, failures } = await copiesOf(peers, "list", { signal, withinMs: listMs });
       const uses = imageUses(state.get());
       const byImage = Map.groupBy(copies, ({ image }) => image);
       const images = [...new Set([...uses.keys(), ...byImage.keys()])].sort().map((image) => ({
@@ -41,20 +40,49 @@ export function imageHandlers(parts: ImageParts): Pick<SupplyHandlers, RouteName
       const away = peers.away().map((node) => ({ node, message: notListed }));
       return { images, failures: [...failures, ...away] };
     },
-    pruneImages: async ({ body, signal }) => {
-      await parts.catchUp({ signal });
-      const { copies, failures } = await copiesOf(body.dryRun ? "unused" : "prune", {
+  },
+  pruneImages: {
+    permission: { role: "admin" },
+    audit: ({ body }, { removed }) =>
+      !body.dryRun &&
+      auditEntry(
+        "prune",
+        { kind: "image", name: "*" },
+        ...removed.map((copy) => `${copy.image} on ${copy.node}`),
+      ),
+    handle: async ({ body, signal }, { catchUp, peers }) => {
+      await catchUp({ signal });
+      const { copies, failures } = await copiesOf(peers, body.dryRun ? "unused" : "prune", {
         signal,
         withinMs: pruneMs,
       });
       return { removed: copies, failures };
     },
-    imageTransfers: async ({ query, signal }) =>
-      await transfersOf(parts, query.namespace, { signal }),
-    isImageServed: async ({ query: { image, namespace }, signal }) => ({
+  },
+  imageTransfers: {
+    permission: {
+      role: "viewer",
+      authorize: checkQueryNamespace,
+      filter: (transfers, scope) =>
+        transfers.filter(
+          ({ image }) =>
+            scope.isWholeCluster ||
+            scope.ownSpecs.some(({ template }) => imagesOf(template).has(image)),
+        ),
+    },
+    handle: async ({ query, signal }, deps) => await transfersOf(deps, query.namespace, { signal }),
+  },
+  isImageServed: {
+    permission: { role: "deploy", authorize: checkQueryNamespace, filter: unfiltered },
+    handle: async ({ query: { image, namespace }, signal }, { registries }) => ({
       isServed: (await registries.pin(image, { namespace, isFresh: true, signal })) !== undefined,
     }),
-    offerImage: async ({ body: { image, platform, isBuilt }, signal }) => {
+  },
+  offerImage: {
+    // Images are addressed by digest and have no effect until a service refers to them.
+    permission: anyDeployer,
+    audit: "none",
+    handle: async ({ body: { image, platform, isBuilt }, signal }, { peers, own }) => {
       const notices = checkPlatform(peers.machines(), { image, platform });
       if (await own.keep(image, { isBuilt, signal })) return { isThere: true, notices };
       const [holder] = (await peers.holders(image, { signal })).holders;
@@ -63,13 +91,54 @@ export function imageHandlers(parts: ImageParts): Pick<SupplyHandlers, RouteName
         (await peers.ask(holder.machine, { kind: "keep", image }, { signal }));
       return { isThere, notices };
     },
-    loadImage: async ({ body: { image, parcel }, signal }) => {
+  },
+  loadImage: {
+    permission: anyDeployer,
+    audit: ({ body }, { missing }) =>
+      missing.length === 0 && auditEntry("load", { kind: "image", name: body.image }),
+    handle: async ({ body: { image, parcel }, signal }, { own }) => {
       const fitted = await own.fit(parcel, { signal });
       if (fitted.missing.length === 0) await own.load(image, fitted, { signal });
       return { missing: [...fitted.missing] };
     },
-    pushImage: async ({ body, signal }) => await push(parts, body, { signal }),
-  };
+  },
+  pushImage: {
+    // It moves a tag, and tags are shared by all namespaces.
+    permission: { role: "admin" },
+    audit: ({ body }, { nodes }) =>
+      auditEntry(
+        "push",
+        { kind: "image", name: body.image },
+        ...nodes.map(({ node }) => `to ${node}`),
+      ),
+    handle: async ({ body, signal }, deps) => await push(deps, body, { signal }),
+  },
+};
+
+async function copiesOf(
+  peers: ImageParts["peers"],
+  kind: "list" | "unused" | "prune",
+  options: Wanted & { readonly withinMs: number },
+) {
+  const { results, failures } = await peers.each(
+    peers.machines(),
+    (machine, wanted) => peers.ask(machine, { kind }, wanted),
+    options,
+  );
+  return { copies: results.flat(), failures };
+}
+
+function filterImages(
+  view: RouteResponse<"listImages">,
+  scope: Scope,
+): RouteResponse<"listImages"> {
+  const rows = view.images.map((row) => ({
+    ...row,
+    services: ownKeys(row.services, scope),
+    rollbacks: ownKeys(row.rollbacks, scope),
+  }));
+  const isUsed = (row: (typeof rows)[number]) => row.services.length + row.rollbacks.length > 0;
+  return { ...view, images: scope.isWholeCluster ? rows : rows.filter(isUsed) };
 }
 
 /** @throws ApiError where no machine could run it. */

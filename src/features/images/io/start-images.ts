@@ -1,3 +1,4 @@
+import { bindHandlers } from "../../../api/server/handler.ts";
 import { abortOnDispose, selectChanges, startController } from "../../../lib/index.ts";
 import { isPinned } from "../../../model/spec/index.ts";
 import type { NodeContext } from "../../../node/context.ts";
@@ -41,7 +42,7 @@ export function startImages(context: NodeContext, registries: Registries) {
   const ensure = async (image: string, wanted: Wanted) => {
     await (hasImages ? bringer.bring(image, wanted) : registries.pull(image, wanted));
   };
-  return { pin, prestart, ensure, handlers: imageHandlers(parts) };
+  return { pin, prestart, ensure, handlers: bindHandlers(imageHandlers, parts) };
 }
 
 function partsOf(context: NodeContext, registries: Registries): ImageParts {

@@ -1,9 +1,11 @@
 import { z } from "zod";
-import type { Handlers } from "../../../api/contract/index.ts";
+import type { Handlers } from "../../../api/server/handler.ts";
+import { bindHandlers } from "../../../api/server/handler.ts";
 import { deadline } from "../../../lib/async.ts";
 import { whenCell } from "../../../lib/index.ts";
 import type { NodeContext } from "../../../node/context.ts";
 import { serveUnary, unaryProtocol } from "../../../transport/index.ts";
+import { registryHandlers } from "../registry-handlers.ts";
 import type { Registries } from "./image-parts.ts";
 import { RegistryAccess, type RegistryAccessOptions } from "./registry-access.ts";
 
@@ -28,7 +30,7 @@ export const registryPinProtocol = unaryProtocol({
 export function startRegistries(
   { self, state, runtime, network, raft, trust, clock }: NodeContext,
   open: RegistryAccessOptions["open"],
-): Registries & { readonly handlers: Pick<Handlers, "checkLogin"> } {
+): Registries & { readonly handlers: Handlers<"registries"> } {
   const access = new RegistryAccess({ self, state, runtime, open });
   const pinOn = serveUnary({ network, clock }, registryPinProtocol, async (request, { signal }) => {
     const { image, namespace, index } = request;
@@ -60,12 +62,6 @@ export function startRegistries(
         return undefined;
       });
     },
-    handlers: {
-      checkLogin: async ({ body: { registry, login }, signal }) =>
-        (await runtime.checkLogin?.(registry, { login, signal })) ?? {
-          verdict: "unknown",
-          reason: "this machine has no container engine",
-        },
-    },
+    handlers: bindHandlers(registryHandlers, { runtime }),
   };
 }

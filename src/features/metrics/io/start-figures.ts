@@ -1,6 +1,7 @@
 import type { Agent } from "../../../agent/index.ts";
-import type { FigureHandlers } from "../../../api/contract/contract.ts";
+import { bindHandlers, type Handlers } from "../../../api/server/handler.ts";
 import { abortOnDispose, type TaskId } from "../../../lib/index.ts";
+import { lazy } from "../../../lib/lazy.ts";
 import {
   type Entry,
   TaskMeter,
@@ -14,6 +15,7 @@ import type { NodeContext } from "../../../node/context.ts";
 import { type MachineMeter, machineMeter } from "../../../node/report/machine-usage.ts";
 import { countedRoutesOf } from "../../../proxy/index.ts";
 import { serveUnary } from "../../../transport/index.ts";
+import { metricsHandlers } from "./metrics-handlers.ts";
 import { Recorder } from "./recorder.ts";
 import { TrafficLedger } from "./traffic-ledger.ts";
 import { usageProtocol } from "./usage-protocol.ts";
@@ -32,7 +34,7 @@ export type Measuring = {
   readonly taskMeter: TaskMeter;
   /** Whoever reads it at its own pace feeds the history too. */
   readonly machineMeter: MachineMeter;
-  readonly handlers: FigureHandlers;
+  readonly handlers: Handlers<"metrics">;
 };
 
 /** Records this machine's figures. What tells of them is loaded when somebody asks. */
@@ -65,17 +67,12 @@ export function startFigures(context: NodeContext, agent: Agent): Measuring {
     return answer(question, { recorder, monotonicMs: clock.monotonic() });
   });
 
-  async function load(): Promise<FigureHandlers> {
-    const { figureHandlers } = await import("./figure-handlers.ts");
+  const queries = lazy(async () => {
+    const { figureQueries } = await import("./figure-queries.ts");
     const { Gatherer } = await import("./gatherer.ts");
     const gatherer = new Gatherer({ ask, clock, signal });
-    return figureHandlers({ self, state, observations, gatherer });
-  }
-  let loading: Promise<FigureHandlers> | undefined;
-  const loaded = () => {
-    loading ??= load();
-    return loading;
-  };
+    return figureQueries({ self, state, observations, gatherer });
+  });
 
   const machine = machineMeter(context.paths.data);
   return {
@@ -94,9 +91,6 @@ export function startFigures(context: NodeContext, agent: Agent): Measuring {
         return usage;
       },
     },
-    handlers: {
-      listFigures: async (request) => await (await loaded()).listFigures(request),
-      figureHistory: async (request) => await (await loaded()).figureHistory(request),
-    },
+    handlers: bindHandlers(metricsHandlers, { queries }),
   };
 }

@@ -1,17 +1,15 @@
-import type { MetricsHandlers } from "../../../api/contract/contract.ts";
+import { bindHandlers, type Handlers } from "../../../api/server/handler.ts";
 import type { Metrics } from "../../../api/server/io/metrics-routes.ts";
-import type { Facts } from "../../../api/views/views-of-state.ts";
-import { compareText } from "../../../model/state/index.ts";
-import { anyNodeName } from "../../../transport/io/pki/credentials.ts";
+import type { NodeContext } from "../../../node/context.ts";
+import type { FactsSource } from "../../../node/facts.ts";
+import { prometheusHandlers } from "./prometheus-handlers.ts";
 import type { Measuring } from "./start-figures.ts";
 
 /** Nothing of Prometheus is loaded before its first scrape. */
-export function startMetrics(parts: {
-  readonly facts: () => Facts;
-  readonly figures: Measuring;
-  readonly caPem: string;
-}): Metrics & { readonly handlers: MetricsHandlers } {
-  const { facts, figures, caPem } = parts;
+export function startMetrics(
+  { credentials }: NodeContext,
+  { facts, figures }: FactsSource & { readonly figures: Measuring },
+): Metrics & { readonly handlers: Handlers<"prometheus"> } {
   return {
     scrape: async (wanted) => {
       const [{ scrapeOf }, { expose }, readings] = await Promise.all([
@@ -22,15 +20,6 @@ export function startMetrics(parts: {
       return await expose(scrapeOf(facts(), readings));
     },
     targets: async () => (await import("./scrape.ts")).targetsOf(facts()),
-    handlers: {
-      scraping: async () => {
-        const { state, log } = facts();
-        const rank = (node: (typeof log.voters)[number]) => Number(!log.voters.includes(node));
-        const addresses = [...state.nodes.values()]
-          .sort((a, b) => rank(a.id) - rank(b.id) || compareText(a.name, b.name))
-          .map(({ address }) => address);
-        return { caPem, serverName: anyNodeName, addresses };
-      },
-    },
+    handlers: bindHandlers(prometheusHandlers, { facts, caPem: credentials.caPem }),
   };
 }

@@ -1,10 +1,11 @@
 import { ApiError, type IntentView } from "../../../api/contract/index.ts";
-import { type NoteDeed, queuedChange } from "../../../api/server/server.ts";
+import type { NoteDeed } from "../../../api/server/audit.ts";
+import type { SubmitOrQueue } from "../../../api/server/commit.ts";
+import { bindHandlers, type Handlers } from "../../../api/server/handler.ts";
 import { timeText } from "../../../lib/time-text.ts";
 import { compareText, nodeName } from "../../../model/state/index.ts";
 import type { NodeContext } from "../../../node/context.ts";
 import type { EventRecorder } from "../../events/io/event-recorder.ts";
-import type { ApiBackend } from "../../services/handlers.ts";
 import {
   type Intent,
   type IntentCommand,
@@ -15,6 +16,7 @@ import {
   servicesOf,
 } from "../index.ts";
 import { IntentWatch, type ToldIntent } from "../intent-events.ts";
+import { type QueuedChanges, queuedChange, queueHandlers } from "../queue-handlers.ts";
 import { openIntentQueue } from "./intent-file.ts";
 
 /** Keeps the changes for which there is no quorum, and has them agreed when there is one. */
@@ -22,9 +24,13 @@ export function startIntents(
   context: NodeContext,
   events: EventRecorder,
   noteDeed: NoteDeed,
-): Pick<ApiBackend, "change" | "intents"> & {
+): {
+  readonly handlers: Handlers<"offlineQueue">;
+  readonly change: SubmitOrQueue;
+  readonly hasQueuedChanges: (namespace: string) => boolean;
+  readonly views: QueuedChanges["views"];
   readonly statusWarnings: () => readonly string[];
-  /** Of these, what `intents` does not show. */
+  /** Of these, what `views` does not show. */
   readonly losses: () => readonly string[];
 } {
   const { self, state, paths, raft, submit, logger, onFatal, resources } = context;
@@ -59,6 +65,7 @@ export function startIntents(
     state: intent.refusal === undefined ? "waiting" : "refused",
     message: messageOf(intent, queue.blockerOf(intent), raft.status.get().hasQuorum),
   });
+  const views = () => queue.intents.get().map(viewOf);
   const losses = () => (damaged === undefined ? [] : [damaged]);
   return {
     losses,
@@ -72,10 +79,11 @@ export function startIntents(
       noteDeed({ action: "queue", object: queuedChange(view.number), details }, options);
       throw new ApiError("queued", queuedText(view));
     },
-    intents: {
-      concerns: (namespace) =>
-        queue.intents.get().some(({ command }) => namespacesOf(command).has(namespace)),
-      views: () => queue.intents.get().map(viewOf),
+    hasQueuedChanges: (namespace) =>
+      queue.intents.get().some(({ command }) => namespacesOf(command).has(namespace)),
+    views,
+    handlers: bindHandlers(queueHandlers, {
+      views,
       cancel: async (number) => {
         const undo = watch.cancelling(number);
         const cancelled = desk.cancel(number).catch((error: unknown) => {
@@ -94,7 +102,7 @@ export function startIntents(
         const left = await desk.release(number, asking).catch(asApiError);
         return left === undefined ? undefined : viewOf(left);
       },
-    },
+    }),
   };
 }
 

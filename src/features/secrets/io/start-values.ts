@@ -2,6 +2,7 @@ import { join } from "node:path";
 import { buffer } from "node:stream/consumers";
 import { peerIdFromString } from "@libp2p/peer-id";
 import { containerLabels } from "../../../agent/runtime/index.ts";
+import { bindHandlers } from "../../../api/server/handler.ts";
 import { onChange } from "../../../lib/coalesce.ts";
 import { assert, messageOf } from "../../../lib/index.ts";
 import {
@@ -72,7 +73,13 @@ export function startValues(context: NodeContext) {
     return { ...request, template: withFiles(template, paths) };
   };
 
-  const handlers = valueHandlers({ state, submit, desk, content, now: () => clock.now() });
+  const handlers = bindHandlers(valueHandlers, {
+    state,
+    submit,
+    desk,
+    content,
+    now: () => clock.now(),
+  });
   return { open, prestart, handlers, desk };
 }
 

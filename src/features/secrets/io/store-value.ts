@@ -1,6 +1,8 @@
 import { hash } from "node:crypto";
-import { ApiError, type Change, type Handlers } from "../../../api/contract/index.ts";
+import { ApiError, type Change } from "../../../api/contract/index.ts";
 import { rejectionError } from "../../../api/contract/problem.ts";
+import type { RouteResponse } from "../../../api/contract/routes.ts";
+import type { RouteRequest } from "../../../api/server/handler.ts";
 import { changeOf, withRevision } from "../../../api/views/changes.ts";
 import type { ReadableCell } from "../../../lib/index.ts";
 import {
@@ -33,14 +35,14 @@ export type ValueParts = {
   readonly now: () => number;
 };
 
-type Request = Parameters<Handlers["putValue"]>[0];
+type Request = RouteRequest<"putValue">;
 type Draft = { readonly plain: Uint8Array; readonly isTemplate: boolean };
 
 /** Makes a version of these bytes unless there is one, and proposes nothing that changes nothing. */
 export async function storeValue(
   parts: ValueParts,
   request: Request,
-): ReturnType<Handlers["putValue"]> {
+): Promise<RouteResponse<"putValue">> {
   const { params: value, body: asked, author, from, signal } = request;
   const plain = checkedBytes(request);
   const isTemplate = asked.isTemplate ?? findVersion(parts.state.get(), value)?.isTemplate ?? false;

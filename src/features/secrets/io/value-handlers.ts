@@ -1,5 +1,12 @@
-import { ApiError, type Handlers, type ValueView } from "../../../api/contract/index.ts";
-import { rejectionError } from "../../../api/contract/problem.ts";
+import { ApiError, type ValueView } from "../../../api/contract/index.ts";
+import { auditEntry } from "../../../api/server/audit.ts";
+import { commit } from "../../../api/server/commit.ts";
+import type { Handlers } from "../../../api/server/handler.ts";
+import { anyRequest, unfiltered } from "../../../api/server/rbac/checks.ts";
+import { checkOwn, checkValue } from "../../../api/server/rbac/deployable.ts";
+import { ownKeys } from "../../../api/server/rbac/filters.ts";
+import type { Scope } from "../../../api/server/rbac/scope.ts";
+import { masked } from "../../../api/server/rbac/without-values.ts";
 import { timeText } from "../../../lib/time-text.ts";
 import {
   compareText,
@@ -13,37 +20,59 @@ import {
 } from "../../../model/state/index.ts";
 import { storeValue, type ValueParts } from "./store-value.ts";
 
-type Names = "listValues" | "getValue" | "putValue" | "removeValue" | "backupValue";
-
-export function valueHandlers(parts: ValueParts): Pick<Handlers, Names> {
-  const { state, submit, desk } = parts;
-  return {
-    listValues: async ({ query }) => {
+export const valueHandlers: Handlers<"secrets", ValueParts> = {
+  listValues: {
+    permission: { role: "viewer", authorize: anyRequest, filter: filterValues },
+    handle: async ({ query }, { state }) => {
       const users = valueUsers(state.get());
       return [...(state.get().values?.values() ?? [])]
         .filter(({ kind }) => kind === (query.kind ?? kind))
         .sort((a, b) => compareText(valueKey(a), valueKey(b)))
         .map((value) => valueView(value, users));
     },
-    getValue: async ({ params }) => {
+  },
+  getValue: {
+    permission: {
+      role: "viewer",
+      authorize: ({ params }, scope) => {
+        if (!scope.mayUse(params)) checkOwn(scope, params);
+      },
+      filter: filterValue,
+    },
+    handle: async ({ params }, { state }) => {
       const value = findValue(state.get(), params);
       if (value === undefined) throw new ApiError("not_found", missingValueText(params));
       return valueView(value, valueUsers(state.get()));
     },
-    putValue: async (request) => {
-      const known = findValue(state.get(), request.params);
-      const before = known && valueView(known, valueUsers(state.get()));
-      return { ...(await storeValue(parts, request)), ...(before && { before }) };
+  },
+  putValue: {
+    permission: {
+      role: "deploy",
+      authorize: ({ params }, scope) => checkValue(scope, params),
+      filter: unfiltered,
     },
-    removeValue: async ({ params, author, from, signal }) => {
-      const outcome = await submit(
-        { kind: "remove_value", value: params },
-        { author, from, signal },
-      );
-      if (outcome.kind === "rejected") throw rejectionError(outcome);
-      return { index: outcome.index };
+    audit: "raft-log",
+    handle: async (request, deps) => {
+      const known = findValue(deps.state.get(), request.params);
+      const before = known && valueView(known, valueUsers(deps.state.get()));
+      return { ...(await storeValue(deps, request)), ...(before && { before }) };
     },
-    backupValue: async ({ params, body: { version, publicKey } }) => {
+  },
+  removeValue: {
+    permission: {
+      role: "deploy",
+      authorize: ({ params }, scope) => checkValue(scope, params),
+      filter: unfiltered,
+    },
+    audit: "raft-log",
+    handle: async (request, { submit }) => ({
+      index: await commit(submit, { kind: "remove_value", value: request.params }, request),
+    }),
+  },
+  backupValue: {
+    permission: { role: "admin" },
+    audit: ({ params, body }) => auditEntry("export", params, `version ${body.version}`),
+    handle: async ({ params, body: { version, publicKey } }, { state, desk }) => {
       const body = findVersion(state.get(), { ...params, version })?.body;
       if (body?.kind !== "sealed") {
         throw new ApiError(
@@ -53,7 +82,25 @@ export function valueHandlers(parts: ValueParts): Pick<Handlers, Names> {
       }
       return desk.sealFor(Buffer.from(publicKey, "base64url"), params, body);
     },
+  },
+};
+
+function filterValue(view: ValueView, scope: Scope): ValueView {
+  return {
+    ...view,
+    labels: scope.seesValues ? view.labels : masked(view.labels),
+    usedBy: ownKeys(view.usedBy, scope),
+    // By its digest a guess at a config could be checked.
+    versions: view.versions.map(({ piece, ...version }) => ({
+      ...version,
+      usedBy: ownKeys(version.usedBy, scope),
+      ...(piece && scope.seesValues && { piece }),
+    })),
   };
+}
+
+function filterValues(views: readonly ValueView[], scope: Scope): ValueView[] {
+  return views.filter((view) => scope.mayUse(view)).map((view) => filterValue(view, scope));
 }
 
 function valueView(value: StoredValue, all: ReturnType<typeof valueUsers>): ValueView {

@@ -1,6 +1,13 @@
-import { questionSchema, standingSchema } from "../../../api/contract/cluster/upgrade.ts";
-import type { UpgradeHandlers } from "../../../api/contract/contract.ts";
 import {
+  type Question,
+  questionSchema,
+  standingSchema,
+} from "../../../api/contract/cluster/upgrade.ts";
+import type { Handlers } from "../../../api/server/handler.ts";
+import { bindHandlers } from "../../../api/server/handler.ts";
+import type { NodeId } from "../../../lib/index.ts";
+import {
+  type Abortable,
   abortOnDispose,
   Cell,
   messageOf,
@@ -20,6 +27,7 @@ import {
 import { nodeObject } from "../../events/index.ts";
 import type { EventRecorder } from "../../events/io/event-recorder.ts";
 import { UpgradeError } from "../index.ts";
+import { upgradeHandlers } from "../upgrade-handlers.ts";
 import { Desk } from "./desk.ts";
 import { failedTrial, rootOf } from "./launch-daemon.ts";
 import { proveWell, spreadMs, type Vitals } from "./prove-well.ts";
@@ -36,7 +44,7 @@ export const upgradeProtocol = unaryProtocol({
 const turnMs = 20_000;
 
 type Upgrades = {
-  readonly handlers: UpgradeHandlers;
+  readonly handlers: Handlers<"upgrade">;
   readonly news: ReadableCell<UpgradeNews>;
 };
 
@@ -81,18 +89,13 @@ export function startUpgrades(
     return desk.standing();
   });
 
-  const askUpgrade: UpgradeHandlers["askUpgrade"] = async ({ params, body, signal }) => {
-    const node = store.state
-      .get()
-      .nodes.values()
-      .find(({ name }) => name === params.node);
-    if (node === undefined) throw new UpgradeError("invalid", `There is no node "${params.node}".`);
+  const ask = async (node: NodeId, body: Question, { signal }: Abortable) => {
     // Since there are upgrades, reports name the proxy.
-    const report = context.observations.get().reports.get(node.id);
-    if (node.id !== network.self && report !== undefined && report.proxyPid === undefined) {
+    const report = context.observations.get().reports.get(node);
+    if (node !== network.self && report !== undefined && report.proxyPid === undefined) {
       throw new UpgradeError("not_found", "Its daemon is older than upgrades.");
     }
-    return await call(node.id, body, { signal }).catch(inWords);
+    return await call(node, body, { signal }).catch(inWords);
   };
 
   async function settleIn(): Promise<void> {
@@ -109,7 +112,7 @@ export function startUpgrades(
     trial?.say({ kind: "unwell", reason: messageOf(error) });
   };
   whenCell(context.hasStarted, Boolean, { signal }).then(settleIn).catch(onError);
-  return { handlers: { askUpgrade }, news };
+  return { handlers: bindHandlers(upgradeHandlers, { state: context.state, ask }), news };
 }
 
 function tellOfFailedTrial(

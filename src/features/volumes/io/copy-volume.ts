@@ -1,5 +1,5 @@
-import type { RouteRequest } from "../../../api/contract/contract.ts";
 import { ApiError, type VolumeStep, type VolumeView } from "../../../api/contract/index.ts";
+import type { RouteRequest } from "../../../api/server/handler.ts";
 import { runsPerNode } from "../../../model/spec/index.ts";
 import {
   type ClusterNode,

@@ -1,3 +1,4 @@
+import { bindHandlers } from "../../../api/server/handler.ts";
 import { Cell, filterChanges, startController } from "../../../lib/index.ts";
 import {
   maxSoughtVolumes,
@@ -120,7 +121,7 @@ export function runVolumes(given: Omit<VolumeParts, "signal">) {
     sought,
     warnings: () => exports.warnings(),
     prestart: prepareMounts(desk, own),
-    handlers: volumeHandlers(desk),
+    handlers: bindHandlers(volumeHandlers, desk),
     [Symbol.asyncDispose]: () => running.disposeAsync(),
   };
 }

@@ -1,5 +1,12 @@
-import type { RouteRequest } from "../../../api/contract/contract.ts";
-import { ApiError, type Handlers, type VolumeStep } from "../../../api/contract/index.ts";
+import { ApiError, type VolumeStep } from "../../../api/contract/index.ts";
+import type { RouteResponse } from "../../../api/contract/routes.ts";
+import { auditEntry } from "../../../api/server/audit.ts";
+import type { Handlers, RouteRequest } from "../../../api/server/handler.ts";
+import { anyRequest, unfiltered } from "../../../api/server/rbac/checks.ts";
+import { checkOwn } from "../../../api/server/rbac/deployable.ts";
+import { ownKeys } from "../../../api/server/rbac/filters.ts";
+import type { Scope } from "../../../api/server/rbac/scope.ts";
+import { masked } from "../../../api/server/rbac/without-values.ts";
 import { messageOf } from "../../../lib/index.ts";
 import { portions } from "../../../lib/portions.ts";
 import { usesOfVolume } from "../../../model/state/index.ts";
@@ -19,25 +26,93 @@ import { activeTasks, nodesSharing } from "./volume-locks.ts";
 
 const lineBytes = 256 * 1024;
 
-export function volumeHandlers(
-  desk: VolumeDesk,
-): Pick<Handlers, "listVolumes" | `${"get" | "remove" | "copy" | "export" | "import"}Volume`> {
-  return {
-    listVolumes: (request) => gatherVolumes(desk, {}, request),
-    getVolume: async ({ params, signal }) => {
+export const volumeHandlers: Handlers<"volumes", VolumeDesk> = {
+  listVolumes: {
+    permission: { role: "viewer", authorize: anyRequest, filter: filterVolumes },
+    handle: (request, desk) => gatherVolumes(desk, {}, request),
+  },
+  getVolume: {
+    permission: {
+      role: "viewer",
+      authorize: (request, scope) => {
+        if (!scope.mayUse({ kind: "volume", name: request.params.volume }))
+          checkOwnVolume(request, scope);
+      },
+      filter: filterVolumes,
+    },
+    handle: async ({ params, signal }, desk) => {
       const found = await gatherVolumes(desk, { name: params.volume, withSize: true }, { signal });
       if (found.volumes.length === 0) throw noVolume(params.volume);
       return found;
     },
-    removeVolume: async ({ params, query, signal }) => {
+  },
+  removeVolume: {
+    permission: { role: "deploy", authorize: checkOwnVolume, filter: unfiltered },
+    audit: ({ params, query }) =>
+      auditEntry("rm", { kind: "volume", name: params.volume }, `on ${query.node}`),
+    handle: async ({ params, query, signal }, desk) => {
       const { id } = findNode(desk, query.node);
       await Array.fromAsync(desk.peers.remove(id, { name: params.volume }, { signal }));
       return {};
     },
-    copyVolume: (request) => explained(copyVolume(desk, request)),
-    exportVolume: (request) => explained(exportVolume(desk, request)),
-    importVolume: (request) => explained(importVolume(desk, request)),
-  };
+  },
+  copyVolume: {
+    permission: { role: "deploy", authorize: checkOwnVolume, filter: filterVolumeStep },
+    audit: ({ params, body }, { node }) =>
+      auditEntry(
+        "copy",
+        { kind: "volume", name: params.volume },
+        `from ${node} to ${body.to}`,
+        !!body.replace && "replace",
+      ),
+    handle: (request, desk) => explained(copyVolume(desk, request)),
+  },
+  exportVolume: {
+    permission: { role: "deploy", authorize: checkOwnVolume, filter: filterVolumeStep },
+    audit: ({ params }, { node }) =>
+      auditEntry("export", { kind: "volume", name: params.volume }, `on ${node}`),
+    handle: (request, desk) => explained(exportVolume(desk, request)),
+  },
+  importVolume: {
+    permission: { role: "deploy", authorize: checkOwnVolume, filter: filterVolumeStep },
+    audit: ({ params, body }, { node }) =>
+      auditEntry(
+        "import",
+        { kind: "volume", name: params.volume },
+        `on ${node}`,
+        !!body.replace && "replace",
+      ),
+    handle: (request, desk) => explained(importVolume(desk, request)),
+  },
+};
+
+function checkOwnVolume(
+  { params }: { readonly params: { readonly volume: string } },
+  scope: Scope,
+) {
+  checkOwn(scope, { kind: "volume", name: params.volume });
+}
+
+function filterVolumes(
+  view: RouteResponse<"listVolumes">,
+  scope: Scope,
+): RouteResponse<"listVolumes"> {
+  const rows = view.volumes
+    .filter(({ name }) => scope.mayUse({ kind: "volume", name }))
+    .map((row) => ({
+      ...row,
+      services: ownKeys(row.services, scope),
+      ...(!scope.isWholeCluster && { containers: [] }),
+      ...(!scope.seesValues && { options: masked(row.options), labels: masked(row.labels) }),
+    }));
+  return { ...view, volumes: rows };
+}
+
+function filterVolumeStep(
+  view: RouteResponse<"copyVolume">,
+  scope: Scope,
+): RouteResponse<"copyVolume"> {
+  return { ...view, ...(view.services && { services: ownKeys(view.services, scope) }) };
 }
 
 async function* explained(steps: AsyncIterable<VolumeStep>): AsyncGenerator<VolumeStep> {

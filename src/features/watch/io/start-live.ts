@@ -1,18 +1,19 @@
-import type { WatchHandlers } from "../../../api/contract/contract.ts";
+import { bindHandlers, type RouteRequest } from "../../../api/server/handler.ts";
 import { abortOnDispose } from "../../../lib/index.ts";
+import { lazy } from "../../../lib/lazy.ts";
 import type { NodeContext } from "../../../node/context.ts";
-import type { ApiBackend } from "../../services/handlers.ts";
-import type { Live } from "../index.ts";
+import type { LiveOptions } from "../live.ts";
+import { watchHandlers } from "../watch-handlers.ts";
 
 /** Answers what needs a person, and the watch. Their code is loaded when somebody first asks. */
 export function startLive(
   { state, observations, raft, clock, random, logger, resources }: NodeContext,
   parts: {
-    readonly backend: () => ApiBackend;
+    readonly backend: LiveOptions["backend"];
     /** What a person has to look at on this machine. */
     readonly warnings: () => readonly string[];
   },
-): { readonly handlers: WatchHandlers; readonly attention: ApiBackend["attention"] } {
+) {
   const log = raft.status;
   const startedAtMs = clock.now();
   let leaderlessSinceMs: number | undefined;
@@ -23,11 +24,10 @@ export function startLive(
   resources.defer(log.subscribe(noteLeader));
   const signal = abortOnDispose(resources);
 
-  let loading: Promise<Live> | undefined;
-  const load = async () => {
+  const live = lazy(async () => {
     const { Live } = await import("../index.ts");
     return new Live({
-      backend: parts.backend(),
+      backend: parts.backend,
       cells: [state, observations, log],
       own: () => ({ warnings: parts.warnings(), startedAtMs, leaderlessSinceMs }),
       clock,
@@ -35,18 +35,10 @@ export function startLive(
       logger: logger.child({ part: "live" }),
       signal,
     });
-  };
-  const live = () => {
-    loading ??= load();
-    return loading;
-  };
+  });
   return {
-    attention: async (asking) => (await live()).listAttention({ ...asking, query: {} }),
-    handlers: {
-      listAttention: async (request) => (await live()).listAttention(request),
-      async *watch(request) {
-        yield* (await live()).watch(request);
-      },
-    },
+    attention: async (asking: Pick<RouteRequest<"status">, "within" | "signal">) =>
+      (await live()).listAttention({ ...asking, query: {} }),
+    handlers: bindHandlers(watchHandlers, { live }),
   };
 }

@@ -1,7 +1,6 @@
 import { render, type VNode } from "preact";
 import { ApiClient } from "../../../api/client/client.ts";
 import { endpoints } from "../../../api/contract/io/route-index.ts";
-import { history } from "../../../cli/commands/observe/planning.ts";
 import { Cell, codeOf, messageOf, whenCell } from "../../../lib/index.ts";
 import { Live } from "../../model/index.ts";
 import { addressOf, placeOf } from "../address.ts";

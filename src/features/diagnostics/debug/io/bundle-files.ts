@@ -1,6 +1,7 @@
-import type { DebugHandlers, RouteRequest } from "../../../../api/contract/contract.ts";
-import type { BundleFile, Handlers } from "../../../../api/contract/index.ts";
+import type { BundleFile } from "../../../../api/contract/index.ts";
+import type { RouteName } from "../../../../api/contract/routes.ts";
 import { forStrangers, masked, specWithoutValues } from "../../../../api/server/for-strangers.ts";
+import type { Handlers, RouteRequest } from "../../../../api/server/handler.ts";
 import { messageOf, type ReadableCell } from "../../../../lib/index.ts";
 import type { ClusterNode, ClusterState } from "../../../../model/state/index.ts";
 import type { MachineDesk } from "./machine-desk.ts";
@@ -9,8 +10,11 @@ const maxEvents = 5_000;
 /** The logs of so many machines are in memory at a time. */
 const machinesAtOnce = 8;
 
+/** The handlers whose responses make up a bundle. */
+export type BundleSources = Omit<Handlers, RouteName<"debug" | "openapi">>;
+
 type Parts = {
-  readonly handlers: Omit<Handlers, keyof DebugHandlers>;
+  readonly handlers: BundleSources;
   readonly desk: MachineDesk;
   readonly state: ReadableCell<ClusterState>;
 };
@@ -37,25 +41,25 @@ export async function* bundleFiles(
 }
 
 function viewsOf(
-  handlers: Parts["handlers"],
+  handlers: BundleSources,
   asked: RouteRequest<"debugBundle">,
 ): Readonly<Record<string, () => Promise<unknown>>> {
   const request = { ...asked, params: {}, query: {} };
   const allEvents = { object: "", reason: "", limit: maxEvents };
   return {
-    status: () => handlers.status(request),
-    attention: () => handlers.listAttention(request),
-    nodes: () => handlers.listNodes(request),
+    status: () => handlers.status.handle(request),
+    attention: () => handlers.listAttention.handle(request),
+    nodes: () => handlers.listNodes.handle(request),
     services: async () =>
-      (await handlers.listServices(request)).map((view) => ({
+      (await handlers.listServices.handle(request)).map((view) => ({
         ...view,
         spec: specWithoutValues(view.spec),
       })),
-    tasks: () => handlers.listTasks(request),
-    queue: () => handlers.listIntents(request),
-    certificates: () => handlers.listCertificates(request),
+    tasks: () => handlers.listTasks.handle(request),
+    queue: () => handlers.listIntents.handle(request),
+    certificates: () => handlers.listCertificates.handle(request),
     volumes: async () => {
-      const view = await handlers.listVolumes(request);
+      const view = await handlers.listVolumes.handle(request);
       const volumes = view.volumes.map((each) => ({
         ...each,
         options: masked(each.options),
@@ -63,8 +67,8 @@ function viewsOf(
       }));
       return { ...view, volumes };
     },
-    events: () => handlers.listEvents({ ...request, query: allEvents }),
-    doctor: () => handlers.doctor(request),
+    events: () => handlers.listEvents.handle({ ...request, query: allEvents }),
+    doctor: () => handlers.doctor.handle(request),
   };
 }
 

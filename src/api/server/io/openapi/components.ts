@@ -1,5 +1,5 @@
 import { z } from "zod";
-import { assert } from "../../../lib/index.ts";
+import { assert } from "../../../../lib/index.ts";
 
 export type Schema = z.core.JSONSchema.JSONSchema;
 

@@ -1,21 +1,23 @@
 import type { z } from "zod";
-import { failureSchema, pendingReasonSchema } from "../../../model/reasons/schemas.ts";
-import { serviceSpecSchema, taskTemplateSchema } from "../../../model/spec/service-spec.ts";
-import { statusViewSchema } from "../../contract/cluster/cluster.ts";
-import { nodeDetailSchema, nodeViewSchema } from "../../contract/cluster/nodes.ts";
-import { appliedSchema, decidedSchema } from "../../contract/common/changes.ts";
-import { endpoints, loadContract, routeNames } from "../../contract/io/route-index.ts";
-import { certificateViewSchema } from "../../contract/network/certificates.ts";
-import { attentionSchema } from "../../contract/observability/alerts.ts";
-import { eventViewSchema } from "../../contract/observability/events.ts";
-import { logEntrySchema } from "../../contract/observability/logs.ts";
-import { watchDocumentSchema } from "../../contract/observability/watch.ts";
-import { problemStatus } from "../../contract/problem.ts";
-import type { RouteName } from "../../contract/routes.ts";
-import { namespaceViewSchema } from "../../contract/workloads/namespaces.ts";
-import { serviceViewSchema } from "../../contract/workloads/services.ts";
-import { taskViewSchema } from "../../contract/workloads/tasks.ts";
-import { type DoorName, doors, permissions } from "../rbac/permissions.ts";
+import { failureSchema, pendingReasonSchema } from "../../../../model/reasons/schemas.ts";
+import { serviceSpecSchema, taskTemplateSchema } from "../../../../model/spec/service-spec.ts";
+import { statusViewSchema } from "../../../contract/cluster/cluster.ts";
+import { nodeDetailSchema, nodeViewSchema } from "../../../contract/cluster/nodes.ts";
+import { appliedSchema, decidedSchema } from "../../../contract/common/changes.ts";
+import { endpoints, loadContract, routeNames } from "../../../contract/io/route-index.ts";
+import { certificateViewSchema } from "../../../contract/network/certificates.ts";
+import { attentionSchema } from "../../../contract/observability/alerts.ts";
+import { eventViewSchema } from "../../../contract/observability/events.ts";
+import { logEntrySchema } from "../../../contract/observability/logs.ts";
+import { watchDocumentSchema } from "../../../contract/observability/watch.ts";
+import { problemStatus } from "../../../contract/problem.ts";
+import type { ResourceName, RouteName } from "../../../contract/routes.ts";
+import { namespaceViewSchema } from "../../../contract/workloads/namespaces.ts";
+import { serviceViewSchema } from "../../../contract/workloads/services.ts";
+import { taskViewSchema } from "../../../contract/workloads/tasks.ts";
+import type { Handlers } from "../../handler.ts";
+import type { RawEndpointName } from "../../rbac/checks.ts";
+import { rawEndpoints } from "../../rbac/checks.ts";
 import { Components, jsonSchemaOf, pascalCase, refTo, type Schema } from "./components.ts";
 import { doorOperations } from "./doors.ts";
 
@@ -97,7 +99,7 @@ async function shapeOf(name: RouteName): Promise<RouteShape> {
 }
 
 /** The API in OpenAPI 3.1, made of the schemas that daemon and client go by. */
-export async function openApiDocument(version: string) {
+export async function openApiDocument(version: string, handlers: Handlers<ResourceName, never>) {
   const { shapes, schemas } = await describeRoutes();
   const paths: Record<string, Record<string, object>> = {};
   const add = (method: string, path: string, { responses, ...operation }: Operation) => {
@@ -110,10 +112,18 @@ export async function openApiDocument(version: string) {
   };
   for (const shape of shapes) {
     const { method, path } = endpoints[shape.name];
-    add(method, path.replace(/:(\w+)/g, "{$1}"), operationOf(shape));
+    add(
+      method,
+      path.replace(/:(\w+)/g, "{$1}"),
+      operationOf(shape, handlers[shape.name].permission.role),
+    );
   }
   for (const [name, { method, path, operation }] of Object.entries(doorOperations)) {
-    add(method, path, { operationId: name, "x-role": doors[name as DoorName].role, ...operation });
+    add(method, path, {
+      operationId: name,
+      "x-role": rawEndpoints[name as RawEndpointName].role,
+      ...operation,
+    });
   }
   const problem = (description: string) => ({
     description,
@@ -143,15 +153,10 @@ export async function openApiDocument(version: string) {
 
 type Operation = { readonly responses?: object; readonly [key: string]: unknown };
 
-function operationOf({
-  name,
-  summary,
-  params,
-  query,
-  body,
-  answer,
-  isStream,
-}: RouteShape): Operation {
+function operationOf(
+  { name, summary, params, query, body, answer, isStream }: RouteShape,
+  role: string,
+): Operation {
   const parameters = [...parametersOf(params, "path"), ...parametersOf(query, "query")];
   const answered = isStream
     ? {
@@ -163,7 +168,7 @@ function operationOf({
   return {
     operationId: name,
     summary,
-    "x-role": permissions[name].role,
+    "x-role": role,
     ...(parameters.length > 0 && { parameters }),
     ...(body && {
       requestBody: { required: true, content: { "application/json": { schema: body } } },

@@ -1,5 +1,5 @@
-import { consolePath, consoleProtocol, piecesPath } from "../../contract/http.ts";
-import type { DoorName } from "../rbac/permissions.ts";
+import { consolePath, consoleProtocol, piecesPath } from "../../../contract/http.ts";
+import type { RawEndpointName } from "../../rbac/checks.ts";
 
 type Door = { readonly method: string; readonly path: string; readonly operation: object };
 
@@ -18,7 +18,7 @@ const piece = {
 };
 
 /** The ways in that carry no JSON, and so have no schemas to be described by. */
-export const doorOperations: Readonly<Record<DoorName, Door>> = {
+export const doorOperations: Readonly<Record<RawEndpointName, Door>> = {
   console: {
     method: "POST",
     path: consolePath,

@@ -1,5 +1,6 @@
-import type { FigureHandlers } from "../../../api/contract/contract.ts";
 import { ApiError } from "../../../api/contract/index.ts";
+import type { RouteResponse } from "../../../api/contract/routes.ts";
+import type { RouteRequest } from "../../../api/server/handler.ts";
 import {
   type NodeId,
   type ReadableCell,
@@ -22,12 +23,13 @@ import { splitObject } from "./shares.ts";
 
 const byName = new Intl.Collator("en", { numeric: true });
 
-export function figureHandlers(parts: {
+/** Gathers metrics from all nodes. Loaded on the first request. */
+export function figureQueries(parts: {
   readonly self: NodeId;
   readonly state: ReadableCell<ClusterState>;
   readonly observations: ReadableCell<Observations>;
   readonly gatherer: Gatherer;
-}): FigureHandlers {
+}) {
   const { self, gatherer } = parts;
 
   /** Nobody waits for a machine that is known to be away. */
@@ -39,7 +41,10 @@ export function figureHandlers(parts: {
     nodes.map((node) => nodeName(parts.state.get(), node)).sort(compareText);
 
   return {
-    listFigures: async ({ query, signal }) => {
+    listFigures: async ({
+      query,
+      signal,
+    }: RouteRequest<"listFigures">): Promise<RouteResponse<"listFigures">> => {
       const nodes = nodesMeant(parts.state.get(), query.node);
       const { atMs, shares } = await gatherer.present(worthAsking(nodes), { signal });
       const isWanted = (key: ServiceKey) => {
@@ -58,7 +63,10 @@ export function figureHandlers(parts: {
       };
     },
 
-    figureHistory: async ({ query, signal }) => {
+    figureHistory: async ({
+      query,
+      signal,
+    }: RouteRequest<"figureHistory">): Promise<RouteResponse<"figureHistory">> => {
       const state = parts.state.get();
       const { kind, name } = splitObject(query.object);
       const nodes = nodesMeant(state, kind === "node" ? name : undefined);

@@ -1,0 +1,26 @@
+import type { Deed } from "../../model/state/index.ts";
+import { type AnyHandler, type Asking, mapResponses } from "./handler.ts";
+
+export type NoteDeed = (deed: Deed, asking: Omit<Asking, "signal">) => void;
+
+export const auditedCluster = { kind: "cluster", name: "cluster" } as const;
+
+/** Builds an audit entry, omitting details that are false. */
+export function auditEntry(
+  action: string,
+  object: Deed["object"],
+  ...details: (string | false)[]
+): Deed {
+  return { action, object, details: details.filter((line) => line !== false) };
+}
+
+/** Wraps a handler so that it records the entry that its `audit` function returns. */
+export function withAuditLog(handler: AnyHandler, record: NoteDeed): AnyHandler {
+  const { audit } = handler;
+  if (typeof audit !== "function") return handler;
+  return mapResponses(handler, (response, request, index) => {
+    const entry = index === 0 && audit(request, response);
+    if (entry !== false) record(entry, request);
+    return response;
+  });
+}

@@ -1,0 +1,133 @@
+import type { Deed, Grant } from "../../model/state/index.ts";
+import type { AuditRecord } from "../contract/observability/audit.ts";
+import type {
+  Contracts,
+  ResourceName,
+  RouteInput,
+  RouteName,
+  RouteResponse,
+  StreamRouteName,
+} from "../contract/routes.ts";
+import type { Scope } from "./rbac/scope.ts";
+
+/** What a handler of one route gets, checked. */
+export type RouteRequest<Name extends RouteName> = RouteInput<Name> & {
+  /** Who asks, as far as the server can tell: a token's id, or that it came over the local socket. */
+  readonly author: string;
+  /** The client's IP address, where it came over the network and the proxy has told it. */
+  readonly from?: string | undefined;
+  /** The namespaces to which the token is kept, for what selects before it answers; absent: all. */
+  readonly within?: readonly string[];
+  /** With `within`: secrets and volumes belong to a namespace without lying in one. */
+  readonly mayRead?: (record: AuditRecord) => boolean;
+  /** Aborted when the client goes away. */
+  readonly signal: AbortSignal;
+};
+
+/** Who asks, as a request has it, and for how long. */
+export type Asking = Pick<RouteRequest<"status">, "author" | "from" | "signal">;
+
+/**
+ * The lowest role that may use a route. A route that is open to more than admins must state how it
+ * confines a token to its namespaces. Admins bypass both functions.
+ */
+type Permission<Name extends RouteName, Deps> =
+  | { readonly role: "admin" }
+  | {
+      readonly role: "viewer" | "deploy";
+      /** Throws a `Refusal` if the request refers to anything outside the token's scope. */
+      readonly authorize: (request: RouteRequest<Name>, scope: Scope, deps: Deps) => void;
+      /** Removes what the token may not see. The guard redacts messages afterwards. */
+      readonly filter: (response: RouteResponse<Name>, scope: Scope) => RouteResponse<Name>;
+    };
+
+/**
+ * How a successful request reaches the audit log.
+ * - `"raft-log"`: the handler commits a command, which is audited when it is applied.
+ * - `"none"`: the request changes nothing and discloses no secret.
+ * - A function returns the entry to record, or false. For a stream it gets the first document.
+ */
+type Audit<Name extends RouteName> =
+  | "raft-log"
+  | "none"
+  | ((request: RouteRequest<Name>, response: RouteResponse<Name>) => Deed | false);
+
+type Handler<Name extends RouteName, Deps> = {
+  readonly permission: Permission<Name, Deps>;
+  readonly handle: (
+    request: RouteRequest<Name>,
+    deps: Deps,
+  ) => Name extends StreamRouteName
+    ? AsyncIterable<RouteResponse<Name>>
+    : Promise<RouteResponse<Name>>;
+  /** Adapts the response for clients of version 0.1, which reject unknown spec fields and roles. */
+  readonly forLegacyClient?: (response: RouteResponse<Name>) => RouteResponse<Name>;
+} & (Contracts[Name] extends { readonly method: "GET" }
+  ? { readonly audit?: Audit<Name> }
+  : { readonly audit: Audit<Name> });
+
+/**
+ * One handler for every route of a resource. A feature declares them as a constant, so that the
+ * permissions can be read without a running node, and supplies `Deps` with {@link bindHandlers}.
+ */
+export type Handlers<Resource extends ResourceName = ResourceName, Deps = void> = {
+  readonly [Name in RouteName<Resource>]: Handler<Name, Deps>;
+};
+
+type HandlerResult = Promise<unknown> | AsyncIterable<unknown>;
+
+/** A handler without its route's types, for code that treats all routes alike. */
+export type AnyHandler = {
+  readonly permission: {
+    readonly role: Grant["role"];
+    readonly authorize?: (request: Asking, scope: Scope, deps?: unknown) => void;
+    readonly filter?: (response: unknown, scope: Scope) => unknown;
+  };
+  readonly audit?: string | ((request: Asking, response: unknown) => Deed | false);
+  readonly handle: (request: Asking, deps?: unknown) => HandlerResult;
+  readonly forLegacyClient?: (response: unknown) => unknown;
+};
+
+export function handlerEntries(handlers: object): readonly (readonly [RouteName, AnyHandler])[] {
+  return Object.entries(handlers) as [RouteName, AnyHandler][];
+}
+
+/** Supplies the dependencies of a resource's handlers. */
+export function bindHandlers<Resource extends ResourceName, Deps>(
+  handlers: Handlers<Resource, Deps>,
+  deps: NoInfer<Deps>,
+): Handlers<Resource> {
+  const bind = ({ permission, handle, ...rest }: AnyHandler): AnyHandler => ({
+    ...rest,
+    permission: {
+      ...permission,
+      authorize: (request, scope) => permission.authorize?.(request, scope, deps),
+    },
+    handle: (request) => handle(request, deps),
+  });
+  const entries = handlerEntries(handlers).map(([name, handler]) => [name, bind(handler)]);
+  return Object.fromEntries(entries);
+}
+
+/** Wraps a handler so that its response, or each document of its stream, passes through `map`. */
+export function mapResponses(
+  handler: AnyHandler,
+  map: (response: unknown, request: Asking, index: number) => unknown,
+): AnyHandler {
+  async function* mapStream(documents: AsyncIterable<unknown>, request: Asking) {
+    let index = 0;
+    for await (const document of documents) {
+      yield map(document, request, index);
+      index += 1;
+    }
+  }
+  return {
+    ...handler,
+    handle: (request) => {
+      const result = handler.handle(request);
+      return Symbol.asyncIterator in result
+        ? mapStream(result, request)
+        : result.then((response) => map(response, request, 0));
+    },
+  };
+}

@@ -1,0 +1,60 @@
+/** Building blocks for the `permission` of a route. */
+
+import type { Grant } from "../../../model/state/index.ts";
+import { Refusal, type Scope } from "./scope.ts";
+
+/** For a request that refers to nothing in a namespace. */
+export const anyRequest = (): void => undefined;
+
+/** For a response that has no secret values and nothing of other namespaces. */
+export const unfiltered = <Response>(response: Response): Response => response;
+
+export function checkPathNamespace(
+  { params }: { readonly params: { readonly namespace: string } },
+  scope: Scope,
+) {
+  scope.need(params.namespace);
+}
+
+type Selecting = { readonly query: { readonly namespace?: string | undefined } };
+
+export function checkQueryNamespace({ query }: Selecting, scope: Scope) {
+  scope.need(query.namespace);
+}
+
+export function checkClusterWide(_: unknown, scope: Scope) {
+  if (!scope.isWholeCluster) throw scope.refusal("and this is about the whole cluster");
+}
+
+export function checkValueAccess(scope: Scope, isAsked: boolean) {
+  if (isAsked && !scope.seesValues) {
+    throw new Refusal("A viewer sees no values. That takes a token of the role deploy or admin.");
+  }
+}
+
+export const namespaceViewer = {
+  role: "viewer",
+  authorize: checkPathNamespace,
+  filter: unfiltered,
+} as const;
+export const namespaceDeployer = {
+  role: "deploy",
+  authorize: checkPathNamespace,
+  filter: unfiltered,
+} as const;
+export const anyDeployer = { role: "deploy", authorize: anyRequest, filter: unfiltered } as const;
+
+/** The part of a permission that is checked before the request body is read. */
+export type EndpointAccess = { readonly role: Grant["role"]; readonly isClusterWide?: true };
+
+/** Access to the endpoints that carry no JSON and so have no contract. */
+export const rawEndpoints = {
+  /** `checkEntry` also checks the task. */
+  console: { role: "deploy" },
+  putPiece: { role: "deploy" },
+  /** Knowing a digest must not be enough to read a blob. */
+  getPiece: { role: "admin" },
+  metrics: { role: "viewer", isClusterWide: true },
+} as const satisfies Readonly<Record<string, EndpointAccess>>;
+
+export type RawEndpointName = keyof typeof rawEndpoints;

@@ -1,0 +1,39 @@
+import { valueKinds } from "../../../model/spec/storage/value-spec.ts";
+import type { AuditRecord } from "../../contract/observability/audit.ts";
+import type { Scope } from "./scope.ts";
+
+/** Building blocks for the `filter` of a route's permission. */
+
+/** What is left of each answer for a token that is not an admin's. */
+
+export function filterByNamespace<Row extends { readonly namespace: string }>(
+  rows: readonly Row[],
+  scope: Scope,
+): Row[] {
+  return rows.filter(({ namespace }) => scope.has(namespace));
+}
+
+export function ownKeys(keys: readonly string[], scope: Scope): string[] {
+  return keys.filter((key) => scope.hasKey(key));
+}
+
+export function ofOwnServices<Row extends { readonly service: string }>(
+  rows: readonly Row[],
+  scope: Scope,
+): Row[] {
+  return rows.filter(({ service }) => scope.hasKey(service));
+}
+
+export function isOwnHost(host: string, scope: Scope): boolean {
+  return (
+    scope.isWholeCluster ||
+    scope.ownSpecs.some(({ ingress }) => ingress.some((rule) => rule.host === host))
+  );
+}
+
+export function isOwnRecord({ namespace, object }: AuditRecord, scope: Scope): boolean {
+  if (namespace !== null || scope.isWholeCluster) return scope.has(namespace ?? "");
+  const [, named, name = ""] = /^(\w+)\/(.*)/.exec(object) ?? [];
+  const kind = ([...valueKinds, "volume"] as const).find((each) => each === named);
+  return kind !== undefined && scope.owns({ kind, name });
+}

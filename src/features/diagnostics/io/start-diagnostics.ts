@@ -1,0 +1,39 @@
+import { bindHandlers } from "../../../api/server/handler.ts";
+import type { ReadableCell } from "../../../lib/index.ts";
+import type { PortProblem } from "../../../model/state/index.ts";
+import type { NodeContext } from "../../../node/context.ts";
+import type { Warnings } from "../../../node/feature.ts";
+import type { EventRecorder } from "../../events/io/event-recorder.ts";
+import { Doctor } from "../doctor/io/doctor.ts";
+import { doctorHandlers } from "../doctor/io/doctor-handlers.ts";
+import { startInquiries } from "../network/io/start-inquiries.ts";
+import { networkHandlers } from "../network/network-handlers.ts";
+import { type PlacementDeps, placementHandlers } from "../placement-handlers.ts";
+
+/** Serves `skein doctor`, `skein reach` and `skein why`. */
+export function startDiagnostics(
+  context: NodeContext,
+  sources: Omit<PlacementDeps, "clock"> & {
+    readonly events: EventRecorder;
+    readonly portProblems: ReadableCell<readonly PortProblem[]>;
+    /** The node's warnings that the doctor does not detect by itself. */
+    readonly troubles: Warnings;
+  },
+) {
+  const names = startInquiries(context, sources.events);
+  const doctor = new Doctor({
+    ...context,
+    dataDirectory: context.paths.data,
+    portProblems: () => sources.portProblems.get().map(({ message }) => message),
+    warnings: sources.troubles,
+    examineNames: names.examine,
+    credentials: () => context.trust.credentials.get(),
+  });
+  return {
+    handlers: {
+      ...bindHandlers(doctorHandlers, doctor),
+      ...bindHandlers(networkHandlers, { facts: sources.facts, names }),
+      ...bindHandlers(placementHandlers, { ...sources, clock: context.clock }),
+    },
+  };
+}

@@ -1,0 +1,43 @@
+import type { ConsoleRequest } from "../../../api/contract/console/request.ts";
+import { auditEntry, type NoteDeed } from "../../../api/server/audit.ts";
+import type { OpenConsole } from "../../../api/server/io/console-upgrade.ts";
+import { splitServiceKey } from "../../../lib/index.ts";
+import { type ClusterState, type Deed, taskName } from "../../../model/state/index.ts";
+import type { NodeContext } from "../../../node/context.ts";
+import { Consoles } from "./consoles.ts";
+
+/** Serves exec sessions. Returns the function that audits and opens one for a client. */
+export function startExec(context: NodeContext, recordAudit: NoteDeed): OpenConsole {
+  const consoles = new Consoles({ ...context, logger: context.logger.child({ part: "api" }) });
+  return async (request, client, caller) => {
+    const entry = consoleDeed(context.state.get(), request);
+    if (entry !== undefined) recordAudit(entry, caller);
+    await consoles.open(request, client, caller);
+  };
+}
+
+/** Undefined where there is no such task, or nothing to tell. Of a command only its program is. */
+export function consoleDeed(state: ClusterState, request: ConsoleRequest): Deed | undefined {
+  const task = state.tasks.get(request.taskId);
+  if (task === undefined) return undefined;
+  const { namespace, name: service } = splitServiceKey(task.service);
+  const object = { kind: "task", namespace, service, name: taskName(state, task), id: task.id };
+  const inPod = request.container !== undefined && `container ${request.container}`;
+  switch (request.kind) {
+    case "exec": {
+      const [program] = /^[\w./+-]+(?!\S)/.exec(request.command[0] ?? "") ?? [];
+      const user = request.user !== undefined && `user ${request.user}`;
+      return auditEntry("exec", object, program !== undefined && `program ${program}`, user, inPod);
+    }
+    case "attach":
+      return auditEntry("attach", object, inPod);
+    case "download":
+      return auditEntry("cp", object, `from ${request.path}`, inPod);
+    case "upload":
+      return auditEntry("cp", object, `to ${request.path}`, inPod);
+    case "connect":
+      return auditEntry("port-forward", object, `port ${request.port}`, inPod);
+    case "stat":
+      return undefined;
+  }
+}

@@ -1,0 +1,88 @@
+import type { DeliveriesView } from "../../../api/contract/index.ts";
+import { auditEntry } from "../../../api/server/audit.ts";
+import type { Handlers } from "../../../api/server/handler.ts";
+import { namespaceDeployer, unfiltered } from "../../../api/server/rbac/checks.ts";
+import { checkOwn } from "../../../api/server/rbac/deployable.ts";
+import { messageOf, type NodeId } from "../../../lib/index.ts";
+import { mountsOf } from "../../../model/spec/index.ts";
+import { type ClusterState, templateOf } from "../../../model/state/index.ts";
+import type { NodeContext } from "../../../node/context.ts";
+import { fanOut } from "../../../transport/index.ts";
+import type { CheckOnNode } from "./checks.ts";
+
+type Deps = Pick<NodeContext, "state" | "clock"> & {
+  readonly living: () => readonly NodeId[];
+  readonly checkOn: CheckOnNode;
+};
+
+export const deliveryHandlers: Handlers<"fileSync", Deps> = {
+  listDeliveries: {
+    permission: {
+      ...namespaceDeployer,
+      filter: (view, scope) => ({
+        ...view,
+        volumes: view.volumes.filter(({ name }) => scope.mayUse({ kind: "volume", name })),
+      }),
+    },
+    handle: async ({ params }, { state }) => deliveriesOf(state.get(), params.namespace),
+  },
+  checkDelivery: {
+    permission: {
+      role: "deploy",
+      authorize: ({ body }, scope) => checkOwn(scope, { kind: "volume", name: body.volume }),
+      filter: unfiltered,
+    },
+    audit: ({ body }) =>
+      body.overwrite && auditEntry("overwrite", { kind: "volume", name: body.volume }),
+    handle: async ({ body, signal }, { state, clock, checkOn, living }) => {
+      const holders = holdersOf(state.get(), body.volume);
+      const { results, failures } = await fanOut(
+        // What a removed service has left may lie anywhere.
+        holders.size > 0 ? holders : living(),
+        (node, options) => checkOn(node, body, options),
+        { clock, signal },
+      );
+      return {
+        answers: [...results].map(([id, found]) => ({ node: nameOf(state.get(), id), ...found })),
+        silent: [...failures]
+          .filter(([id]) => holders.has(id))
+          .map(([id, error]) => ({ node: nameOf(state.get(), id), reason: messageOf(error) })),
+      };
+    },
+  },
+};
+
+function deliveriesOf(state: ClusterState, namespace: string): DeliveriesView {
+  const specs = [...state.services.values()].filter(({ spec }) => spec.namespace === namespace);
+  const mounts = specs.flatMap(({ spec }) =>
+    mountsOf(spec.template).flatMap((mount) =>
+      mount.delivery ? { service: spec.name, mount } : [],
+    ),
+  );
+  const volumes = [...homesByVolume(state)]
+    .filter(([name]) => name.startsWith(`${namespace}_`))
+    .map(([name, nodes]) => ({ name, nodes: [...nodes].map((id) => nameOf(state, id)).sort() }));
+  return { mounts, volumes };
+}
+
+/** Not a node that it was copied away from. */
+function holdersOf(state: ClusterState, volume: string): ReadonlySet<NodeId> {
+  const holders = new Set(homesByVolume(state).get(volume));
+  for (const task of state.tasks.values()) {
+    const template = task.desired === "running" ? templateOf(state, task) : undefined;
+    if (template && mountsOf(template).some(({ source }) => source === volume))
+      holders.add(task.nodeId);
+  }
+  return holders;
+}
+
+function homesByVolume({ volumeHomes }: ClusterState): ReadonlyMap<string, ReadonlySet<NodeId>> {
+  const homes = new Map<string, Set<NodeId>>();
+  for (const [key, node] of volumeHomes)
+    homes.getOrInsert(key.replace(/#\d+$/, ""), new Set()).add(node);
+  return homes;
+}
+
+function nameOf({ nodes }: ClusterState, id: NodeId): string {
+  return nodes.get(id)?.name ?? id;
+}

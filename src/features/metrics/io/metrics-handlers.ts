@@ -1,0 +1,41 @@
+import type { RouteResponse } from "../../../api/contract/routes.ts";
+import type { Handlers, RouteRequest } from "../../../api/server/handler.ts";
+import { checkQueryNamespace, unfiltered } from "../../../api/server/rbac/checks.ts";
+import { isOwnHost } from "../../../api/server/rbac/filters.ts";
+import type { Scope } from "../../../api/server/rbac/scope.ts";
+import type { figureQueries } from "./figure-queries.ts";
+
+type Deps = { readonly queries: () => Promise<ReturnType<typeof figureQueries>> };
+
+export const metricsHandlers: Handlers<"metrics", Deps> = {
+  listFigures: {
+    permission: { role: "viewer", authorize: checkQueryNamespace, filter: filterFigures },
+    handle: async (request, { queries }) => await (await queries()).listFigures(request),
+  },
+  figureHistory: {
+    permission: { role: "viewer", authorize: checkOwnFigures, filter: unfiltered },
+    handle: async (request, { queries }) => await (await queries()).figureHistory(request),
+  },
+};
+
+function checkOwnFigures(request: RouteRequest<"figureHistory">, scope: Scope) {
+  checkQueryNamespace(request, scope);
+  const { object, namespace } = request.query;
+  const [kind, first = ""] = object.split("/");
+  if (kind === "task" || kind === "service") scope.need(first);
+  if (kind !== "route" || namespace !== undefined || scope.isWholeCluster) return;
+  const isShared = scope.othersSpecs.some(({ ingress }) =>
+    ingress.some(({ host }) => host === first),
+  );
+  if (isShared || !isOwnHost(first, scope)) throw scope.refusal("so name one of them");
+}
+
+function filterFigures(
+  view: RouteResponse<"listFigures">,
+  scope: Scope,
+): RouteResponse<"listFigures"> {
+  const rows = view.rows.filter(({ object, namespace }) =>
+    namespace === null ? scope.isWholeCluster || object.startsWith("node/") : scope.has(namespace),
+  );
+  return { ...view, rows };
+}

@@ -1,0 +1,76 @@
+import type { Attention } from "../../api/contract/observability/alerts.ts";
+import type { RouteResponse } from "../../api/contract/routes.ts";
+import { commit } from "../../api/server/commit.ts";
+import type { Handlers, RouteRequest } from "../../api/server/handler.ts";
+import { anyRequest } from "../../api/server/rbac/checks.ts";
+import { ofOwnServices } from "../../api/server/rbac/filters.ts";
+import type { Scope } from "../../api/server/rbac/scope.ts";
+import { statusView } from "../../api/views/status-view.ts";
+import type { Facts } from "../../api/views/views-of-state.ts";
+import { covers } from "../../model/spec/index.ts";
+import type { ClusterState } from "../../model/state/index.ts";
+import type { NodeContext } from "../../node/context.ts";
+import type { FactsSource } from "../../node/facts.ts";
+
+/** Lists the alerts of the namespaces that the caller may see. */
+export type ListAlerts = (
+  request: Pick<RouteRequest<"status">, "within" | "signal">,
+) => Promise<Attention[]>;
+
+type Deps = FactsSource & Pick<NodeContext, "submit"> & { readonly attention: ListAlerts };
+
+export const clusterHandlers: Handlers<"cluster", Deps> = {
+  status: {
+    permission: { role: "viewer", authorize: anyRequest, filter: filterStatus },
+    handle: async (request, { attention, facts }) => ({
+      attention: await attention(request),
+      ...statusView(facts()),
+    }),
+  },
+  nameCluster: {
+    permission: { role: "admin" },
+    audit: "raft-log",
+    handle: async (request, { submit }) => ({
+      index: await commit(submit, { kind: "name_cluster", ...request.body }, request),
+    }),
+  },
+  setMaxVoters: {
+    permission: { role: "admin" },
+    audit: "raft-log",
+    handle: async (request, { submit }) => ({
+      index: await commit(submit, { kind: "set_max_voters", ...request.body }, request),
+    }),
+  },
+};
+
+function filterStatus(view: RouteResponse<"status">, scope: Scope): RouteResponse<"status"> {
+  if (scope.isWholeCluster) return view;
+  const { services, tasks, asleep } = statusView(ownFacts(scope));
+  const { asleep: _all, portAddresses = {}, ...rest } = view;
+  const ports = scope.ownSpecs.flatMap((spec) => [...spec.ports, ...spec.template.hostPorts]);
+  const addresses = Object.entries(portAddresses).filter(([address]) =>
+    ports.some((port) => port.address === address),
+  );
+  return {
+    ...rest,
+    ...{ services, tasks, ...(asleep && { asleep }) },
+    unsettled: ofOwnServices(view.unsettled, scope),
+    // They are for whoever looks after the machines, and may be about anything.
+    warnings: [],
+    closedPorts: view.closedPorts.filter(
+      ({ port, isHttp, isHttps }) => isHttp || isHttps || ports.some((each) => covers(each, port)),
+    ),
+    ...(addresses.length > 0 && { portAddresses: Object.fromEntries(addresses) }),
+  };
+}
+
+/** The facts as if there were no other namespace. */
+function ownFacts(scope: Scope): Facts {
+  const { facts } = scope;
+  const state: ClusterState = {
+    ...facts.state,
+    services: new Map([...facts.state.services].filter(([key]) => scope.hasKey(key))),
+    tasks: new Map([...facts.state.tasks].filter(([, task]) => scope.hasKey(task.service))),
+  };
+  return { ...facts, state };
+}

@@ -1,0 +1,28 @@
+import { bindHandlers } from "../../../api/server/handler.ts";
+import { Recovery } from "../../../node/consensus/recovery.ts";
+import type { NodeContext } from "../../../node/context.ts";
+import type { FactsSource } from "../../../node/facts.ts";
+import { issueToken } from "../../../node/pki/issue-token.ts";
+import { clusterHandlers, type ListAlerts } from "../cluster-handlers.ts";
+import { nodeHandlers } from "../node-handlers.ts";
+import { recoveryHandlers } from "../recovery-handlers.ts";
+import { tokenHandlers } from "../token-handlers.ts";
+
+/** Serves the routes that administer the cluster, its nodes and its tokens. */
+export function startNodes(
+  context: NodeContext,
+  sources: FactsSource & { readonly attention: ListAlerts },
+) {
+  const deps = { ...context, ...sources };
+  return {
+    handlers: {
+      ...bindHandlers(clusterHandlers, deps),
+      ...bindHandlers(nodeHandlers, deps),
+      ...bindHandlers(recoveryHandlers, new Recovery(context)),
+      ...bindHandlers(tokenHandlers, {
+        ...context,
+        createToken: (wanted, caller) => issueToken(context, wanted, caller),
+      }),
+    },
+  };
+}

@@ -1,0 +1,16 @@
+import { auditEntry, auditedCluster } from "../../api/server/audit.ts";
+import type { Handlers } from "../../api/server/handler.ts";
+import type { Recovery } from "../../node/consensus/recovery.ts";
+
+export const recoveryHandlers: Handlers<"recovery", Recovery> = {
+  recovery: {
+    permission: { role: "admin" },
+    handle: ({ signal }, recovery) => recovery.view({ signal }),
+  },
+  recover: {
+    permission: { role: "admin" },
+    audit: ({ body }) =>
+      auditEntry("recover", auditedCluster, ...body.lost.map((id) => `gives up ${id}`)),
+    handle: ({ body, signal }, recovery) => recovery.recover(body.lost, { signal }),
+  },
+};

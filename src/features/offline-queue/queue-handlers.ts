@@ -1,0 +1,62 @@
+import type { IntentView } from "../../api/contract/cluster/offline-queue.ts";
+import type { RouteResponse } from "../../api/contract/routes.ts";
+import { auditEntry } from "../../api/server/audit.ts";
+import type { Asking, Handlers, RouteRequest } from "../../api/server/handler.ts";
+import { anyRequest, unfiltered } from "../../api/server/rbac/checks.ts";
+import { Refusal, type Scope } from "../../api/server/rbac/scope.ts";
+import type { Deed } from "../../model/state/index.ts";
+
+/** The changes that wait for a quorum on this node. */
+export type QueuedChanges = {
+  views(): readonly IntentView[];
+  /** @throws CodedError `not_found`, `conflict` */
+  cancel(number: number): Promise<IntentView>;
+  /** Resolves with what is left of it. @throws CodedError `not_found`, `conflict` */
+  apply(number: number, options: Asking): Promise<IntentView | undefined>;
+};
+
+export const queueHandlers: Handlers<"offlineQueue", QueuedChanges> = {
+  listIntents: {
+    permission: { role: "viewer", authorize: anyRequest, filter: filterIntents },
+    handle: async (_, queue) => [...queue.views()],
+  },
+  cancelIntent: {
+    permission: { role: "deploy", authorize: checkOwnIntent, filter: unfiltered },
+    audit: (_, { number, change }) => auditEntry("cancel", queuedChange(number), change),
+    handle: ({ params }, queue) => queue.cancel(params.number),
+  },
+  applyIntent: {
+    permission: { role: "deploy", authorize: checkOwnIntent, filter: unfiltered },
+    audit: ({ params }) => auditEntry("apply", queuedChange(params.number)),
+    handle: async ({ params, author, from, signal }, queue) => ({
+      left: (await queue.apply(params.number, { author, from, signal })) ?? null,
+    }),
+  },
+};
+
+/** Numbers count on the machine that keeps the change, which the record names. */
+export function queuedChange(number: number): Deed["object"] {
+  return { kind: "change", name: String(number) };
+}
+
+/** What is another's may be an admin's, whose right would go with it. */
+function checkOwnIntent(
+  { params, author }: RouteRequest<"cancelIntent" | "applyIntent">,
+  _scope: Scope,
+  queue: QueuedChanges,
+) {
+  const intent = queue.views().find(({ number }) => number === params.number);
+  if (intent === undefined || intent.author === author) return;
+  throw new Refusal(`Only an admin may decide on change ${params.number}: it is somebody else's.`);
+}
+
+function filterIntents(
+  views: RouteResponse<"listIntents">,
+  scope: Scope,
+): RouteResponse<"listIntents"> {
+  return views.filter(
+    (view) =>
+      scope.isWholeCluster ||
+      (view.services.length > 0 && view.services.every((key) => scope.hasKey(key))),
+  );
+}

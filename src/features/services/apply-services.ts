@@ -1,0 +1,116 @@
+import { expecting } from "../../api/contract/common/expecting.ts";
+import type { RouteResponse } from "../../api/contract/routes.ts";
+import { commitOrQueue, type SubmitOrQueue } from "../../api/server/commit.ts";
+import type { Asking, RouteRequest } from "../../api/server/handler.ts";
+import { changeOf, othersThan } from "../../api/views/changes.ts";
+import type { ServiceSpec } from "../../model/spec/index.ts";
+import { type Command, keyOf } from "../../model/state/index.ts";
+import type { NodeContext } from "../../node/context.ts";
+import { type IsMadeOf, noticeMovedImages } from "../images/moved-images.ts";
+import { acceptanceOfRollbacks } from "./accept-rollbacks.ts";
+import { fittedToRules } from "./half-upgraded.ts";
+import { noticeLoneNetworks } from "./lone-networks.ts";
+import { goingOf, stepsToReplace, takeSteps } from "./replacing.ts";
+import { type ResolveDeps, resolveSpecs } from "./resolve-specs.ts";
+import { checkCommand, withRevisions, withSupposedValues } from "./service-state.ts";
+
+export type ApplyDeps = ResolveDeps &
+  Pick<NodeContext, "submit" | "clock"> & {
+    readonly raft: Pick<NodeContext["raft"], "barrier">;
+    readonly change: SubmitOrQueue;
+    readonly hasQueuedChanges: (namespace: string) => boolean;
+    readonly isMadeOf: IsMadeOf;
+  };
+
+/** Creates, updates and replaces services. Commits nothing for a dry run or if nothing changes. */
+export async function applyServices(
+  request: RouteRequest<"applyServices">,
+  deps: ApplyDeps,
+): Promise<RouteResponse<"applyServices">> {
+  const { body, signal } = request;
+  if (body.remove !== undefined && !body.dryRun) await deps.raft.barrier({ signal });
+  const { specs, going, notices } = await prepare(request, deps);
+  const before = deps.facts().state.services;
+  const changes = specs.map((spec) => changeOf(before.get(keyOf(spec)), spec));
+  const isDone =
+    changes.every(({ action }) => action === "none") &&
+    // What is so now may be about to change by what was asked for before.
+    !body.services.some(({ namespace }) => deps.hasQueuedChanges(namespace));
+  const { onlyNew = false } = body;
+  const isNew = onlyNew ? { onlyNew } : {};
+  const seen = expecting(body.versions);
+  const command: Command = {
+    kind: "put_services",
+    specs,
+    ...isNew,
+    ...seen,
+    nowMs: deps.clock.now(),
+  };
+  if (going.length > 0) {
+    const { state } = deps.facts();
+    const steps = stepsToReplace(
+      body.dryRun ? withSupposedValues(state, command) : state,
+      command,
+      going,
+    );
+    const others = othersThan([...specs, ...going], state.services);
+    if (body.dryRun) return { index: state.index, changes, others, notices };
+    const index = await takeSteps(steps, deps, request);
+    await acceptRollbacks(deps, specs, request);
+    return { index, changes: withRevisions(deps.facts(), index, ...changes), others, notices };
+  }
+  if (body.dryRun) checkCommand(deps.facts().state, command);
+  if (body.dryRun || (isDone && !onlyNew)) {
+    if (!body.dryRun) await acceptRollbacks(deps, specs, request);
+    const { state } = deps.facts();
+    const others = othersThan(specs, state.services);
+    return { index: state.index, changes, others, notices };
+  }
+  const index = await commitOrQueue(deps.change, command, request);
+  await acceptRollbacks(deps, specs, request);
+  const { services } = deps.facts().state;
+  const others = othersThan(specs, services);
+  return { index, changes: withRevisions(deps.facts(), index, ...changes), others, notices };
+}
+
+/** Resolves the submitted specs, and finds the services to remove and the notices for the client. */
+async function prepare({ body, signal }: RouteRequest<"applyServices">, deps: ApplyDeps) {
+  const fitted = fittedToRules(body.services, deps.facts());
+  const going = goingOf(body, deps.facts().state);
+  const unrefreshed = new Set<string>();
+  const specs = await resolveSpecs(
+    deps,
+    fitted.specs,
+    {
+      policy: body.pull,
+      isDryRun: body.dryRun,
+      signal,
+      warn: (notice) => unrefreshed.add(notice),
+    },
+    going,
+  );
+  const moved = await noticeMovedImages(fitted.specs, specs, {
+    facts: deps.facts(),
+    pin: deps.pinImage,
+    isMadeOf: deps.isMadeOf,
+    signal,
+  });
+  const notices = [
+    ...fitted.notices,
+    ...unrefreshed,
+    ...moved,
+    ...noticeLoneNetworks(specs, deps.facts().state),
+  ];
+  return { specs, going, notices };
+}
+
+/** The deploy stands without it: where this fails, the warning stays until the next one. */
+async function acceptRollbacks(
+  { facts, submit }: ApplyDeps,
+  specs: readonly ServiceSpec[],
+  { author, from, signal }: Asking,
+) {
+  const { state, log } = facts();
+  const command = log.hasQuorum ? acceptanceOfRollbacks(state, specs) : undefined;
+  if (command) await submit(command, { author, from, signal }).catch(() => undefined);
+}

@@ -1,0 +1,56 @@
+import { ApiError } from "../../api/contract/problem.ts";
+import type { RouteResponse } from "../../api/contract/routes.ts";
+import { auditEntry, auditedCluster } from "../../api/server/audit.ts";
+import type { Handlers } from "../../api/server/handler.ts";
+import { anyRequest } from "../../api/server/rbac/checks.ts";
+import { filterByNamespace } from "../../api/server/rbac/filters.ts";
+import type { Scope } from "../../api/server/rbac/scope.ts";
+import { codeOf } from "../../lib/index.ts";
+import { timeText } from "../../lib/time-text.ts";
+import { asFirstSpec } from "../../model/spec/first-spec.ts";
+import { keyOf } from "../../model/state/index.ts";
+import type { NodeContext } from "../../node/context.ts";
+import type { FactsSource } from "../../node/facts.ts";
+
+type Deps = FactsSource &
+  Pick<NodeContext, "clock"> & { readonly raft: Pick<NodeContext["raft"], "barrier"> };
+
+export const backupHandlers: Handlers<"backup", Deps> = {
+  backup: {
+    // `skein export` reads this.
+    permission: { role: "deploy", authorize: anyRequest, filter: filterBackup },
+    audit: () => auditEntry("export", auditedCluster, "services"),
+    handle: async ({ signal }, { raft, facts, clock }) => {
+      const isConfirmed = await raft.barrier({ signal }).then(
+        () => true,
+        (error: unknown) => {
+          if (codeOf(error) === "no_quorum") return false;
+          throw error;
+        },
+      );
+      const { clusterId, index, services, maxVoters = null, quotas } = facts().state;
+      const specs = [...services.values()].map(({ spec }) => spec);
+      const takenAt = timeText(clock.now());
+      const settings = { maxVoters, quotas: Object.fromEntries(quotas) };
+      return { clusterId, index, takenAt, isConfirmed, services: specs, ...settings };
+    },
+    forLegacyClient: (backup) => {
+      // A backup is submitted again, so dropping fields would lose settings.
+      const newer = backup.services.find((spec) => asFirstSpec(spec).newer.length > 0);
+      if (newer === undefined) return backup;
+      throw new ApiError(
+        "conflict",
+        `Service ${keyOf(newer)} has settings that Skein 0.1 cannot read. Upgrade this client; another program has to send a User-Agent header.`,
+      );
+    },
+  },
+};
+
+function filterBackup(view: RouteResponse<"backup">, scope: Scope): RouteResponse<"backup"> {
+  const quotas = Object.entries(view.quotas).filter(([namespace]) => scope.has(namespace));
+  return {
+    ...view,
+    services: filterByNamespace(view.services, scope),
+    quotas: Object.fromEntries(quotas),
+  };
+}

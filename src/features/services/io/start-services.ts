@@ -1,0 +1,47 @@
+import { bindHandlers } from "../../../api/server/handler.ts";
+import { onChange } from "../../../lib/coalesce.ts";
+import type { NodeContext } from "../../../node/context.ts";
+import type { Scheduling } from "../../../node/start-scheduler.ts";
+import { isPortTaken } from "../../../proxy/controller/io/machine-ports.ts";
+import type { ApplyDeps } from "../apply-services.ts";
+import { backupHandlers } from "../backup-handlers.ts";
+import { ingressHandlers } from "../ingress-handlers.ts";
+import { jobHandlers } from "../job-handlers.ts";
+import { namespaceHandlers } from "../namespace-handlers.ts";
+import { planHandlers } from "../plan-handlers.ts";
+import { rolloutHandlers } from "../rollout-handlers.ts";
+import { serviceHandlers } from "../service-handlers.ts";
+import { taskHandlers } from "../task-handlers.ts";
+
+/** Watchers see a burst of changes as one. */
+const coalesceMs = 50;
+
+/** Serves the routes that read and change services. */
+export function startServices(
+  context: NodeContext,
+  sources: Pick<ApplyDeps, "facts" | "change" | "hasQueuedChanges" | "pinImage"> &
+    Pick<Scheduling, "pending">,
+) {
+  const { state, observations, runtime, clock } = context;
+  const deps = { ...context, ...sources, isPortTaken };
+  return {
+    handlers: {
+      ...bindHandlers(serviceHandlers, {
+        ...deps,
+        isMadeOf: async (...args) => (await runtime.isMadeOf?.(...args)) ?? true,
+        subscribe: (listener) =>
+          onChange([state, observations, sources.pending], listener, {
+            delayMs: coalesceMs,
+            clock,
+          }),
+      }),
+      ...bindHandlers(rolloutHandlers, deps),
+      ...bindHandlers(jobHandlers, deps),
+      ...bindHandlers(taskHandlers, deps),
+      ...bindHandlers(namespaceHandlers, deps),
+      ...bindHandlers(ingressHandlers, deps),
+      ...bindHandlers(planHandlers, deps),
+      ...bindHandlers(backupHandlers, deps),
+    },
+  };
+}

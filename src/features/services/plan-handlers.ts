@@ -1,0 +1,72 @@
+import type { RouteResponse } from "../../api/contract/routes.ts";
+import type { Handlers } from "../../api/server/handler.ts";
+import { checkValueAccess } from "../../api/server/rbac/checks.ts";
+import { checkSpec } from "../../api/server/rbac/deployable.ts";
+import { ofOwnServices } from "../../api/server/rbac/filters.ts";
+import type { Scope } from "../../api/server/rbac/scope.ts";
+import { changeOf, changeOfReplicas, othersThan } from "../../api/views/changes.ts";
+import { serviceKey } from "../../lib/index.ts";
+import { type Command, keyOf, supposedValues } from "../../model/state/index.ts";
+import type { NodeContext } from "../../node/context.ts";
+import { whatIfView } from "../diagnostics/planning.ts";
+import { supposedEligibility } from "../nodes/node-handlers.ts";
+import { fittedToRules } from "./half-upgraded.ts";
+import { type ResolveDeps, resolveSpecs } from "./resolve-specs.ts";
+import { findService } from "./service-state.ts";
+
+type Deps = ResolveDeps & Pick<NodeContext, "clock">;
+
+export const planHandlers: Handlers<"plan", Deps> = {
+  whatIf: {
+    permission: {
+      role: "viewer",
+      authorize: ({ query, body }, scope) => {
+        // That a service would not change tells what its values are.
+        checkValueAccess(scope, query.values === "true" || body.services.length > 0);
+        for (const spec of body.services) checkSpec(scope, spec);
+        for (const { namespace } of [...body.scale, ...(body.load ?? [])]) scope.need(namespace);
+      },
+      filter: filterPlan,
+    },
+    audit: "none",
+    handle: async ({ body, query, signal }, deps) => {
+      const options = { hasValues: query.values === "true" };
+      const fitted = fittedToRules(body.services, deps.facts());
+      const specs = await resolveSpecs(deps, fitted.specs, { isDryRun: true, signal });
+      const nowMs = deps.clock.now();
+      const scaled = body.scale.map(({ namespace, name, replicas }) => {
+        const service = serviceKey(namespace, name);
+        return { service, replicas, before: findService(deps.facts(), service) };
+      });
+      const commands: Command[] = [
+        ...supposedValues(deps.facts().state, specs),
+        ...(specs.length === 0 ? [] : [{ kind: "put_services", specs, nowMs } as const]),
+        ...scaled.map(
+          ({ service, replicas }) => ({ kind: "scale_service", service, replicas, nowMs }) as const,
+        ),
+        ...supposedEligibility(deps.facts(), body),
+      ];
+      const before = deps.facts().state.services;
+      const changes = [
+        ...specs.map((spec) => changeOf(before.get(keyOf(spec)), spec, options)),
+        ...scaled.map((each) => changeOfReplicas(each.before, each.replicas)),
+      ];
+      const { kill, addNodes } = body;
+      const load = body.load?.map(({ namespace, name, ...amounts }) => ({
+        service: serviceKey(namespace, name),
+        ...amounts,
+      }));
+      const others = othersThan(specs, before);
+      return {
+        changes,
+        others,
+        ...whatIfView(deps.facts(), { commands, kill, addNodes, ...(load && { load }) }, nowMs),
+      };
+    },
+  },
+};
+
+function filterPlan(view: RouteResponse<"whatIf">, scope: Scope): RouteResponse<"whatIf"> {
+  const { services: moved, pending } = view;
+  return { ...view, services: ofOwnServices(moved, scope), pending: ofOwnServices(pending, scope) };
+}

@@ -1,0 +1,24 @@
+import { withSecretsRestored } from "../../api/views/hidden-values.ts";
+import type { ServiceSpec } from "../../model/spec/index.ts";
+import { withValueVersions } from "../../model/state/index.ts";
+import type { FactsSource } from "../../node/facts.ts";
+import { type PinImage, type Pinning, withPinnedImages } from "../images/pin-images.ts";
+import { type IsPortTaken, withSettledPorts } from "./own-ports.ts";
+
+export type ResolveDeps = FactsSource & {
+  readonly pinImage: PinImage;
+  readonly isPortTaken: IsPortTaken;
+};
+
+/** Fills in what submitted specs leave open: hidden values, ports, image digests and secret versions. */
+export async function resolveSpecs(
+  { facts, pinImage: pin, isPortTaken }: ResolveDeps,
+  wanted: readonly ServiceSpec[],
+  how: Pinning,
+  going: readonly ServiceSpec[] = [],
+) {
+  const whole = withSecretsRestored(wanted, facts().state);
+  const specs = await withSettledPorts(whole, facts(), isPortTaken, going);
+  const withImages = await withPinnedImages(specs, facts().state, { pin, ...how });
+  return withImages.map((spec) => withValueVersions(facts().state, spec));
+}

@@ -1,0 +1,152 @@
+import { expecting } from "../../api/contract/common/expecting.ts";
+import { ApiError } from "../../api/contract/problem.ts";
+import { commit, commitOrQueue, type SubmitOrQueue } from "../../api/server/commit.ts";
+import type { Handlers } from "../../api/server/handler.ts";
+import {
+  checkPathNamespace,
+  checkValueAccess,
+  namespaceDeployer,
+  unfiltered,
+} from "../../api/server/rbac/checks.ts";
+import { checkPromotion, checkRollback } from "../../api/server/rbac/deployable.ts";
+import { changeBack, changeOf, changeOfReplicas } from "../../api/views/changes.ts";
+import { historyView } from "../../api/views/history-view.ts";
+import { promotedSpec } from "../../api/views/promotion.ts";
+import { serviceKey } from "../../lib/index.ts";
+import { isPinned } from "../../model/spec/index.ts";
+import { type Command, withValueVersions } from "../../model/state/index.ts";
+import type { NodeContext } from "../../node/context.ts";
+import type { FactsSource } from "../../node/facts.ts";
+import { checkCommand, findService, withRevisions } from "./service-state.ts";
+
+type Deps = FactsSource &
+  Pick<NodeContext, "submit" | "clock"> & { readonly change: SubmitOrQueue };
+
+export const rolloutHandlers: Handlers<"rollouts", Deps> = {
+  scaleService: {
+    permission: namespaceDeployer,
+    audit: "raft-log",
+    handle: async (request, { facts, change, clock }) => {
+      const { params, body } = request;
+      const service = serviceKey(params.namespace, params.name);
+      const before = findService(facts(), service);
+      const { replicas } = body;
+      const seen = expecting({ [service]: body.version });
+      const index = await commitOrQueue(
+        change,
+        { kind: "scale_service", service, replicas, ...seen, nowMs: clock.now() },
+        request,
+      );
+      return { index, changes: [changeOfReplicas(before, replicas)] };
+    },
+  },
+  steerService: {
+    permission: namespaceDeployer,
+    audit: "raft-log",
+    handle: async (request, { facts, clock, change }) => {
+      const { params, body } = request;
+      const service = serviceKey(params.namespace, params.name);
+      const before = findService(facts(), service);
+      const { action } = body;
+      const about = { service, nowMs: clock.now(), ...expecting({ [service]: body.version }) };
+      const index = await commitOrQueue(
+        change,
+        { kind: "steer_service", ...about, action },
+        request,
+      );
+      return {
+        index,
+        changes: withRevisions(
+          facts(),
+          index,
+          changeOf(before, findService(facts(), service).spec),
+        ),
+      };
+    },
+  },
+  steerRollout: {
+    permission: namespaceDeployer,
+    audit: "raft-log",
+    handle: async (request, { facts, clock, submit }) => {
+      const { params, body } = request;
+      const service = serviceKey(params.namespace, params.name);
+      findService(facts(), service);
+      const { action } = body;
+      const about = { service, nowMs: clock.now(), ...expecting({ [service]: body.version }) };
+      return { index: await commit(submit, { kind: "steer_rollout", ...about, action }, request) };
+    },
+  },
+  serviceHistory: {
+    permission: {
+      role: "viewer",
+      authorize: (request, scope) => {
+        checkPathNamespace(request, scope);
+        checkValueAccess(scope, request.query.values === "true");
+      },
+      filter: unfiltered,
+    },
+    handle: async ({ params, query }, { facts }) =>
+      historyView(findService(facts(), serviceKey(params.namespace, params.name)), {
+        hasValues: query.values === "true",
+      }),
+  },
+  rollBackService: {
+    permission: {
+      role: "deploy",
+      authorize: (request, scope) => checkRollback(scope, request),
+      filter: unfiltered,
+    },
+    audit: "raft-log",
+    handle: async (request, { facts, clock, change }) => {
+      const { params, body } = request;
+      const service = serviceKey(params.namespace, params.name);
+      const before = findService(facts(), service);
+      const { revision } = body;
+      const chosen = revision === undefined ? {} : { revision };
+      const about = { service, nowMs: clock.now(), ...expecting({ [service]: body.version }) };
+      const index = await commitOrQueue(
+        change,
+        { kind: "roll_back_service", ...about, ...chosen },
+        request,
+      );
+      return {
+        index,
+        changes: withRevisions(
+          facts(),
+          index,
+          changeBack(before, findService(facts(), service), index),
+        ),
+      };
+    },
+  },
+  promoteService: {
+    permission: {
+      role: "deploy",
+      authorize: (request, scope) => checkPromotion(scope, request),
+      filter: unfiltered,
+    },
+    audit: "raft-log",
+    handle: async (request, { facts, clock, submit }) => {
+      const { params, body } = request;
+      const source = findService(facts(), serviceKey(params.namespace, params.name));
+      const { to, isWhole, dryRun, version } = body;
+      if (version !== undefined && version !== source.version) {
+        const what = `${params.namespace}/${params.name} has changed since the plan was shown.`;
+        throw new ApiError("conflict", `${what} Run the command again.`);
+      }
+      const target = facts().state.services.get(serviceKey(to, params.name));
+      const promoted = promotedSpec(source, target, { namespace: to, isWhole });
+      const spec = withValueVersions(facts().state, promoted);
+      const changes = [changeOf(target, spec)];
+      const { image } = spec.template;
+      const shown = { changes, version: source.version, image, isPinned: isPinned(image) };
+      const command: Command = { kind: "put_services", specs: [spec], nowMs: clock.now() };
+      if (dryRun) checkCommand(facts().state, command);
+      if (dryRun || changes.every(({ action }) => action === "none")) {
+        return { index: facts().state.index, ...shown };
+      }
+      const index = await commit(submit, command, request);
+      return { ...shown, index, changes: withRevisions(facts(), index, ...changes) };
+    },
+  },
+};

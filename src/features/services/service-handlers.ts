@@ -1,0 +1,89 @@
+import type { ServiceView } from "../../api/contract/workloads/services.ts";
+import type { Handlers } from "../../api/server/handler.ts";
+import { checkQueryNamespace, namespaceViewer, unfiltered } from "../../api/server/rbac/checks.ts";
+import { checkSpec } from "../../api/server/rbac/deployable.ts";
+import { filterByNamespace } from "../../api/server/rbac/filters.ts";
+import type { Scope } from "../../api/server/rbac/scope.ts";
+import { specWithoutValues } from "../../api/server/rbac/without-values.ts";
+import { serviceView, serviceViews } from "../../api/views/views-of-state.ts";
+import { serviceKey } from "../../lib/index.ts";
+import { asFirstSpec } from "../../model/spec/first-spec.ts";
+import { sameValue } from "../../model/state/index.ts";
+import { type ApplyDeps, applyServices } from "./apply-services.ts";
+import { findService } from "./service-state.ts";
+
+type Deps = ApplyDeps & {
+  /** Calls `listener` after the facts change. Returns a function that unsubscribes. */
+  readonly subscribe: (listener: () => void) => () => void;
+};
+
+export const serviceHandlers: Handlers<"services", Deps> = {
+  listServices: {
+    permission: { role: "viewer", authorize: checkQueryNamespace, filter: filterServices },
+    handle: async ({ query }, { facts }) => serviceViews(facts(), query.namespace),
+    forLegacyClient: (views) => views.map(toLegacyView),
+  },
+  getService: {
+    permission: { ...namespaceViewer, filter: filterService },
+    handle: async ({ params }, { facts }) => {
+      const key = serviceKey(params.namespace, params.name);
+      return serviceView(facts(), key, findService(facts(), key));
+    },
+    forLegacyClient: toLegacyView,
+  },
+  watchServices: {
+    permission: { role: "viewer", authorize: checkQueryNamespace, filter: filterServices },
+    handle: ({ query, signal }, { subscribe, facts }) =>
+      watch(subscribe, () => serviceViews(facts(), query.namespace), signal),
+    forLegacyClient: (views) => views.map(toLegacyView),
+  },
+  applyServices: {
+    permission: {
+      role: "deploy",
+      authorize: ({ body }, scope) => {
+        for (const spec of body.services) checkSpec(scope, spec);
+        for (const { namespace } of body.remove ?? []) scope.need(namespace);
+      },
+      filter: unfiltered,
+    },
+    audit: "raft-log",
+    handle: applyServices,
+  },
+};
+
+/** The present value, then the value after each change, never two alike in a row. */
+async function* watch<T>(
+  subscribe: Deps["subscribe"],
+  read: () => T,
+  signal: AbortSignal,
+): AsyncIterable<T> {
+  let changed = Promise.withResolvers<void>();
+  const wake = () => changed.resolve();
+  const stop = subscribe(wake);
+  signal.addEventListener("abort", wake, { once: true });
+  try {
+    let last: T | undefined;
+    while (!signal.aborted) {
+      changed = Promise.withResolvers<void>();
+      const value = read();
+      if (!sameValue(value, last)) yield value;
+      last = value;
+      await changed.promise;
+    }
+  } finally {
+    stop();
+    signal.removeEventListener("abort", wake);
+  }
+}
+
+function filterService(view: ServiceView, scope: Scope): ServiceView {
+  return scope.seesValues ? view : { ...view, spec: specWithoutValues(view.spec) };
+}
+
+function filterServices(views: readonly ServiceView[], scope: Scope): ServiceView[] {
+  return filterByNamespace(views, scope).map((view) => filterService(view, scope));
+}
+
+function toLegacyView(view: ServiceView): ServiceView {
+  return { ...view, spec: asFirstSpec(view.spec).spec };
+}

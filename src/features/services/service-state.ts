@@ -1,0 +1,43 @@
+import type { Change } from "../../api/contract/common/changes.ts";
+import { ApiError } from "../../api/contract/problem.ts";
+import { acceptedIndex } from "../../api/server/commit.ts";
+import { withRevision } from "../../api/views/changes.ts";
+import type { Facts } from "../../api/views/views-of-state.ts";
+import type { ServiceKey } from "../../lib/index.ts";
+import {
+  apply,
+  type ClusterState,
+  type Command,
+  type Service,
+  supposedValues,
+} from "../../model/state/index.ts";
+
+/** @throws ApiError `not_found` */
+export function findService({ state }: Facts, key: ServiceKey): Service {
+  const service = state.services.get(key);
+  if (service === undefined) {
+    throw new ApiError("not_found", `There is no service ${key}. See: skein ls`);
+  }
+  return service;
+}
+
+/** Adds the revisions created at `index`, so that a client follows its own rollout and no later one. */
+export function withRevisions(
+  { state: { services } }: Facts,
+  index: number,
+  ...changes: readonly Change[]
+): Change[] {
+  return changes.map((each) => withRevision(each, { services, index }));
+}
+
+/** Adds the secrets and configs that a dry run of `command` has not stored. */
+export function withSupposedValues(current: ClusterState, command: Command): ClusterState {
+  const values = command.kind === "put_services" ? supposedValues(current, command.specs) : [];
+  return values.reduce((state, value) => apply(state, state.index + 1, value).state, current);
+}
+
+/** Applies a command to a copy of the state. @throws ApiError if it would be rejected. */
+export function checkCommand(current: ClusterState, command: Command): void {
+  const state = withSupposedValues(current, command);
+  acceptedIndex(apply(state, state.index + 1, command).outcome);
+}

@@ -1,0 +1,12 @@
+import type { Handlers } from "../../api/server/handler.ts";
+import { checkQueryNamespace } from "../../api/server/rbac/checks.ts";
+import { filterByNamespace } from "../../api/server/rbac/filters.ts";
+import { taskViews } from "../../api/views/views-of-state.ts";
+import type { FactsSource } from "../../node/facts.ts";
+
+export const taskHandlers: Handlers<"tasks", FactsSource> = {
+  listTasks: {
+    permission: { role: "viewer", authorize: checkQueryNamespace, filter: filterByNamespace },
+    handle: async ({ query }, { facts }) => taskViews(facts(), query),
+  },
+};

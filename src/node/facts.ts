@@ -1,0 +1,45 @@
+import type { Facts } from "../api/views/views-of-state.ts";
+import { validityOf } from "../transport/io/pki/credentials.ts";
+import type { NodeContext } from "./context.ts";
+import type { Scheduling } from "./start-scheduler.ts";
+
+export type FactsSource = {
+  /** Returns what this node knows now. API views are computed from it. */
+  readonly facts: () => Facts;
+};
+
+export function createFacts(
+  context: NodeContext,
+  sources: Pick<Scheduling, "pending"> & {
+    readonly warnings: () => NonNullable<Facts["warnings"]>;
+  },
+): () => Facts {
+  const { self, version, state, observations, raft, trust, clock } = context;
+  return () => ({
+    self,
+    version,
+    state: state.get(),
+    observations: observations.get(),
+    log: raft.status.get(),
+    pending: pendingReasons(context, sources.pending),
+    // A getter: computing warnings visits every task, and few views need them.
+    get warnings() {
+      return sources.warnings();
+    },
+    nowMs: clock.now(),
+    certificateExpiresAtMs: validityOf(trust.credentials.get()).untilMs,
+  });
+}
+
+/** The leader has the reasons from its scheduler; other nodes read them from the leader's report. */
+function pendingReasons(
+  { self, raft, observations }: NodeContext,
+  pending: Scheduling["pending"],
+): Facts["pending"] {
+  const { leader, hasQuorum } = raft.status.get();
+  // What held a service back when somebody could decide says nothing of what holds it now.
+  if (!hasQuorum) return new Map();
+  if (leader === self || leader === undefined) return pending.get();
+  const report = observations.get().reports.get(leader);
+  return new Map((report?.pending ?? []).map(({ service, reasons }) => [service, reasons]));
+}

@@ -1,0 +1,59 @@
+import type { CreatedToken } from "../../api/contract/cluster/tokens.ts";
+import { rejectionError } from "../../api/contract/problem.ts";
+import { tokenView } from "../../api/views/token-view.ts";
+import type { Abortable } from "../../lib/index.ts";
+import { type Asked, rulesOf, type Token } from "../../model/state/index.ts";
+import { caFingerprint } from "../../transport/io/pki/credentials.ts";
+import { encodeToken } from "../../transport/token.ts";
+import type { NodeContext } from "../context.ts";
+import { newSecret } from "./tokens.ts";
+
+export type WantedToken = Pick<Token, "role" | "name" | "namespaces"> & {
+  readonly ttlMs: number;
+  readonly uses?: number;
+};
+
+/** Commits a new token and returns its text, which is not stored anywhere. */
+export async function issueToken(
+  {
+    self,
+    state,
+    credentials,
+    tokenTime,
+    submit,
+  }: Pick<NodeContext, "self" | "state" | "credentials" | "tokenTime" | "submit">,
+  { ttlMs, uses, ...wanted }: WantedToken,
+  asking: Partial<Asked> & Abortable,
+): Promise<CreatedToken> {
+  const role = wanted.role === "node" ? "node" : "admin";
+  // Machines tell theirs to voters only, who need it whole.
+  const isKey = role === "admin" && rulesOf(state.get()) >= 2;
+  const { secret, known } = newSecret({ isKey });
+  const nowMs = tokenTime.now();
+  const expiresAtMs = nowMs + ttlMs;
+  const token: Token = {
+    ...known,
+    ...wanted,
+    expiresAtMs,
+    ...(uses === undefined ? {} : { usesLeft: uses }),
+    createdAtMs: nowMs,
+  };
+  const outcome = await submit({ kind: "put_token", token }, asking);
+  if (outcome.kind === "rejected") throw rejectionError(outcome);
+  const text = encodeToken({
+    clusterId: credentials.clusterId,
+    clusterPublicKey: credentials.clusterPublicKey,
+    caFingerprint: caFingerprint(credentials.caPem),
+    role,
+    tokenId: known.id,
+    secret,
+    expiresAtMs,
+  });
+  const address = state.get().nodes.get(self)?.address ?? "ADDRESS:7946";
+  return {
+    ...tokenView(token, nowMs),
+    token: text,
+    // By the environment: what stands in an argument list can be read by everybody in `ps`.
+    joinCommand: role === "node" ? `SKEIN_TOKEN=${text} skein daemon --join ${address}` : "",
+  };
+}
