@@ -46,7 +46,7 @@ const bugs = [
 
 for (const [name, file, find, replace] of bugs) {
   t.test(`a planted bug is found: ${name}`, { skip: notFull ?? false }, async (t) => {
-    const edit = { file: `autoscale/${file}.ts`, find, replace };
+    const edit = { file: `features/autoscale/${file}.ts`, find, replace };
     const broken = await importWithEdit(
       new URL("world.ts", import.meta.url),
       edit,
