@@ -1,9 +1,7 @@
 import {
   type Abortable,
   Cell,
-  type Clock,
   filterChanges,
-  type Logger,
   type NodeId,
   type ReadableCell,
   startController,
@@ -13,16 +11,13 @@ import { fenceMarginMs, leaseMs, stopTimeMs } from "../model/spec/index.ts";
 import type { ClusterState, Task } from "../model/state/index.ts";
 import { templateOf } from "../model/state/index.ts";
 import { graceMs as settlingMs } from "./consensus/settled.ts";
+import type { NodeContext } from "./context.ts";
 
-type FenceWatchOptions = {
-  readonly self: NodeId;
-  readonly state: ReadableCell<ClusterState>;
+type FenceWatchOptions = Pick<NodeContext, "self" | "state" | "clock" | "logger"> & {
   /** Resolves once this node has applied everything that was agreed when it was asked. */
   readonly barrier: (options: { readonly signal: AbortSignal }) => Promise<unknown>;
   /** When this daemon began to look for a leader, monotonic, ms; absent: now. */
   readonly sinceMs?: number;
-  readonly clock: Clock;
-  readonly logger: Logger;
 };
 
 export type FenceWatch = AsyncDisposable & {

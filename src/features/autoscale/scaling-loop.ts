@@ -1,25 +1,21 @@
 import {
   type Abortable,
-  type Clock,
   type Controller,
-  type Logger,
   type NodeId,
-  type ReadableCell,
   type ServiceKey,
   startController,
 } from "../../lib/index.ts";
 import type { AutoscaleSpec } from "../../model/spec/index.ts";
 import {
   autoscaleOf,
-  type ClusterState,
   type Command,
   isAsleep,
-  type Observations,
   type Service,
   scalingVersion,
   standingOf,
   type Task,
 } from "../../model/state/index.ts";
+import type { NodeContext } from "../../node/context.ts";
 import type { NodeFigures } from "./figures.ts";
 import { policyOf } from "./need.ts";
 import { type Round, readingOf } from "./reading.ts";
@@ -36,16 +32,14 @@ export type Step = Extract<Command, { readonly kind: "autoscale_service" }>;
 
 type Cancellable = { readonly signal: AbortSignal };
 
-type ScalingLoopOptions = {
-  readonly isLeader: ReadableCell<boolean>;
-  readonly state: ReadableCell<ClusterState>;
-  readonly observations: ReadableCell<Observations>;
+type ScalingLoopOptions = Pick<
+  NodeContext,
+  "state" | "observations" | "clock" | "logger" | "isLeader"
+> & {
   /** Rejects soon where the node does not answer. */
   readonly figuresOf: (node: NodeId, options: Cancellable) => Promise<NodeFigures>;
   readonly submit: (step: Step, options: Cancellable) => Promise<unknown>;
   readonly onMissing: (service: ServiceKey, message: string) => void;
-  readonly clock: Clock;
-  readonly logger: Logger;
 };
 
 type Awake = {

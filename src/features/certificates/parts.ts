@@ -1,5 +1,6 @@
-import type { Clock, Logger, ReadableCell } from "../../lib/index.ts";
-import type { ClusterState, Envelope, HttpsCommand, Outcome } from "../../model/state/index.ts";
+import type { ReadableCell } from "../../lib/index.ts";
+import type { Envelope, HttpsCommand, Outcome } from "../../model/state/index.ts";
+import type { NodeContext } from "../../node/context.ts";
 import type { SealedName } from "../secrets/index.ts";
 
 export type Wanted = { readonly signal: AbortSignal };
@@ -55,9 +56,7 @@ export interface Mint {
 }
 
 /** What the leader needs to get certificates. */
-export type IssuingParts = {
-  readonly state: ReadableCell<ClusterState>;
-  readonly isLeader: ReadableCell<boolean>;
+export type IssuingParts = Pick<NodeContext, "state" | "clock" | "logger" | "isLeader"> & {
   /** What the machines' settings come to. */
   readonly issuer: ReadableCell<string>;
   /** Resolves once `state` shows it. */
@@ -73,6 +72,4 @@ export type IssuingParts = {
   readonly waysTo: (host: string, wanted: Wanted) => Promise<readonly Way[]>;
   /** Resolves when the answer can be had; it is taken back by disposing. */
   readonly present: (challenge: Challenge, wanted: Wanted) => Promise<AsyncDisposable>;
-  readonly clock: Clock;
-  readonly logger: Logger;
 };

@@ -1,22 +1,7 @@
 import { z } from "zod";
-import {
-  type Container,
-  type ContainerRuntime,
-  containerLabels,
-  type LogLine,
-} from "../../agent/runtime/index.ts";
+import { type Container, containerLabels, type LogLine } from "../../agent/runtime/index.ts";
 import { type LogEntry, maxMatchLength } from "../../api/contract/index.ts";
-import {
-  backoffMs,
-  type Clock,
-  type Logger,
-  messageOf,
-  type NodeId,
-  type ReadableCell,
-  splitServiceKey,
-  type TaskId,
-  taskId,
-} from "../../lib/index.ts";
+import { backoffMs, messageOf, splitServiceKey, type TaskId, taskId } from "../../lib/index.ts";
 import { timeText } from "../../lib/time-text.ts";
 import {
   type ClusterState,
@@ -25,10 +10,10 @@ import {
   taskName,
   templateOf,
 } from "../../model/state/index.ts";
+import type { NodeContext } from "../../node/context.ts";
 import {
   type CallContext,
   NotServedError,
-  type PeerNetwork,
   type StreamClient,
   serveStream,
   streamProtocol,
@@ -63,14 +48,10 @@ export const logSearchProtocol = { ...logsProtocol, id: "/skein/log-search/1" };
 
 type LogRequest = z.infer<typeof requestSchema>;
 
-type TaskLogsOptions = {
-  readonly self: NodeId;
-  readonly network: PeerNetwork;
-  readonly runtime: ContainerRuntime;
-  readonly state: ReadableCell<ClusterState>;
-  readonly clock: Clock;
-  readonly logger: Logger;
-};
+type TaskLogsOptions = Pick<
+  NodeContext,
+  "self" | "state" | "network" | "clock" | "logger" | "runtime"
+>;
 
 /** Before a stream that ended is opened again, doubled each time. */
 const reopenMinMs = 250;

@@ -1,23 +1,15 @@
 import {
-  type Clock,
   CodedError,
   type Controller,
   codeOf,
   counted,
-  type Logger,
   messageOf,
-  type Random,
   type ReadableCell,
   randomName,
   startController,
 } from "../../lib/index.ts";
-import {
-  type Asked,
-  apply,
-  type ClusterState,
-  type Command,
-  type Outcome,
-} from "../../model/state/index.ts";
+import { type Asked, apply, type Command, type Outcome } from "../../model/state/index.ts";
+import type { NodeContext } from "../../node/context.ts";
 import { expecting, type Intent, type IntentCommand } from "./intent.ts";
 import { IntentError, type IntentQueue } from "./intent-queue.ts";
 
@@ -25,18 +17,14 @@ const resyncMs = 30_000;
 const retryMaxMs = 5_000;
 const proposalIdLength = 24;
 
-export type IntentDeskOptions = {
+export type IntentDeskOptions = Pick<NodeContext, "state" | "clock" | "random" | "logger"> & {
   readonly queue: IntentQueue;
-  readonly state: ReadableCell<ClusterState>;
   readonly log: ReadableCell<{ readonly hasQuorum: boolean }>;
   /** Proposes to the log, which applies it once, and only while its author may ask for it. */
   readonly submit: (
     command: Command,
     options: Asked & { readonly signal: AbortSignal; readonly id: string },
   ) => Promise<Outcome>;
-  readonly clock: Clock;
-  readonly random: Random;
-  readonly logger: Logger;
 };
 
 /** What came of a change that somebody asked for. */

@@ -1,5 +1,6 @@
-import type { Logger, NodeId, ReadableCell } from "../../lib/index.ts";
-import type { ClusterStore, Observations } from "../../model/state/index.ts";
+import type { NodeId } from "../../lib/index.ts";
+import type { ClusterStore } from "../../model/state/index.ts";
+import type { NodeContext } from "../context.ts";
 
 /**
  * Compares this node's digests of the agreed state with those that others report. All apply
@@ -11,11 +12,8 @@ export function watchDigests({
   store,
   observations,
   logger,
-}: {
-  readonly self: NodeId;
+}: Pick<NodeContext, "self" | "observations" | "logger"> & {
   readonly store: Pick<ClusterStore, "state" | "digest" | "digestAt">;
-  readonly observations: ReadableCell<Observations>;
-  readonly logger: Logger;
 }): Disposable & { warnings(): readonly string[] } {
   const differing = new Map<NodeId, number>();
   const nameOf = (node: NodeId) => store.state.get().nodes.get(node)?.name ?? node;

@@ -1,23 +1,16 @@
 import type { RecoveryView } from "../../api/contract/index.ts";
-import { type Clock, CodedError, type NodeId, type ReadableCell } from "../../lib/index.ts";
-import {
-  type ClusterState,
-  type Command,
-  encodeCommand,
-  neededVolumesOn,
-} from "../../model/state/index.ts";
+import { CodedError, type NodeId } from "../../lib/index.ts";
+import { type Command, encodeCommand, neededVolumesOn } from "../../model/state/index.ts";
 import type { EntryId, RaftRunner } from "../../raft/index.ts";
+import type { NodeContext } from "../context.ts";
 
 /** For other nodes to say how far their logs reach. */
 const answerMs = 3_000;
 /** From the decision until the survivor leads and has applied it. */
 const recoverMs = 30_000;
 
-export type RecoveryOptions = {
-  readonly self: NodeId;
+export type RecoveryOptions = Pick<NodeContext, "self" | "state" | "clock"> & {
   readonly raft: Pick<RaftRunner, "status" | "position" | "positions" | "recover">;
-  readonly state: ReadableCell<ClusterState>;
-  readonly clock: Clock;
 };
 
 /** What a quorum lost for good leaves, and the one way on from it. */

@@ -1,26 +1,13 @@
-import { type Clock, type Logger, type ReadableCell, startController } from "../../lib/index.ts";
-import {
-  type ClusterState,
-  type Command,
-  knownRules,
-  membersWithout,
-  type Observations,
-  type Outcome,
-  rulesOf,
-} from "../../model/state/index.ts";
+import { startController } from "../../lib/index.ts";
+import { knownRules, membersWithout, rulesOf } from "../../model/state/index.ts";
+import type { NodeContext } from "../context.ts";
 
-type RulesLoopOptions = {
-  readonly isLeader: ReadableCell<boolean>;
-  readonly state: ReadableCell<ClusterState>;
-  readonly observations: ReadableCell<Observations>;
-  readonly submit: (
-    command: Command,
-    options: { readonly signal: AbortSignal },
-  ) => Promise<Outcome>;
+type RulesLoopOptions = Pick<
+  NodeContext,
+  "state" | "observations" | "submit" | "clock" | "logger" | "isLeader"
+> & {
   /** For a cluster that has had no addresses so far. */
   readonly addressRange?: string | undefined;
-  readonly clock: Clock;
-  readonly logger: Logger;
 };
 
 /** Nobody waits for it: an upgrade of all machines takes minutes. */

@@ -1,25 +1,16 @@
-import type { NodeId, ReadableCell } from "../../lib/index.ts";
-import {
-  askerOf,
-  type ClusterStore,
-  type CommandLog,
-  type Observations,
-  tokenIdOf,
-  upgradeNeeded,
-} from "../../model/state/index.ts";
-import type { Submit } from "../context.ts";
+import { askerOf, type CommandLog, tokenIdOf, upgradeNeeded } from "../../model/state/index.ts";
+import type { NodeContext, Submit } from "../context.ts";
 
 /** The way of all commands into the log: what some member could not read stays out of it. */
-export function submitter(options: {
-  readonly self: NodeId;
-  readonly store: ClusterStore;
-  readonly log: CommandLog;
-  readonly observations: ReadableCell<Observations>;
-  /** The wall clock, for those who read the history. */
-  readonly now: () => number;
-  /** By which tokens end, wall clock, ms. */
-  readonly tokenNow: (tokenId: string) => number;
-}): Submit {
+export function submitter(
+  options: Pick<NodeContext, "self" | "observations" | "store"> & {
+    readonly log: CommandLog;
+    /** The wall clock, for those who read the history. */
+    readonly now: () => number;
+    /** By which tokens end, wall clock, ms. */
+    readonly tokenNow: (tokenId: string) => number;
+  },
+): Submit {
   const { self, store, log, observations, now, tokenNow } = options;
   return async (command, { author = "", from, queuedAtMs, ...wanted }) => {
     const facts = { state: store.state.get(), observations: observations.get() };

@@ -1,26 +1,17 @@
-import {
-  type Clock,
-  type Logger,
-  type NodeId,
-  type ReadableCell,
-  startController,
-} from "../../lib/index.ts";
-import type { ClusterState, Observations } from "../../model/state/index.ts";
+import { type Clock, type NodeId, startController } from "../../lib/index.ts";
 import { defaultMaxVoters, memberStatus } from "../../model/state/index.ts";
-import { planVoters, type RaftRunner, type VoterCandidate } from "../../raft/index.ts";
+import { planVoters, type VoterCandidate } from "../../raft/index.ts";
+import type { NodeContext } from "../context.ts";
 
-type VoterLoopOptions = {
-  readonly self: NodeId;
-  readonly raft: RaftRunner;
-  readonly state: ReadableCell<ClusterState>;
-  readonly observations: ReadableCell<Observations>;
+type VoterLoopOptions = Pick<
+  NodeContext,
+  "self" | "state" | "observations" | "clock" | "logger" | "raft"
+> & {
   /** Asked before learners become voters: whether they hold what a voter has to hold. */
   readonly mayVote: (
     nodes: readonly NodeId[],
     options: { readonly signal: AbortSignal },
   ) => Promise<boolean>;
-  readonly clock: Clock;
-  readonly logger: Logger;
 };
 
 /** A voter that has failed keeps its seat this long: most machines come back. */

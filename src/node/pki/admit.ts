@@ -1,6 +1,7 @@
-import { CodedError, type NodeId, type ReadableCell } from "../../lib/index.ts";
-import { type ClusterState, type Command, type Outcome, rulesOf } from "../../model/state/index.ts";
+import { CodedError, type NodeId } from "../../lib/index.ts";
+import { rulesOf } from "../../model/state/index.ts";
 import type { Admission } from "../../transport/io/join/join-messages.ts";
+import type { NodeContext } from "../context.ts";
 import { hashSecret, joinRefusal } from "./tokens.ts";
 
 const tooOld =
@@ -12,18 +13,12 @@ type Member = { readonly nodeId: NodeId; readonly address: string };
  * Agrees with the cluster that a machine is let in. The secret is checked here; the log
  * then checks again what may have changed meanwhile, and takes one use of the token.
  */
-export function admitter(options: {
-  readonly state: ReadableCell<ClusterState>;
-  readonly submit: (
-    command: Command,
-    options: { readonly signal: AbortSignal },
-  ) => Promise<Outcome>;
-  /** By which tokens end, wall clock, ms. */
-  readonly now: (tokenId: string) => number;
-}): (
-  admission: Admission,
-  options: { readonly signal: AbortSignal },
-) => Promise<readonly Member[]> {
+export function admitter(
+  options: Pick<NodeContext, "state" | "submit"> & {
+    /** By which tokens end, wall clock, ms. */
+    readonly now: (tokenId: string) => number;
+  },
+): (admission: Admission, options: { readonly signal: AbortSignal }) => Promise<readonly Member[]> {
   const { state, submit, now } = options;
   return async ({ nodeId, name, address, labels, tokenId, secret, ...known }, { signal }) => {
     if (rulesOf(known) < rulesOf(state.get())) throw new CodedError("invalid", tooOld);

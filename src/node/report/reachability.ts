@@ -1,15 +1,7 @@
 import { z } from "zod";
-import {
-  Cell,
-  type Clock,
-  type Logger,
-  messageOf,
-  type NodeId,
-  type ReadableCell,
-  whenCell,
-} from "../../lib/index.ts";
-import type { ClusterState } from "../../model/state/index.ts";
-import { type PeerNetwork, serveUnary, unaryProtocol } from "../../transport/index.ts";
+import { Cell, messageOf, type NodeId, type ReadableCell, whenCell } from "../../lib/index.ts";
+import { serveUnary, unaryProtocol } from "../../transport/index.ts";
+import type { NodeContext } from "../context.ts";
 import { clockProblemMs } from "./clock-warning.ts";
 import { tryPort } from "./doctor-checks.ts";
 
@@ -48,14 +40,11 @@ export type OthersView = {
  * How the others see this machine. They try to connect to it when asked, at the address that was
  * agreed and nowhere else, and tell what time it is.
  */
-export function watchReachability(options: {
-  readonly self: NodeId;
-  readonly network: PeerNetwork;
-  readonly state: ReadableCell<ClusterState>;
-  readonly clock: Clock;
-  readonly logger: Logger;
-  readonly signal: AbortSignal;
-}): OthersView {
+export function watchReachability(
+  options: Pick<NodeContext, "self" | "state" | "network" | "clock" | "logger"> & {
+    readonly signal: AbortSignal;
+  },
+): OthersView {
   const { self, network, state, clock, logger, signal } = options;
   const isDialOutOnly = new Cell(false);
   const clockAheadMs = new Cell<number | undefined>(undefined);

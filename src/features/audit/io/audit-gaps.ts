@@ -1,12 +1,7 @@
-import { type Logger, messageOf, type NodeId, type ReadableCell } from "../../../lib/index.ts";
+import { messageOf, type NodeId } from "../../../lib/index.ts";
 import { systemClock as clock } from "../../../lib/io/system.ts";
-import {
-  type ClusterState,
-  memberStatus,
-  nodeName,
-  type Observations,
-} from "../../../model/state/index.ts";
-import type { PeerNetwork } from "../../../transport/index.ts";
+import { memberStatus, nodeName } from "../../../model/state/index.ts";
+import type { NodeContext } from "../../../node/context.ts";
 import type { ClusterEvent } from "../../events/index.ts";
 import type { EventJournal } from "../../events/io/event-journal.ts";
 import { narrowed, type Stretch } from "../index.ts";
@@ -15,14 +10,12 @@ import { type FetchAudit, isIn, serveAudit } from "./audit-exchange.ts";
 /** Beside the voters, so many of those that are members longest are asked. */
 const elders = 5;
 
-export type AuditGapsOptions = {
-  readonly self: NodeId;
-  readonly network: PeerNetwork;
+export type AuditGapsOptions = Pick<
+  NodeContext,
+  "self" | "state" | "observations" | "network" | "logger"
+> & {
   readonly journal: EventJournal;
-  readonly state: ReadableCell<ClusterState>;
-  readonly observations: ReadableCell<Observations>;
   readonly voters: () => readonly NodeId[];
-  readonly logger: Logger;
   /** Ends a filling. */
   readonly signal: AbortSignal;
 };

@@ -1,14 +1,10 @@
 import { readFileSync } from "node:fs";
 import { z } from "zod";
 import {
-  type Clock,
   type Controller,
   codeOf,
   filterChanges,
-  type Logger,
   messageOf,
-  type NodeId,
-  type Random,
   type ReadableCell,
   randomName,
   startController,
@@ -16,14 +12,13 @@ import {
 import { removeFileSync, writeFileAtomicSync } from "../../../lib/io/atomic-file.ts";
 import {
   type Asker,
-  type ClusterState,
   type Deed,
   type DeedCommand,
   deedCommandSchema,
   rolesRules,
   rulesOf,
 } from "../../../model/state/index.ts";
-import type { Submit } from "../../../node/context.ts";
+import type { NodeContext } from "../../../node/context.ts";
 import type { EventJournal } from "../../events/io/event-journal.ts";
 import { fitted, recordOfNote } from "../index.ts";
 
@@ -37,17 +32,14 @@ const retryMaxMs = 5_000;
 
 const fileSchema = z.object({ version: z.literal(1), notes: z.array(deedCommandSchema) });
 
-export type DeedNotesOptions = {
-  readonly self: NodeId;
+export type DeedNotesOptions = Pick<
+  NodeContext,
+  "self" | "state" | "submit" | "clock" | "random" | "logger"
+> & {
   readonly journal: EventJournal;
   /** Keeps what the others do not have yet. */
   readonly file: string;
-  readonly state: ReadableCell<ClusterState>;
   readonly log: ReadableCell<{ readonly hasQuorum: boolean }>;
-  readonly submit: Submit;
-  readonly clock: Clock;
-  readonly random: Random;
-  readonly logger: Logger;
 };
 
 /**

@@ -1,29 +1,15 @@
-import {
-  type Clock,
-  type Logger,
-  type NodeId,
-  onAbort,
-  type ReadableCell,
-  type ServiceKey,
-  selectChanges,
-  startController,
-} from "../../../lib/index.ts";
+import { onAbort, type ServiceKey, selectChanges, startController } from "../../../lib/index.ts";
 import {
   type ClusterState,
   isAsleep,
   nodeName,
   scalingVersion,
 } from "../../../model/state/index.ts";
-import type { Submit } from "../../../node/context.ts";
+import type { NodeContext } from "../../../node/context.ts";
 import type { ProxyClient } from "../../../proxy/io/control/proxy-client.ts";
 
-type WakeLoopOptions = {
-  readonly self: NodeId;
-  readonly state: ReadableCell<ClusterState>;
+type WakeLoopOptions = Pick<NodeContext, "self" | "state" | "submit" | "clock" | "logger"> & {
   readonly proxy: Pick<ProxyClient, "wanted">;
-  readonly submit: Submit;
-  readonly clock: Clock;
-  readonly logger: Logger;
 };
 
 /** Wakes a service as soon as this node's proxy holds something for it: no round is waited for. */

@@ -1,13 +1,9 @@
 import { z } from "zod";
-import { CodedError, type Logger, messageOf, type NodeId } from "../../../lib/index.ts";
+import { CodedError, messageOf, type NodeId } from "../../../lib/index.ts";
 import { systemClock as clock } from "../../../lib/io/system.ts";
+import type { NodeContext } from "../../../node/context.ts";
 import type { ServingKeys } from "../../../proxy/index.ts";
-import {
-  type PeerNetwork,
-  serveUnary,
-  type UnaryClient,
-  unaryProtocol,
-} from "../../../transport/index.ts";
+import { serveUnary, type UnaryClient, unaryProtocol } from "../../../transport/index.ts";
 import type { Challenge, Wanted } from "../index.ts";
 import { challengeCertificate } from "./mint.ts";
 import type { ServedKeys } from "./served-keys.ts";
@@ -32,13 +28,11 @@ export const challengeProtocol = unaryProtocol({
 type Notice = z.infer<typeof noticeSchema>;
 type Answers = ServingKeys["challenges"];
 
-type Options = {
-  readonly network: PeerNetwork;
+type Options = Pick<NodeContext, "network" | "logger"> & {
   /** The other machines that are not known to be gone. */
   readonly others: () => readonly NodeId[];
   readonly voters: () => readonly NodeId[];
   readonly served: Pick<ServedKeys, "answer">;
-  readonly logger: Logger;
 };
 
 /**

@@ -1,31 +1,27 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
 import {
   Cell,
-  type Clock,
   type Controller,
   codeOf,
-  type Logger,
   type ReadableCell,
   startController,
   whenCell,
 } from "../../../lib/index.ts";
 import { httpsChanges, wantedHosts } from "../../../model/state/certificates/wanted.ts";
 import { type ClusterState, type Envelope, storedHost } from "../../../model/state/index.ts";
+import type { NodeContext } from "../../../node/context.ts";
 import type { ServingKeys } from "../../../proxy/index.ts";
 import type { ProxyClient } from "../../../proxy/io/control/proxy-client.ts";
 import { certificateKey, type SealedName, ticketKey } from "../../secrets/index.ts";
 import type { KeyDesk } from "../../secrets/io/key-desk.ts";
 import type { Wanted } from "../index.ts";
 
-type Options = {
-  readonly state: ReadableCell<ClusterState>;
+type Options = Pick<NodeContext, "state" | "clock" | "logger"> & {
   /** Until it is true the proxy keeps what it has. */
   readonly isReady: ReadableCell<boolean>;
   readonly servesHttps: boolean;
   readonly desk: Pick<KeyDesk, "open" | "isGranted" | "saveGrants">;
   readonly proxy: Pick<ProxyClient, "setKeys">;
-  readonly clock: Clock;
-  readonly logger: Logger;
 };
 
 /** Without a chain: the key of session tickets. */

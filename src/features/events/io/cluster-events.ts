@@ -1,15 +1,8 @@
 import { deadline } from "../../../lib/async.ts";
-import {
-  type Clock,
-  type Logger,
-  messageOf,
-  type NodeId,
-  type ReadableCell,
-  Wakeup,
-} from "../../../lib/index.ts";
-import type { ClusterState, Observations } from "../../../model/state/index.ts";
+import { messageOf, type NodeId, Wakeup } from "../../../lib/index.ts";
 import { memberStatus, nodeName } from "../../../model/state/index.ts";
-import { fanOut, type PeerNetwork } from "../../../transport/index.ts";
+import type { NodeContext } from "../../../node/context.ts";
+import { fanOut } from "../../../transport/index.ts";
 import {
   type ClusterEvent,
   type EventSelection,
@@ -22,14 +15,11 @@ import {
 import { type EventAnswer, type FetchEvents, serveEvents } from "./event-exchange.ts";
 import type { EventJournal } from "./event-journal.ts";
 
-export type ClusterEventsOptions = {
-  readonly self: NodeId;
-  readonly network: PeerNetwork;
+export type ClusterEventsOptions = Pick<
+  NodeContext,
+  "self" | "state" | "observations" | "network" | "clock" | "logger"
+> & {
   readonly journal: EventJournal;
-  readonly state: ReadableCell<ClusterState>;
-  readonly observations: ReadableCell<Observations>;
-  readonly clock: Clock;
-  readonly logger: Logger;
 };
 
 /** Events in order, and the nodes whose own observations are missing among them. */

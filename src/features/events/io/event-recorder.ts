@@ -1,4 +1,4 @@
-import type { Clock, NodeId, ReadableCell } from "../../../lib/index.ts";
+import type { NodeId, ReadableCell } from "../../../lib/index.ts";
 import {
   type AppliedEntry,
   type ClusterState,
@@ -6,6 +6,7 @@ import {
   nodeName,
   type TaskStatus,
 } from "../../../model/state/index.ts";
+import type { NodeContext } from "../../../node/context.ts";
 import type { Explanations } from "../../../scheduler/index.ts";
 import {
   aboutTask,
@@ -22,14 +23,11 @@ import {
 } from "../index.ts";
 import type { EventJournal } from "./event-journal.ts";
 
-type RecorderOptions = {
-  readonly self: NodeId;
+type RecorderOptions = Pick<NodeContext, "self" | "state" | "clock"> & {
   /** This node's own name, for as long as what was agreed of it has not arrived. */
   readonly name: string;
   readonly version: string;
   readonly journal: EventJournal;
-  readonly state: ReadableCell<ClusterState>;
-  readonly clock: Clock;
 };
 
 /** What of this node is watched for what it sees. */

@@ -1,4 +1,4 @@
-import type { ContainerConsole, ContainerRuntime } from "../../../agent/runtime/index.ts";
+import type { ContainerConsole } from "../../../agent/runtime/index.ts";
 import {
   type ConsoleEnd,
   type ConsoleFrame,
@@ -11,22 +11,15 @@ import {
 } from "../../../api/contract/console/index.ts";
 import { ApiError } from "../../../api/contract/index.ts";
 import { deadline, onAbort, withTimeout } from "../../../lib/async.ts";
-import {
-  type Clock,
-  codeOf,
-  type Logger,
-  messageOf,
-  type NodeId,
-  type ReadableCell,
-} from "../../../lib/index.ts";
+import { codeOf, messageOf } from "../../../lib/index.ts";
 import { timeoutSignal } from "../../../lib/io/system.ts";
-import { type ClusterState, nodeName, type Task, taskName } from "../../../model/state/index.ts";
+import { nodeName, type Task, taskName } from "../../../model/state/index.ts";
+import type { NodeContext } from "../../../node/context.ts";
 import {
   type DuplexProtocol,
   describeFailure,
   NotServedError,
   openDuplex,
-  type PeerNetwork,
   type PeerStream,
   serveDuplex,
 } from "../../../transport/index.ts";
@@ -54,13 +47,10 @@ const requestMs = 10_000;
 /** For a client to take the last word, why its console ends. */
 const farewellMs = 2_000;
 
-type ConsolesOptions = {
-  readonly self: NodeId;
-  readonly network: PeerNetwork;
-  readonly runtime: ContainerRuntime;
-  readonly state: ReadableCell<ClusterState>;
-  readonly clock: Clock;
-  readonly logger: Logger;
+type ConsolesOptions = Pick<
+  NodeContext,
+  "self" | "state" | "network" | "clock" | "logger" | "runtime"
+> & {
   readonly timing?: ConsoleTiming;
   readonly maxServed?: number;
 };

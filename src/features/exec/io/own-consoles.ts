@@ -1,18 +1,11 @@
 import {
   type Container,
   type ContainerConsole,
-  type ContainerRuntime,
   containerLabels,
 } from "../../../agent/runtime/index.ts";
 import type { ConsoleRequest } from "../../../api/contract/console/index.ts";
 import { ApiError } from "../../../api/contract/index.ts";
-import {
-  codeOf,
-  messageOf,
-  type NodeId,
-  type ReadableCell,
-  splitServiceKey,
-} from "../../../lib/index.ts";
+import { codeOf, messageOf, splitServiceKey } from "../../../lib/index.ts";
 import {
   type ClusterState,
   nodeName,
@@ -20,12 +13,9 @@ import {
   taskName,
   templateOf,
 } from "../../../model/state/index.ts";
+import type { NodeContext } from "../../../node/context.ts";
 
-type Parts = {
-  readonly self: NodeId;
-  readonly runtime: ContainerRuntime;
-  readonly state: ReadableCell<ClusterState>;
-};
+type Parts = Pick<NodeContext, "self" | "state" | "runtime">;
 
 /** What a request asks for of a task of this node: a process, its files, or a port. */
 export async function openOwnConsole(

@@ -1,15 +1,13 @@
 import type { ContainerRuntime } from "../../../agent/runtime/index.ts";
-import type { NodeId, ReadableCell } from "../../../lib/index.ts";
 import { mountsOf } from "../../../model/spec/index.ts";
 import {
-  type ClusterState,
   homesOfVolume,
   isRoaming,
   type Task,
   templateOf,
   usesOfVolume,
 } from "../../../model/state/index.ts";
-import type { Submit } from "../../../node/context.ts";
+import type { NodeContext } from "../../../node/context.ts";
 import type { Depot } from "./depot.ts";
 import { type Destination, destinationOf, isReadOnlyCopy } from "./destination.ts";
 import type { Deliver } from "./prepare.ts";
@@ -17,13 +15,10 @@ import type { Deliver } from "./prepare.ts";
 type Wanted = { readonly signal: AbortSignal };
 type Use = Destination & { readonly task: Task; readonly readOnly: boolean };
 
-type UpkeepOptions = {
-  readonly self: NodeId;
-  readonly state: ReadableCell<ClusterState>;
+type UpkeepOptions = Pick<NodeContext, "self" | "state" | "submit"> & {
   readonly runtime: Pick<ContainerRuntime, "list">;
   readonly depot: Depot;
   readonly deliver: Deliver;
-  readonly submit: Submit;
   /** Asks for another pass. */
   readonly wake: () => void;
 };

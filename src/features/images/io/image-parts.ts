@@ -1,7 +1,5 @@
 import type { PullOptions } from "../../../agent/runtime/index.ts";
-import type { Clock, Logger, NodeId, ReadableCell } from "../../../lib/index.ts";
-import type { ClusterState } from "../../../model/state/index.ts";
-import type { Content } from "../../../transport/blobs/index.ts";
+import type { NodeContext } from "../../../node/context.ts";
 import type { ImagePeers } from "./image-peers.ts";
 import type { Ledger } from "./ledger.ts";
 import type { OwnImages } from "./own-images.ts";
@@ -19,20 +17,15 @@ export type Registries = {
 };
 
 /** What the files of this folder work with. */
-export type ImageParts = {
-  readonly self: NodeId;
-  readonly state: ReadableCell<ClusterState>;
+export type ImageParts = Pick<NodeContext, "self" | "state" | "clock" | "logger" | "content"> & {
   readonly own: OwnImages;
   readonly peers: ImagePeers;
   readonly registries: Registries;
   readonly ledger: Ledger;
-  readonly content: Content;
   /** Of this machine: `linux/amd64`. */
   readonly platform: (options: Wanted) => Promise<string>;
   /** Resolves once this node knows everything agreed so far. */
   readonly catchUp: (options: Wanted) => Promise<unknown>;
-  readonly clock: Clock;
-  readonly logger: Logger;
   /** The daemon's end. */
   readonly signal: AbortSignal;
 };

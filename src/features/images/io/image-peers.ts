@@ -1,17 +1,16 @@
 import { z } from "zod";
 import { imageCopySchema, imageTransferSchema } from "../../../api/contract/storage/images.ts";
 import type { Abortable } from "../../../lib/async.ts";
-import { CodedError, messageOf, type NodeId, type ReadableCell } from "../../../lib/index.ts";
+import { CodedError, messageOf, type NodeId } from "../../../lib/index.ts";
 import { systemClock as clock } from "../../../lib/io/system.ts";
 import { fingerprintIn } from "../../../model/spec/index.ts";
 import { parcelSchema } from "../../../model/spec/parcel.ts";
-import type { ClusterState, Observations } from "../../../model/state/index.ts";
+import type { NodeContext } from "../../../node/context.ts";
 import {
   describeFailure,
   fanOut,
   NetworkError,
   NotServedError,
-  type PeerNetwork,
   serveUnary,
   type UnaryClient,
   unaryClient,
@@ -69,11 +68,7 @@ type Answerers = { readonly [K in Kind]: (image: string, wanted: Abortable) => P
 export type Machine = { readonly id: NodeId; readonly name: string; readonly platform: string };
 export type Holder = z.infer<typeof copySchema> & { readonly machine: Machine };
 
-type Options = {
-  readonly network: PeerNetwork;
-  readonly state: ReadableCell<ClusterState>;
-  readonly observations: ReadableCell<Observations>;
-};
+type Options = Pick<NodeContext, "state" | "observations" | "network">;
 
 /** The machines that have images, this one among them. */
 export class ImagePeers {

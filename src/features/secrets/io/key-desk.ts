@@ -1,20 +1,11 @@
 import { hash, timingSafeEqual } from "node:crypto";
 import { z } from "zod";
 import type { Abortable } from "../../../lib/async.ts";
-import { messageOf, type NodeId, type ReadableCell, whenCell } from "../../../lib/index.ts";
+import { messageOf, type NodeId, whenCell } from "../../../lib/index.ts";
 import { systemClock as clock } from "../../../lib/io/system.ts";
-import {
-  type ClusterState,
-  type Envelope,
-  nodeName,
-  valueKey,
-} from "../../../model/state/index.ts";
-import {
-  type PeerNetwork,
-  serveUnary,
-  type UnaryClient,
-  unaryProtocol,
-} from "../../../transport/index.ts";
+import { type Envelope, nodeName, valueKey } from "../../../model/state/index.ts";
+import type { NodeContext } from "../../../node/context.ts";
+import { serveUnary, type UnaryClient, unaryProtocol } from "../../../transport/index.ts";
 import { envelopesOf, keysNeededOn, type SealedName, SecretsError, sealedKinds } from "../index.ts";
 import { closeEnvelope, openEnvelope, passKeyOn } from "./envelope.ts";
 import type { GrantedKeys } from "./granted-keys.ts";
@@ -40,9 +31,7 @@ export const valueKeyProtocol = unaryProtocol({
 
 type Question = z.infer<typeof questionSchema>;
 
-type KeyDeskOptions = {
-  readonly network: PeerNetwork;
-  readonly state: ReadableCell<ClusterState>;
+type KeyDeskOptions = Pick<NodeContext, "state" | "network"> & {
   readonly voters: () => readonly NodeId[];
   readonly grants: GrantedKeys;
   readonly ownSeed: Uint8Array;

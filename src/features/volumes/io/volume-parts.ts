@@ -1,6 +1,4 @@
 import type { ContainerRuntime } from "../../../agent/runtime/index.ts";
-import type { Clock, Logger, NodeId, ReadableCell } from "../../../lib/index.ts";
-import type { ClusterState } from "../../../model/state/index.ts";
 import type { NodeContext } from "../../../node/context.ts";
 import type { EventDraft } from "../../events/index.ts";
 
@@ -9,10 +7,17 @@ export type Wanted = { readonly signal: AbortSignal };
 /** What the care of volumes needs of the daemon. */
 export type VolumeParts = Pick<
   NodeContext,
-  "network" | "observations" | "isLeader" | "isSettled" | "content" | "submit"
+  | "network"
+  | "observations"
+  | "isLeader"
+  | "isSettled"
+  | "content"
+  | "submit"
+  | "self"
+  | "state"
+  | "clock"
+  | "logger"
 > & {
-  readonly self: NodeId;
-  readonly state: ReadableCell<ClusterState>;
   readonly runtime: Pick<ContainerRuntime, "volumes" | "remove">;
   /** Resolves once this node knows all that is agreed. */
   readonly catchUp: (wanted: Wanted) => Promise<unknown>;
@@ -21,8 +26,6 @@ export type VolumeParts = Pick<
   /** Before a volume gets the files of a copy or an import. */
   readonly beforeFilling: (volume: string, wanted: Wanted) => Promise<void>;
   readonly dataDirectory: string;
-  readonly clock: Clock;
-  readonly logger: Logger;
   /** Aborts when the daemon ends. */
   readonly signal: AbortSignal;
 };

@@ -1,15 +1,9 @@
 import { z } from "zod";
-import type { ContainerRuntime } from "../../../../agent/runtime/index.ts";
 import type { DoctorView } from "../../../../api/contract/index.ts";
 import { deadline } from "../../../../lib/async.ts";
-import {
-  type Clock,
-  messageOf,
-  type NodeId,
-  nodeId,
-  type ReadableCell,
-} from "../../../../lib/index.ts";
-import { type ClusterNode, type ClusterState, compareText } from "../../../../model/state/index.ts";
+import { messageOf, type NodeId, nodeId } from "../../../../lib/index.ts";
+import { type ClusterNode, compareText } from "../../../../model/state/index.ts";
+import type { NodeContext } from "../../../../node/context.ts";
 import {
   diskSpace,
   forwardsPackets,
@@ -19,12 +13,7 @@ import {
 } from "../../../../node/report/doctor-checks.ts";
 import { tlsFiles } from "../../../../node/start-proxy.ts";
 import { tlsIdentity } from "../../../../proxy/io/mesh/data-path.ts";
-import {
-  type PeerNetwork,
-  serveUnary,
-  type UnaryClient,
-  unaryProtocol,
-} from "../../../../transport/index.ts";
+import { serveUnary, type UnaryClient, unaryProtocol } from "../../../../transport/index.ts";
 import type { Credentials } from "../../../../transport/io/pki/credentials.ts";
 import { type Sight, sightSchema } from "../../network/io/on-site.ts";
 import { diagnose, type Examination, type ExaminedNode } from "./diagnose.ts";
@@ -88,12 +77,8 @@ export const pingProtocol = unaryProtocol({
   response: z.object({ nowMs: z.number() }),
 });
 
-type DoctorOptions = {
-  readonly self: NodeId;
+type DoctorOptions = Pick<NodeContext, "self" | "state" | "network" | "clock" | "runtime"> & {
   readonly version: string;
-  readonly network: PeerNetwork;
-  readonly runtime: ContainerRuntime;
-  readonly state: ReadableCell<ClusterState>;
   readonly dataDirectory: string;
   /** Why ports of this node do not answer. */
   readonly portProblems: () => readonly string[];
@@ -102,7 +87,6 @@ type DoctorOptions = {
   readonly examineNames: (signal: AbortSignal) => Promise<Sight>;
   /** What this node's proxy shows to the others'. */
   readonly credentials: () => Credentials;
-  readonly clock: Clock;
 };
 
 /** Tests the links between nodes, and the nodes themselves; every node can be asked. */
