@@ -64,7 +64,7 @@ export async function startReporting(
       log: raft.status,
       isDialOutOnly,
       portProblems: routes.problems,
-      portAddresses: watchPortAddresses(state, { clock, signal }),
+      portAddresses: watchPortAddresses(state, { clock, logger, signal }),
       warnings,
       warnedBy: [agent.isEngineAway, proxy.trouble, clockAheadMs],
       usage: watchUsage({ meter, capacity: info, clock, logger, signal }),

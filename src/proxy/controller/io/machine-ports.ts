@@ -2,7 +2,15 @@ import { createSocket } from "node:dgram";
 import { once } from "node:events";
 import { createServer, isIPv6 } from "node:net";
 import type { ContainerRequest } from "../../../agent/runtime/index.ts";
-import { Cell, type Clock, codeOf, type ReadableCell, whenCell } from "../../../lib/index.ts";
+import {
+  Cell,
+  type Clock,
+  codeOf,
+  type Logger,
+  type ReadableCell,
+  selectChanges,
+  startController,
+} from "../../../lib/index.ts";
 import { isHttpPort, type PortSpec } from "../../../model/spec/index.ts";
 import { type ClusterState, sameValue } from "../../../model/state/index.ts";
 
@@ -39,25 +47,27 @@ type Addresses = Readonly<Record<string, boolean>>;
  */
 export function watchPortAddresses(
   state: ReadableCell<ClusterState>,
-  { clock, signal }: { readonly clock: Clock; readonly signal: AbortSignal },
+  options: { readonly clock: Clock; readonly logger: Logger; readonly signal: AbortSignal },
 ): ReadableCell<Addresses | undefined> {
   const known = new Cell<Addresses | undefined>(undefined);
-  async function watch(): Promise<never> {
-    for (;;) {
-      const { services } = state.get();
-      const found: Record<string, boolean> = {};
-      const named = addressesOf(services);
-      for (const address of named) {
-        found[address] = (await refusalOf({ address, protocol: "udp" })) === undefined;
-      }
-      const next = named.size === 0 ? undefined : found;
-      if (!sameValue(next, known.get())) known.set(next);
-      if (named.size > 0) await clock.sleep(lookAgainMs, { signal });
-      else await whenCell(state, (now) => now.services !== services, { signal });
+  async function reconcile(): Promise<void> {
+    const { services } = state.get();
+    const found: Record<string, boolean> = {};
+    const named = addressesOf(services);
+    for (const address of named) {
+      found[address] = (await refusalOf({ address, protocol: "udp" })) === undefined;
     }
+    const next = named.size === 0 ? undefined : found;
+    if (!sameValue(next, known.get())) known.set(next);
+    if (named.size > 0) controller.wakeAfter(lookAgainMs);
   }
-  // Rejects only by the signal.
-  watch().catch(() => undefined);
+  const controller = startController({
+    ...options,
+    watch: [selectChanges(state, ({ services }) => [services])],
+    reconcile,
+    retryMaxMs: lookAgainMs,
+    failureMessage: "publish addresses not checked",
+  });
   return known;
 }
 
