@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { z } from "zod";
 import { validationText } from "../api/contract/validation-text.ts";
 import { CodedError, logLevels } from "../lib/index.ts";
+import { invalidDuration, parseDuration } from "../lib/units.ts";
 import { isAddressRange, rangeShapes } from "../model/spec/index.ts";
 import { readPort } from "../model/spec/values.ts";
 import { rangeProblem, voterCounts } from "../model/state/index.ts";
@@ -63,9 +64,15 @@ const settingsSchema = z.strictObject({
   /** How many nodes of a cluster that this node creates may vote. */
   maxVoters: z.literal(voterCounts, votersHint).optional(),
   /** Of the certificates that this node issues; they are renewed when a third of it is over. */
-  certificateLifetimeMs: z
-    .number("certificate lifetime: a number and s, m, h or d, such as 90d")
-    .min(10_000, "certificate lifetime: at least 10s"),
+  certificateLifetimeMs: z.string().transform((text, context) => {
+    const place = "certificate lifetime (--certificate-lifetime, SKEIN_CERTIFICATE_LIFETIME)";
+    const ms = parseDuration(text);
+    if (ms !== undefined && ms >= 10_000) return ms;
+    context.addIssue(
+      ms === undefined ? invalidDuration(place, text) : `${place}: at least 10s, not "${text}"`,
+    );
+    return z.NEVER;
+  }),
   /** Of the certificates of host names. Absent: what other machines say, else Let's Encrypt. */
   issuer: z
     .string()
@@ -167,9 +174,7 @@ export function readSettings(flags: DaemonFlags, environment: NodeJS.ProcessEnv)
     labels: parseLabels(flags.label ?? splitList(environment["SKEIN_LABELS"])),
     timing: from(flags.timing, "SKEIN_TIMING", "lan"),
     ...(voters === undefined ? {} : { maxVoters: Number(voters) }),
-    certificateLifetimeMs: durationMs(
-      from(flags.certificateLifetime, "SKEIN_CERTIFICATE_LIFETIME", "90d"),
-    ),
+    certificateLifetimeMs: from(flags.certificateLifetime, "SKEIN_CERTIFICATE_LIFETIME", "90d"),
     ...optionalSettings(flags, environment),
     logLevel: from(flags.logLevel, "SKEIN_LOG_LEVEL", "info"),
   });
@@ -247,19 +252,6 @@ function readWorkers(text: string): Pick<Settings, "proxyWorkers"> {
     "usage",
     `--proxy-workers: "${text}" is not auto or a number from 1 to ${proxyWorkersMax}`,
   );
-}
-
-const unitMs: Readonly<Record<string, number>> = {
-  s: 1_000,
-  m: 60_000,
-  h: 3_600_000,
-  d: 86_400_000,
-};
-
-/** Not a number for what is no duration. */
-function durationMs(text: string): number {
-  const match = /^(\d+)([smhd])$/.exec(text);
-  return Number(match?.[1]) * (unitMs[match?.[2] ?? ""] ?? Number.NaN);
 }
 
 /** A token on the command line shows in `ps`: the environment and a file do not. */

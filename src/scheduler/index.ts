@@ -3,10 +3,8 @@
  * Pure and without memory; only the leader acts on it. Also says why a replica is pending.
  */
 export {
-  cpus,
   type Explanations,
   leastShort,
-  memory,
   type Pending,
   type Refusal,
   type RefusalCode,

@@ -65,3 +65,15 @@ t.test("HTTPS is on port 443 beside port 80, and elsewhere where it is asked for
   t.throws(() => read({ httpsPort: "80" }), /80 is that of --http-port/);
   t.throws(() => read({ httpsPort: "no" }), /from 1 to 65535, or off/);
 });
+
+t.test(
+  "the certificate lifetime takes any duration, and an error names value and place",
+  async (t) => {
+    t.equal(read({}, { SKEIN_CERTIFICATE_LIFETIME: "1h30m" }).certificateLifetimeMs, 5_400_000);
+    t.equal(read({ certificateLifetime: "3650d" }).certificateLifetimeMs, 3_650 * 86_400_000);
+    for (const text of ["soon", "9s"]) {
+      const message = new RegExp(`--certificate-lifetime.*"${text}"`);
+      t.throws(() => read({ certificateLifetime: text }), { message });
+    }
+  },
+);

@@ -1,4 +1,5 @@
 import { type Command, InvalidArgumentError, Option } from "commander";
+import { parseDuration } from "../../lib/units.ts";
 import { client } from "../client-command.ts";
 import { collect, files, noQueue, noRegistryAuth, onConflict, texts, yes } from "./arguments.ts";
 
@@ -14,9 +15,13 @@ const removeOrphans = [
   "remove also the namespace's services that are not in the file; jobs without a schedule stay",
 ] as const;
 
-function seconds(text: string): number {
-  if (/^\d{1,6}$/.test(text)) return Number(text);
-  throw new InvalidArgumentError("Write a whole number of seconds, such as 60.");
+/** In milliseconds. A bare number counts seconds, as in Compose. */
+function parseWaitTimeout(text: string): number {
+  const ms = parseDuration(/^\d+$/.test(text) ? `${text}s` : text);
+  if (ms !== undefined) return ms;
+  throw new InvalidArgumentError(
+    "Write a whole number of seconds or a duration, such as 60 or 1h30m.",
+  );
 }
 
 function addUp(program: Command): void {
@@ -25,7 +30,11 @@ function addUp(program: Command): void {
       .argument("[SERVICE...]", "only these, and what they depend on")
       .option("-d, --detach", "return when it is accepted")
       .option("--wait", "return when all runs, also with -d")
-      .option("--wait-timeout <SECONDS>", "give up waiting after so long", seconds)
+      .option(
+        "--wait-timeout <DURATION>",
+        "give up waiting after so long; 60 means 60s",
+        parseWaitTimeout,
+      )
       .option("--no-deps", "leave out what the named services depend on")
       .option("--scale <SERVICE=N>", "so many replicas, whatever the file says", collect)
       .option("--force-recreate", "replace containers also where nothing has changed")

@@ -1,3 +1,5 @@
+import { formatDurationCompact } from "../../lib/units.ts";
+
 /** With a digest shortened to what tells it apart. */
 export function shortImage(image: string): string {
   return image.replace(/(@(?:sha256|content):[a-f0-9]{12})[a-f0-9]+$/, "$1");
@@ -73,26 +75,12 @@ function oneLine(text: string): string {
   return text.replace(/\s*[\r\n]\s*/g, " ");
 }
 
-/** `1.5` for 1500 thousandths of a core. */
-export function cores(millis: number): string {
-  return String(Math.round(millis / 100) / 10);
-}
-
-/** Of what somebody has written, such as a reservation of `0.25`, no digit is lost. */
-export function exactCores(millis: number): string {
-  return String(millis / 1_000);
-}
-
 /** How long until then, in the units of {@link age}. */
 export function remaining(until: string, nowMs: number): string {
-  return age(new Date(nowMs).toISOString(), Date.parse(until));
+  return formatDurationCompact(Date.parse(until) - nowMs);
 }
 
-/** How long ago, in the one or two units that matter: `3m`, `2h`, `5d`. */
+/** How long ago, for a table: `3m`, `2h`, `5d`. */
 export function age(since: string, nowMs: number): string {
-  const seconds = Math.max(0, Math.round((nowMs - Date.parse(since)) / 1_000));
-  if (seconds < 120) return `${seconds}s`;
-  if (seconds < 7_200) return `${Math.floor(seconds / 60)}m`;
-  if (seconds < 172_800) return `${Math.floor(seconds / 3_600)}h`;
-  return `${Math.floor(seconds / 86_400)}d`;
+  return formatDurationCompact(nowMs - Date.parse(since));
 }

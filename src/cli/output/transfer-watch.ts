@@ -1,6 +1,6 @@
 import type { ImageTransfer } from "../../api/contract/index.ts";
-import { bytes } from "../../lib/bytes-text.ts";
 import { systemClock, timeoutSignal } from "../../lib/io/system.ts";
+import { formatBytes } from "../../lib/units.ts";
 import type { Session } from "../session/session.ts";
 import { shortImage } from "./table.ts";
 
@@ -60,6 +60,6 @@ export function transferText(transfer: ImageTransfer): string {
 
 function progressOf({ step, bytes: come, totalBytes, isTotalOpen }: ImageTransfer): string {
   if (totalBytes === 0) return step;
-  if (step !== "fetching" && step !== "pulling") return `${step} ${bytes(totalBytes)}`;
-  return `${bytes(come)} of ${isTotalOpen ? "at least " : ""}${bytes(totalBytes)}`;
+  if (step !== "fetching" && step !== "pulling") return `${step} ${formatBytes(totalBytes)}`;
+  return `${formatBytes(come)} of ${isTotalOpen ? "at least " : ""}${formatBytes(totalBytes)}`;
 }

@@ -1,8 +1,8 @@
 import { assert } from "../../lib/index.ts";
+import { parseBytes } from "../../lib/units.ts";
 import type { Json, Position } from "../../model/spec/service-spec.ts";
 import {
   readBoolean,
-  readBytes,
   readCpuMillis,
   readDuration,
   readInteger,
@@ -136,7 +136,7 @@ export class Section {
   }
 
   bytes(key: string): number | undefined {
-    return this.#read(key, "bytes", (type, { text }) => atLeast(readBytes(text), type.minimum));
+    return this.#read(key, "bytes", (type, { text }) => atLeast(parseBytes(text), type.minimum));
   }
 
   durationMs(key: string): number | undefined {

@@ -1,11 +1,12 @@
-import { bytes, present } from "../../model/spec/diff/render-values.ts";
+import { bytesLiteral } from "../../lib/units.ts";
+import { present } from "../../model/spec/diff/render-values.ts";
 import type { EngineOptions, Json } from "../../model/spec/service-spec.ts";
 
 /** What the engine is told, as the keys of a service. */
 export function renderEngine(engine: EngineOptions | undefined): Readonly<Record<string, Json>> {
   if (engine === undefined) return {};
   const rates = (list: EngineOptions["blockReads"], isBytes: boolean) =>
-    list?.map(({ path, rate }) => ({ path, rate: isBytes ? bytes(rate) : rate }));
+    list?.map(({ path, rate }) => ({ path, rate: isBytes ? bytesLiteral(rate) : rate }));
   return present({
     domainname: engine.domainName,
     dns: engine.dnsServers,
@@ -21,7 +22,7 @@ export function renderEngine(engine: EngineOptions | undefined): Readonly<Record
     device_cgroup_rules: engine.deviceRules,
     privileged: engine.privileged,
     security_opt: engine.securityOptions,
-    shm_size: engine.shmBytes === undefined ? undefined : bytes(engine.shmBytes),
+    shm_size: engine.shmBytes === undefined ? undefined : bytesLiteral(engine.shmBytes),
     tty: engine.tty,
     stdin_open: engine.openStdin,
     ipc: engine.ipc,
@@ -40,7 +41,7 @@ export function renderEngine(engine: EngineOptions | undefined): Readonly<Record
     memswap_limit:
       engine.memorySwapBytes === undefined || engine.memorySwapBytes < 0
         ? engine.memorySwapBytes
-        : bytes(engine.memorySwapBytes),
+        : bytesLiteral(engine.memorySwapBytes),
     mem_swappiness: engine.memorySwappiness,
     oom_kill_disable: engine.oomKillDisable,
     oom_score_adj: engine.oomScoreAdjustment,

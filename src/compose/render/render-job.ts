@@ -1,4 +1,5 @@
-import { duration, present, unless } from "../../model/spec/diff/render-values.ts";
+import { durationLiteral } from "../../lib/units.ts";
+import { present, unless } from "../../model/spec/diff/render-values.ts";
 import { isJobMode } from "../../model/spec/service-queries.ts";
 import type { Json, ServiceSpec } from "../../model/spec/service-spec.ts";
 import { defaultRetries } from "../compile/deploy/compile-job.ts";
@@ -37,7 +38,7 @@ export function renderJob({ mode, schedule }: ServiceSpec): Keys {
 /** `deploy.restart_policy` of a job: its retries, which are no restarts on the node. */
 export function renderRetries({ mode, template }: ServiceSpec): Keys | undefined {
   if (!isJobMode(mode)) return undefined;
-  const delay = unless(template.restart.delayMs, 0, duration);
+  const delay = unless(template.restart.delayMs, 0, durationLiteral);
   if (mode.retries === 0) return present({ condition: "none", delay });
   return present({ delay, max_attempts: unless(mode.retries, defaultRetries) });
 }

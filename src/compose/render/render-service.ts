@@ -1,10 +1,11 @@
+import { bytesLiteral, durationLiteral } from "../../lib/units.ts";
 import {
   renderFailover,
   renderRollback,
   renderStrategy,
   renderUpdate,
 } from "../../model/spec/diff/render-rollout.ts";
-import { bytes, duration, present, unless } from "../../model/spec/diff/render-values.ts";
+import { present, unless } from "../../model/spec/diff/render-values.ts";
 import {
   renderBalance,
   renderHttps,
@@ -64,7 +65,7 @@ export function renderService(spec: ServiceSpec, context: RenderContext): Keys {
     ...renderEngine(template.engine),
     ...renderHooks(template),
     stop_signal: template.stopSignal,
-    stop_grace_period: unless(template.stopGracePeriodMs, 10_000, duration),
+    stop_grace_period: unless(template.stopGracePeriodMs, 10_000, durationLiteral),
     restart: isJobMode(spec.mode) ? undefined : plainRestart(template.restart),
     "x-ingress": spec.ingress.map(({ host, path, port, options, https }) => ({
       host,
@@ -129,16 +130,16 @@ function renderRestart(restart: Restart): Keys {
   if (isPlain(restart)) return {};
   return present({
     condition: restart.condition,
-    delay: unless(restart.delayMs, 0, duration),
+    delay: unless(restart.delayMs, 0, durationLiteral),
     max_attempts: restart.maxAttempts,
-    window: unless(restart.windowMs, 0, duration),
+    window: unless(restart.windowMs, 0, durationLiteral),
   });
 }
 
 function renderAmounts({ cpuMillis, memoryBytes }: Amounts): Keys {
   return present({
     cpus: cpuMillis === undefined ? undefined : String(cpuMillis / 1_000),
-    memory: memoryBytes === undefined ? undefined : bytes(memoryBytes),
+    memory: memoryBytes === undefined ? undefined : bytesLiteral(memoryBytes),
   });
 }
 
@@ -184,12 +185,12 @@ function renderHealthCheck({
   if (check === undefined) return {};
   const { test } = check;
   const timing = {
-    interval: unless(check.intervalMs, 30_000, duration),
-    timeout: unless(check.timeoutMs, 30_000, duration),
+    interval: unless(check.intervalMs, 30_000, durationLiteral),
+    timeout: unless(check.timeoutMs, 30_000, durationLiteral),
     retries: unless(check.retries, 3),
-    start_period: unless(check.startPeriodMs, 0, duration),
+    start_period: unless(check.startPeriodMs, 0, durationLiteral),
   };
-  const startInterval = unless(check.startIntervalMs, 5_000, duration);
+  const startInterval = unless(check.startIntervalMs, 5_000, durationLiteral);
   if (test.kind === "command") {
     const [program, option, line, ...more] = test.argv;
     const isShell = program === "/bin/sh" && option === "-c" && more.length === 0;
@@ -216,9 +217,9 @@ function renderHealthCheck({
 function renderImageTiming(timing: NonNullable<TaskTemplate["imageHealthTiming"]>): Keys {
   const { intervalMs, timeoutMs, startPeriodMs, retries } = timing;
   return present({
-    interval: intervalMs && duration(intervalMs),
-    timeout: timeoutMs && duration(timeoutMs),
-    start_period: startPeriodMs && duration(startPeriodMs),
+    interval: intervalMs && durationLiteral(intervalMs),
+    timeout: timeoutMs && durationLiteral(timeoutMs),
+    start_period: startPeriodMs && durationLiteral(startPeriodMs),
     retries,
   });
 }

@@ -1,3 +1,4 @@
+import { durationPattern } from "../../lib/units.ts";
 import { servicePattern } from "../../model/spec/service-name.ts";
 import type { Json } from "../../model/spec/service-spec.ts";
 import { decimalPattern } from "../../model/spec/values.ts";
@@ -116,11 +117,7 @@ function typeSchema(type: ValueType): Schema {
       return numberSchema(type);
     case "duration":
       return {
-        anyOf: [
-          { type: "string", pattern: "^(?:0|(?:[0-9]+(?:\\.[0-9]+)?(?:ns|us|µs|ms|s|m|h|d))+)$" },
-          { const: 0 },
-          variable,
-        ],
+        anyOf: [{ type: "string", pattern: durationPattern }, { const: 0 }, variable],
       };
     case "bytes":
       return {

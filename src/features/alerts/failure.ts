@@ -1,5 +1,5 @@
+import { formatBytes } from "../../lib/units.ts";
 import { containersOf, type TaskTemplate, withoutPin } from "../../model/spec/index.ts";
-import { memory } from "../../scheduler/index.ts";
 import { type Action, findHolder, typed, typedOn } from "./actions.ts";
 import type { Reason } from "./concern.ts";
 import { byCount, clause, naming, sentence, sentencesOf } from "./words.ts";
@@ -71,7 +71,7 @@ function outOfMemory({ template, node, isRepeated }: Said, { name }: Groups): Fa
   const how =
     limit === undefined
       ? `because ${node} ran out of memory`
-      : `for using more memory than the limit of ${memory(limit)}${within(name)}`;
+      : `for using more memory than the limit of ${formatBytes(limit)}${within(name)}`;
   return {
     reason: "out_of_memory",
     predicate: (count) =>

@@ -1,7 +1,8 @@
 import { counted } from "../../lib/index.ts";
+import { formatBytes, formatCpus } from "../../lib/units.ts";
 import { reservationOf } from "../../model/spec/index.ts";
 import { type ClusterNode, unmetConstraint } from "../../model/state/index.ts";
-import { cpus, leastShort, memory, type Refusal, type RefusalCode } from "../../scheduler/index.ts";
+import { leastShort, type Refusal, type RefusalCode } from "../../scheduler/index.ts";
 import { type Action, doctor, labelNode, resumeNode } from "./actions.ts";
 import { type Case, type Scene, silentSinceMs } from "./scene.ts";
 import { byCount, listed } from "./words.ts";
@@ -199,7 +200,7 @@ function shortage({ service }: Case, { first, nearest, all, volume, tasks }: Ref
   const best = leastShort(all);
   const { code } = best ?? first;
   const what = code === "insufficient_cpu" ? "cpuMillis" : "memoryBytes";
-  const text = what === "cpuMillis" ? cpus : memory;
+  const text = what === "cpuMillis" ? formatCpus : formatBytes;
   const needed = reservationOf(service.spec.template)[what] ?? 0;
   const needs = `${byCount(tasks, "it", "each")} reserves ${text(needed)}${what === "memoryBytes" ? " of memory" : ""}`;
   const less = "reserve less in deploy.resources.reservations";

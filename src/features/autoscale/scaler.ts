@@ -1,4 +1,4 @@
-import { durationText } from "../../model/spec/index.ts";
+import { durationLiteral } from "../../lib/units.ts";
 import { enoughFor, type Load, needOf, type Policy, replicasFor } from "./need.ts";
 import { loadText, secondsText } from "./texts.ts";
 
@@ -60,7 +60,7 @@ export class Scaler {
     this.#putOff(reading);
     this.#last = reading;
 
-    const seen = `Over ${durationText(policy.windowMs)}: ${loadText(policy, mean)}.`;
+    const seen = `Over ${durationLiteral(policy.windowMs)}: ${loadText(policy, mean)}.`;
     const stay = (why?: string) => ({ replicas, reason: why ? `${seen} ${why}` : seen });
     const isRising = atMs < this.#risesUntilMs;
     const wanted = isRising ? enoughFor(policy, mean) : replicasFor(policy, mean, replicas);
@@ -81,9 +81,9 @@ export class Scaler {
 
     const isIdle = policy.min === 0 && wanted === 1 && !reading.isUsed;
     if (isIdle && reading.whyAwake === undefined && atMs >= this.#sleepsFromMs) {
-      return { replicas: 0, reason: `Nobody has used it for ${durationText(policy.idleMs)}.` };
+      return { replicas: 0, reason: `Nobody has used it for ${durationLiteral(policy.idleMs)}.` };
     }
-    const cooldown = durationText(policy.cooldownMs);
+    const cooldown = durationLiteral(policy.cooldownMs);
     const enough = enoughFor(policy, peak);
     if (enough < replicas && atMs >= this.#shrinksFromMs) {
       return { replicas: enough, reason: `For ${cooldown} at most ${loadText(policy, peak)}.` };

@@ -1,5 +1,5 @@
 import type { ServiceKey } from "../../lib/index.ts";
-import { durationText } from "../../model/spec/index.ts";
+import { durationLiteral } from "../../lib/units.ts";
 import {
   autoscaleOf,
   type ClusterState,
@@ -41,14 +41,14 @@ export function supposeLoad(
     return {
       ...step,
       replicas: 0,
-      reason: `no load: asleep after ${durationText(autoscale.idleMs)}`,
+      reason: `no load: asleep after ${durationLiteral(autoscale.idleMs)}`,
     };
   }
   const policy = policyOf(autoscale, service.spec.template);
   const load = { concurrency, cpuMillis };
   const present = replicasOf(service);
   const replicas = replicasFor(policy, load, Math.max(1, present));
-  const takes = durationText(replicas > present ? policy.windowMs : policy.cooldownMs);
+  const takes = durationLiteral(replicas > present ? policy.windowMs : policy.cooldownMs);
   const when = replicas === present ? "" : `, after about ${takes}`;
   return { ...step, replicas, reason: `${loadText(policy, load)}${when}` };
 }

@@ -1,5 +1,5 @@
 import { counted } from "../../lib/index.ts";
-import { durationText } from "../../model/spec/index.ts";
+import { durationLiteral, formatCpus } from "../../lib/units.ts";
 import { isOverloaded, type Load, needOf, type Policy } from "./need.ts";
 
 /** `200 requests at a time (20 for each replica)`, of what the service scales by. */
@@ -9,7 +9,7 @@ export function loadText(policy: Policy, load: Load): string {
   const parts = [
     concurrency && `${requests} (${concurrency} for each replica)`,
     cpuPercent &&
-      `${cpus(load.cpuMillis)} (${cpus((cpuBaseMillis * cpuPercent) / 100)} for each replica)`,
+      `${formatCpus(load.cpuMillis)} (${formatCpus((cpuBaseMillis * cpuPercent) / 100)} for each replica)`,
   ];
   const text = parts.filter(Boolean).join(" and ") || requests;
   return isOverloaded(max, needOf(policy, load)) ? `${text}, too much for \`max: ${max}\`` : text;
@@ -21,20 +21,16 @@ export function targetsText(policy: Policy): string {
   const parts = [
     `From ${min} to ${counted(max, "replica")}`,
     concurrency && `${counted(concurrency, "request")} at a time each`,
-    cpuPercent && `${cpuPercent} % of ${cpus(cpuBaseMillis)} each`,
-    `window ${durationText(windowMs)}`,
-    `cooldown ${durationText(cooldownMs)}`,
-    min === 0 && `asleep after ${durationText(idleMs)} idle`,
+    cpuPercent && `${cpuPercent} % of ${formatCpus(cpuBaseMillis)} each`,
+    `window ${durationLiteral(windowMs)}`,
+    `cooldown ${durationLiteral(cooldownMs)}`,
+    min === 0 && `asleep after ${durationLiteral(idleMs)} idle`,
   ];
   return `${parts.filter(Boolean).join(", ")}.`;
 }
 
 export function secondsText(ms: number): string {
-  return durationText(Math.ceil(ms / 1_000) * 1_000);
-}
-
-function cpus(millis: number): string {
-  return counted(rounded(millis / 1_000, 3), "CPU");
+  return durationLiteral(Math.ceil(ms / 1_000) * 1_000);
 }
 
 function rounded(value: number, digits: number): number {

@@ -8,7 +8,7 @@ import { rejectionError } from "../../api/contract/problem.ts";
 import { rolloutText } from "../../api/views/status-view.ts";
 import { type Facts, taskViews } from "../../api/views/views-of-state.ts";
 import { type NodeId, type ServiceKey, splitServiceKey } from "../../lib/index.ts";
-import { spanText } from "../../lib/span-text.ts";
+import { formatDuration } from "../../lib/units.ts";
 import {
   apply,
   type ClusterState,
@@ -62,7 +62,7 @@ export function whyView(
 function delayText(untilMs: number | undefined, now: number): string {
   if (untilMs === undefined) return "";
   const seconds = Math.ceil((untilMs - now) / 1_000);
-  const span = seconds < 120 ? `${seconds} s` : spanText(untilMs - now);
+  const span = seconds < 120 ? `${seconds} s` : formatDuration(untilMs - now);
   return `the update waits out its delay; the next task follows in ${span}`;
 }
 

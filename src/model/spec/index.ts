@@ -14,7 +14,6 @@ export {
   sameTemplate,
   specRevisionFingerprint,
 } from "./diff/compare.ts";
-export { duration as durationText } from "./diff/render-values.ts";
 export { routeKeys } from "./diff/route-keys.ts";
 export { countOfKind, type Equipment, genericResourcesOf, sumResources } from "./equipment.ts";
 export { fenceMarginMs, fenceNoticeMs, leaseMs } from "./fence.ts";

@@ -1,35 +1,13 @@
 /** Readers of single values. Each returns `undefined` for what it cannot read. */
 
-const unitMs: Readonly<Record<string, number>> = {
-  ns: 1e-6,
-  us: 1e-3,
-  µs: 1e-3,
-  ms: 1,
-  s: 1_000,
-  m: 60_000,
-  h: 3_600_000,
-  d: 86_400_000,
-};
+import { parseDuration } from "../../lib/units.ts";
+
 const maxDurationMs = 366 * 86_400_000;
 
-/** `1m30s`, `1.5h`, `0` in milliseconds, rounded up: a short wait does not become none. */
+/** A duration in a manifest, in milliseconds: at most a year. */
 export function readDuration(text: string): number | undefined {
-  if (text === "0") return 0;
-  if (!/^(?:\d+(?:\.\d+)?(?:ns|us|µs|ms|s|m|h|d))+$/.test(text)) return undefined;
-  let total = 0;
-  for (const [, amount, unit] of text.matchAll(/(\d+(?:\.\d+)?)(ns|us|µs|ms|s|m|h|d)/g)) {
-    total += Number(amount) * (unitMs[unit ?? ""] ?? Number.NaN);
-  }
-  return total <= maxDurationMs ? Math.ceil(total) : undefined;
-}
-
-/** `256M`, `256mb`, `1.5 GiB`, `1024`: units are powers of 1024, as engines read them. */
-export function readBytes(text: string): number | undefined {
-  const match = /^(\d+(?:\.\d+)?) ?(?:([kmgtp])i?)?b?$/i.exec(text);
-  if (match === null) return undefined;
-  const exponent = " kmgtp".indexOf(match[2]?.toLowerCase() ?? " ");
-  const bytes = Math.round(Number(match[1]) * 1024 ** exponent);
-  return Number.isSafeInteger(bytes) ? bytes : undefined;
+  const ms = parseDuration(text);
+  return ms !== undefined && ms <= maxDurationMs ? ms : undefined;
 }
 
 /** `0.5` CPUs as thousandths of a CPU. */

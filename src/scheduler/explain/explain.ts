@@ -1,4 +1,5 @@
-import { counted, type NodeId, type ServiceKey } from "../../lib/index.ts";
+import type { NodeId, ServiceKey } from "../../lib/index.ts";
+import { formatBytes, formatCpus } from "../../lib/units.ts";
 import type { PendingReason } from "../../model/reasons/schemas.ts";
 import { compareText } from "../../model/state/index.ts";
 
@@ -195,14 +196,14 @@ function largerMachine(refusals: readonly Refusal[]): string | undefined {
   if (needs === undefined) return undefined;
   const cpuMillis = Math.max(...small.map(({ capacity }) => capacity.cpuMillis));
   const memoryBytes = Math.max(...small.map(({ capacity }) => capacity.memoryBytes));
-  const wantedCpu = cpus(needs.cpuMillis);
-  const wantedMemory = `${memory(needs.memoryBytes)} of memory`;
+  const wantedCpu = formatCpus(needs.cpuMillis);
+  const wantedMemory = `${formatBytes(needs.memoryBytes)} of memory`;
   const short = [
     ...(needs.cpuMillis > cpuMillis
       ? [{ wanted: wantedCpu, most: String(cpuMillis / 1_000) }]
       : []),
     ...(needs.memoryBytes > memoryBytes
-      ? [{ wanted: wantedMemory, most: memory(memoryBytes) }]
+      ? [{ wanted: wantedMemory, most: formatBytes(memoryBytes) }]
       : []),
   ];
   if (short.length === 0) return `a machine with ${wantedCpu} and ${wantedMemory}; none has both`;
@@ -217,7 +218,7 @@ function whatWouldHelpAtHome(refusal: Refusal): string {
   const { code, nodeName, missing, tooSmall } = refusal;
   if (tooSmall !== undefined) {
     const { cpuMillis, memoryBytes } = tooSmall.capacity;
-    return `reserving no more than ${nodeName} has, where the data is: ${cpus(cpuMillis)} and ${memory(memoryBytes)}`;
+    return `reserving no more than ${nodeName} has, where the data is: ${formatCpus(cpuMillis)} and ${formatBytes(memoryBytes)}`;
   }
   if (missing !== undefined) return freeing(refusal);
   if (code === "not_alive") return `the return of ${nodeName}, which has the data`;
@@ -226,28 +227,11 @@ function whatWouldHelpAtHome(refusal: Refusal): string {
 }
 
 function freeing({ nodeName, missing: { cpuMillis, memoryBytes = 0 } = {} }: Refusal): string {
-  const amount = cpuMillis === undefined ? memory(memoryBytes) : cpus(cpuMillis);
+  const amount = cpuMillis === undefined ? formatBytes(memoryBytes) : formatCpus(cpuMillis);
   return `freeing ${amount} on ${nodeName}`;
 }
 
 /** CPUs and memory are not comparable; a core counts as much as 4 GiB here. */
 function shortfall({ missing }: Refusal): number {
   return (missing?.cpuMillis ?? 0) / 1_000 + (missing?.memoryBytes ?? 0) / (4 * 2 ** 30);
-}
-
-/** `1500` -> `1.5 CPUs`. */
-export function cpus(cpuMillis: number): string {
-  return counted(cpuMillis / 1_000, "CPU");
-}
-
-/** In the largest binary unit that keeps it above one, with at most one decimal. */
-export function memory(memoryBytes: number): string {
-  const units = ["B", "KiB", "MiB", "GiB", "TiB"];
-  let amount = memoryBytes;
-  let unit = 0;
-  while (Math.abs(amount) >= 1_024 && unit < units.length - 1) {
-    amount /= 1_024;
-    unit += 1;
-  }
-  return `${Math.round(amount * 10) / 10} ${units[unit]}`;
 }

@@ -1,7 +1,8 @@
 import { counted, type NodeId } from "../../lib/index.ts";
+import { formatBytes, formatCpus } from "../../lib/units.ts";
 import { containersOf, cpuLimitOn } from "../../model/spec/index.ts";
 import { attributeOf } from "../../model/state/index.ts";
-import { cpus, memory, type Refusal } from "../explain/explain.ts";
+import type { Refusal } from "../explain/explain.ts";
 import type { Facts, NodeFacts } from "../facts.ts";
 import type { NodeUsages } from "./node-usage.ts";
 import type { PlacementRequest } from "./placement-request.ts";
@@ -69,7 +70,7 @@ export function describeLoad(
   const freeMemory = (report?.capacity.memoryBytes ?? 0) - usage.memoryBytes;
   const own = siblings.get(node.id) ?? 0;
   const limits = report === undefined ? "" : changedLimits(template, report.capacity.cpuMillis);
-  return `${own} ${siblingsText}, ${counted(usage.tasks, "task")} in all, ${cpus(freeCpu)} and ${memory(freeMemory)} unreserved${limits}`;
+  return `${own} ${siblingsText}, ${counted(usage.tasks, "task")} in all, ${formatCpus(freeCpu)} and ${formatBytes(freeMemory)} unreserved${limits}`;
 }
 
 /** A limit is no need: a node that cannot set it takes the task, and sets the nearest that it can. */
@@ -78,7 +79,9 @@ function changedLimits(template: PlacementRequest["template"], capacityMillis: n
     .flatMap((each) => each.template.limits.cpuMillis ?? [])
     .map((wanted) => {
       const given = cpuLimitOn(capacityMillis, wanted);
-      return given === wanted ? "" : `, and sets a limit of ${cpus(given)} for ${wanted / 1_000}`;
+      return given === wanted
+        ? ""
+        : `, and sets a limit of ${formatCpus(given)} for ${wanted / 1_000}`;
     })
     .join("");
 }

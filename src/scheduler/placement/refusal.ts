@@ -1,4 +1,5 @@
 import { counted, type NodeId } from "../../lib/index.ts";
+import { formatBytes, formatCpus } from "../../lib/units.ts";
 import { claimText, isLoopback, reservationOf } from "../../model/spec/index.ts";
 import {
   describeUnmet,
@@ -8,7 +9,7 @@ import {
   staticHostPorts,
   unmetConstraint,
 } from "../../model/state/index.ts";
-import { cpus, memory, type Refusal, type RefusalCode } from "../explain/explain.ts";
+import type { Refusal, RefusalCode } from "../explain/explain.ts";
 import type { Facts, NodeFacts } from "../facts.ts";
 import { type EquipmentNeeds, equipmentNeedsOf, missingEquipment } from "./equipment.ts";
 import type { NodeUsages } from "./node-usage.ts";
@@ -138,13 +139,13 @@ function shortageOf(
   const needs = reservationOf(template);
   const freeCpu = capacity.cpuMillis - usage.cpuMillis;
   if (needs.cpuMillis !== undefined && needs.cpuMillis > freeCpu) {
-    const numbers = `${cpus(needs.cpuMillis)} needed, ${freeCpu / 1_000} of ${capacity.cpuMillis / 1_000} free`;
+    const numbers = `${formatCpus(needs.cpuMillis)} needed, ${freeCpu / 1_000} of ${capacity.cpuMillis / 1_000} free`;
     const missing = { cpuMillis: needs.cpuMillis - freeCpu };
     return { code: "insufficient_cpu", message: numbers, missing, ...tooSmall(needs, capacity) };
   }
   const freeMemory = capacity.memoryBytes - usage.memoryBytes;
   if (needs.memoryBytes !== undefined && needs.memoryBytes > freeMemory) {
-    const numbers = `${memory(needs.memoryBytes)} of memory needed, ${memory(freeMemory)} of ${memory(capacity.memoryBytes)} free`;
+    const numbers = `${formatBytes(needs.memoryBytes)} of memory needed, ${formatBytes(freeMemory)} of ${formatBytes(capacity.memoryBytes)} free`;
     const missing = { memoryBytes: needs.memoryBytes - freeMemory };
     return { code: "insufficient_memory", message: numbers, missing, ...tooSmall(needs, capacity) };
   }

@@ -1,3 +1,4 @@
+import { durationLiteral } from "../../lib/units.ts";
 import { coresText, sizeText } from "../model/index.ts";
 
 /** Where people write what they like, which may be secret. */
@@ -20,7 +21,7 @@ export function settingsOf(value: object, hasValues: boolean): readonly Setting[
     if (isFree) return [[name, hasValues ? textOf(part) : "••••••"]];
     const [, bare = name, unit] = /^(.*) (ms|bytes|millis)$/.exec(name) ?? [];
     if (unit === undefined || typeof part !== "number") return [[name, textOf(part)]];
-    const amounts = { ms: `${part / 1_000}s`, bytes: sizeText(part), millis: coresText(part) };
+    const amounts = { ms: durationLiteral(part), bytes: sizeText(part), millis: coresText(part) };
     return [[bare, amounts[unit as keyof typeof amounts]]];
   };
   return walk(value, [], false);

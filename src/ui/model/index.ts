@@ -19,11 +19,9 @@ export { filterOf, searched } from "./filter.ts";
 export { followLogs, type LogsBreak, type LogsPort } from "./follow-logs.ts";
 export {
   ageText,
-  clockText,
   coresText,
   cpuText,
   cpuUseText,
-  durationText,
   imageText,
   latencyText,
   msOf,

@@ -1,7 +1,7 @@
 import type { Attention, LiveNode, LiveService, LiveTask } from "../../api/contract/index.ts";
 import { counted } from "../../lib/index.ts";
+import { clockText } from "../../lib/time-text.ts";
 import { closedPortsOf, isNotListening, loopingTasks } from "./causes.ts";
-import { clockText } from "./formats.ts";
 import type { Live } from "./live.ts";
 import type { Mirror } from "./mirror.ts";
 import { isGivenUp, isUnheard, serviceOf } from "./objects.ts";

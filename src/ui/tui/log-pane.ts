@@ -1,4 +1,5 @@
-import { clockText, type LogLine, type LogLines, type Verb } from "../model/index.ts";
+import { clockText } from "../../lib/time-text.ts";
+import type { LogLine, LogLines, Verb } from "../model/index.ts";
 import { type Colour, chopped, cut, type Line, lengthOf, quiet, span } from "./line.ts";
 
 export type LogLook = {

@@ -94,7 +94,7 @@ const harms: Record<
     "shop_password",
     (session, flags) => removeValues(session, "secret", ["shop_password"], flags),
   ],
-  "image prune": ["web:0 on n1 (1K)", pruneImages],
+  "image prune": ["web:0 on n1 (1 KiB)", pruneImages],
 };
 for (const [name, [loss, run]] of Object.entries(harms)) {
   t.test(`${name} says what would go and asks a person, but no script`, async (t) => {

@@ -1,19 +1,26 @@
 import t from "tap";
-import { clockText, parseTimeMs } from "../../../src/cli/output/clock-text.ts";
+import { parseSinceMs, parseTimeMs } from "../../../src/cli/output/clock-text.ts";
+import { clockText } from "../../../src/lib/time-text.ts";
 
 // As this machine's clock says it, whatever its time zone.
 const now = new Date(2026, 0, 31, 14, 5, 0).getTime();
 const minuteMs = 60_000;
 
 t.test("a time in the past is written in three ways", async (t) => {
-  t.equal(parseTimeMs("-10m", now), now - 10 * minuteMs);
-  t.equal(parseTimeMs("14:00", now), now - 5 * minuteMs);
-  t.equal(parseTimeMs("14:04:30", now), now - minuteMs / 2);
+  t.equal(parseTimeMs("--at", "-10m", now), now - 10 * minuteMs);
+  t.equal(parseTimeMs("--at", "-1h30m", now), now - 90 * minuteMs);
+  t.equal(parseSinceMs("--since", "1h30m", now), now - 90 * minuteMs);
+  t.equal(parseTimeMs("--at", "14:00", now), now - 5 * minuteMs);
+  t.equal(parseTimeMs("--at", "14:04:30", now), now - minuteMs / 2);
   const yesterday = new Date(2026, 0, 30, 14, 6, 0).getTime();
-  t.equal(parseTimeMs("14:06", now), yesterday, "yesterday's, where today's is still to come");
-  t.equal(parseTimeMs("2026-01-31T13:05:00+01:00", now), Date.UTC(2026, 0, 31, 12, 5));
+  t.equal(
+    parseTimeMs("--at", "14:06", now),
+    yesterday,
+    "yesterday's, where today's is still to come",
+  );
+  t.equal(parseTimeMs("--at", "2026-01-31T13:05:00+01:00", now), Date.UTC(2026, 0, 31, 12, 5));
   for (const wrong of ["soon", "25:00", "14:60", "-10", "2026-01-31", "2026-13-01T00:00:00Z", ""]) {
-    t.throws(() => parseTimeMs(wrong, now), { code: "usage" }, `"${wrong}"`);
+    t.throws(() => parseTimeMs("--at", wrong, now), { code: "usage" }, `"${wrong}"`);
   }
 });
 

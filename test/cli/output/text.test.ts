@@ -1,10 +1,10 @@
 import t from "tap";
 import { withoutQuorum } from "../../../src/api/client/quorum-text.ts";
-import { age, cores, table } from "../../../src/cli/output/table.ts";
-import { parseDurationMs } from "../../../src/cli/session/duration.ts";
+import { age, table } from "../../../src/cli/output/table.ts";
+import { parseDurationFlag } from "../../../src/cli/session/duration.ts";
 import { exitCodeOf } from "../../../src/cli/session/exit-code.ts";
-import { bytes } from "../../../src/lib/bytes-text.ts";
 import { CodedError } from "../../../src/lib/index.ts";
+import { formatBytesCompact, formatCpusCompact } from "../../../src/lib/units.ts";
 
 t.test("a table has aligned columns and no trailing blanks", async (t) => {
   const text = table(
@@ -18,9 +18,9 @@ t.test("a table has aligned columns and no trailing blanks", async (t) => {
 });
 
 t.test("amounts read as people say them", async (t) => {
-  t.equal(cores(1_500), "1.5");
-  t.equal(bytes(512), "512B");
-  t.equal(bytes(1.5 * 2 ** 30), "1.5G");
+  t.equal(formatCpusCompact(1_500), "1.5");
+  t.equal(formatBytesCompact(512), "512B");
+  t.equal(formatBytesCompact(1.5 * 2 ** 30), "1.5G");
   t.equal(age("1970-01-01T00:00:00Z", 90_000), "90s");
   t.equal(age("1970-01-01T00:00:00Z", 7_199_000), "119m");
   t.equal(age("1970-01-01T00:00:10Z", 0), "0s", "a clock that runs behind shows no negative age");
@@ -35,10 +35,12 @@ t.test("without a leader nobody is told to recover while the voters are there", 
 });
 
 t.test("durations", async (t) => {
-  t.equal(parseDurationMs("24h"), 86_400_000);
-  t.equal(parseDurationMs("250ms"), 250);
-  for (const wrong of ["", "5", "5 m", "-1s", "1w"]) {
-    t.throws(() => parseDurationMs(wrong), { code: "usage" }, `"${wrong}"`);
+  t.equal(parseDurationFlag("--ttl", "24h"), 86_400_000);
+  t.equal(parseDurationFlag("--ttl", "250ms"), 250);
+  t.equal(parseDurationFlag("--ttl", "1h30m"), 5_400_000);
+  t.throws(() => parseDurationFlag("--ttl", "5"), { message: /^--ttl: "5" .* 1h30m$/ });
+  for (const wrong of ["", "5", "5 m", "-1s", "1y"]) {
+    t.throws(() => parseDurationFlag("--ttl", wrong), { code: "usage" }, `"${wrong}"`);
   }
 });
 

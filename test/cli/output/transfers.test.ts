@@ -51,8 +51,8 @@ t.test("the pulls of every machine are told with their size, whichever is asked"
   };
   for (const lines of await Promise.all(machines.map(toldBy))) {
     t.strictSame(lines, [
-      "0.0s  web:1 from its registry to n1: 1M of 8M",
-      "0.0s  web:1 from its registry to n2: 2M of 8M",
+      "0.0s  web:1 from its registry to n1: 1 MiB of 8 MiB",
+      "0.0s  web:1 from its registry to n2: 2 MiB of 8 MiB",
     ]);
   }
 });

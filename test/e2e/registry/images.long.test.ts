@@ -111,8 +111,8 @@ t.test("images on three machines", { skip, timeout: 900_000 }, async (t) => {
       machines.startDaemon(2);
       t.match(await pushing, {
         status: 0,
-        stdout: "m2: received 16M",
-        stderr: /from m1 to m2: [\d.]+M of 16M/,
+        stdout: "m2: received 16 MiB",
+        stderr: /from m1 to m2: [\d.]+ MiB of 16 MiB/,
       });
       t.ok(come() < 22, `${come()} MB`);
       t.equal(await must(2, "docker", "run", "--rm", `${image}:cut`, "cat", "/page"), "c");
@@ -127,12 +127,12 @@ t.test("images on three machines", { skip, timeout: 900_000 }, async (t) => {
     write("large", randomBytes(2 * megabyte));
     t.match(await up(laptop, { build: "." }, ...remote), {
       status: 0,
-      stderr: "shop-web: sent 2M",
+      stderr: "shop-web: sent 2 MiB",
     });
     write("page", "d");
     t.match(await up(laptop, { build: "." }, "--build", ...remote), {
       status: 0,
-      stderr: /sent [\d.]+K/,
+      stderr: /sent [\d.]+ KiB/,
     });
     t.equal(await pages(), "d d d");
   });

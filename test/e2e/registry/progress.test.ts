@@ -16,7 +16,7 @@ import { startSlowRegistry } from "./slow-registry.ts";
 const patienceMs = 180_000;
 
 const reasons = [
-  /slow:1\S* from its registry to n1: [\d.]+[BKM] of 8M/,
+  /slow:1\S* from its registry to n1: [\d.]+ (?:B|KiB|MiB) of 8 MiB/,
   /gone:1 is not on this machine and cannot be pulled/,
   /1000 CPUs needed/,
   /exit code 3/,

@@ -1,7 +1,7 @@
 import t from "tap";
 import { nearest } from "../../../src/lib/nearest.ts";
+import { parseBytes } from "../../../src/lib/units.ts";
 import {
-  readBytes,
   readCpuMillis,
   readDuration,
   readInteger,
@@ -37,7 +37,7 @@ table("durations", readDuration, [
   ["99999d", undefined],
 ]);
 
-table("amounts of memory", readBytes, [
+table("amounts of memory", parseBytes, [
   ["1024", 1_024],
   ["1b", 1],
   ["1k", 1_024],

@@ -1,5 +1,5 @@
 import t from "tap";
-import { spanText } from "../../../src/lib/span-text.ts";
+import { formatDuration } from "../../../src/lib/units.ts";
 import { clockWarnings } from "../../../src/node/report/clock-warning.ts";
 
 t.test("a clock that is off is told of with how far and in which direction", async (t) => {
@@ -9,6 +9,6 @@ t.test("a clock that is off is told of with how far and in which direction", asy
 });
 
 t.test("a span is written in the largest unit of which there are two", async (t) => {
-  const texts = [2_540, 90_400, 30 * 60_000, 47 * 3_600_000, -48 * 3_600_000].map(spanText);
+  const texts = [2_540, 90_400, 30 * 60_000, 47 * 3_600_000, -48 * 3_600_000].map(formatDuration);
   t.strictSame(texts, ["2.5 s", "90 s", "30 min", "47 h", "2 days"]);
 });

@@ -1,5 +1,6 @@
 import t from "tap";
 import { type NodeId, nodeId, serviceKey } from "../../../src/lib/index.ts";
+import { formatBytes } from "../../../src/lib/units.ts";
 import { parseLegacyPending } from "../../../src/model/reasons/legacy/pending.ts";
 import type { Member } from "../../../src/model/state/index.ts";
 import {
@@ -10,7 +11,6 @@ import {
   explainMissingImage,
   explainUnplaceable,
   explainWaitingForStop,
-  memory,
   type Refusal,
   type RefusalCode,
   whatWouldHelp,
@@ -48,7 +48,7 @@ function refusal(nodeName: string, code: RefusalCode, more: Partial<Refusal> = {
 }
 
 t.test("amounts are told in the largest unit that fits", async (t) => {
-  t.strictSame([1_023, 1_024, -1_536, 1.26 * GiB, 2 ** 50].map(memory), [
+  t.strictSame([1_023, 1_024, -1_536, 1.26 * GiB, 2 ** 50].map(formatBytes), [
     "1023 B",
     "1 KiB",
     "-1.5 KiB",

@@ -25,7 +25,7 @@ import { attention, mirrorOf, node, put, service, task } from "./rows.ts";
 
 t.test("figures are short, and what is not known is a dash", async (t) => {
   const sizes = [null, 0, 999, 1_000, 1_536, 96 * 2 ** 20, 1_023 * 2 ** 20, 2 ** 42];
-  t.equal(sizes.map(sizeText).join(" "), "- 0B 999B 1K 1.5K 96M 1G 4T");
+  t.equal(sizes.map(sizeText).join(" "), "- 0B 999B 1000B 1.5K 96M 1023M 4T");
   t.equal([undefined, 0, 20, 1_500, 12_000].map(cpuText).join(" "), "- 0.00 0.02 1.50 12.0");
   t.equal([null, 0, 4, 20].map(cpuUseText).join(" "), "- <0.01 <0.01 0.02");
   t.equal(namesText(["n10", "n3", "n2"]), "n2, n3, n10");

@@ -1,7 +1,7 @@
 import type { NamespaceView, Removed } from "../../../api/contract/index.ts";
-import { bytes } from "../../../lib/bytes-text.ts";
-import { readBytes, readCpuMillis } from "../../../model/spec/values.ts";
-import { exactCores, table } from "../../output/table.ts";
+import { formatBytesCompact, formatCpusCompact, parseBytes } from "../../../lib/units.ts";
+import { readCpuMillis } from "../../../model/spec/values.ts";
+import { table } from "../../output/table.ts";
 import { warnOfSilentNodes } from "../../rollout/silent-nodes.ts";
 import { CliError } from "../../session/cli-error.ts";
 import type { YesFlag } from "../../session/confirm.ts";
@@ -43,8 +43,8 @@ function namespaceTable(views: readonly NamespaceView[]): string {
       namespace,
       of(String(services), quota.services, String),
       of(String(tasks), quota.tasks, String),
-      of(exactCores(cpuMillis), quota.cpuMillis, exactCores),
-      of(bytes(memoryBytes), quota.memoryBytes, bytes),
+      of(formatCpusCompact(cpuMillis), quota.cpuMillis, formatCpusCompact),
+      of(formatBytesCompact(memoryBytes), quota.memoryBytes, formatBytesCompact),
     ]),
   );
 }
@@ -80,7 +80,7 @@ export async function namespaceQuota(
 function quotaOf({ cpus, memory, tasks, services }: QuotaFlags): NamespaceView["quota"] {
   return {
     ...amountOf("cpuMillis", "--cpus", cpus, readCpuMillis, "4 or 0.5"),
-    ...amountOf("memoryBytes", "--memory", memory, readBytes, "8g"),
+    ...amountOf("memoryBytes", "--memory", memory, parseBytes, "8g"),
     ...amountOf("tasks", "--tasks", tasks, readCount, "20"),
     ...amountOf("services", "--services", services, readCount, "10"),
   };

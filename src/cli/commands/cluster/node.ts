@@ -1,9 +1,9 @@
 import type { NodeDetail } from "../../../api/contract/index.ts";
-import { bytes } from "../../../lib/bytes-text.ts";
 import { counted } from "../../../lib/index.ts";
-import { age, cores, exactCores, type Facts, factsText, table } from "../../output/table.ts";
+import { formatBytes, formatCpusCompact, formatCpuUsage } from "../../../lib/units.ts";
+import { age, type Facts, factsText, table } from "../../output/table.ts";
 import { CliError } from "../../session/cli-error.ts";
-import { parseDurationMs } from "../../session/duration.ts";
+import { parseDurationFlag } from "../../session/duration.ts";
 import { type Session, show } from "../../session/session.ts";
 import { recentEvents, recentText } from "../observe/recent-events.ts";
 import { wayOut } from "./drain-way-out.ts";
@@ -21,8 +21,8 @@ export async function inspectNode(session: Session, name: string): Promise<void>
 function nodeText(node: NodeDetail, nowMs: number): string {
   const { cpu, memory, disk, digest } = node;
   const labels = Object.entries(node.labels).map(([name, value]) => `${name}=${value}`);
-  const usedCpu = cpu.usedMillis === null ? "" : `${cores(cpu.usedMillis)} used, `;
-  const usedMemory = memory.usedBytes === null ? "" : `${bytes(memory.usedBytes)} used, `;
+  const usedCpu = cpu.usedMillis === null ? "" : `${formatCpuUsage(cpu.usedMillis)} used, `;
+  const usedMemory = memory.usedBytes === null ? "" : `${formatBytes(memory.usedBytes)} used, `;
   const rows: Facts = [
     ["name", `${node.name}${node.isSelf ? " (the node you talk to)" : ""}`],
     ["id", node.id],
@@ -37,14 +37,19 @@ function nodeText(node: NodeDetail, nowMs: number): string {
     ["runtime", node.runtime],
     ["platform", node.platform],
     ["labels", labels.length === 0 ? "none" : labels.join(", ")],
-    ["cpu", `${usedCpu}${exactCores(cpu.reservedMillis)} reserved of ${cores(cpu.capacityMillis)}`],
+    [
+      "cpu",
+      `${usedCpu}${formatCpusCompact(cpu.reservedMillis)} reserved of ${formatCpusCompact(cpu.capacityMillis)}`,
+    ],
     [
       "memory",
-      `${usedMemory}${bytes(memory.reservedBytes)} reserved of ${bytes(memory.capacityBytes)}`,
+      `${usedMemory}${formatBytes(memory.reservedBytes)} reserved of ${formatBytes(memory.capacityBytes)}`,
     ],
     [
       "disk",
-      disk === null ? "not known" : `${bytes(disk.usedBytes)} used of ${bytes(disk.capacityBytes)}`,
+      disk === null
+        ? "not known"
+        : `${formatBytes(disk.usedBytes)} used of ${formatBytes(disk.capacityBytes)}`,
     ],
     [
       "log",
@@ -123,7 +128,7 @@ export async function drainNode(
   name: string,
   { wait, detach }: DrainOptions,
 ): Promise<void> {
-  const limitMs = wait === undefined ? undefined : parseDurationMs(wait);
+  const limitMs = wait === undefined ? undefined : parseDurationFlag("--wait", wait);
   const node = await session.client.call("setEligibility", {
     params: { node: name },
     body: { eligibility: "drain" },

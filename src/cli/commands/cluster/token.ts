@@ -3,7 +3,7 @@ import { codeOf, counted, messageOf } from "../../../lib/index.ts";
 import { type Facts, factsText, remaining, table } from "../../output/table.ts";
 import { checkedNamespace } from "../../session/checked-namespace.ts";
 import { CliError } from "../../session/cli-error.ts";
-import { parseDurationMs } from "../../session/duration.ts";
+import { parseDurationFlag } from "../../session/duration.ts";
 import { type Session, show } from "../../session/session.ts";
 import { refuseOldDaemon } from "../../session/too-old.ts";
 
@@ -81,7 +81,7 @@ export async function createToken(
 }
 
 export function ttlOf(text: string): number {
-  const ttlMs = parseDurationMs(text);
+  const ttlMs = parseDurationFlag("--ttl", text);
   if (ttlMs >= minTtlMs && ttlMs <= maxTtlMs) return ttlMs;
   throw new CliError("usage", `--ttl takes a duration from 1s to 365d, not "${text}"`);
 }

@@ -12,7 +12,7 @@ import { CodedError, codeOf, counted, messageOf } from "../../../lib/index.ts";
 import { table } from "../../output/table.ts";
 import { CliError } from "../../session/cli-error.ts";
 import { confirm, type YesFlag } from "../../session/confirm.ts";
-import { parseDurationMs } from "../../session/duration.ts";
+import { parseDurationFlag } from "../../session/duration.ts";
 import { type Session, show } from "../../session/session.ts";
 import { type Claim, claim, type Reached, reach } from "../../upgrade/fleet.ts";
 import { followWithCommand } from "../../upgrade/own-command.ts";
@@ -43,7 +43,7 @@ export async function upgrade(
   const { dryRun = false, rollback = false, rsh = options.ssh ? "ssh" : undefined } = options;
   if ((source === undefined) !== rollback)
     throw new CliError("usage", "Name either a package or --rollback.");
-  const watchMs = parseDurationMs(options.watch);
+  const watchMs = parseDurationFlag("--watch", options.watch);
   if (watchMs > watchMaxMs)
     throw new CliError("usage", `--watch ${options.watch} is more than 1h.`);
   const given =

@@ -4,7 +4,8 @@ import {
   prepareServices,
 } from "../../../features/services/io/deploy/prepare.ts";
 import { counted } from "../../../lib/index.ts";
-import { readBytes, readCpuMillis } from "../../../model/spec/values.ts";
+import { parseBytes } from "../../../lib/units.ts";
+import { readCpuMillis } from "../../../model/spec/values.ts";
 import { describeChanges } from "../../output/changes-text.ts";
 import { noteLeftOver } from "../../project/left-over.ts";
 import { type ManifestFlags, manifestOptions, readManifest } from "../../project/manifest-files.ts";
@@ -145,7 +146,7 @@ function parseLoad(text: string) {
 function parseMachine(text: string): { readonly cpuMillis: number; readonly memoryBytes: number } {
   const [, cpu = "", memory = ""] = /^([\d.]+)cpus?\/([\d.]+ ?[a-z]*)$/i.exec(text) ?? [];
   const cpuMillis = readCpuMillis(cpu);
-  const memoryBytes = readBytes(memory);
+  const memoryBytes = parseBytes(memory);
   if (cpuMillis !== undefined && memoryBytes !== undefined && memoryBytes > 0) {
     return { cpuMillis, memoryBytes };
   }

@@ -4,7 +4,7 @@ import { originOf } from "../../../model/spec/index.ts";
 import { servicesOfProject } from "../../project/whole-project.ts";
 import { followRollout } from "../../rollout/follow.ts";
 import { CliError } from "../../session/cli-error.ts";
-import { parseDurationMs } from "../../session/duration.ts";
+import { parseDurationFlag } from "../../session/duration.ts";
 import { withKind } from "../../session/kinds.ts";
 import { findService, type Session, show } from "../../session/session.ts";
 import { within } from "../../session/within.ts";
@@ -15,12 +15,12 @@ export async function awaitRollout(
   texts: readonly string[],
   { wait = "0" }: { readonly wait?: string } = {},
 ): Promise<void> {
-  const seconds = wait === "0" ? 0 : parseDurationMs(wait) / 1_000;
+  const timeoutMs = parseDurationFlag("--wait", wait);
   const named =
     texts.length === 0
       ? await deployed(session)
       : await Array.fromAsync(withKindJoined(texts), (text) => findWorkload(session, text));
-  const ended = await within(session, seconds, async (limited) => {
+  const ended = await within(session, timeoutMs, async (limited) => {
     // What a schedule has begun is no part of a project's deployment.
     if (texts.length > 0) for (const service of named) await followScheduled(limited, service);
     return await follow(limited, named);

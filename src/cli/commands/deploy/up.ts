@@ -25,6 +25,7 @@ type UpOptions = ManifestFlags &
   QueueFlags & {
     readonly detach?: boolean;
     readonly wait?: boolean;
+    /** In milliseconds. */
     readonly waitTimeout?: number;
     readonly deps?: boolean;
     readonly scale?: readonly string[];

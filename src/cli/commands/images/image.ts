@@ -1,6 +1,6 @@
 import { deliverImage } from "../../../features/images/io/deploy/deliver-image.ts";
 import { findLocalImage } from "../../../features/images/io/deploy/docker-command.ts";
-import { bytes } from "../../../lib/bytes-text.ts";
+import { formatBytes, formatBytesCompact } from "../../../lib/units.ts";
 import { isImageName, isPinned, pinnedByContent, withoutPin } from "../../../model/spec/index.ts";
 import { shortImage, table } from "../../output/table.ts";
 import { watchTransfers } from "../../output/transfer-watch.ts";
@@ -23,7 +23,7 @@ export async function listImages(session: Session): Promise<void> {
       ["IMAGE", "SIZE", "USED BY", "NODES"],
       all.map(({ image, services, rollbacks, copies }) => [
         shortImage(image),
-        copies[0] === undefined ? "-" : bytes(copies[0].size),
+        copies[0] === undefined ? "-" : formatBytesCompact(copies[0].size),
         [...services, ...rollbacks.map((key) => `${key} (rollback)`)].join(", ") || "-",
         copies.map(({ node, origin }) => `${node} (${origin})`).join(", ") || "-",
       ]),
@@ -55,7 +55,7 @@ export async function pushImage(
     nodes
       .map(
         ({ node, bytes: count }) =>
-          `${node}: ${count === 0 ? "has it" : `received ${bytes(count)}`}\n`,
+          `${node}: ${count === 0 ? "has it" : `received ${formatBytes(count)}`}\n`,
       )
       .join(""),
   );
@@ -86,7 +86,7 @@ export async function pruneImages(
   await confirmHarm(session, { yes: yes || dryRun }, "deletes", async () => {
     const { removed } = await prune({ dryRun: true });
     return removed.map(
-      ({ node, image, size }) => `${shortImage(image)} on ${node} (${bytes(size)})`,
+      ({ node, image, size }) => `${shortImage(image)} on ${node} (${formatBytes(size)})`,
     );
   });
   const pruned = await prune({ dryRun });
@@ -96,7 +96,10 @@ export async function pruneImages(
     pruned,
     ({ removed }) =>
       removed
-        .map(({ node, image, size }) => `${node}: ${verb} ${shortImage(image)} (${bytes(size)})\n`)
+        .map(
+          ({ node, image, size }) =>
+            `${node}: ${verb} ${shortImage(image)} (${formatBytes(size)})\n`,
+        )
         .join("") || "nothing to remove\n",
   );
   requireAll(pruned.failures);

@@ -44,7 +44,7 @@ export async function logs(
   if (container !== undefined && texts.length !== 1) {
     throw new CliError("usage", "-c names a container of one service: say of which");
   }
-  const sinceMs = since === undefined ? undefined : parseSinceMs(since, session.now());
+  const sinceMs = since === undefined ? undefined : parseSinceMs("--since", since, session.now());
   await refuseMixUp(session, texts, options);
   const isOpen = texts.length === 0 && !options.allNamespaces;
   const namespace = session.namespace ?? (isOpen ? await projectAtTerminal(session) : undefined);
@@ -163,7 +163,7 @@ function searchOf({ grep = "", until, follow }: LogsOptions, nowMs: number): Sea
       `--grep takes ${maxMatchLength} characters at most, not ${grep.length}: search for a part`,
     );
   }
-  const untilMs = until === undefined ? undefined : parseSinceMs(until, nowMs);
+  const untilMs = until === undefined ? undefined : parseSinceMs("--until", until, nowMs);
   if (follow && untilMs !== undefined && untilMs > nowMs) {
     throw new CliError("usage", `-f cannot end at ${until}: leave out -f or --until`);
   }

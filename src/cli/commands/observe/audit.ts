@@ -1,6 +1,7 @@
 import type { AuditRecord } from "../../../api/contract/index.ts";
+import { clockText } from "../../../lib/time-text.ts";
 import { askerText } from "../../output/asker-text.ts";
-import { clockText, parseSinceMs } from "../../output/clock-text.ts";
+import { parseSinceMs } from "../../output/clock-text.ts";
 import { table } from "../../output/table.ts";
 import { CliError } from "../../session/cli-error.ts";
 import { type Session, show, warnWithoutQuorum } from "../../session/session.ts";
@@ -29,11 +30,13 @@ export async function audit(
   if (!(Number.isInteger(limit) && limit >= 1 && limit <= maxTail)) {
     throw new CliError("usage", `--tail takes a whole number from 1 to ${maxTail}, not "${tail}"`);
   }
-  const timeOf = (text: string | undefined) =>
-    text === undefined ? undefined : new Date(parseSinceMs(text, session.now())).toISOString();
+  const timeOf = (flag: string, text: string | undefined) =>
+    text === undefined
+      ? undefined
+      : new Date(parseSinceMs(flag, text, session.now())).toISOString();
   const query = {
     ...{ namespace, object: objects.join(","), action: action.join(","), by: by.join(",") },
-    ...{ since: timeOf(since), until: timeOf(until), limit },
+    ...{ since: timeOf("--since", since), until: timeOf("--until", until), limit },
   };
   const view = await client.call("listAudit", { query, signal }).catch(refuseOldDaemon);
   show(session, view.records, (records) => auditTable(records, session.now()));

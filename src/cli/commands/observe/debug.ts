@@ -1,10 +1,10 @@
 import { pack } from "tar-stream";
 import type { BundleFile, LogLevelsView } from "../../../api/contract/index.ts";
 import { logLevels } from "../../../lib/index.ts";
-import { clockText } from "../../output/clock-text.ts";
+import { clockText } from "../../../lib/time-text.ts";
 import { table } from "../../output/table.ts";
 import { CliError } from "../../session/cli-error.ts";
-import { parseDurationMs } from "../../session/duration.ts";
+import { parseDurationFlag } from "../../session/duration.ts";
 import { exitCode } from "../../session/exit-code.ts";
 import { type Session, show } from "../../session/session.ts";
 import { refuseOldDaemon } from "../../session/too-old.ts";
@@ -58,7 +58,7 @@ export async function logLevel(
 ): Promise<void> {
   const { client, signal } = session;
   const level = logLevels.find((each) => each === wanted) ?? null;
-  const forMs = flags.for === undefined ? undefined : parseDurationMs(flags.for);
+  const forMs = flags.for === undefined ? undefined : parseDurationFlag("--for", flags.for);
   if (forMs !== undefined && (level === null || forMs === 0 || forMs > weekMs)) {
     throw new CliError(
       "usage",

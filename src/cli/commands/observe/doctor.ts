@@ -1,5 +1,5 @@
 import type { DoctorNode, DoctorView } from "../../../api/contract/index.ts";
-import { bytes } from "../../../lib/bytes-text.ts";
+import { formatBytesCompact, formatLatency } from "../../../lib/units.ts";
 import { table } from "../../output/table.ts";
 import { exitCode } from "../../session/exit-code.ts";
 import { type Session, show } from "../../session/session.ts";
@@ -32,8 +32,8 @@ function nodesText({ nodes }: DoctorView): string {
             node.name,
             node.version,
             node.engine || "does not answer",
-            node.diskSyncMs === null ? "fails" : milliseconds(node.diskSyncMs),
-            node.diskFreeBytes === null ? "-" : bytes(node.diskFreeBytes),
+            node.diskSyncMs === null ? "fails" : formatLatency(node.diskSyncMs),
+            node.diskFreeBytes === null ? "-" : formatBytesCompact(node.diskFreeBytes),
             node.clockAheadMs === null ? "-" : signed(node.clockAheadMs),
             namesText(node),
           ]
@@ -54,7 +54,7 @@ function linksText({ nodes, links }: DoctorView): string {
   const cells = new Map(
     links.map(({ from, to, isUp, roundTripMs }) => [
       `${from} ${to}`,
-      isUp && roundTripMs !== null ? milliseconds(roundTripMs) : "FAILS",
+      isUp && roundTripMs !== null ? formatLatency(roundTripMs) : "FAILS",
     ]),
   );
   return table(
@@ -64,10 +64,6 @@ function linksText({ nodes, links }: DoctorView): string {
       ...names.map((to) => (from === to ? "." : (cells.get(`${from} ${to}`) ?? "?"))),
     ]),
   );
-}
-
-function milliseconds(ms: number): string {
-  return ms < 10 ? `${ms.toFixed(1)}ms` : `${Math.round(ms)}ms`;
 }
 
 function signed(ms: number): string {

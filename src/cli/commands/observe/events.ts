@@ -1,6 +1,7 @@
 import type { EventsView, EventView } from "../../../api/contract/index.ts";
+import { clockText } from "../../../lib/time-text.ts";
 import { askerText } from "../../output/asker-text.ts";
-import { clockText, parseSinceMs } from "../../output/clock-text.ts";
+import { parseSinceMs } from "../../output/clock-text.ts";
 import { table } from "../../output/table.ts";
 import { objectInProject } from "../../session/bare-names.ts";
 import { CliError } from "../../session/cli-error.ts";
@@ -81,7 +82,7 @@ function queryOf(session: Session, objects: readonly string[], options: EventsOp
     limit,
     ...(since === undefined
       ? {}
-      : { since: new Date(parseSinceMs(since, session.now())).toISOString() }),
+      : { since: new Date(parseSinceMs("--since", since, session.now())).toISOString() }),
   };
 }
 

@@ -1,5 +1,6 @@
 import type { EventView, PastTaskView, PastView } from "../../../api/contract/index.ts";
-import { clockText, parseTimeMs } from "../../output/clock-text.ts";
+import { clockText } from "../../../lib/time-text.ts";
+import { parseTimeMs } from "../../output/clock-text.ts";
 import { age } from "../../output/table.ts";
 import { objectInProject } from "../../session/bare-names.ts";
 import { CliError } from "../../session/cli-error.ts";
@@ -7,7 +8,7 @@ import { type Session, show } from "../../session/session.ts";
 
 /** `skein why NAME[.SLOT] --at TIME`: out of the history, as it was kept. */
 export async function whyThen(session: Session, name: string, at: string): Promise<void> {
-  const atMs = parseTimeMs(at, session.now());
+  const atMs = parseTimeMs("--at", at, session.now());
   if (atMs > session.now()) {
     throw new CliError("usage", `"${at}" is still to come. --at takes a time in the past`);
   }

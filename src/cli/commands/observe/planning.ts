@@ -7,7 +7,7 @@ import type {
   WhyView,
 } from "../../../api/contract/index.ts";
 import { counted } from "../../../lib/index.ts";
-import { clockText } from "../../output/clock-text.ts";
+import { clockText } from "../../../lib/time-text.ts";
 import { age, remaining, shortImage, table } from "../../output/table.ts";
 import { keptAs } from "../../rollout/kept-revision.ts";
 import { CliError } from "../../session/cli-error.ts";

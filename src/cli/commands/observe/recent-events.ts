@@ -1,5 +1,5 @@
 import type { EventView } from "../../../api/contract/index.ts";
-import { clockText } from "../../output/clock-text.ts";
+import { clockText } from "../../../lib/time-text.ts";
 import { table } from "../../output/table.ts";
 import type { Session } from "../../session/session.ts";
 import { noteMissing } from "./past.ts";

@@ -1,7 +1,7 @@
 import type { NodeView, ServiceView, TaskView } from "../../../api/contract/index.ts";
-import { bytes } from "../../../lib/bytes-text.ts";
+import { formatBytesCompact, formatCpusCompact, formatCpuUsage } from "../../../lib/units.ts";
 import { shortEndpoints } from "../../output/addresses-text.ts";
-import { age, cores, exactCores, shortImage, table } from "../../output/table.ts";
+import { age, shortImage, table } from "../../output/table.ts";
 import { taskTable, transfersFor } from "../../output/task-table.ts";
 import { findService, type Session, show, warnWithoutQuorum } from "../../session/session.ts";
 import { showQueued } from "../cluster/queue.ts";
@@ -44,13 +44,13 @@ function nodeTable(nodes: readonly NodeView[], nowMs: number): string {
 
 /** Used of all, and what tasks have reserved. */
 function cpuText({ cpu }: NodeView): string {
-  const used = cpu.usedMillis === null ? "" : `${cores(cpu.usedMillis)}/`;
-  return `${used}${cores(cpu.capacityMillis)} (req ${exactCores(cpu.reservedMillis)})`;
+  const used = cpu.usedMillis === null ? "" : `${formatCpuUsage(cpu.usedMillis)}/`;
+  return `${used}${formatCpusCompact(cpu.capacityMillis)} (req ${formatCpusCompact(cpu.reservedMillis)})`;
 }
 
 function memoryText({ memory }: NodeView): string {
-  const used = memory.usedBytes === null ? "" : `${bytes(memory.usedBytes)}/`;
-  return `${used}${bytes(memory.capacityBytes)} (req ${bytes(memory.reservedBytes)})`;
+  const used = memory.usedBytes === null ? "" : `${formatBytesCompact(memory.usedBytes)}/`;
+  return `${used}${formatBytesCompact(memory.capacityBytes)} (req ${formatBytesCompact(memory.reservedBytes)})`;
 }
 
 type Quiet = { readonly quiet?: boolean };

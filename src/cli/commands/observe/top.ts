@@ -1,6 +1,6 @@
 import { backoffMs, codeOf, messageOf } from "../../../lib/index.ts";
 import { systemClock } from "../../../lib/io/system.ts";
-import { clockText } from "../../../ui/model/index.ts";
+import { clockText } from "../../../lib/time-text.ts";
 import { wrapped } from "../../../ui/tui/text-width.ts";
 import { CliError } from "../../session/cli-error.ts";
 import { type Session, show } from "../../session/session.ts";

@@ -2,7 +2,7 @@ import { isUtf8 } from "node:buffer";
 import { buffer } from "node:stream/consumers";
 import type { ValueView } from "../../../api/contract/index.ts";
 import { readValueBytes } from "../../../features/secrets/io/deploy/value-bytes.ts";
-import { bytes } from "../../../lib/bytes-text.ts";
+import { formatBytes } from "../../../lib/units.ts";
 import { maxValueBytes, type ValueKind } from "../../../model/spec/storage/value-spec.ts";
 import type { ValueName } from "../../../model/state/index.ts";
 import { describeChanges } from "../../output/changes-text.ts";
@@ -131,7 +131,9 @@ export async function inspectValue(
   }
   const rows = [
     ["version", `${shown?.version} (${shown?.state}), of ${shown?.createdAt}`],
-    ...(shown?.piece ? [["content", `${bytes(shown.piece.size)}, ${shown.piece.digest}`]] : []),
+    ...(shown?.piece
+      ? [["content", `${formatBytes(shown.piece.size)}, ${shown.piece.digest}`]]
+      : []),
     ...(shown?.isTemplate ? [["template", "golang"]] : []),
     ["labels", listed(Object.entries(view.labels).map((pair) => pair.join("=")))],
     ["used by", listed(view.usedBy)],

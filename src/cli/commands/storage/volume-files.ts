@@ -5,11 +5,11 @@ import { addAbortSignal } from "node:stream";
 import { pipeline } from "node:stream/promises";
 import { createGunzip } from "node:zlib";
 import type { VolumeStep } from "../../../api/contract/index.ts";
-import { bytes } from "../../../lib/bytes-text.ts";
 import { messageOf } from "../../../lib/index.ts";
 import { openPipe } from "../../../lib/io/pipe.ts";
 import type { Piece } from "../../../lib/piece.ts";
 import { portions } from "../../../lib/portions.ts";
+import { formatBytes } from "../../../lib/units.ts";
 import { followRollout } from "../../rollout/follow.ts";
 import { nameInProject, nameToFill } from "../../session/bare-names.ts";
 import { CliError } from "../../session/cli-error.ts";
@@ -103,7 +103,7 @@ export async function exportVolume(
   show(
     session,
     { volume, file, bytes: size },
-    () => `exported ${volume} of ${source} (${bytes(size)}) to ${file}\n`,
+    () => `exported ${volume} of ${source} (${formatBytes(size)}) to ${file}\n`,
   );
   if (!detach) await untilRunning(session, stopped);
 }
@@ -133,7 +133,7 @@ export async function importVolume(
     await client.upload(piece, [portion], { signal });
     pieces.push(piece);
     size += piece.size;
-    tell(`uploading ${file}`, `: ${bytes(size)}`);
+    tell(`uploading ${file}`, `: ${formatBytes(size)}`);
     // To be asked for keeps the first ones from being cleaned up during a long upload.
     await client.call("missingContent", {
       body: { digests: pieces.map(({ digest }) => digest) },
@@ -201,8 +201,11 @@ async function* followed(
         tell(`stopping ${stopped} on ${node}`);
       }
       const total =
-        totalBytes === undefined ? "" : ` of about ${bytes(Math.max(totalBytes, each.bytes ?? 0))}`;
-      if (step === "copying") tell(`copying ${volume}`, `: ${bytes(each.bytes ?? 0)}${total}`);
+        totalBytes === undefined
+          ? ""
+          : ` of about ${formatBytes(Math.max(totalBytes, each.bytes ?? 0))}`;
+      if (step === "copying")
+        tell(`copying ${volume}`, `: ${formatBytes(each.bytes ?? 0)}${total}`);
       if (step === "checking") tell(`checking ${volume}`);
       yield each;
     }

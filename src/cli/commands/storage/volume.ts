@@ -1,5 +1,5 @@
 import type { VolumeList, VolumeView } from "../../../api/contract/index.ts";
-import { bytes } from "../../../lib/bytes-text.ts";
+import { formatBytes } from "../../../lib/units.ts";
 import { saveCommand } from "../../output/save-volume.ts";
 import { table } from "../../output/table.ts";
 import { nameInProject } from "../../session/bare-names.ts";
@@ -190,7 +190,7 @@ function describe(view: VolumeView): string {
       ["node", view.node],
       ["status", statusOf(view)],
       ["used by", usersOf(view) || "-"],
-      ["size", view.sizeBytes === null ? "unknown" : bytes(view.sizeBytes)],
+      ["size", view.sizeBytes === null ? "unknown" : formatBytes(view.sizeBytes)],
       ["driver", `${view.driver} (${view.kind})`],
       ...pairs("option", view.options),
       ...pairs("label", view.labels),

@@ -1,5 +1,6 @@
+import { parseBytes } from "../../../lib/units.ts";
 import type { EngineOptions } from "../../../model/spec/service-spec.ts";
-import { readBytes, readInteger } from "../../../model/spec/values.ts";
+import { readInteger } from "../../../model/spec/values.ts";
 import type { Diagnostics } from "../../load/diagnostics.ts";
 import { Section } from "../../load/section.ts";
 import { shortened } from "../../schema/tree.ts";
@@ -97,7 +98,7 @@ function distinct<Value>(values: readonly Value[]): Value[] | undefined {
 export function compileSwap(service: Section): number | undefined {
   const text = service.text("memswap_limit");
   if (text === undefined) return undefined;
-  const bytes = text === "-1" ? -1 : readBytes(text);
+  const bytes = text === "-1" ? -1 : parseBytes(text);
   if (bytes === undefined || bytes === 0) {
     service.reject("memswap_limit", "an amount of memory such as `512M`, or -1");
     return undefined;

@@ -1,5 +1,6 @@
+import { durationLiteral } from "../../../lib/units.ts";
 import type { AutoscaleSpec } from "../../../model/spec/autoscale-spec.ts";
-import { duration, present, unless } from "../../../model/spec/diff/render-values.ts";
+import { present, unless } from "../../../model/spec/diff/render-values.ts";
 import {
   leastAutoscaleMs,
   maxCpuPercent,
@@ -52,7 +53,9 @@ function readTime(section: Section, key: string, mostMs: number): number | undef
   if (ms === undefined || (ms >= leastAutoscaleMs && ms <= mostMs)) return ms;
   section.reject(
     key,
-    ms > mostMs ? `at most ${duration(mostMs)}` : `at least ${duration(leastAutoscaleMs)}`,
+    ms > mostMs
+      ? `at most ${durationLiteral(mostMs)}`
+      : `at least ${durationLiteral(leastAutoscaleMs)}`,
   );
   return undefined;
 }
@@ -68,7 +71,7 @@ function checkKeys(section: Section, { min, max, windowMs, cooldownMs }: Autosca
   }
   if (max < min) section.reject("max", `at least \`min\`, ${min}`);
   if (cooldownMs < windowMs)
-    section.reject("cooldown", `at least \`window\`, ${duration(windowMs)}`);
+    section.reject("cooldown", `at least \`window\`, ${durationLiteral(windowMs)}`);
   if (max > Math.max(1, min) && !section.has("cpu") && !section.has("concurrency")) {
     diagnostics.problem(
       position,
@@ -113,9 +116,9 @@ export function renderAutoscale({ autoscale }: ServiceSpec): Readonly<Record<str
     max,
     cpu: cpuPercent && `${cpuPercent}%`,
     concurrency,
-    window: unless(windowMs, usual.windowMs, duration),
-    cooldown: unless(cooldownMs, usualCooldownMs(windowMs), duration),
-    idle: unless(idleMs, usual.idleMs, duration),
-    hold: unless(holdMs, usual.holdMs, duration),
+    window: unless(windowMs, usual.windowMs, durationLiteral),
+    cooldown: unless(cooldownMs, usualCooldownMs(windowMs), durationLiteral),
+    idle: unless(idleMs, usual.idleMs, durationLiteral),
+    hold: unless(holdMs, usual.holdMs, durationLiteral),
   });
 }

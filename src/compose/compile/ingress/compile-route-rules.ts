@@ -74,7 +74,7 @@ export function readRateLimit(entry: Section, key: string): RouteOptions["rateLi
     const perMs = value.durationMs("per") ?? 1_000;
     return { requests, perMs, burst: value.integer("burst") ?? requests };
   }
-  const [, count, period = ""] = /^([1-9]\d{0,8})\/(\w+)$/.exec(value.text) ?? [];
+  const [, count, period = ""] = /^([1-9]\d{0,8})\/([\w.]+)$/.exec(value.text) ?? [];
   const perMs = readDuration(period.replace(/^(?=[a-z])/, "1"));
   if (perMs) return { requests: Number(count), perMs, burst: Number(count) };
   entry.reject(key, "a number of requests in a time", "write `100/s` or `20/5m`");

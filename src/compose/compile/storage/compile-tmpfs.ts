@@ -1,5 +1,5 @@
+import { parseBytes } from "../../../lib/units.ts";
 import type { MountSpec } from "../../../model/spec/service-spec.ts";
-import { readBytes } from "../../../model/spec/values.ts";
 import type { Diagnostics } from "../../load/diagnostics.ts";
 import type { Placed, Section } from "../../load/section.ts";
 import { shortened } from "../../schema/tree.ts";
@@ -16,7 +16,7 @@ export function memoryMount({ text, position }: Placed, diagnostics: Diagnostics
   const mount: MountSpec = { kind: "tmpfs", target, readOnly: false };
   for (const option of options.split(",").filter(Boolean)) {
     const [name, value = ""] = option.split("=");
-    const sizeBytes = name === "size" ? readBytes(value) : undefined;
+    const sizeBytes = name === "size" ? parseBytes(value) : undefined;
     const mode = name === "mode" ? readMode(value) : undefined;
     if (sizeBytes !== undefined && sizeBytes > 0) mount.sizeBytes = sizeBytes;
     else if (mode !== undefined) mount.mode = mode;

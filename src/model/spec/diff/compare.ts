@@ -1,3 +1,4 @@
+import { durationLiteral } from "../../../lib/units.ts";
 import { networkName, usualAttachment } from "../network/network-names.ts";
 import { portText } from "../network/port-claims.ts";
 import type { MountSpec, ServiceSpec, TaskTemplate } from "../service-spec.ts";
@@ -262,7 +263,7 @@ function flatten(facts: Map<string, string>, name: string, value: unknown): void
 
 function withUnit(name: string, value: unknown): string {
   if (typeof value === "number" && name.endsWith(" ms")) {
-    return value % 1_000 === 0 ? `${value / 1_000}s` : `${value}ms`;
+    return durationLiteral(value);
   }
   if (typeof value === "number" && name.endsWith(" bytes")) {
     return value % 2 ** 20 === 0 ? `${value / 2 ** 20}M` : `${value}`;

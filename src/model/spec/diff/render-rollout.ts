@@ -1,7 +1,8 @@
+import { durationLiteral } from "../../../lib/units.ts";
 import { stopsFirst } from "../exclusive.ts";
 import { usualRollback } from "../service-queries.ts";
 import type { Json, ServiceSpec } from "../service-spec.ts";
-import { duration, present, unless } from "./render-values.ts";
+import { present, unless } from "./render-values.ts";
 
 type Keys = Readonly<Record<string, Json>>;
 
@@ -12,9 +13,9 @@ export function renderUpdate({ update, template, failover }: ServiceSpec): Keys 
     : "start-first";
   return present({
     parallelism: unless(update.parallelism, 1),
-    delay: unless(update.delayMs, 0, duration),
+    delay: unless(update.delayMs, 0, durationLiteral),
     order: unless(update.order, order),
-    monitor: unless(update.monitorMs, 5_000, duration),
+    monitor: unless(update.monitorMs, 5_000, durationLiteral),
     failure_action: unless(update.failureAction, "rollback"),
     max_failure_ratio: unless(update.maxFailureRatio, 0),
   });
@@ -26,9 +27,9 @@ export function renderRollback({ update, rollback }: ServiceSpec): Keys {
   const usual = usualRollback(update);
   return present({
     parallelism: unless(rollback.parallelism, usual.parallelism),
-    delay: unless(rollback.delayMs, usual.delayMs, duration),
+    delay: unless(rollback.delayMs, usual.delayMs, durationLiteral),
     order: unless(rollback.order, usual.order),
-    monitor: unless(rollback.monitorMs, usual.monitorMs, duration),
+    monitor: unless(rollback.monitorMs, usual.monitorMs, durationLiteral),
     failure_action: unless(rollback.failureAction, usual.failureAction),
     max_failure_ratio: unless(rollback.maxFailureRatio, usual.maxFailureRatio),
   });
@@ -38,7 +39,10 @@ export function renderRollback({ update, rollback }: ServiceSpec): Keys {
 export function renderStrategy({ update: { strategy } }: ServiceSpec): Keys {
   if (strategy === undefined) return {};
   if (strategy.kind === "blue-green") {
-    return present({ strategy: strategy.kind, keep: unless(strategy.keepMs, 300_000, duration) });
+    return present({
+      strategy: strategy.kind,
+      keep: unless(strategy.keepMs, 300_000, durationLiteral),
+    });
   }
   const { share, weightPercent, bakeMs, pauses } = strategy;
   const text = share.kind === "count" ? String(share.count) : `${share.percent}%`;
@@ -46,7 +50,7 @@ export function renderStrategy({ update: { strategy } }: ServiceSpec): Keys {
     strategy: strategy.kind,
     canary: unless(text, "1"),
     weight: weightPercent === undefined ? undefined : `${weightPercent}%`,
-    bake: unless(bakeMs, 60_000, duration),
+    bake: unless(bakeMs, 60_000, durationLiteral),
     pause: pauses || undefined,
   });
 }
@@ -55,7 +59,7 @@ export function renderStrategy({ update: { strategy } }: ServiceSpec): Keys {
 export function renderFailover({ failover }: ServiceSpec): Keys {
   if (failover === undefined) return {};
   return present({
-    after: failover.afterMs === undefined ? undefined : duration(failover.afterMs),
+    after: failover.afterMs === undefined ? undefined : durationLiteral(failover.afterMs),
     reconnect: failover.reconnect,
     fence: failover.isFenced,
   });

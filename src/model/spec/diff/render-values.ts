@@ -1,22 +1,5 @@
 import type { Json } from "../service-spec.ts";
 
-/** In the largest unit that needs no fraction. */
-export function duration(ms: number): string {
-  return ms % 1_000 === 0 ? `${ms / 1_000}s` : `${ms}ms`;
-}
-
-/** In the largest unit that needs no fraction. */
-export function bytes(count: number): string {
-  for (const [unit, size] of [
-    ["G", 2 ** 30],
-    ["M", 2 ** 20],
-    ["K", 2 ** 10],
-  ] as const) {
-    if (count % size === 0) return `${count / size}${unit}`;
-  }
-  return `${count}b`;
-}
-
 /** Nothing for what is the default. */
 export function unless<Value extends Json>(
   value: Value,

@@ -1,6 +1,7 @@
+import { bytesLiteral, durationLiteral } from "../../../lib/units.ts";
 import type { RouteOptions } from "../network/ingress-spec.ts";
 import type { FileSpec, IngressRule, Json, ServiceSpec } from "../service-spec.ts";
-import { bytes, duration, present } from "./render-values.ts";
+import { present } from "./render-values.ts";
 
 /** All keys of a manifest that bear on the requests of one rule. */
 export function routeKeys(
@@ -30,7 +31,8 @@ export function renderBalance({ balance = {} }: ServiceSpec): Readonly<Record<st
   return present({
     strategy: balance.strategy,
     prefer_local: balance.preferLocal,
-    slow_start: balance.slowStartMs === undefined ? undefined : duration(balance.slowStartMs),
+    slow_start:
+      balance.slowStartMs === undefined ? undefined : durationLiteral(balance.slowStartMs),
     max_fails: balance.maxFails,
     retry_budget: balance.retryBudget,
     per_request: balance.isPerRequest,
@@ -47,7 +49,7 @@ type Option<Value> = {
 type Field = keyof RouteOptions;
 
 const time: Omit<Option<number>, "key"> = {
-  render: duration,
+  render: durationLiteral,
 };
 
 const headers: Omit<Option<NonNullable<RouteOptions["requestHeaders"]>>, "key"> = {
@@ -70,12 +72,12 @@ export const table: { readonly [F in Field]: Option<NonNullable<RouteOptions[F]>
   },
   requestHeaders: { key: "request_headers", ...headers },
   responseHeaders: { key: "response_headers", ...headers },
-  maxBodyBytes: { key: "max_body", render: bytes },
+  maxBodyBytes: { key: "max_body", render: bytesLiteral },
   timeoutMs: { key: "timeout", ...time },
   idleTimeoutMs: { key: "idle_timeout", ...time },
   rateLimit: {
     key: "rate_limit",
-    render: ({ requests, perMs, burst }) => ({ requests, per: duration(perMs), burst }),
+    render: ({ requests, perMs, burst }) => ({ requests, per: durationLiteral(perMs), burst }),
   },
   users: {
     key: "basic_auth",
@@ -88,7 +90,7 @@ export const table: { readonly [F in Field]: Option<NonNullable<RouteOptions[F]>
     key: "hsts",
     render: ({ maxAgeMs, includesSubdomains, isPreloaded }) =>
       present({
-        max_age: duration(maxAgeMs),
+        max_age: durationLiteral(maxAgeMs),
         include_subdomains: includesSubdomains,
         preload: isPreloaded,
       }),

@@ -1,13 +1,7 @@
 import type { ComponentChildren } from "preact";
 import { useState } from "preact/hooks";
-import {
-  ageText,
-  clockText,
-  namesText,
-  type Phrase,
-  type Place,
-  type Polled,
-} from "../../model/index.ts";
+import { clockText } from "../../../lib/time-text.ts";
+import { ageText, namesText, type Phrase, type Place, type Polled } from "../../model/index.ts";
 import { addressOf } from "../address.ts";
 import { useParts } from "../hooks.ts";
 import { usePage } from "../page.ts";

@@ -1,5 +1,5 @@
 import { useState } from "preact/hooks";
-import { clockText } from "../../model/index.ts";
+import { clockText } from "../../../lib/time-text.ts";
 import { usePage } from "../page.ts";
 
 export type Moment = { readonly atMs: number; readonly label: string };

@@ -1,5 +1,6 @@
 import type { EventView } from "../../../api/contract/index.ts";
-import { clockText, objectName, placeOfObject } from "../../model/index.ts";
+import { clockText } from "../../../lib/time-text.ts";
+import { objectName, placeOfObject } from "../../model/index.ts";
 import { addressOf } from "../address.ts";
 import { usePage } from "../page.ts";
 import { Name, Nothing } from "./bits.tsx";

@@ -1,7 +1,7 @@
 import type { FigureHistory, Figures } from "../../../api/contract/index.ts";
+import { formatDurationCompact } from "../../../lib/units.ts";
 import {
   cpuUseText,
-  durationText,
   latencyText,
   msOf,
   percentText,
@@ -83,5 +83,5 @@ export function chartRows(
     changedAt === undefined ? -1 : (msOf(changedAt) - msOf(history.from)) / history.stepMs;
   const column = columns - 1 - Math.floor(Math.max(0, end - 1 - step) / perColumn);
   const mark = step >= 0 && column >= 0 ? [row(blank(lead + column), quiet("↑ changed"))] : [];
-  return section(`The last ${durationText(steps * history.stepMs)}`, [...rows, ...mark]);
+  return section(`The last ${formatDurationCompact(steps * history.stepMs)}`, [...rows, ...mark]);
 }

@@ -1,5 +1,6 @@
 import type { EventView } from "../../../api/contract/index.ts";
-import { clockText, objectName, placeOfObject, searched } from "../../model/index.ts";
+import { clockText } from "../../../lib/time-text.ts";
+import { objectName, placeOfObject, searched } from "../../model/index.ts";
 import { quiet, span } from "../line.ts";
 import { leadsTo } from "../offers.ts";
 import { answered, type Offer, type Row, type Sheet, sentence } from "../sheet.ts";

@@ -5,7 +5,7 @@ import type {
   Finding,
 } from "../../../../api/contract/index.ts";
 import { counted, type NodeId } from "../../../../lib/index.ts";
-import { spanText } from "../../../../lib/span-text.ts";
+import { formatDuration } from "../../../../lib/units.ts";
 import type { ClusterNode } from "../../../../model/state/index.ts";
 import { clockProblemMs } from "../../../../node/report/clock-warning.ts";
 import type { Sight } from "../../network/io/on-site.ts";
@@ -302,7 +302,7 @@ function clockFinding(name: string, aheadMs: number | undefined, by: string): Fi
   return [
     {
       severity: offMs < clockProblemMs ? "warning" : "problem",
-      message: `The clock of ${name} is ${spanText(offMs)} ${aheadMs > 0 ? "ahead of" : "behind"} that of ${by}.`,
+      message: `The clock of ${name} is ${formatDuration(offMs)} ${aheadMs > 0 ? "ahead of" : "behind"} that of ${by}.`,
       remedy: "Set the clocks by NTP: tokens and certificates are judged by them.",
     },
   ];

@@ -2,8 +2,8 @@ import { realpathSync } from "node:fs";
 import { homedir } from "node:os";
 import { type DeployContext, DeployError } from "../../../../api/client/deploy-context.ts";
 import type { DeliveriesView } from "../../../../api/contract/index.ts";
-import { bytes } from "../../../../lib/bytes-text.ts";
 import { codeOf } from "../../../../lib/index.ts";
+import { formatBytes } from "../../../../lib/units.ts";
 import type { Manifest, ServiceSpec } from "../../../../model/spec/index.ts";
 import { inside } from "../../index.ts";
 import { findPlace, type Origin } from "../local-files.ts";
@@ -45,7 +45,7 @@ export async function deliver(
     );
     const pieces = changed.flatMap(({ mount }) => mount.delivery.pieces);
     if (pieces.length > 0) await client.call("spreadContent", { body: { pieces }, signal });
-    if (sent > 0) context.note(`files: sent ${bytes(sent)}\n`);
+    if (sent > 0) context.note(`files: sent ${formatBytes(sent)}\n`);
   }
   return manifest.services.map((spec) => withShipments(spec, all));
 }

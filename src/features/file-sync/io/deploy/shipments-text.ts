@@ -1,6 +1,6 @@
 import type { DeliveriesView } from "../../../../api/contract/index.ts";
-import { bytes } from "../../../../lib/bytes-text.ts";
 import { counted } from "../../../../lib/index.ts";
+import { formatBytes } from "../../../../lib/units.ts";
 import { runsPerNode } from "../../../../model/spec/index.ts";
 import { below } from "../../index.ts";
 import type { Shipment } from "./shipments.ts";
@@ -29,7 +29,7 @@ export function describeShipments(
 function contentOf({ place, load }: Shipment): string {
   if (place.kind === "missing" || load === undefined) return "missing here";
   const files = load.entries.filter(({ kind }) => kind !== "directory");
-  const size = bytes(files.reduce((sum, each) => sum + each.size, 0));
+  const size = formatBytes(files.reduce((sum, each) => sum + each.size, 0));
   return place.kind === "file" ? size : `${counted(files.length, "file")}, ${size}`;
 }
 

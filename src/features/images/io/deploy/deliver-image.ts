@@ -3,8 +3,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { ImageFacts } from "../../../../agent/runtime/image-store.ts";
 import { type DeployContext, DeployError } from "../../../../api/client/deploy-context.ts";
-import { bytes } from "../../../../lib/bytes-text.ts";
 import { codeOf } from "../../../../lib/index.ts";
+import { formatBytes } from "../../../../lib/units.ts";
 import { pinnedByContent, withoutPin } from "../../../../model/spec/index.ts";
 import { openFileStore } from "../../../../transport/blobs/io/file-store.ts";
 import { readArchive } from "../archive.ts";
@@ -46,7 +46,7 @@ async function upload(context: DeployContext, image: string, id: string): Promis
     (await client.call("loadImage", { body: { image, parcel }, signal })).missing;
   const missing = await load();
   if (missing.length === 0) return;
-  const total = bytes(missing.reduce((sum, { size }) => sum + size, 0));
+  const total = formatBytes(missing.reduce((sum, { size }) => sum + size, 0));
   let sent = 0;
   let saidAt = now();
   async function* counting(digest: string) {
@@ -55,7 +55,7 @@ async function upload(context: DeployContext, image: string, id: string): Promis
       sent += chunk.byteLength;
       if (now() - saidAt < progressEveryMs) continue;
       saidAt = now();
-      say(`sent ${bytes(sent)} of ${total}`);
+      say(`sent ${formatBytes(sent)} of ${total}`);
     }
   }
   for (const piece of missing) await client.upload(piece, counting(piece.digest), { signal });
