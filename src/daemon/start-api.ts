@@ -1,7 +1,4 @@
-import { mkdir } from "node:fs/promises";
-import { ApiError } from "../api/contract/index.ts";
 import { withOpenApi } from "../api/server/io/openapi/openapi-handlers.ts";
-import { startApiServer } from "../api/server/io/server.ts";
 import type { AuditWitness } from "../features/audit/io/audit-witness.ts";
 import { startAudit } from "../features/audit/io/start-audit.ts";
 import { startDebugging } from "../features/diagnostics/debug/io/start-debugging.ts";
@@ -15,56 +12,23 @@ import { startNodes } from "../features/nodes/io/start-nodes.ts";
 import { startIntents } from "../features/offline-queue/io/start-intents.ts";
 import { startServices } from "../features/services/io/start-services.ts";
 import { startLive } from "../features/watch/io/start-live.ts";
-import { withoutAdminRemedy } from "../model/state/index.ts";
 import type { NodeContext } from "../node/context.ts";
 import { createFacts } from "../node/facts.ts";
 import { combineFeatures } from "../node/feature.ts";
-import { shareSocket } from "../node/operators.ts";
-import { pathsOf, systemDataDirectory } from "../node/paths.ts";
-import { TokenAccess } from "../node/pki/token-access.ts";
+import { serveApi } from "../node/serve-api.ts";
 import { BrowserDoor } from "../ui/server/io/browser-door.ts";
 import type { Features } from "./start-features.ts";
 
 type Started = Features & { readonly events: EventRecorder; readonly audit: AuditWitness };
 
-/** Serves the API on the local socket and, for clients with a token, on the cluster port. */
+/** Starts the features that serve requests, then the API servers. */
 export async function startApi(context: NodeContext, started: Started): Promise<void> {
-  const { self, state, paths, content, tokenTime, clock, resources } = context;
-  const logger = context.logger.child({ part: "api" });
-  const serving = {
-    ...startApiFeatures(context, started),
-    content,
-    ending: endOfMembership(context),
-    logger,
-  };
-  const access = new TokenAccess({ self, state, now: (tokenId) => tokenTime.now(tokenId), clock });
-  const front = new BrowserDoor({
-    door: { takes: "token", nodeId: self },
-    refusalOf: (bearer) => {
-      const refusal = access.refusalOf(bearer);
-      return refusal && withoutAdminRemedy(refusal);
-    },
-  });
-  resources.use(
-    await startApiServer({
-      ...serving,
-      socketPath: paths.remoteApiSocket,
-      clientsSocketPath: paths.clientsSocket,
-      access,
-      front,
-    }),
+  const door = { takes: "token", nodeId: context.self } as const;
+  await serveApi(
+    context,
+    startApiFeatures(context, started),
+    (refusalOf) => new BrowserDoor({ door, refusalOf }),
   );
-  resources.use(await startApiServer({ ...serving, socketPath: paths.apiSocket }));
-  if ((context.settings.operator ?? context.settings.operatorGroup) !== undefined) {
-    // Where commands look, wherever the data is.
-    const { run, apiSocket } = pathsOf(systemDataDirectory);
-    if (apiSocket !== paths.apiSocket) {
-      await mkdir(run, { recursive: true });
-      resources.use(await startApiServer({ ...serving, socketPath: apiSocket }));
-    }
-    await shareSocket(apiSocket, context.settings, logger);
-  }
-  logger.info({ socketPath: paths.apiSocket }, "API listens");
 }
 
 /** Starts the features that serve requests, and collects the handlers of all features. */
@@ -103,18 +67,4 @@ function startApiFeatures(context: NodeContext, started: Started) {
     metrics,
     consoles: { open: startExec(context, audit.note), clock: context.clock },
   };
-}
-
-/** Aborted once the cluster goes on without this node: nothing may go on by way of it. */
-function endOfMembership({ removedBy, resources }: NodeContext): AbortSignal {
-  const over = new AbortController();
-  const look = () => {
-    if (removedBy.get() === undefined) return;
-    over.abort(
-      new ApiError("unreachable", "This machine was removed from its cluster. Ask another."),
-    );
-  };
-  resources.defer(removedBy.subscribe(look));
-  look();
-  return over.signal;
 }

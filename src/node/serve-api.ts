@@ -1,0 +1,63 @@
+import { mkdir } from "node:fs/promises";
+import { ApiError } from "../api/contract/index.ts";
+import { startApiServer } from "../api/server/io/server.ts";
+import { withoutAdminRemedy } from "../model/state/index.ts";
+import type { NodeContext } from "./context.ts";
+import { shareSocket } from "./operators.ts";
+import { pathsOf, systemDataDirectory } from "./paths.ts";
+import { TokenAccess } from "./pki/token-access.ts";
+
+type ServerOptions = Parameters<typeof startApiServer>[0];
+type Api = Omit<ServerOptions, "socketPath" | "content" | "ending" | "logger">;
+/** Creates the dashboard's front end from the function that checks a browser's token. */
+type CreateFront = (refusalOf: TokenAccess["refusalOf"]) => NonNullable<ServerOptions["front"]>;
+
+/** Serves the API on the local socket and, for clients with a token, on the cluster port. */
+export async function serveApi(
+  context: NodeContext,
+  api: Api,
+  createFront: CreateFront,
+): Promise<void> {
+  const { self, state, paths, content, tokenTime, clock, resources } = context;
+  const logger = context.logger.child({ part: "api" });
+  const serving = { ...api, content, ending: endOfMembership(context), logger };
+  const access = new TokenAccess({ self, state, now: (tokenId) => tokenTime.now(tokenId), clock });
+  const front = createFront((bearer) => {
+    const refusal = access.refusalOf(bearer);
+    return refusal && withoutAdminRemedy(refusal);
+  });
+  resources.use(
+    await startApiServer({
+      ...serving,
+      socketPath: paths.remoteApiSocket,
+      clientsSocketPath: paths.clientsSocket,
+      access,
+      front,
+    }),
+  );
+  resources.use(await startApiServer({ ...serving, socketPath: paths.apiSocket }));
+  if ((context.settings.operator ?? context.settings.operatorGroup) !== undefined) {
+    // Where commands look, wherever the data is.
+    const { run, apiSocket } = pathsOf(systemDataDirectory);
+    if (apiSocket !== paths.apiSocket) {
+      await mkdir(run, { recursive: true });
+      resources.use(await startApiServer({ ...serving, socketPath: apiSocket }));
+    }
+    await shareSocket(apiSocket, context.settings, logger);
+  }
+  logger.info({ socketPath: paths.apiSocket }, "API listens");
+}
+
+/** Aborted once the cluster goes on without this node: nothing may go on by way of it. */
+function endOfMembership({ removedBy, resources }: NodeContext): AbortSignal {
+  const over = new AbortController();
+  const look = () => {
+    if (removedBy.get() === undefined) return;
+    over.abort(
+      new ApiError("unreachable", "This machine was removed from its cluster. Ask another."),
+    );
+  };
+  resources.defer(removedBy.subscribe(look));
+  look();
+  return over.signal;
+}
