@@ -3,7 +3,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { brotliDecompressSync } from "node:zlib";
 import t, { type Test } from "tap";
-import { DemoNode, request } from "../../scripts/demo/cluster.ts";
+import { DemoNode, request, skein } from "../../scripts/demo/cluster.ts";
 import { makeDirectories } from "../../scripts/demo/image.ts";
 import type {
   RevisionView,
@@ -11,6 +11,7 @@ import type {
   StatusView,
   TaskView,
 } from "../../src/api/contract/index.ts";
+import { Receipts } from "../../src/features/file-sync/io/receipts.ts";
 import { areAllVoters, clusterDirectory, formCluster, until } from "../e2e/process-cluster.ts";
 import { checkOut, release } from "./release.ts";
 
@@ -60,8 +61,8 @@ for (const rules of [4, 5])
     t.strictSame(await node.json("history", "shop/web"), before.history);
   });
 
-t.test(`what ${release} has stored opens whole`, async (t) => {
-  const directory = unpacked(t, release);
+/** Starts the three daemons of a release's archive, and checks what every such archive holds. */
+async function openArchive(t: Test, directory: string): Promise<DemoNode> {
   const nodes = nodesIn(directory);
   await Promise.all(nodes.map((node) => node.start(undefined)));
   const [first] = nodes;
@@ -77,7 +78,7 @@ t.test(`what ${release} has stored opens whole`, async (t) => {
     ...["agent", "db", "migrate", "report", "web"],
   ]);
   await until("each service has an address of its own", async () => {
-    const list = (await first.get<readonly ServiceView[]>("/v1/services")) ?? [];
+    const list = (await first.get<readonly ServiceView[]>("/v1/services?namespace=shop")) ?? [];
     return new Set(list.flatMap(({ address }) => address ?? [])).size === services.length;
   });
   const before = JSON.parse(readFileSync(join(directory, "history.json"), "utf8"));
@@ -88,6 +89,71 @@ t.test(`what ${release} has stored opens whole`, async (t) => {
   t.match((await first.skein("export", "shop")).stdout, /COLOUR: green/);
   t.match((await first.skein("events", ...shop, "--json")).stdout, /"reason"/);
   t.match(await first.json("node", "inspect", "n2"), { labels: { disk: "ssd" } });
+  return first;
+}
+
+t.test(`what ${release} has stored opens whole`, async (t) => {
+  await openArchive(t, unpacked(t, release));
+});
+
+const readJson = (file: string) => JSON.parse(readFileSync(file, "utf8"));
+
+function passphraseFlag(directory: string): string {
+  const file = join(directory, "passphrase");
+  writeFileSync(file, "the passphrase of a test");
+  return `--passphrase-file=${file}`;
+}
+
+async function checkSecretAndBlobs(t: Test, node: DemoNode, directory: string): Promise<void> {
+  t.match(await node.skein("scale", "vault/reader=1"), { status: 0 });
+  const read = await node.skein("exec", "vault/reader", "sh", "-c", 'cat "$PIN_FILE"');
+  t.equal(read.stdout, "sealed by 0.2", "a task gets the secret");
+  t.match(await node.skein("rm", "vault/reader"), { status: 0 });
+  const again = join(directory, "again.json");
+  t.match(await node.skein("backup", again, passphraseFlag(directory)), { status: 0 });
+  const { pieces } = readJson(join(directory, "backup.json"));
+  t.strictSame(readJson(again).pieces, pieces, "the blob store has the synced files");
+}
+
+t.test("what 5981e792 has stored opens whole", async (t) => {
+  const directory = unpacked(t, "5981e792");
+  const syncState = await new Receipts(join(directory, "n1/deliveries")).read(
+    "files_site-c6a28d7b",
+  );
+  t.strictSame(
+    syncState?.entries.map(({ path }) => path),
+    ["", "index.html", "numbers.txt"],
+  );
+  await checkSecretAndBlobs(t, await openArchive(t, directory), directory);
+});
+
+t.test("the audit log of 5981e792 is read", async (t) => {
+  const directory = unpacked(t, "5981e792");
+  const before = readJson(join(directory, "audit.json"));
+  // Records expire after a year, so the daemon's clock is set to an hour after they were written.
+  const offset = join(directory, "clock");
+  writeFileSync(offset, String(Date.parse(before[0].time) + 3_600_000 - Date.now()));
+  const clock = import.meta.resolve("../features/certificates/moved-clock.mjs");
+  const [node] = nodesIn(directory, [
+    "env",
+    `NODE_OPTIONS=--import=${clock}`,
+    `CLOCK_AHEAD_FILE=${offset}`,
+    skein,
+  ]);
+  if (node === undefined) throw new Error("no node");
+  await node.start(undefined);
+  t.has(await node.json("audit"), before);
+});
+
+t.test("a backup of 5981e792 is restored into a new cluster", async (t) => {
+  const directory = unpacked(t, "5981e792");
+  const [node] = nodesIn(clusterDirectory(t));
+  if (node === undefined) throw new Error("no node");
+  await formCluster(node, []);
+  const backup = join(directory, "backup.json");
+  t.match(await node.skein("restore", "-d", backup, passphraseFlag(directory)), { status: 0 });
+  t.equal((await node.json<readonly ServiceView[]>("ls")).length, 7);
+  await checkSecretAndBlobs(t, node, directory);
 });
 
 t.test(`daemons of ${release} and of this state are one cluster`, async (t) => {

@@ -692,7 +692,7 @@ t.test("log lines are of the services and tasks that are named, or of all", asyn
   };
   t.strictSame(await printed({}), ["t1", "t2", "a1", "x1"]);
   t.strictSame(await printed({ namespace: "shop" }), ["t1", "t2", "a1"]);
-  t.strictSame(await printed({ object: "shop/web,test/ui/server" }), ["t1", "t2", "x1"]);
+  t.strictSame(await printed({ object: "shop/web,test/web" }), ["t1", "t2", "x1"]);
   t.strictSame(await printed({ object: "shop/web/2,shop/agent/n2" }), ["t2", "a1"]);
   t.strictSame(await printed({ object: "shop/web/t1" }), ["t1"], "by its id");
   const refused = { code: "not_found" };

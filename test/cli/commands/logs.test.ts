@@ -66,7 +66,7 @@ t.test("lines bear the names of their tasks where there are several", async (t) 
     [["db.1"], undefined, "shop/db/1", "ready\n"],
     [["db/1"], undefined, "shop/db/1", "ready\n"],
     [["db", "web"], "shop", "shop/db,shop/web", "db.1 (n1) | ready\n"],
-    [["db", "test/ui/server"], undefined, "shop/db,test/ui/server", "shop/db.1 (n1) | ready\n"],
+    [["db", "test/web"], undefined, "shop/db,test/web", "shop/db.1 (n1) | ready\n"],
     [[], "shop", "", "db.1 (n1) | ready\n"],
     [[], undefined, "", "shop/db.1 (n1) | ready\n"],
   ];

@@ -16,7 +16,7 @@ import { World } from "../../scheduler/world.ts";
 
 /**
  * Writes a log that has every kind of command, and what the code that runs makes of it, to standard
- * output: `node test/model/state/record-log.ts > test/cluster/logs/VERSION.gz`, with each release.
+ * output: `node test/model/state/record-log.ts > test/model/state/logs/VERSION.gz`, with each release.
  */
 
 const web = serviceKey("shop", "web");
