@@ -89,6 +89,7 @@ async function openArchive(t: Test, directory: string): Promise<DemoNode> {
   t.match((await first.skein("export", "shop")).stdout, /COLOUR: green/);
   t.match((await first.skein("events", ...shop, "--json")).stdout, /"reason"/);
   t.match(await first.json("node", "inspect", "n2"), { labels: { disk: "ssd" } });
+  t.match(await first.skein("down", ...shop), { status: 0 });
   return first;
 }
 
@@ -154,6 +155,7 @@ t.test("a backup of 5981e792 is restored into a new cluster", async (t) => {
   t.match(await node.skein("restore", "-d", backup, passphraseFlag(directory)), { status: 0 });
   t.equal((await node.json<readonly ServiceView[]>("ls")).length, 7);
   await checkSecretAndBlobs(t, node, directory);
+  t.match(await node.skein("down", "-n", "shop"), { status: 0 });
 });
 
 t.test(`daemons of ${release} and of this state are one cluster`, async (t) => {
