@@ -3,14 +3,10 @@ import type { LogEntry } from "../../api/contract/observability/logs.ts";
 import { ApiError } from "../../api/contract/problem.ts";
 import type { Handlers } from "../../api/server/handler.ts";
 import { checkQueryNamespace, unfiltered } from "../../api/server/rbac/checks.ts";
-import {
-  type ReadableCell,
-  type ServiceKey,
-  serviceKey,
-  splitServiceKey,
-} from "../../lib/index.ts";
+import { type ServiceKey, serviceKey, splitServiceKey } from "../../lib/index.ts";
 import { containersOf } from "../../model/spec/index.ts";
 import { type ClusterState, type Task, taskName, tasksOf } from "../../model/state/index.ts";
+import type { NodeContext } from "../../node/context.ts";
 import { msOf } from "../events/event-handlers.ts";
 
 export type LogOptions = {
@@ -27,8 +23,7 @@ export type LogOptions = {
 };
 
 /** What the handler of logs needs of the daemon. */
-type Deps = {
-  readonly state: ReadableCell<ClusterState>;
+type Deps = Pick<NodeContext, "state"> & {
   /** Lines of all tasks that are wanted, merged as they come; later ones too, while following. */
   logs(
     isWanted: (task: Task, state: ClusterState) => boolean,

@@ -1,12 +1,12 @@
 import { existsSync, readFileSync } from "node:fs";
 import { hostname } from "node:os";
 import { join } from "node:path";
-import { CodedError, type NodeId, type ReadableCell } from "../../lib/index.ts";
+import { CodedError } from "../../lib/index.ts";
 import { writeFileAtomicSync } from "../../lib/io/atomic-file.ts";
-import type { ClusterState } from "../../model/state/index.ts";
 import { isDirectoryInUse } from "../../raft/io/directory-lock.ts";
 import { meetsTwin } from "../../transport/io/join/twin.ts";
 import type { Identity } from "../../transport/io/pki/identity.ts";
+import type { NodeContext } from "../context.ts";
 import { pathsOf } from "../paths.ts";
 
 /** Where others reach this node, as was agreed last: known before the log is read. */
@@ -15,7 +15,7 @@ const fileName = "address";
 /** Keeps the agreed address on disk. Returns the undo. */
 export function noteAddress(
   dataDirectory: string,
-  { self, state }: { readonly self: NodeId; readonly state: ReadableCell<ClusterState> },
+  { self, state }: Pick<NodeContext, "self" | "state">,
 ): () => void {
   let noted: string | undefined;
   const look = () => {

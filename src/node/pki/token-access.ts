@@ -1,17 +1,14 @@
 import type { ApiAccess, TokenUse } from "../../api/server/access.ts";
-import type { Clock, NodeId, ReadableCell } from "../../lib/index.ts";
-import { type ClusterState, endOfAccess, type Grant, grantOf } from "../../model/state/index.ts";
+import { endOfAccess, type Grant, grantOf } from "../../model/state/index.ts";
+import type { NodeContext } from "../context.ts";
 import { apiRefusal } from "./tokens.ts";
 
 /** The machine's clock may be set while something is open. */
 const maxSleepMs = 60_000;
 
-type TokenAccessOptions = {
-  readonly self: NodeId;
-  readonly state: ReadableCell<ClusterState>;
+type TokenAccessOptions = Pick<NodeContext, "self" | "state" | "clock"> & {
   /** By which tokens end. */
   readonly now: (tokenId: string) => number;
-  readonly clock: Clock;
 };
 
 /** Lets holders of clients' tokens use the API, for as long as their tokens are good. */

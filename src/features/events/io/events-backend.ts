@@ -5,10 +5,11 @@ import {
   type EventView,
   type WhyView,
 } from "../../../api/contract/index.ts";
-import type { ReadableCell, ServiceKey } from "../../../lib/index.ts";
+import type { ServiceKey } from "../../../lib/index.ts";
 import { nearest } from "../../../lib/nearest.ts";
 import { timeText } from "../../../lib/time-text.ts";
 import type { Asker, ClusterState } from "../../../model/state/index.ts";
+import type { NodeContext } from "../../../node/context.ts";
 import type { EventsBackend } from "../event-handlers.ts";
 import {
   type ClusterEvent,
@@ -34,9 +35,8 @@ const maxShownEvents = 20;
 export function eventsBackend({
   events,
   state,
-}: {
+}: Pick<NodeContext, "state"> & {
   readonly events: Pick<ClusterEvents, "list" | "follow">;
-  readonly state: ReadableCell<ClusterState>;
 }): EventsBackend {
   async function* follow(...wanted: Parameters<ClusterEvents["follow"]>) {
     for await (const found of events.follow(...wanted)) yield eventsView(found);

@@ -4,7 +4,8 @@ import { deliveryCheckSchema, obstaclesSchema } from "../../../api/contract/stor
 import type { Abortable } from "../../../lib/async.ts";
 import type { NodeId } from "../../../lib/index.ts";
 import { systemClock as clock } from "../../../lib/io/system.ts";
-import { type PeerNetwork, serveUnary, unaryProtocol } from "../../../transport/index.ts";
+import type { NodeContext } from "../../../node/context.ts";
+import { serveUnary, unaryProtocol } from "../../../transport/index.ts";
 import { type Depot, nothingUndelivered } from "./depot.ts";
 
 export const deliveryCheckProtocol = unaryProtocol({
@@ -24,11 +25,12 @@ export type CheckOnNode = (
 ) => Promise<Obstacles>;
 
 /** What `up` asks before it submits. Without a depot this node has no volumes, and asks others. */
-export function serveChecks(parts: {
-  readonly depot: Depot | undefined;
-  readonly network: PeerNetwork;
-  readonly living: () => readonly NodeId[];
-}): CheckOnNode {
+export function serveChecks(
+  parts: Pick<NodeContext, "network"> & {
+    readonly depot: Depot | undefined;
+    readonly living: () => readonly NodeId[];
+  },
+): CheckOnNode {
   const { depot, network, living } = parts;
   const checkOn = serveUnary({ network, clock }, deliveryCheckProtocol, async (check, wanted) => {
     const { conflicts, stuck } = (await depot?.check(check, wanted)) ?? nothingUndelivered;

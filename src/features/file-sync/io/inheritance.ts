@@ -3,8 +3,8 @@ import type { Abortable } from "../../../lib/async.ts";
 import type { NodeId } from "../../../lib/index.ts";
 import { systemClock as clock } from "../../../lib/io/system.ts";
 import { pieceSchema } from "../../../lib/piece.ts";
-import type { Content } from "../../../transport/blobs/index.ts";
-import { type PeerNetwork, serveUnary, unaryProtocol } from "../../../transport/index.ts";
+import type { NodeContext } from "../../../node/context.ts";
+import { serveUnary, unaryProtocol } from "../../../transport/index.ts";
 import { type Entry, encodeListing } from "../index.ts";
 import { readListing } from "./pieces.ts";
 import type { Receipts } from "./receipts.ts";
@@ -22,7 +22,7 @@ export type Inherit = (volume: string, wanted: Abortable) => Promise<readonly En
 /** A volume that was copied or imported comes without its receipt: the nodes tell each other. */
 export function shareReceipts(
   receipts: Receipts,
-  { network, content }: { readonly network: PeerNetwork; readonly content: Content },
+  { network, content }: Pick<NodeContext, "network" | "content">,
   members: () => Iterable<NodeId>,
 ): Inherit {
   async function answer({ volume }: { readonly volume: string }, wanted: Abortable) {

@@ -1,20 +1,11 @@
 import { ApiError } from "../../../api/contract/index.ts";
 import type { RouteResponse } from "../../../api/contract/routes.ts";
 import type { RouteRequest } from "../../../api/server/handler.ts";
-import {
-  type NodeId,
-  type ReadableCell,
-  type ServiceKey,
-  splitServiceKey,
-} from "../../../lib/index.ts";
+import { type NodeId, type ServiceKey, splitServiceKey } from "../../../lib/index.ts";
 import { stepMs } from "../../../lib/stats/index.ts";
 import { timeText } from "../../../lib/time-text.ts";
-import {
-  type ClusterState,
-  compareText,
-  nodeName,
-  type Observations,
-} from "../../../model/state/index.ts";
+import { type ClusterState, compareText, nodeName } from "../../../model/state/index.ts";
+import type { NodeContext } from "../../../node/context.ts";
 import { countedRoutesOf } from "../../../proxy/index.ts";
 import { rowsOf } from "./figure-rows.ts";
 import { seriesOf } from "./figure-series.ts";
@@ -24,12 +15,11 @@ import { splitObject } from "./shares.ts";
 const byName = new Intl.Collator("en", { numeric: true });
 
 /** Gathers metrics from all nodes. Loaded on the first request. */
-export function figureQueries(parts: {
-  readonly self: NodeId;
-  readonly state: ReadableCell<ClusterState>;
-  readonly observations: ReadableCell<Observations>;
-  readonly gatherer: Gatherer;
-}) {
+export function figureQueries(
+  parts: Pick<NodeContext, "self" | "state" | "observations"> & {
+    readonly gatherer: Gatherer;
+  },
+) {
   const { self, gatherer } = parts;
 
   /** Nobody waits for a machine that is known to be away. */

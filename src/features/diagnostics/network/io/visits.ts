@@ -3,7 +3,8 @@ import { targetSchema } from "../../../../api/contract/network/connectivity.ts";
 import type { NodeId } from "../../../../lib/index.ts";
 import { systemClock as clock } from "../../../../lib/io/system.ts";
 import type { TaskStatus } from "../../../../model/state/index.ts";
-import { type PeerNetwork, serveUnary, unaryProtocol } from "../../../../transport/index.ts";
+import type { NodeContext } from "../../../../node/context.ts";
+import { serveUnary, unaryProtocol } from "../../../../transport/index.ts";
 import { listensOnLoopback } from "../../../exec/io/loopback-listener.ts";
 import { type OnSite, sightSchema } from "./on-site.ts";
 import type { MachineNames } from "./own-names.ts";
@@ -38,12 +39,13 @@ export type Visit = (
 ) => Promise<Answer | undefined>;
 
 /** Answers the visits of other nodes from now on. */
-export function serveVisits(options: {
-  readonly network: PeerNetwork;
-  readonly onSite: Pick<OnSite, "call">;
-  readonly names: () => MachineNames;
-  readonly statuses: () => readonly TaskStatus[];
-}): Visit {
+export function serveVisits(
+  options: Pick<NodeContext, "network"> & {
+    readonly onSite: Pick<OnSite, "call">;
+    readonly names: () => MachineNames;
+    readonly statuses: () => readonly TaskStatus[];
+  },
+): Visit {
   const { network, onSite, names, statuses } = options;
   const call = serveUnary({ network, clock }, visitProtocol, async (errand, { signal }) => {
     if (errand.kind === "names") return { names: names() };
