@@ -382,6 +382,7 @@ const mayImport = {
     "features/file-sync",
     "features/services",
     "cli/session",
+    "api/views",
   ],
   "cli/exec": ["lib", "api/contract", "api/client", "ui/tui", "cli/session", "cli/output"],
   "cli/backup": [

@@ -1,4 +1,5 @@
 import type { ServiceView } from "../../api/contract/index.ts";
+import { rolloutVerdict } from "../../api/views/rollout/verdict.ts";
 import { type PrepareOptions, prepareServices } from "../../features/services/io/deploy/prepare.ts";
 import { messageOf } from "../../lib/index.ts";
 import type { Manifest, ServiceSpec } from "../../model/spec/index.ts";
@@ -28,11 +29,13 @@ export async function checkOutdated(
     await rebuildImages(session, manifest, { files, only: needed });
   }
   const differing = await differingOf(session, manifest, options);
-  for (const { namespace, name, rollout, pauseCause } of deployed) {
+  for (const service of deployed) {
+    const { namespace, name } = service;
     if (!needed.some((each) => each.name === name)) continue;
     const key = `${namespace}/${name}`;
-    const isBack = rollout === "rolled_back" && (differing?.has(name) ?? true);
-    if (isBack || (rollout === "paused" && pauseCause === "failed")) {
+    const { reason } = rolloutVerdict(service);
+    const isBack = reason === "RolledBack" && (differing?.has(name) ?? true);
+    if (isBack || reason === "UpdateFailed") {
       throw new CliError(
         "failed",
         `Nothing was run: the update of ${key} has failed, and ${isBack ? "was rolled back" : "is paused"}. Why: skein events ${key}\nMend it and deploy it again, or add --no-deps to run with what is there.`,

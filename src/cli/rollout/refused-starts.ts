@@ -1,4 +1,5 @@
 import type { ServiceView } from "../../api/contract/index.ts";
+import { formatCause } from "../../features/services/io/rollout/rollout-failures.ts";
 import type { Session } from "../session/session.ts";
 
 /** One machine that could not start a service, in the words of its last attempt. */
@@ -27,10 +28,10 @@ export async function refusedStarts(
     const running = new Set(
       tasks.flatMap(({ status, node }) => (status === "running" && node !== null ? [node] : [])),
     );
-    for (const { node, message } of events) {
+    for (const event of events) {
+      const { node } = event;
       if (node === null || running.has(node)) continue;
-      const why = message.replace(/ Attempt \d+, (?:at once|in [\d.]+ s)\.$/, "");
-      refused.set(`${service} ${node}`, { node, service, message: why });
+      refused.set(`${service} ${node}`, { node, service, message: formatCause(event) });
     }
   }
   return [...refused.values()];

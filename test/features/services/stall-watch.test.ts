@@ -1,6 +1,8 @@
 import t from "tap";
 import { createApiClient } from "../../../src/api/client/io/create-client.ts";
 import type { ServiceView, TaskView } from "../../../src/api/contract/index.ts";
+import { rolloutVerdict } from "../../../src/api/views/rollout/verdict.ts";
+import { explainFailure } from "../../../src/features/services/io/rollout/rollout-failures.ts";
 import { StallWatch } from "../../../src/features/services/io/rollout/stall-watch.ts";
 import { serviceSpec, template } from "../../builders.ts";
 import { quietSession, serviceView, taskView } from "../../cli/views.ts";
@@ -22,7 +24,11 @@ function watching(tasks: readonly TaskView[]) {
   return async (seconds: number, at: (second: number) => ServiceView) => {
     for (let second = 0; second < seconds; second += 1) {
       nowMs += 1_000;
-      await stall.look([at(second)]);
+      const service = at(second);
+      const verdict = rolloutVerdict(service, { stall: (await stall.look([service])).get("web") });
+      const told = { since: new Date(0), revisionOf: () => undefined };
+      const failure = await explainFailure(session, service, verdict, told);
+      if (failure !== undefined) throw failure;
     }
   };
 }

@@ -1,45 +1,54 @@
 import type { ServiceView } from "../../../../api/contract/index.ts";
+import type { PendingReason } from "../../../../model/reasons/schemas.ts";
 
 /** Of one service, while it is waited for. */
 const maxTold = 10;
 
-/** Which task it is and where, what it printed, and counts. */
-const particulars = /^\S+ (?:on \S+ )?|".*"|\(.*?\)|\S*\d\S*/g;
+type Trouble = NonNullable<ServiceView["troubles"]>[number];
 
 /** All that is known of why a service is not as it should be, in sentences. */
 export function reasonsOf({ pending, troubles = [] }: ServiceView): readonly string[] {
-  return [
-    ...pending,
-    ...troubles.map(({ task, node, message }) => `${task} on ${node}: ${message}`),
-    ...new Set(troubles.flatMap(({ remedy }) => remedy ?? [])),
-  ];
+  return [...pending, ...troubles.map(formatTrouble), ...remediesOf(troubles)];
 }
 
-/** A hook that fails makes its task unhealthy. What it has printed is in the message, and in no log. */
-export function isOfHook(message: string): boolean {
-  return /(?:^|: )Its post_start hook .* failed: /s.test(message);
-}
-
-/** The job that a pending task waits for, and whether that has said that it has failed. */
-export function awaitedJob(reason: string): { name: string; hasFailed: boolean } | undefined {
-  const [, name, failed] = / waits for (\S+) to complete(: its run \d+ failed)?/.exec(reason) ?? [];
-  return name === undefined ? undefined : { name, hasFailed: failed !== undefined };
-}
-
-/** Gives each reason once. Those that differ in particulars alone are one. */
+/** Returns each cause once per service, whichever task or node it occurs on. */
 export class NewReasons {
   readonly #told = new Map<string, Set<string>>();
 
-  of(service: ServiceView): readonly string[] {
-    const told = this.#told.get(service.name) ?? new Set();
-    this.#told.set(service.name, told);
+  of({ name, troubles = [] }: ServiceView, pending: readonly PendingReason[]): readonly string[] {
+    const told = this.#told.getOrInsert(name, new Set());
+    const reasons = [
+      ...pending.map((each) => ({ key: pendingKey(each), text: each.message })),
+      ...troubles.map((each) => ({ key: troubleKey(each), text: formatTrouble(each) })),
+      ...remediesOf(troubles).map((text) => ({ key: text, text })),
+    ];
     const news: string[] = [];
-    for (const reason of reasonsOf(service)) {
-      const kind = reason.replace(particulars, "");
-      if (told.has(kind) || told.size >= maxTold) continue;
-      told.add(kind);
-      news.push(reason);
+    for (const { key, text } of reasons) {
+      if (told.has(key) || told.size >= maxTold) continue;
+      told.add(key);
+      news.push(text);
     }
     return news;
   }
+}
+
+function pendingKey({ reason, details: { dependency, failedRun, volume } }: PendingReason): string {
+  return [reason, dependency, failedRun, volume].join();
+}
+
+function troubleKey({ message, failure }: Trouble): string {
+  if (failure === undefined) return message;
+  const { reason, details, output } = failure;
+  // These two codes cover many causes.
+  if (reason === "start_failed" || reason === "unknown") return details.summary ?? message;
+  const { container, hookNumber, imageProblem, otherPorts } = details;
+  return [reason, container, hookNumber, imageProblem, otherPorts, output !== undefined].join();
+}
+
+function formatTrouble({ task, node, message }: Trouble): string {
+  return `${task} on ${node}: ${message}`;
+}
+
+function remediesOf(troubles: readonly Trouble[]): readonly string[] {
+  return [...new Set(troubles.flatMap(({ remedy }) => remedy ?? []))];
 }

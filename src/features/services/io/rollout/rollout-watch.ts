@@ -1,17 +1,18 @@
-import type { Change, JobView, RunView, ServiceView } from "../../../../api/contract/index.ts";
-import type { RolloutContext } from "./context.ts";
-import { ServiceError } from "./errors.ts";
-import { OthersWatch, type Scaled } from "./others-watch.ts";
-import { QuorumWatch } from "./quorum-watch.ts";
-import { awaitedJob, NewReasons } from "./reasons.ts";
+import type { Change, ServiceView } from "../../../../api/contract/index.ts";
 import {
-  heldUp,
-  isOfDependency,
-  judgeWaiting,
-  stoppedRollout,
-  type Told,
-} from "./rollout-failures.ts";
-import { hasNeverRun, isWaitedFor, StallWatch, standingOf } from "./stall-watch.ts";
+  type Evidence,
+  isUnready,
+  rolloutVerdict,
+  type Verdict,
+} from "../../../../api/views/rollout/verdict.ts";
+import type { PendingReason } from "../../../../model/reasons/schemas.ts";
+import type { RolloutContext } from "./context.ts";
+import { OthersWatch, type Scaled } from "./others-watch.ts";
+import { progressOf, standingOf } from "./progress-text.ts";
+import { QuorumWatch } from "./quorum-watch.ts";
+import { NewReasons } from "./reasons.ts";
+import { explainFailure, type Told } from "./rollout-failures.ts";
+import { StallWatch } from "./stall-watch.ts";
 import { StartWatch } from "./start-watch.ts";
 
 /** After this long without any progress, a service that cannot be placed counts as stuck. */
@@ -40,7 +41,7 @@ export type FollowOptions = {
   readonly scaled?: Scaled;
 };
 
-/** Judges how far the services that are followed have come, and says so. */
+/** Collects the evidence for {@link rolloutVerdict} over time, and reports progress. */
 export class RolloutWatch {
   readonly #context: RolloutContext;
   readonly #names: ReadonlySet<string>;
@@ -87,36 +88,29 @@ export class RolloutWatch {
    * @throws ServiceError for the first that will not be, RolloutError `no_quorum`.
    */
   async look(services: readonly ServiceView[]): Promise<boolean> {
-    const { isUpdate, run, scaled } = this.#options;
     const now = this.#context.now();
     this.#others.look(services, now - this.#startedAt);
     if (services.length < this.#names.size) return false;
     for (const service of services) this.#showProgress(service);
-    if (isUpdate) await this.#judgeUpdate(services);
-    else for (const service of services) this.#noteRollback(service);
-    if (scaled !== undefined) this.#others.compareReplicas(services, scaled);
-    const failed = services.find((service) => runOf(service, run)?.state === "failed");
-    if (failed !== undefined) {
-      this.#failedJobs.add(failed.name);
-      throw await failedRun(this.#context, failed, runOf(failed, run));
+    const unsettled: ServiceView[] = [];
+    for (const service of services) {
+      if ((await this.#judge(service)).reason === "InProgress") unsettled.push(service);
     }
-    const unsettled = services.filter((service) => !isSettled(service, run));
+    this.#checkOtherChanges(services);
     if (unsettled.length > 0) this.#settledAt = undefined;
     // Without a quorum nothing gets any further, and what looks settled may be old.
     if (!(await this.#quorum.look())) return false;
-    const watched: ServiceView[] = [];
-    for (const service of services) {
-      if (!(await this.#starts.hasShown(service))) watched.push(service);
-    }
+    const areStable = await this.#monitorStarts(services);
     if (unsettled.length > 0) {
-      this.#judgeBlocked(unsettled);
-      await this.#judgePending(unsettled);
-      await this.#stall.look(services);
+      await this.#checkPending(unsettled);
+      const stalls = await this.#stall.look(services);
+      for (const service of unsettled)
+        await this.#judge(service, { stall: stalls.get(service.name) });
       await this.#sayWhatIsWaitedFor(unsettled);
       return false;
     }
     this.#settledAt ??= now;
-    if (watched.length > 0 || now - this.#settledAt < settledForMs) return false;
+    if (!areStable || now - this.#settledAt < settledForMs) return false;
     for (const service of services) notePause(this.#context, service);
     return true;
   }
@@ -138,14 +132,17 @@ export class RolloutWatch {
     }
     // What was pending before a step down is listed until the leader has planned again.
     const isFull = service.running >= service.desired && service.updated >= service.desired;
-    const pending = isFull ? [] : service.pending.filter((each) => !this.#isToldByJob(each));
-    for (const reason of this.#reasons.of({ ...service, pending })) this.note(service.name, reason);
+    const pending = isFull
+      ? []
+      : (service.pendingReasons ?? []).filter((each) => !this.#isToldByJob(each));
+    for (const reason of this.#reasons.of(service, pending)) this.note(service.name, reason);
   }
 
   /** A job that is followed says itself why it has failed. */
-  #isToldByJob(reason: string): boolean {
-    const job = awaitedJob(reason);
-    return job?.hasFailed === true && (this.#names.has(job.name) || this.#failedJobs.has(job.name));
+  #isToldByJob({ details: { dependency = "", failedRun } }: PendingReason): boolean {
+    return (
+      failedRun !== undefined && (this.#names.has(dependency) || this.#failedJobs.has(dependency))
+    );
   }
 
   /** Of an update that another command began: else the old tasks would pass for the new ones. */
@@ -166,7 +163,7 @@ export class RolloutWatch {
       (task) =>
         runs.has(task.service) &&
         (task.run === null || task.run === runs.get(task.service)) &&
-        isWaitedFor(task),
+        isUnready(task),
     );
     for (const task of waiting.slice(0, maxTasksNamed)) {
       this.note(`${task.name} on ${task.node}`, standingOf(task));
@@ -174,29 +171,47 @@ export class RolloutWatch {
     this.#silentUntil = now() + sayAgainAfterMs;
   }
 
-  async #judgeUpdate(services: readonly ServiceView[]): Promise<void> {
-    const stopped = services.find(
-      (service) =>
-        service.rollout !== "normal" &&
-        service.pauseCause !== "canary" &&
-        !wasBackBefore(service, this.#options.changes),
-    );
-    // Before all else: what was rolled back runs as it should, but not what was asked for.
-    if (stopped !== undefined) throw await stoppedRollout(this.#context, stopped, this.#told);
-    this.#others.compare(services);
+  /** @throws ServiceError if the verdict is a failure. */
+  async #judge(service: ServiceView, evidence: Evidence = {}): Promise<Verdict> {
+    const { isUpdate, changes, run } = this.#options;
+    const verdict = rolloutVerdict(service, {
+      ...evidence,
+      run: run?.name === service.name ? run.number : undefined,
+      ignoresHalt: !isUpdate || wasBackBefore(service, changes),
+      failedJobs: this.#failedJobs,
+    });
+    if (verdict.reason === "JobFailed") this.#failedJobs.add(service.name);
+    const failure = await explainFailure(this.#context, service, verdict, this.#told);
+    if (failure !== undefined) throw failure;
+    return verdict;
   }
 
-  /** No patience helps what waits for a job that has failed. */
-  #judgeBlocked(unsettled: readonly ServiceView[]): void {
-    for (const service of unsettled) {
-      const job = service.spec.dependsOn?.find(
-        (on) => on.isRequired && on.condition === "completed" && this.#failedJobs.has(on.service),
-      )?.service;
-      if (job !== undefined && service.pending.some(isOfDependency)) throw heldUp(service, job);
+  #checkOtherChanges(services: readonly ServiceView[]): void {
+    const { isUpdate, scaled } = this.#options;
+    if (isUpdate) this.#others.compare(services);
+    else for (const service of services) this.#noteRollback(service);
+    if (scaled !== undefined) this.#others.compareReplicas(services, scaled);
+  }
+
+  /** Whether all new tasks have stayed up for their `monitor` period. */
+  async #monitorStarts(services: readonly ServiceView[]): Promise<boolean> {
+    let areStable = true;
+    for (const service of services) {
+      const { isStable, restarted } = await this.#starts.look(service);
+      areStable &&= isStable;
+      if (restarted === undefined) continue;
+      await this.#judge(service, { unstable: [restarted] });
+      const { name, node, message } = restarted;
+      this.note(
+        service.name,
+        `${name} on ${node} had to be started again${message && `: ${message}`}`,
+      );
     }
+    return areStable;
   }
 
-  async #judgePending(unsettled: readonly ServiceView[]): Promise<void> {
+  async #checkPending(unsettled: readonly ServiceView[]): Promise<void> {
+    const { client, signal } = this.#context;
     if (this.#context.now() - this.#progressedAt <= pendingPatienceMs) return;
     const names = new Set(unsettled.map(({ name }) => name));
     // Who waits for another service waits for that one's progress, not for room; and what waits
@@ -208,7 +223,11 @@ export class RolloutWatch {
         !spec.dependsOn?.some(({ service }) => names.has(service)),
     );
     if (stuck.length === 0) return;
-    for (const service of stuck) await judgeWaiting(this.#context, service, this.#told);
+    for (const service of stuck) {
+      const { namespace, name } = service;
+      const { pending } = await client.call("why", { params: { namespace, name }, signal });
+      await this.#judge(service, { pending });
+    }
     this.#progressedAt = this.#context.now();
   }
 }
@@ -221,77 +240,15 @@ function wasBackBefore(service: ServiceView, changes: readonly Change[] = []): b
   return revision === undefined ? action === "none" : service.revision <= revision;
 }
 
-type FollowedRun = { readonly name: string; readonly number: number } | undefined;
-
-/** Of a job: the run that is followed. A schedule runs when it is due, nobody waits for that. */
-function runOf({ name, revision, job }: ServiceView, followed: FollowedRun): RunView | undefined {
-  if (job === null || (job.schedule !== null && followed === undefined)) return undefined;
-  return followed?.name === name
-    ? job.runs.find(({ number }) => number === followed.number)
-    : job.runs.findLast((run) => run.revision === revision);
-}
-
-async function failedRun(
-  { client, signal }: RolloutContext,
-  { namespace, name, spec }: ServiceView,
-  run: RunView | undefined,
-): Promise<ServiceError> {
-  // The failure stands without the answer.
-  const tasks = await client
-    .call("listTasks", { query: { namespace, service: name }, signal })
-    .catch(() => []);
-  const hasNoLogs = tasks.length > 0 && tasks.every(hasNeverRun);
-  const logs = hasNoLogs ? "" : ` See: skein logs ${namespace}/${name}`;
-  const reason = run?.message.replace(/\.$/, "");
-  const what = `Run ${run?.number} of ${name} failed: ${reason}.${logs}`;
-  const again = spec.removedAtEnd
-    ? ""
-    : `\nTo run it again as it is: skein job run ${namespace}/${name}`;
-  return new ServiceError(name, "failed", what + again);
-}
-
-function notePause(context: RolloutContext, service: ServiceView): void {
-  const { namespace, name, rollout, pauseCause } = service;
+function notePause({ note }: RolloutContext, service: ServiceView): void {
+  const { namespace, name } = service;
+  const { reason } = rolloutVerdict(service);
   const goOn = `skein rollout resume ${namespace}/${name}`;
-  if (rollout === "paused" && pauseCause === "failed") {
-    context.note(`The update of ${name} has failed, and is paused. What helps: skein status\n`);
-  } else if (rollout === "paused" && pauseCause !== "canary") {
-    context.note(`The update of ${name} is paused. To go on with it: ${goOn}\n`);
+  if (reason === "UpdateFailed") {
+    note(`The update of ${name} has failed, and is paused. What helps: skein status\n`);
+  } else if (reason === "Paused") {
+    note(`The update of ${name} is paused. To go on with it: ${goOn}\n`);
+  } else if (reason === "CanaryReady") {
+    note(`The canary of ${name} stays healthy. When you are content: ${goOn}\n`);
   }
-  if (pauseCause !== "canary") return;
-  context.note(`The canary of ${name} stays healthy. When you are content: ${goOn}\n`);
-}
-
-function isSettled(service: ServiceView, followed: FollowedRun): boolean {
-  if (service.job !== null) {
-    if (service.job.schedule !== null && followed === undefined) return true;
-    return !["active", undefined].includes(runOf(service, followed)?.state);
-  }
-  // A canary that waits leaves the others as they are; and who scales while the roll-out is paused
-  // gets more, or fewer, of what there is.
-  const isUpToDate = service.updated === service.desired || service.rollout === "paused";
-  return isUpToDate && service.running === service.desired && service.stopping === 0;
-}
-
-function progressOf(service: ServiceView): string {
-  const { desired, running, updated, standby, completed, stopping, job } = service;
-  if (job !== null) return jobProgress(job, running);
-  const old = running - updated;
-  const parts = [
-    service.isAsleep ? "asleep until the next request" : `${updated}/${desired} running`,
-  ];
-  if (service.spec.isStopped) parts.push("stopped");
-  if (completed > 0) parts.push(`${completed} completed`);
-  if (standby > 0) parts.push(`${standby} standing by`);
-  if (old > 0) parts.push(`${old} of the old version`);
-  if (stopping > 0) parts.push(`${stopping} stopping`);
-  return parts.join(", ");
-}
-
-function jobProgress({ runs, completions, nextDueAt }: JobView, running: number): string {
-  const run = runs.at(-1);
-  if (run === undefined) return nextDueAt === null ? "waits" : `due next at ${nextDueAt}`;
-  const of = completions === null ? "" : ` of ${completions}`;
-  const failed = run.failed === 0 ? "" : `, ${run.failed} failed`;
-  return `run ${run.number} ${run.state}: ${running} running, ${run.succeeded}${of} completed${failed}`;
 }

@@ -1,6 +1,6 @@
 import type { ServiceView, TaskView } from "../../../../api/contract/index.ts";
+import { isUnready } from "../../../../api/views/rollout/verdict.ts";
 import type { RolloutContext } from "./context.ts";
-import { hopelessRestarts, isWaitedFor, notStayingUp } from "./stall-watch.ts";
 
 const unnamedVolumes =
   "has a volume without a name (by its image, or the file), which is empty on another machine; name it under `volumes` if its data counts";
@@ -12,6 +12,13 @@ type Started = {
   readonly watchedMs: number;
   /** How often each of its tasks had been started again by then. */
   readonly restarts: ReadonlyMap<string, number>;
+};
+
+type Monitoring = {
+  /** Whether the new tasks have stayed up for the whole period. */
+  readonly isStable: boolean;
+  /** A task that restarted in the period that has just ended. A new period begins. */
+  readonly restarted?: TaskView;
 };
 
 export type StartWatchOptions = {
@@ -40,33 +47,27 @@ export class StartWatch {
     this.#untouched = new Set(options.unchanged);
   }
 
-  /**
-   * Call it for all that is seen of the service. Whether nothing speaks against its new tasks.
-   * @throws ServiceError `failed` when they are started again and again.
-   */
-  async hasShown(service: ServiceView): Promise<boolean> {
+  /** Call it with every view of the service. */
+  async look(service: ServiceView): Promise<Monitoring> {
     const { name, updated, desired, job, rollout } = service;
-    if (job !== null || rollout === "paused") return true;
+    if (job !== null || rollout === "paused") return { isStable: true };
     if (updated < desired) {
       this.#untouched.delete(name);
       this.#started.delete(name);
-      return false;
+      return { isStable: false };
     }
     const known = this.#started.get(name) ?? (await this.#begin(service));
-    if (known.watchedMs === 0) return true;
-    if (this.#context.now() - known.sinceMs < known.watchedMs) return false;
+    if (known.watchedMs === 0) return { isStable: true };
+    if (this.#context.now() - known.sinceMs < known.watchedMs) return { isStable: false };
     const again = (await this.#tasksOf(service)).find(
       ({ id, restarts }) => restarts > (known.restarts.get(id) ?? 0),
     );
     if (again === undefined) {
       this.#started.set(name, { ...known, watchedMs: 0 });
-      return true;
+      return { isStable: true };
     }
-    if (again.restarts >= hopelessRestarts) throw notStayingUp(service, [again]);
-    const why = again.message === "" ? "" : `: ${again.message}`;
-    this.#options.note(name, `${again.name} on ${again.node} had to be started again${why}`);
     this.#started.delete(name);
-    return false;
+    return { isStable: false, restarted: again };
   }
 
   async #begin(service: ServiceView): Promise<Started> {
@@ -78,7 +79,7 @@ export class StartWatch {
       (this.#untouched.has(name) &&
         restarts === 0 &&
         sinceMs - Date.parse(createdAt) >= spec.update.monitorMs);
-    const isProven = tasks.length === 0 || tasks.some((task) => isOld(task) && !isWaitedFor(task));
+    const isProven = tasks.length === 0 || tasks.some((task) => isOld(task) && !isUnready(task));
     const isOver = tasks.every(({ status }) => status === "completed");
     const watchedMs = isProven || isOver ? 0 : spec.update.monitorMs;
     const restarts = new Map(tasks.map((task) => [task.id, task.restarts]));

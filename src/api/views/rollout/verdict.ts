@@ -1,0 +1,180 @@
+import type { PendingView, RunView, ServiceView, TaskView } from "../../contract/index.ts";
+
+/** Failing tasks end a rollout only after this long without progress. */
+export const failureGraceMs = 30_000;
+/** A task with this many restarts is not expected to recover. */
+const maxRestarts = 3;
+/** In addition to the health check and the update's `monitor` period. */
+const startDeadlineMs = 60_000;
+const pullDeadlineMs = 600_000;
+/** The engine's defaults, assumed for a health check that the image defines. */
+const imageHealthCheck = { startPeriodMs: 0, retries: 3, intervalMs: 30_000, timeoutMs: 30_000 };
+
+export type Verdict =
+  | { readonly reason: "Complete" | "CanaryReady" | "InProgress" }
+  | { readonly reason: "RolledBack" | "UpdateFailed" | "Paused" | "BackingOff" }
+  | { readonly reason: "JobFailed"; readonly run: RunView }
+  | { readonly reason: "DependencyFailed"; readonly job: string }
+  | {
+      readonly reason: "Unschedulable" | "WaitingForDependency";
+      readonly pending: readonly PendingSlot[];
+    }
+  | { readonly reason: "TasksFailing"; readonly tasks: readonly TaskView[] }
+  | {
+      readonly reason: "ProgressDeadlineExceeded";
+      readonly tasks: readonly TaskView[];
+      readonly stalledMs: number;
+    };
+
+type PendingSlot = Pick<PendingView, "cause" | "message" | "details">;
+
+export type Stall = {
+  /** All tasks of the service. */
+  readonly tasks: readonly TaskView[];
+  /** The time since the rollout last made progress. */
+  readonly stalledMs: number;
+  /** The part of that time spent in the current stage: pulling the image, or starting. */
+  readonly inStageMs: number;
+};
+
+/** What the caller knows beyond the service's view. A missing field never makes a rollout fail. */
+export type Evidence = {
+  /** The run of a job to judge. Default: the last run of the current revision. */
+  readonly run?: number | undefined;
+  /** Judges only the replicas, because a pause or rollback belongs to another change. */
+  readonly ignoresHalt?: boolean;
+  /** Tasks of the current revision that failed recently, even if they run at this moment. */
+  readonly unstable?: readonly TaskView[];
+  /** Names of the jobs in the namespace whose last run failed. */
+  readonly failedJobs?: ReadonlySet<string>;
+  /** Slots for which the scheduler creates no task. */
+  readonly pending?: readonly PendingSlot[];
+  readonly stall?: Stall | undefined;
+};
+
+/**
+ * Decides whether a rollout is complete, in progress or failed. It reads only API views, so the
+ * daemon (for `conditions`) and a waiting client share it, whatever the daemon's version.
+ */
+export function rolloutVerdict(service: ServiceView, evidence: Evidence = {}): Verdict {
+  const { ignoresHalt, unstable = [], failedJobs, pending = [], stall } = evidence;
+  // A halt comes first: after a rollback all replicas are ready, but not with the requested spec.
+  return (
+    (ignoresHalt ? undefined : checkHalt(service)) ??
+    (service.job === null ? checkReplicas(service, unstable) : checkRun(service, evidence.run)) ??
+    (failedJobs && checkDependencies(service, failedJobs)) ??
+    checkPending(service, pending) ??
+    (stall && checkStall(service, stall)) ?? { reason: "InProgress" }
+  );
+}
+
+function checkHalt({ rollout, pauseCause }: ServiceView): Verdict | undefined {
+  if (rollout === "rolled_back") return { reason: "RolledBack" };
+  if (rollout === "normal" || pauseCause === "canary") return undefined;
+  return { reason: pauseCause === "asked" ? "Paused" : "UpdateFailed" };
+}
+
+function checkReplicas(service: ServiceView, unstable: readonly TaskView[]): Verdict | undefined {
+  const { desired, running, updated, stopping, rollout, pauseCause } = service;
+  const failing = unstable.filter(keepsFailing);
+  if (failing.length > 0) return { reason: "TasksFailing", tasks: failing };
+  // A paused rollout keeps replicas of the old revision.
+  const isUpdated = updated === desired || rollout === "paused";
+  if (!isUpdated || running !== desired || stopping > 0 || unstable.length > 0) return undefined;
+  return { reason: pauseCause === "canary" ? "CanaryReady" : "Complete" };
+}
+
+function checkRun({ job, revision }: ServiceView, number: number | undefined): Verdict | undefined {
+  // Deploying a scheduled job does not wait for its next run.
+  if (job?.schedule && number === undefined) return { reason: "Complete" };
+  const run = job?.runs.findLast((each) =>
+    number === undefined ? each.revision === revision : each.number === number,
+  );
+  if (run === undefined || run.state === "active") return undefined;
+  return run.state === "failed" ? { reason: "JobFailed", run } : { reason: "Complete" };
+}
+
+function checkDependencies(
+  { spec, pendingReasons = [] }: ServiceView,
+  failedJobs: ReadonlySet<string>,
+): Verdict | undefined {
+  if (!pendingReasons.some(({ reason }) => reason === "dependency")) return undefined;
+  const failed = spec.dependsOn?.find(
+    ({ service, condition, isRequired }) =>
+      isRequired && condition === "completed" && failedJobs.has(service),
+  );
+  return failed && { reason: "DependencyFailed", job: failed.service };
+}
+
+function checkPending(
+  { job, stopping }: ServiceView,
+  slots: readonly PendingSlot[],
+): Verdict | undefined {
+  // A task that still drains its requests is about to free capacity.
+  if (stopping > 0) return undefined;
+  const has = (cause: PendingSlot["cause"]) => slots.some((slot) => slot.cause === cause);
+  // A job has its own retry limit, and its run reports the failure.
+  if (job === null && has("backing_off")) return { reason: "BackingOff" };
+  const pending = slots.filter(
+    ({ cause }) => cause === "unplaceable" || cause === "waiting_for_dependency",
+  );
+  if (pending.length === 0) return undefined;
+  return { reason: has("unplaceable") ? "Unschedulable" : "WaitingForDependency", pending };
+}
+
+function checkStall(service: ServiceView, stall: Stall): Verdict | undefined {
+  const { stalledMs, inStageMs } = stall;
+  const tasks = blockingTasks(service, stall.tasks);
+  const missing = service.desired - service.updated;
+  if (tasks.length === 0 || missing <= 0) return undefined;
+  // Only on a first deploy: in an update, `failure_action` decides what follows.
+  const isFinal =
+    haveFailedPermanently(service, tasks) &&
+    tasks.length >= missing &&
+    stall.tasks.every(({ revision }) => revision === service.revision);
+  if (isFinal || (stalledMs >= failureGraceMs && tasks.every(keepsFailing))) {
+    return { reason: "TasksFailing", tasks };
+  }
+  if (inStageMs < progressDeadlineMs(service, tasks)) return undefined;
+  return { reason: "ProgressDeadlineExceeded", tasks, stalledMs };
+}
+
+function progressDeadlineMs({ spec }: ServiceView, tasks: readonly TaskView[]): number {
+  if (tasks.some(isPulling)) return pullDeadlineMs;
+  const isChecked = tasks.some(({ health }) => health !== "none");
+  const healthCheck = spec.template.healthCheck ?? (isChecked ? imageHealthCheck : undefined);
+  const baseMs = startDeadlineMs + Math.max(spec.update.monitorMs, spec.rollback?.monitorMs ?? 0);
+  if (healthCheck === undefined) return baseMs;
+  const { startPeriodMs, retries, intervalMs, timeoutMs } = healthCheck;
+  return baseMs + startPeriodMs + (retries + 1) * (intervalMs + timeoutMs);
+}
+
+/** The tasks that the rollout waits for. A job's failed attempt is not one: another may follow. */
+export function blockingTasks(
+  { job }: ServiceView,
+  tasks: readonly TaskView[],
+): readonly TaskView[] {
+  return tasks.filter((task) => isUnready(task) && !(job !== null && task.status === "failed"));
+}
+
+/** Whether the task should serve and does not. */
+export function isUnready({ desired, status, health }: TaskView): boolean {
+  const isServing = status === "running" && (health === "none" || health === "healthy");
+  return desired === "running" && !isServing && status !== "completed";
+}
+
+export function isPulling({ status }: TaskView): boolean {
+  return status === "preparing";
+}
+
+export function neverRestarts({ spec }: ServiceView): boolean {
+  return spec.template.restart.condition === "none";
+}
+
+export function haveFailedPermanently(service: ServiceView, tasks: readonly TaskView[]): boolean {
+  return neverRestarts(service) && tasks.every(({ status }) => status === "failed");
+}
+
+function keepsFailing({ restarts, status }: TaskView): boolean {
+  return restarts >= maxRestarts || status === "failed";
+}

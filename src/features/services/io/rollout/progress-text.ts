@@ -1,0 +1,32 @@
+import type { JobView, ServiceView, TaskView } from "../../../../api/contract/index.ts";
+
+export function progressOf(service: ServiceView): string {
+  const { desired, running, updated, standby, completed, stopping, job } = service;
+  if (job !== null) return jobProgress(job, running);
+  const old = running - updated;
+  const parts = [
+    service.isAsleep ? "asleep until the next request" : `${updated}/${desired} running`,
+  ];
+  if (service.spec.isStopped) parts.push("stopped");
+  if (completed > 0) parts.push(`${completed} completed`);
+  if (standby > 0) parts.push(`${standby} standing by`);
+  if (old > 0) parts.push(`${old} of the old version`);
+  if (stopping > 0) parts.push(`${stopping} stopping`);
+  return parts.join(", ");
+}
+
+function jobProgress({ runs, completions, nextDueAt }: JobView, running: number): string {
+  const run = runs.at(-1);
+  if (run === undefined) return nextDueAt === null ? "waits" : `due next at ${nextDueAt}`;
+  const of = completions === null ? "" : ` of ${completions}`;
+  const failed = run.failed === 0 ? "" : `, ${run.failed} failed`;
+  return `run ${run.number} ${run.state}: ${running} running, ${run.succeeded}${of} completed${failed}`;
+}
+
+/** How a task that does not serve yet stands, and why. */
+export function standingOf({ status, health, message }: TaskView): string {
+  const state = status === "running" && health !== "none" ? health : status;
+  const isChecked = status === "running" && health === "starting";
+  const why = message || (isChecked ? "its health check or its port does not answer yet" : "");
+  return why === "" ? state : `${state}, ${why}`;
+}
