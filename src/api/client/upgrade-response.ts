@@ -1,7 +1,13 @@
 import { upgradeEvent } from "../../model/reasons/legacy/events.ts";
 import { parseLegacyPending } from "../../model/reasons/legacy/pending.ts";
 import { decodeStoredFailure } from "../../model/reasons/legacy/state.ts";
-import type { EventView, RouteName, RouteResponse, ServiceView } from "../contract/index.ts";
+import type {
+  EventView,
+  RouteName,
+  RouteResponse,
+  ServiceView,
+  TaskView,
+} from "../contract/index.ts";
 
 type Upgrades = {
   readonly [Name in RouteName]?: (response: RouteResponse<Name>) => RouteResponse<Name>;
@@ -11,6 +17,7 @@ const upgrades: Upgrades = {
   getService: upgradeService,
   listServices: (services) => services.map(upgradeService),
   watchServices: (services) => services.map(upgradeService),
+  listTasks: (tasks) => tasks.map(upgradeTask),
   getNode: upgradePendingList,
   listEvents: upgradeEvents,
   watchEvents: upgradeEvents,
@@ -33,6 +40,12 @@ function upgradeService(service: ServiceView): ServiceView {
     ...(troubles && { troubles: troubles.map(withFailure) }),
     job: job && { ...job, runs: job.runs.map(withFailure) },
   };
+}
+
+/** A task's message may also be about its node, so only a recognised failure is added. */
+function upgradeTask(task: TaskView): TaskView {
+  const upgraded = withFailure(task);
+  return upgraded.failure?.reason === "unknown" ? task : upgraded;
 }
 
 function withFailure<View extends Pick<EventView, "message" | "failure">>(view: View): View {

@@ -14,7 +14,8 @@ import {
   templateOf,
 } from "../../model/state/index.ts";
 import type { NodeDetail, NodeTask, NodeView } from "../contract/cluster/nodes.ts";
-import { type Facts, isWanted, pendingFields, taskView } from "./views-of-state.ts";
+import { isWanted } from "./rollout/replica-failures.ts";
+import { type Facts, pendingFields, taskView } from "./views-of-state.ts";
 
 export function nodeViews(facts: Facts): NodeView[] {
   const { state } = facts;

@@ -12,11 +12,11 @@ import {
   tasksOf,
 } from "../../model/state/index.ts";
 import type { StatusView } from "../contract/cluster/cluster.ts";
+import { isWanted } from "./rollout/replica-failures.ts";
 import {
   type Facts,
   hasCompleted,
   isServingNow,
-  isWanted,
   serviceViews,
   taskView,
 } from "./views-of-state.ts";

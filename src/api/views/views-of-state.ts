@@ -35,9 +35,10 @@ import { withSecretsHidden } from "./hidden-values.ts";
 import { hostPortTexts } from "./host-ports.ts";
 import { urlsOfRule } from "./ingress-urls.ts";
 import { jobView } from "./job-view.ts";
+import { isWanted } from "./rollout/replica-failures.ts";
+import { serviceStatus } from "./rollout/service-status.ts";
 import { containerViews } from "./task-containers.ts";
 import { taskNetworkView } from "./task-network.ts";
-import { troublesOf } from "./troubles.ts";
 
 /** Everything that a view is made from, at one moment. */
 export type Facts = {
@@ -79,7 +80,7 @@ export function serviceView(
   const completed = wanted.filter(
     (task) => hasCompleted(facts, task) && isAlike(service, task.revision, service.revision),
   ).length;
-  return {
+  const view: ServiceView = {
     namespace: spec.namespace,
     name: spec.name,
     mode: spec.mode.kind,
@@ -100,12 +101,14 @@ export function serviceView(
     ...(address && { address }),
     endpoints: endpointsOf(facts, service),
     ...pendingFields(facts.pending.get(key) ?? []),
-    ...troublesOf(facts, service, tasks),
     createdAt: timeText(service.createdAtMs),
     updatedAt: timeText(service.updatedAtMs),
     job: jobView(service, tasks, facts.nowMs ?? 0),
     spec: withSecretsHidden(spec),
   };
+  const { nowMs = 0 } = facts;
+  const viewTask = (task: Task) => taskView(facts, task);
+  return { ...view, ...serviceStatus({ ...facts, nowMs }, { service, tasks, view, viewTask }) };
 }
 
 export function pendingFields(
@@ -275,11 +278,6 @@ function phaseText(
     default:
       return "Pending";
   }
-}
-
-/** Whether it should be running now; a job's task that has ended should not. */
-export function isWanted({ desired, run, result }: Task): boolean {
-  return desired === "running" && (run === undefined || result === undefined);
 }
 
 /** A task that is shown as unknown is not counted as running either. */

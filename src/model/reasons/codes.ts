@@ -40,3 +40,14 @@ export const conditionTexts = {
   healthy: "to be healthy",
   completed: "to complete",
 } as const;
+
+/** The coarser `cause` under which the API lists each pending reason. */
+export const pendingCauses = {
+  unplaceable: "unplaceable",
+  backing_off: "backing_off",
+  preempting: "waiting_for_stop",
+  awaiting_stop: "waiting_for_stop",
+  fetching_image: "waiting_for_stop",
+  image_unavailable: "waiting_for_dependency",
+  dependency: "waiting_for_dependency",
+} as const;

@@ -1,5 +1,6 @@
 import type { NodeId, ServiceKey } from "../../lib/index.ts";
 import { formatBytes, formatCpus } from "../../lib/units.ts";
+import { pendingCauses } from "../../model/reasons/codes.ts";
 import type { PendingReason } from "../../model/reasons/schemas.ts";
 import { compareText } from "../../model/state/index.ts";
 
@@ -58,20 +59,10 @@ export type Explanations = ReadonlyMap<ServiceKey, readonly Pending[]>;
 
 type Replica = Pick<Pending, "service" | "slot" | "nodeName">;
 
-const causes = {
-  unplaceable: "unplaceable",
-  backing_off: "backing_off",
-  preempting: "waiting_for_stop",
-  awaiting_stop: "waiting_for_stop",
-  fetching_image: "waiting_for_stop",
-  image_unavailable: "waiting_for_dependency",
-  dependency: "waiting_for_dependency",
-} as const;
-
 /** `predicate` continues a sentence that begins with the task's name. */
 function pending(
   { service, slot, nodeName }: Replica,
-  reason: keyof typeof causes,
+  reason: keyof typeof pendingCauses,
   predicate: string,
   details: PendingReason["details"] = {},
 ): Pending {
@@ -80,7 +71,7 @@ function pending(
     service,
     slot,
     ...(nodeName !== undefined && { nodeName }),
-    cause: causes[reason],
+    cause: pendingCauses[reason],
     reason,
     message: `${task} ${predicate}`,
     details: { task, ...details },

@@ -304,7 +304,7 @@ t.test("what waits for a job that has failed is not waited for", async (t) => {
   const dependsOn = [
     { service: "migrate", condition: "completed", isRequired: true, restart: false } as const,
   ];
-  const pending = ["web.1 waits for migrate to complete: its run 1 failed (no table)."];
+  const pending = ["shop/web.1 waits for migrate to complete: its run 1 failed (no table)."];
   const waits = service({ spec: serviceSpec({ dependsOn }), pending });
   const notes: string[] = [];
   const session = {

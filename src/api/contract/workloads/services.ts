@@ -45,6 +45,15 @@ export const jobViewSchema = z.object({
   runs: z.array(runViewSchema),
 });
 
+/** `type` and `reason` are plain strings, so that a later version can add values. */
+const conditionSchema = z.object({
+  /** `Available`, `Progressing` or `ReplicaFailure`. */
+  type: z.string(),
+  status: z.enum(["True", "False", "Unknown"]),
+  reason: z.string(),
+  message: z.string(),
+});
+
 export const serviceViewSchema = z.object({
   namespace: z.string(),
   name: z.string(),
@@ -90,6 +99,8 @@ export const serviceViewSchema = z.object({
       }),
     )
     .optional(),
+  /** Absent from daemons before 0.3. */
+  conditions: z.array(conditionSchema).optional(),
   createdAt: time,
   updatedAt: time,
   /** Null for a service that runs all the time. */

@@ -2,6 +2,8 @@ import type { PendingView, RunView, ServiceView, TaskView } from "../../contract
 
 /** Failing tasks end a rollout only after this long without progress. */
 export const failureGraceMs = 30_000;
+/** Pending slots are evidence only after this long without progress: most are filled sooner. */
+export const pendingGraceMs = 10_000;
 /** A task with this many restarts is not expected to recover. */
 const maxRestarts = 3;
 /** In addition to the health check and the update's `monitor` period. */

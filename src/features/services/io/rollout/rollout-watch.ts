@@ -2,6 +2,7 @@ import type { Change, ServiceView } from "../../../../api/contract/index.ts";
 import {
   type Evidence,
   isUnready,
+  pendingGraceMs,
   rolloutVerdict,
   type Verdict,
 } from "../../../../api/views/rollout/verdict.ts";
@@ -14,9 +15,6 @@ import { NewReasons } from "./reasons.ts";
 import { explainFailure, type Told } from "./rollout-failures.ts";
 import { StallWatch } from "./stall-watch.ts";
 import { StartWatch } from "./start-watch.ts";
-
-/** After this long without any progress, a service that cannot be placed counts as stuck. */
-const pendingPatienceMs = 10_000;
 
 /** A process that dies at once was running for a moment: as it should be means to stay so. */
 const settledForMs = 1_000;
@@ -212,7 +210,7 @@ export class RolloutWatch {
 
   async #checkPending(unsettled: readonly ServiceView[]): Promise<void> {
     const { client, signal } = this.#context;
-    if (this.#context.now() - this.#progressedAt <= pendingPatienceMs) return;
+    if (this.#context.now() - this.#progressedAt <= pendingGraceMs) return;
     const names = new Set(unsettled.map(({ name }) => name));
     // Who waits for another service waits for that one's progress, not for room; and what waits
     // for an old task to stop waits for its requests.

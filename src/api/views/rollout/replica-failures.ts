@@ -1,0 +1,295 @@
+import type { NodeId } from "../../../lib/index.ts";
+import { reportedFailure } from "../../../model/reasons/failure.ts";
+import { decodeStoredFailure, wasStoppedAsFailed } from "../../../model/reasons/legacy/state.ts";
+import type { FailureCode, PendingReason, TaskFailure } from "../../../model/reasons/schemas.ts";
+import { runsPerNode } from "../../../model/spec/index.ts";
+import {
+  type ClusterState,
+  fullTaskName,
+  isAlike,
+  isServing,
+  type LogStatus,
+  type Observations,
+  type Onset,
+  onsetKeys,
+  ownEnds,
+  type Service,
+  type Task,
+  type TaskStatus,
+  taskOnsetMemoryMs,
+} from "../../../model/state/index.ts";
+
+/** A task in a crash loop has recovered only after it has run for this long. */
+const stableMs = 10_000;
+/** Two exits that are further apart may be unrelated. */
+const crashLoopIntervalMs = 30_000;
+const listenTimeoutMs = 60_000;
+/** A process that listens on another port has most likely finished starting. */
+const wrongPortTimeoutMs = 10_000;
+/** Pulling an image may take minutes. */
+const startTimeoutMs = 300_000;
+
+const reasonByCode = {
+  exited: "crash_loop",
+  killed: "crash_loop",
+  oom_killed: "out_of_memory",
+  paused: "task_paused",
+  unhealthy: "unhealthy",
+  hook_failed: "unhealthy",
+  not_listening: "not_listening",
+  image_unavailable: "image_unavailable",
+} as const;
+
+/** These are also the reasons of the corresponding alerts. */
+export type ReplicaFailureReason =
+  | (typeof reasonByCode)[keyof typeof reasonByCode]
+  | "start_failed"
+  | "start_slow"
+  | "task_failed";
+
+export type ObservedTask = {
+  readonly task: Task;
+  /** The last status that its node reported. */
+  readonly status: TaskStatus | undefined;
+  /** Whether its node has reported recently enough for the status to count. */
+  readonly isHeard: boolean;
+};
+
+export type ClusterSnapshot = {
+  readonly state: ClusterState;
+  readonly observations: Observations;
+  readonly log: LogStatus;
+  readonly nowMs: number;
+  /** A missing status counts as a slow start from this time on. Absent: never. */
+  readonly startedAtMs?: number;
+};
+
+type Replicas = {
+  readonly service: Service;
+  readonly tasks: readonly ObservedTask[];
+  /** How many slots the service should have. */
+  readonly slots: number;
+  /** Slots that fit no node. Their earlier failures no longer count. */
+  readonly unplaced: readonly PendingReason[];
+};
+
+type Diagnosis = Pick<ObservedTask, "task" | "status"> & {
+  readonly reason: ReplicaFailureReason;
+  readonly failure?: TaskFailure | undefined;
+  readonly sinceMs: number;
+  readonly isRepeated?: boolean;
+  /** It is worth reporting, but does not keep the task from serving. */
+  readonly isMild?: boolean;
+};
+
+/** A slot whose task fails. `task` may be a predecessor that the scheduler has replaced. */
+export type ReplicaFailure = Diagnosis & {
+  /** Whether it is the current revision that fails. */
+  readonly isNew: boolean;
+  /** Whether the slot serves anyway, for example with the task from before an update. */
+  readonly isServed: boolean;
+};
+
+/** The failing slots of a service, in order. Conditions and alerts are both derived from them. */
+export function findReplicaFailures(
+  cluster: ClusterSnapshot,
+  replicas: Replicas,
+): readonly ReplicaFailure[] {
+  const { service, tasks, slots, unplaced } = replicas;
+  const suspects = tasks.filter((each) => !runsCleanly(each));
+  if (suspects.length === 0) return [];
+  const slotsOf = (some: readonly ObservedTask[]) =>
+    new Set(some.map(({ task }) => placeOf(service, task)));
+  const unplacedNames = new Set(unplaced.map(({ details }) => details.task));
+  const isPlaceable = ({ task }: ObservedTask) =>
+    !unplacedNames.has(fullTaskName(cluster.state, task));
+  const filled = slotsOf(tasks.filter(({ task }) => isWanted(task)));
+  // Failed tasks stay in the state even after their slot was scaled away.
+  const empty = slotsOf(suspects.filter(isPlaceable)).difference(filled);
+  const vacant = new Set(empty.values().take(Math.max(0, slots - filled.size - unplaced.length)));
+  const suspected = slotsOf(suspects).intersection(filled.union(vacant));
+  const sorted = tasks
+    .filter(({ task }) => suspected.has(placeOf(service, task)))
+    .sort(({ task: a }, { task: b }) => a.slot - b.slot || b.createdAtMs - a.createdAtMs);
+  const bySlot = Map.groupBy(sorted, ({ task }) => placeOf(service, task));
+  return [...bySlot.values()].flatMap((slot) => diagnoseSlot(cluster, service, slot) ?? []);
+}
+
+/** Whether the status message describes a current problem, however briefly it has lasted. */
+export function hasCurrentProblem(status: TaskStatus, nowMs: number): boolean {
+  const { phase, health, sinceMs, message } = status;
+  if (message === "" || phase === "completed") return false;
+  const isLooping = ownEnds(status) > 1 && nowMs - sinceMs < stableMs;
+  return phase !== "running" || health === "unhealthy" || isLooping;
+}
+
+export function runsCleanly({ task, status, isHeard }: ObservedTask): boolean {
+  return isHeard && task.desired === "running" && status?.message === "" && isServing(status);
+}
+
+/** Equal for tasks that replace each other. */
+export function placeOf({ spec }: Service, { slot, nodeId }: Task): number | NodeId {
+  return runsPerNode(spec.mode) ? nodeId : slot;
+}
+
+/** Whether it should be running now; a job's task that has ended should not. */
+export function isWanted({ desired, run, result }: Task): boolean {
+  return desired === "running" && (run === undefined || result === undefined);
+}
+
+/** `slot` has the newest task first. */
+function diagnoseSlot(
+  cluster: ClusterSnapshot,
+  service: Service,
+  slot: readonly ObservedTask[],
+): ReplicaFailure | undefined {
+  const isCurrent = ({ revision }: Task) => isAlike(service, revision, service.revision);
+  const failed = slot.filter(
+    ({ task }) =>
+      task.desired === "stopped" &&
+      task.run === undefined &&
+      wasStoppedAsFailed(task) &&
+      isCurrent(task),
+  );
+  const wanted = slot.filter(({ task }) => isWanted(task));
+  const diagnoses = wanted.map((each) => {
+    const predecessors = failed.filter(({ task }) => task.revision === each.task.revision);
+    return diagnoseTask(cluster, each, diagnosePredecessors(cluster, predecessors));
+  });
+  const isServed = wanted.some(
+    ({ status, isHeard }, i) =>
+      isHeard &&
+      status !== undefined &&
+      isServing(status) &&
+      (diagnoses[i]?.isMild ?? !diagnoses[i]),
+  );
+  // Between a failed task and its successor, the slot backs off.
+  const hasSuccessor = wanted.some(({ task }) => task.revision === failed[0]?.task.revision);
+  const diagnosis =
+    diagnoses.find((each) => each !== undefined) ??
+    (hasSuccessor ? undefined : diagnosePredecessors(cluster, failed));
+  return diagnosis && { ...diagnosis, isNew: isCurrent(diagnosis.task), isServed };
+}
+
+/** A task inherits the failure of its predecessors until it has got past the point where they failed. */
+function diagnoseTask(
+  cluster: ClusterSnapshot,
+  { task, status, isHeard }: ObservedTask,
+  inherited: Diagnosis | undefined,
+): Diagnosis | undefined {
+  if (!isHeard || status?.phase === "completed") return undefined;
+  if (status === undefined) return inherited ?? diagnoseSlowStart(cluster, task, status);
+  const own = diagnoseStatus(cluster, task, status, inherited !== undefined);
+  if (own !== undefined) return { ...own, sinceMs: inherited?.sinceMs ?? own.sinceMs };
+  if (inherited === undefined) return diagnoseSlowStart(cluster, task, status);
+  if (status.phase !== "running") return inherited;
+  const { reason } = inherited;
+  if (reason === "start_failed" || reason === "image_unavailable") return undefined;
+  const hasRecovered =
+    isServing(status) && (reason === "unhealthy" || ageMs(cluster, task, status) >= stableMs);
+  return hasRecovered ? undefined : inherited;
+}
+
+/** `failed` has the newest task first. */
+function diagnosePredecessors(
+  cluster: ClusterSnapshot,
+  failed: readonly ObservedTask[],
+): Diagnosis | undefined {
+  const [last, first] = [failed[0], failed.at(-1)];
+  if (last === undefined || first === undefined) return undefined;
+  const { task, status } = last;
+  const failure = decodeStoredFailure(task.stopReason);
+  const sinceMs =
+    taskOnset(cluster, first.task)?.sinceMs ?? first.status?.sinceMs ?? first.task.createdAtMs;
+  return { task, status, reason: classify(failure), failure, sinceMs, isRepeated: true };
+}
+
+function diagnoseStatus(
+  cluster: ClusterSnapshot,
+  task: Task,
+  status: TaskStatus,
+  hasFailedBefore: boolean,
+): Diagnosis | undefined {
+  const { phase, health, startFailures = 0 } = status;
+  const onset = taskOnset(cluster, task);
+  const failure = reportedFailure(status);
+  const base = { task, status, failure, sinceMs: onset?.sinceMs ?? status.sinceMs };
+  if (phase === "failed" && task.result !== undefined) return { ...base, reason: "task_failed" };
+  if (health === "unhealthy") return { ...base, reason: "unhealthy" };
+  if (failure === undefined || isInterruption(failure))
+    return diagnoseSlowStart(cluster, task, status);
+  const { exits, intervalMs } = countExits(status, onset);
+  const isRepeated = hasFailedBefore || exits > (intervalMs > crashLoopIntervalMs ? 2 : 1);
+  const forMs = ageMs(cluster, task, status);
+  // By a node's clock that is far ahead, the task would never have run for long.
+  const isSkewed = onset === undefined && forMs < -stableMs;
+  const hasRunFor = (ms: number) => phase === "running" && (isSkewed || forMs >= ms);
+  const isLooping = isRepeated && !hasRunFor(Math.max(stableMs, 2 * intervalMs));
+  const diagnosis = { ...base, reason: classify(failure), isRepeated };
+  switch (diagnosis.reason) {
+    case "task_paused":
+      return diagnosis;
+    case "not_listening": {
+      const timeoutMs = failure.details.otherPorts?.length ? wrongPortTimeoutMs : listenTimeoutMs;
+      return forMs < timeoutMs ? undefined : { ...diagnosis, sinceMs: status.sinceMs };
+    }
+    case "unhealthy":
+      return isLooping || !isServing(status) ? diagnosis : undefined;
+    case "out_of_memory":
+      if (isLooping) return diagnosis;
+      return hasRunFor(taskOnsetMemoryMs)
+        ? undefined
+        : { ...diagnosis, isRepeated: false, isMild: true };
+    case "crash_loop":
+      return isLooping ? diagnosis : diagnoseSlowStart(cluster, task, status);
+    default:
+      // The result of a probe or hook is no failure while the container is still starting.
+      return startFailures > 0 ? diagnosis : diagnoseSlowStart(cluster, task, status);
+  }
+}
+
+function diagnoseSlowStart(
+  { state, log, nowMs, startedAtMs = nowMs }: ClusterSnapshot,
+  task: Task,
+  status: TaskStatus | undefined,
+): Diagnosis | undefined {
+  // A health check has its own deadline, and a restart delay is intended.
+  if (status?.phase === "running" || status?.retryAtMs !== undefined) return undefined;
+  // A fenced task must not run without a quorum.
+  if (state.services.get(task.service)?.spec.failover?.isFenced && !log.hasQuorum) return undefined;
+  const sinceMs = Math.max(task.createdAtMs, status?.sinceMs ?? startedAtMs);
+  return nowMs - sinceMs < startTimeoutMs
+    ? undefined
+    : { task, status, reason: "start_slow", sinceMs };
+}
+
+function classify(failure: TaskFailure | undefined): ReplicaFailureReason {
+  const reasons: Partial<Record<FailureCode, ReplicaFailureReason>> = reasonByCode;
+  return reasons[failure?.reason ?? "unknown"] ?? "start_failed";
+}
+
+/** Whether the container ended because of its engine, host or network. */
+export function isInterruption({ reason }: TaskFailure): boolean {
+  return reason === "interrupted" || reason === "fenced";
+}
+
+/** When the task's current problem began. */
+export function taskOnset(
+  { observations }: Pick<ClusterSnapshot, "observations">,
+  { id, nodeId }: Task,
+): Onset | undefined {
+  return observations.reports.get(nodeId)?.onsets?.find(({ key }) => key === onsetKeys.task(id));
+}
+
+/** The time in the current phase. A node's clock that is behind does not lengthen it. */
+function ageMs({ nowMs }: ClusterSnapshot, task: Task, status: TaskStatus): number {
+  return nowMs - Math.max(status.sinceMs, task.createdAtMs);
+}
+
+/** The exits since the onset, and the mean time between them (0 if unknown). */
+function countExits(status: TaskStatus, onset: Onset | undefined) {
+  const exits = ownEnds(status) - (onset?.endsBefore ?? 0);
+  const intervalMs =
+    onset === undefined || exits < 2 ? 0 : (status.sinceMs - onset.sinceMs) / (exits - 1);
+  return { exits, intervalMs };
+}

@@ -1,0 +1,144 @@
+import { pendingCauses } from "../../../model/reasons/codes.ts";
+import { reportedFailure } from "../../../model/reasons/failure.ts";
+import type { PendingReason } from "../../../model/reasons/schemas.ts";
+import {
+  isAlike,
+  isServing,
+  isWithinReach,
+  memberStatus,
+  nodeName,
+  ownEnds,
+  type Service,
+  statusOf,
+  type Task,
+  type TaskStatus,
+  taskName,
+} from "../../../model/state/index.ts";
+import type { ServiceView, TaskView } from "../../contract/index.ts";
+import { formatConditions } from "./conditions.ts";
+import {
+  type ClusterSnapshot,
+  findReplicaFailures,
+  hasCurrentProblem,
+  isWanted,
+  type ObservedTask,
+  type ReplicaFailure,
+  taskOnset,
+} from "./replica-failures.ts";
+import { failureGraceMs, pendingGraceMs, rolloutVerdict, type Stall } from "./verdict.ts";
+
+const maxTroubles = 3;
+const runOnceRemedy =
+  'What ends is started again; if it is meant to run once, write: restart: "no"';
+
+type Subject = {
+  readonly service: Service;
+  readonly tasks: readonly Task[];
+  /** The rest of the service's view. */
+  readonly view: ServiceView;
+  readonly viewTask: (task: Task) => TaskView;
+};
+
+/** The fields of a service's view that judge it. They depend on no earlier call. */
+export function serviceStatus(
+  cluster: ClusterSnapshot,
+  { service, tasks: all, view, viewTask }: Subject,
+): Pick<ServiceView, "conditions" | "troubles"> {
+  const { observations, nowMs } = cluster;
+  const { pendingReasons = [] } = view;
+  const tasks = all.map((task) => ({
+    task,
+    status: statusOf(observations, task),
+    isHeard: isWithinReach(observations, task.nodeId, nowMs),
+  }));
+  const wanted = tasks.filter(({ task }) => isWanted(task));
+  const failures = findReplicaFailures(cluster, {
+    service,
+    tasks,
+    slots: view.desired + view.completed,
+    unplaced: pendingReasons.filter(({ reason }) => reason === "unplaceable"),
+  });
+  const times = measureStall(cluster, service, wanted);
+  const isStalled = view.updated < view.desired && wanted.every(hasKnownState);
+  const verdict = rolloutVerdict(view, {
+    unstable: failures
+      .filter((each) => affectsRollout(each, nowMs))
+      .map(({ task }) => viewTask(task)),
+    failedJobs: new Set(
+      pendingReasons.flatMap(({ details }) => (details.failedRun && details.dependency) || []),
+    ),
+    pending: times.stalledMs < pendingGraceMs ? [] : pendingReasons.flatMap(withCause),
+    stall: isStalled ? { ...times, tasks: all.map(viewTask) } : undefined,
+  });
+  const troubles = listTroubles(cluster, service, wanted);
+  return {
+    ...(troubles.length > 0 && { troubles }),
+    conditions: formatConditions(view, verdict, failures),
+  };
+}
+
+/** A task that was replaced counts only after a while: its successor may succeed on another node. */
+function affectsRollout({ task, isNew, isMild, sinceMs }: ReplicaFailure, nowMs: number): boolean {
+  return isNew && !isMild && (isWanted(task) || nowMs - sinceMs >= failureGraceMs);
+}
+
+/** False on a silent node, and until a restarted daemon has probed its containers again. */
+function hasKnownState({ status, isHeard }: ObservedTask): boolean {
+  if (!isHeard || status === undefined) return false;
+  return status.phase !== "running" || isServing(status) || status.message !== "";
+}
+
+/** Counts from the last change of the service, its newest task, or the onset of the newest problem. */
+function measureStall(
+  cluster: ClusterSnapshot,
+  service: Service,
+  wanted: readonly ObservedTask[],
+): Omit<Stall, "tasks"> {
+  let progressAtMs = service.updatedAtMs;
+  let stageAtMs = progressAtMs;
+  for (const { task, status } of wanted) {
+    progressAtMs = Math.max(progressAtMs, task.createdAtMs, taskOnset(cluster, task)?.sinceMs ?? 0);
+    stageAtMs = Math.max(stageAtMs, progressAtMs, status?.sinceMs ?? 0);
+  }
+  return { stalledMs: cluster.nowMs - progressAtMs, inStageMs: cluster.nowMs - stageAtMs };
+}
+
+function withCause({ reason, message, details }: PendingReason) {
+  return reason === "unknown" ? [] : [{ cause: pendingCauses[reason], message, details }];
+}
+
+/** The current problems of the newest revision's tasks, each message once. */
+function listTroubles(
+  { state, observations, nowMs }: ClusterSnapshot,
+  service: Service,
+  wanted: readonly ObservedTask[],
+) {
+  const troubles: NonNullable<ServiceView["troubles"]> = [];
+  for (const { task, status } of wanted) {
+    if (status === undefined || !hasCurrentProblem(status, nowMs)) continue;
+    const { message } = status;
+    const isCurrent =
+      isAlike(service, task.revision, service.revision) &&
+      memberStatus(observations, task.nodeId) === "alive";
+    if (!isCurrent || troubles.some((each) => each.message === message)) continue;
+    troubles.push({
+      task: taskName(state, task),
+      node: nodeName(state, task.nodeId),
+      message,
+      failure: reportedFailure(status),
+      ...(keepsExitingCleanly(service, status) && { remedy: runOnceRemedy }),
+    });
+    if (troubles.length === maxTroubles) break;
+  }
+  return troubles;
+}
+
+function keepsExitingCleanly({ spec }: Service, status: TaskStatus): boolean {
+  return (
+    spec.template.restart.condition === "any" &&
+    status.exitCode === 0 &&
+    ownEnds(status) > 1 &&
+    !status.startFailures &&
+    status.health !== "unhealthy"
+  );
+}
