@@ -1,3 +1,5 @@
+import type { Abortable } from "./async.ts";
+
 /** A current value that tells when it changes. What readers of a {@link Cell} see. */
 export interface ReadableCell<T> {
   get(): T;
@@ -42,7 +44,7 @@ export class Cell<T> implements ReadableCell<T> {
 export function whenCell<T>(
   cell: ReadableCell<T>,
   test: (value: T) => boolean,
-  { signal }: { readonly signal: AbortSignal },
+  { signal }: Abortable,
 ): Promise<T> {
   if (signal.aborted) return Promise.reject(signal.reason);
   if (test(cell.get())) return Promise.resolve(cell.get());

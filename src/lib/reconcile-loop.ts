@@ -1,9 +1,9 @@
-import { backoffMs } from "./async.ts";
+import { type Abortable, backoffMs } from "./async.ts";
 import type { Clock } from "./clock.ts";
 import type { Wakeup } from "./wakeup.ts";
 
 export type ReconcileLoopOptions = {
-  readonly reconcile: (options: { readonly signal: AbortSignal }) => Promise<void>;
+  readonly reconcile: (options: Abortable) => Promise<void>;
   /** Told of every failed pass, with the pause before the next one. */
   readonly onError: (error: unknown, retryInMs: number) => void;
   readonly clock: Clock;

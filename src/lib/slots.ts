@@ -1,3 +1,5 @@
+import type { Abortable } from "./async.ts";
+
 /** At most `limit` holders at a time; the others wait in order. */
 export class Slots {
   #free: number;
@@ -9,7 +11,7 @@ export class Slots {
   }
 
   /** Resolves once a place is free; disposing what it resolves with gives the place back. */
-  async take({ signal }: { readonly signal: AbortSignal }): Promise<Disposable> {
+  async take({ signal }: Abortable): Promise<Disposable> {
     signal.throwIfAborted();
     if (this.#free > 0) this.#free -= 1;
     else await this.#turn(signal);

@@ -15,7 +15,7 @@ import type { NodeContext } from "./context.ts";
 
 type FenceWatchOptions = Pick<NodeContext, "self" | "state" | "clock" | "logger"> & {
   /** Resolves once this node has applied everything that was agreed when it was asked. */
-  readonly barrier: (options: { readonly signal: AbortSignal }) => Promise<unknown>;
+  readonly barrier: (options: Abortable) => Promise<unknown>;
   /** When this daemon began to look for a leader, monotonic, ms; absent: now. */
   readonly sinceMs?: number;
 };

@@ -1,4 +1,4 @@
-import type { NodeId } from "../lib/index.ts";
+import type { Abortable, NodeId } from "../lib/index.ts";
 import type { PeerStream } from "../transport/index.ts";
 import type { PeerMessage } from "./message.ts";
 
@@ -11,21 +11,13 @@ export interface RaftTransport {
   /** Who is told when the connection to a peer is gone. Called once. */
   onDisconnect(listener: (from: NodeId) => void): void;
   /** One answer to one request; rejects when the peer cannot be reached or refuses. */
-  request(
-    to: NodeId,
-    body: Uint8Array,
-    options: { readonly signal: AbortSignal },
-  ): Promise<Uint8Array>;
+  request(to: NodeId, body: Uint8Array, options: Abortable): Promise<Uint8Array>;
   /** Who answers the requests of peers. Called once. */
   onRequest(
-    handler: (
-      from: NodeId,
-      body: Uint8Array,
-      options: { readonly signal: AbortSignal },
-    ) => Promise<Uint8Array>,
+    handler: (from: NodeId, body: Uint8Array, options: Abortable) => Promise<Uint8Array>,
   ): void;
   /** A stream on which a peer feeds this node; rejects when the peer cannot be reached. */
-  openStream(to: NodeId, options: { readonly signal: AbortSignal }): Promise<PeerStream>;
+  openStream(to: NodeId, options: Abortable): Promise<PeerStream>;
   /** Who feeds the peers that open a stream. Called once; the stream is the handler's to close. */
   onStream(handler: (from: NodeId, stream: PeerStream) => Promise<void>): void;
 }

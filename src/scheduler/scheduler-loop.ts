@@ -1,4 +1,5 @@
 import {
+  type Abortable,
   Cell,
   type Clock,
   type Controller,
@@ -32,10 +33,7 @@ export type SchedulerLoopOptions = {
   readonly state: ReadableCell<ClusterState>;
   readonly observations: ReadableCell<Observations>;
   /** Resolves once this node has applied the command. */
-  readonly submit: (
-    command: Command,
-    options: { readonly signal: AbortSignal },
-  ) => Promise<Outcome>;
+  readonly submit: (command: Command, options: Abortable) => Promise<Outcome>;
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;

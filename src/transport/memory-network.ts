@@ -1,4 +1,4 @@
-import { Cell, type Clock, codeOf, messageOf, type NodeId } from "../lib/index.ts";
+import { type Abortable, Cell, type Clock, codeOf, messageOf, type NodeId } from "../lib/index.ts";
 import { interruption, NetworkError, orInterrupted } from "./errors.ts";
 import { checkSize, maxBodyBytes, maxMessageBytes } from "./limits.ts";
 import { type MemoryStreamPair, memoryStreamPair } from "./memory-stream.ts";
@@ -166,7 +166,7 @@ class MemoryNode implements PeerNetwork {
     to: NodeId,
     protocol: string,
     body: Uint8Array,
-    { signal }: { readonly signal: AbortSignal },
+    { signal }: Abortable,
   ): Promise<Uint8Array> {
     checkSize(body, { what: "request", maxBytes: maxBodyBytes });
     if (signal.aborted) throw interruption(signal, to);
@@ -194,11 +194,7 @@ class MemoryNode implements PeerNetwork {
     }
   }
 
-  async openStream(
-    to: NodeId,
-    protocol: string,
-    { signal }: { readonly signal: AbortSignal },
-  ): Promise<PeerStream> {
+  async openStream(to: NodeId, protocol: string, { signal }: Abortable): Promise<PeerStream> {
     if (signal.aborted) throw interruption(signal, to);
     const node = this.#hub.reach(this.self, to);
     const handler = node.streamHandlers.get(protocol);

@@ -1,4 +1,4 @@
-import type { NodeId } from "../lib/index.ts";
+import type { Abortable, NodeId } from "../lib/index.ts";
 import { interruption, NetworkError, orInterrupted } from "./errors.ts";
 import { checkSize, maxFrameBytes } from "./limits.ts";
 import type { PeerStream } from "./peer-network.ts";
@@ -104,7 +104,7 @@ class MemoryStream implements PeerStream {
     this.#outgoing = outgoing;
   }
 
-  async send(frame: Uint8Array, { signal }: { readonly signal: AbortSignal }): Promise<void> {
+  async send(frame: Uint8Array, { signal }: Abortable): Promise<void> {
     checkSize(frame, { what: "frame", maxBytes: maxFrameBytes });
     if (signal.aborted) throw interruption(signal, this.#peer);
     await orInterrupted(this.#outgoing.write(frame), { signal, peer: this.#peer });

@@ -1,4 +1,4 @@
-import type { NodeId, ReadableCell } from "../lib/index.ts";
+import type { Abortable, NodeId, ReadableCell } from "../lib/index.ts";
 
 /**
  * Everything that daemons say to each other: requests, long-lived streams of frames, and
@@ -19,27 +19,14 @@ export interface PeerNetwork extends AsyncDisposable {
    * @throws NetworkError `unreachable`, `timed_out` (also when `signal` is a timeout), `too_large`,
    *   `refused` (with the peer's code and message; `not_served` when it has no handler).
    */
-  request(
-    to: NodeId,
-    protocol: string,
-    body: Uint8Array,
-    options: { readonly signal: AbortSignal },
-  ): Promise<Uint8Array>;
+  request(to: NodeId, protocol: string, body: Uint8Array, options: Abortable): Promise<Uint8Array>;
   /** Answers requests; a `CodedError` that it throws reaches the asker as `refused`. */
   handle(
     protocol: string,
-    handler: (
-      from: NodeId,
-      body: Uint8Array,
-      options: { readonly signal: AbortSignal },
-    ) => Promise<Uint8Array>,
+    handler: (from: NodeId, body: Uint8Array, options: Abortable) => Promise<Uint8Array>,
   ): void;
 
-  openStream(
-    to: NodeId,
-    protocol: string,
-    options: { readonly signal: AbortSignal },
-  ): Promise<PeerStream>;
+  openStream(to: NodeId, protocol: string, options: Abortable): Promise<PeerStream>;
   /** The stream is the handler's to close; it is aborted when the handler rejects. */
   handleStream(
     protocol: string,
@@ -58,7 +45,7 @@ export interface PeerNetwork extends AsyncDisposable {
  */
 export interface PeerStream {
   /** Resolves when there is room for more. */
-  send(frame: Uint8Array, options: { readonly signal: AbortSignal }): Promise<void>;
+  send(frame: Uint8Array, options: Abortable): Promise<void>;
   /**
    * Ends when the other side closes; throws NetworkError when the stream breaks. To be read
    * by one reader, once: leaving the loop drops whatever else comes.

@@ -1,4 +1,4 @@
-import { backoffMs } from "../../lib/index.ts";
+import { type Abortable, backoffMs } from "../../lib/index.ts";
 import type { FailureFields } from "../../model/reasons/failure.ts";
 import type { TaskFailure } from "../../model/reasons/schemas.ts";
 import type { HealthCheckSpec } from "../../model/spec/index.ts";
@@ -36,12 +36,12 @@ export interface Probes {
       readonly path: string;
       readonly host: string;
     },
-    options: { readonly signal: AbortSignal },
+    options: Abortable,
   ): Promise<ProbeResult>;
   /** Passes when a connection can be made. */
   tcp(
     target: { readonly address: string; readonly port: number },
-    options: { readonly signal: AbortSignal },
+    options: Abortable,
   ): Promise<ProbeResult>;
 }
 

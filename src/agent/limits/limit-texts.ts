@@ -1,4 +1,4 @@
-import { counted } from "../../lib/index.ts";
+import { formatCpus } from "../../lib/units.ts";
 import type { TaskTemplate } from "../../model/spec/index.ts";
 import { containerText } from "../task-record.ts";
 
@@ -24,7 +24,6 @@ export function killText(kill: {
 
 export function throttlingText(template: TaskTemplate | undefined, percent: number): string {
   const cpuMillis = template?.limits.cpuMillis;
-  const limit =
-    cpuMillis === undefined ? "cpu_quota" : `limit of ${counted(cpuMillis / 1_000, "CPU")}`;
+  const limit = cpuMillis === undefined ? "cpu_quota" : `limit of ${formatCpus(cpuMillis)}`;
   return `It was throttled ${percent} % of the time by its ${limit}: raise that, or give the check more time.`;
 }

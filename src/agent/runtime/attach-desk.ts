@@ -1,4 +1,4 @@
-import { raceAbort, type TaskId } from "../../lib/index.ts";
+import { type Abortable, raceAbort, type TaskId } from "../../lib/index.ts";
 import type { ContainerConsole } from "./container-console.ts";
 
 /** Somebody who wants to be joined with a container before it starts. */
@@ -15,10 +15,7 @@ export class AttachDesk {
   #change = Promise.withResolvers<void>();
 
   /** Resolves when the task's container is about to run; at most one client waits for each. */
-  async join(
-    taskId: TaskId,
-    { signal }: { readonly signal: AbortSignal },
-  ): Promise<ContainerConsole> {
+  async join(taskId: TaskId, { signal }: Abortable): Promise<ContainerConsole> {
     signal.throwIfAborted();
     const { promise, resolve, reject } = Promise.withResolvers<ContainerConsole>();
     const client: WaitingClient = { signal, connect: resolve, fail: reject };
@@ -31,10 +28,7 @@ export class AttachDesk {
   }
 
   /** The client of a task's container; undefined when none has come by the abort. */
-  async clientOf(
-    taskId: TaskId,
-    { signal }: { readonly signal: AbortSignal },
-  ): Promise<WaitingClient | undefined> {
+  async clientOf(taskId: TaskId, { signal }: Abortable): Promise<WaitingClient | undefined> {
     for (;;) {
       const client = this.#clients.get(taskId);
       if (client !== undefined || signal.aborted) return client;

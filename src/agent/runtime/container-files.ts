@@ -1,4 +1,4 @@
-type Wanted = { readonly signal: AbortSignal };
+import type { Abortable } from "../../lib/index.ts";
 
 /** What lies at a path in a container. */
 export type PathFacts = {
@@ -15,13 +15,13 @@ export type PathFacts = {
  */
 export interface ContainerFiles {
   /** Undefined where nothing lies there. A link at the end of the path is not followed. */
-  stat(containerId: string, path: string, options: Wanted): Promise<PathFacts | undefined>;
+  stat(containerId: string, path: string, options: Abortable): Promise<PathFacts | undefined>;
   /** A tar archive of `/a/b` as `b`, `b/c`; of `/a/b/.` as `./`, `./c`. Throws where it is not whole. */
-  read(containerId: string, path: string, options: Wanted): AsyncIterable<Uint8Array>;
+  read(containerId: string, path: string, options: Abortable): AsyncIterable<Uint8Array>;
   /** Unpacks a tar archive into a folder that is there. No folder replaces a file, nor a file one. */
   write(
     containerId: string,
     folder: string,
-    options: Wanted & { readonly archive: AsyncIterable<Uint8Array> },
+    options: Abortable & { readonly archive: AsyncIterable<Uint8Array> },
   ): Promise<void>;
 }

@@ -1,4 +1,4 @@
-import type { TaskId } from "../../lib/index.ts";
+import type { Abortable, TaskId } from "../../lib/index.ts";
 import type { FailureDetails } from "../../model/reasons/schemas.ts";
 import type { RegistryLogin } from "../../model/spec/images/registry-login.ts";
 import type { Equipment, TaskTemplate } from "../../model/spec/index.ts";
@@ -185,9 +185,9 @@ export interface ContainerRuntime extends AsyncDisposable {
   readonly volumes?: VolumeStore;
   /** Absent in runtimes whose containers have no files of their own. */
   readonly files?: ContainerFiles;
-  info(options: { readonly signal: AbortSignal }): Promise<RuntimeInfo>;
+  info(options: Abortable): Promise<RuntimeInfo>;
   /** All of this node's containers, running or not. */
-  list(options: { readonly signal: AbortSignal }): Promise<readonly Container[]>;
+  list(options: Abortable): Promise<readonly Container[]>;
   /** Makes the image available: at once when it is present, else by pulling it. */
   ensureImage(image: string, options: PullOptions): Promise<void>;
   /** Tries a login at its registry. Absent in runtimes that pull nothing. */
@@ -211,11 +211,7 @@ export interface ContainerRuntime extends AsyncDisposable {
    * Whether a container was made of what the name of an image stands for now; true where that
    * cannot be told. Of a program of the machine: whether it is as it was at the start.
    */
-  isMadeOf?(
-    containerId: string,
-    image: string,
-    options: { readonly signal: AbortSignal },
-  ): Promise<boolean>;
+  isMadeOf?(containerId: string, image: string, options: Abortable): Promise<boolean>;
   /**
    * Creates and starts; resolves with the engine's id. Leaves nothing behind when it fails, and a
    * container that was to be started again as it was.
@@ -225,7 +221,7 @@ export interface ContainerRuntime extends AsyncDisposable {
    * Names of containers, or numbers of processes, that run and are nobody's any more, as this machine was set up anew since.
    * Each is stopped as soon as a task needs what it has. Absent in runtimes that cannot tell.
    */
-  leftovers?(options: { readonly signal: AbortSignal }): Promise<readonly string[]>;
+  leftovers?(options: Abortable): Promise<readonly string[]>;
   /** Sends the stop signal, waits for `graceMs`, then kills. */
   stop(
     containerId: string,
@@ -248,19 +244,19 @@ export interface ContainerRuntime extends AsyncDisposable {
   exec(
     containerId: string,
     argv: readonly string[],
-    options: { readonly signal: AbortSignal },
+    options: Abortable,
   ): Promise<{ readonly exitCode: number; readonly output: string }>;
   /** Runs a command inside with its streams; it lives until its console is disposed of. */
   openExec(
     containerId: string,
     request: ExecRequest,
-    options: { readonly signal: AbortSignal },
+    options: Abortable,
   ): Promise<ContainerConsole>;
   /**
    * Joins with the process of a task's container. Where its template says `startsAttached` the
    * container need not be there yet: this resolves when it starts, which it does not do before.
    */
-  attach(taskId: TaskId, options: { readonly signal: AbortSignal }): Promise<ContainerConsole>;
+  attach(taskId: TaskId, options: Abortable): Promise<ContainerConsole>;
   /** Ends at the container's end, or when it is removed, or at the abort. */
   logs(containerId: string, options: LogOptions): AsyncIterable<LogLine>;
   /**

@@ -1,3 +1,5 @@
+import type { Abortable } from "../../lib/index.ts";
+
 /** An image that an engine has. */
 export type ImageFacts = {
   /** The engine's own: the same image has another one in the other kind of store. */
@@ -15,20 +17,18 @@ export type ImageFacts = {
   readonly digests: readonly string[];
 };
 
-type Wanted = { readonly signal: AbortSignal };
-
 /** The images of one machine, whoever put them there. */
 export interface ImageStore {
   /** By a name or an id. */
-  find(name: string, options: Wanted): Promise<ImageFacts | undefined>;
+  find(name: string, options: Abortable): Promise<ImageFacts | undefined>;
   /** Those whose layers another one may share. */
-  recent(options: Wanted): Promise<readonly Pick<ImageFacts, "id" | "layers">[]>;
+  recent(options: Abortable): Promise<readonly Pick<ImageFacts, "id" | "layers">[]>;
   /** Whether `load` does without the lowest layers where an image here begins with the same. */
-  reusesLayers(options: Wanted): Promise<boolean>;
-  tag(id: string, name: string, options: Wanted): Promise<void>;
+  reusesLayers(options: Abortable): Promise<boolean>;
+  tag(id: string, name: string, options: Abortable): Promise<void>;
   /** Takes a name away, and with its last one the image. False where a container needs it. */
-  remove(name: string, options: Wanted & { readonly withParents: boolean }): Promise<boolean>;
+  remove(name: string, options: Abortable & { readonly withParents: boolean }): Promise<boolean>;
   /** As `docker save` writes it. */
-  save(id: string, options: Wanted): Promise<AsyncIterable<Uint8Array>>;
-  load(archive: AsyncIterable<Uint8Array>, options: Wanted): Promise<void>;
+  save(id: string, options: Abortable): Promise<AsyncIterable<Uint8Array>>;
+  load(archive: AsyncIterable<Uint8Array>, options: Abortable): Promise<void>;
 }

@@ -1,4 +1,4 @@
-import { type NodeId, Wakeup } from "../../lib/index.ts";
+import { type Abortable, type NodeId, Wakeup } from "../../lib/index.ts";
 import type { ContainerConsole, ExecRequest } from "./container-console.ts";
 import { containerLabels, mergeContainerLabels } from "./container-labels.ts";
 import type {
@@ -35,17 +35,17 @@ export class MemoryRuntime implements ContainerRuntime {
     this.#owner = { [containerLabels.nodeId]: nodeId, [containerLabels.clusterId]: clusterId };
   }
 
-  async info({ signal }: { readonly signal: AbortSignal }): Promise<RuntimeInfo> {
+  async info({ signal }: Abortable): Promise<RuntimeInfo> {
     this.#enter(signal);
     return this.#machine.info;
   }
 
-  async list({ signal }: { readonly signal: AbortSignal }): Promise<readonly Container[]> {
+  async list({ signal }: Abortable): Promise<readonly Container[]> {
     this.#enter(signal);
     return this.#machine.containers.filter((each) => this.#isOurs(each)).map(asContainer);
   }
 
-  async ensureImage(image: string, { signal }: { readonly signal: AbortSignal }): Promise<void> {
+  async ensureImage(image: string, { signal }: Abortable): Promise<void> {
     this.#enter(signal);
     if (this.#machine.missingImages.has(image)) throw missingImage(image);
   }
@@ -115,7 +115,7 @@ export class MemoryRuntime implements ContainerRuntime {
   async exec(
     containerId: string,
     argv: readonly string[],
-    { signal }: { readonly signal: AbortSignal },
+    { signal }: Abortable,
   ): Promise<{ readonly exitCode: number; readonly output: string }> {
     this.#enter(signal);
     const container = this.#require(containerId);
@@ -126,7 +126,7 @@ export class MemoryRuntime implements ContainerRuntime {
   async openExec(
     containerId: string,
     request: ExecRequest,
-    { signal }: { readonly signal: AbortSignal },
+    { signal }: Abortable,
   ): Promise<ContainerConsole> {
     this.#enter(signal);
     const container = this.#require(containerId);

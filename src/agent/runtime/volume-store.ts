@@ -1,4 +1,5 @@
-type Wanted = { readonly signal: AbortSignal };
+import type { Abortable } from "../../lib/index.ts";
+
 type Texts = Readonly<Record<string, string>>;
 
 /** What a volume is made with. None of it can be changed afterwards. */
@@ -39,24 +40,24 @@ export type VolumeUser = {
  * Failures are {@link RuntimeError}s; `not_found` is of a volume, or of a path in it.
  */
 export interface VolumeStore {
-  list(options: Wanted): Promise<readonly Volume[]>;
-  find(name: string, options: Wanted): Promise<Volume | undefined>;
-  users(options: Wanted): Promise<readonly VolumeUser[]>;
+  list(options: Abortable): Promise<readonly Volume[]>;
+  find(name: string, options: Abortable): Promise<Volume | undefined>;
+  users(options: Abortable): Promise<readonly VolumeUser[]>;
   /** Bytes of its files, which takes a while to count; undefined where the engine does not tell. */
-  size(name: string, options: Wanted): Promise<number | undefined>;
+  size(name: string, options: Abortable): Promise<number | undefined>;
   /** Resolves with the one that is there then: an earlier one stays, whatever it was made with. */
-  create(definition: VolumeDefinition, options: Wanted): Promise<Volume>;
+  create(definition: VolumeDefinition, options: Abortable): Promise<Volume>;
   /** Whether the engine finds the source of a bind mount: a daemon in a container cannot see that. */
-  hasPath(path: string, options: Wanted): Promise<boolean>;
+  hasPath(path: string, options: Abortable): Promise<boolean>;
   /** As an empty directory of root, where it is missing. */
-  makePath(path: string, options: Wanted): Promise<void>;
+  makePath(path: string, options: Abortable): Promise<void>;
   /** Succeeds for one that is gone, and fails while any container mounts it. */
-  remove(name: string, options: Wanted): Promise<void>;
+  remove(name: string, options: Abortable): Promise<void>;
   /** All of it as `./`, `./a`, `./a/b`; with the `path` `a/b`, only that, as `b`. */
-  read(name: string, options: Wanted & { readonly path?: string }): AsyncIterable<Uint8Array>;
+  read(name: string, options: Abortable & { readonly path?: string }): AsyncIterable<Uint8Array>;
   /**
    * Lays an archive over what is there, and resolves when it is on the disk. An entry `./` gives
    * the volume itself its owner and mode.
    */
-  write(name: string, archive: AsyncIterable<Uint8Array>, options: Wanted): Promise<void>;
+  write(name: string, archive: AsyncIterable<Uint8Array>, options: Abortable): Promise<void>;
 }

@@ -1,3 +1,4 @@
+import type { Abortable } from "../../lib/index.ts";
 import type { Bytes, Piece } from "../../lib/piece.ts";
 import type { ConsoleStream } from "../contract/console/link.ts";
 import { maxRequestBytes, piecesPath } from "../contract/http.ts";
@@ -26,7 +27,7 @@ export interface ApiTransport {
     readonly onSent: () => void;
   }): Promise<Answer>;
   /** A connection for the frames of a console. @throws ApiError where the daemon refuses it. */
-  openConsole?(options: { readonly signal: AbortSignal }): Promise<ConsoleStream>;
+  openConsole?(options: Abortable): Promise<ConsoleStream>;
 }
 
 /** Its body is read once, in one of the two forms. */
@@ -37,9 +38,7 @@ export type Answer = {
   readonly bytes?: AsyncIterable<Uint8Array>;
 };
 
-type Wanted<Name extends RouteName> = Partial<RouteInput<Name>> & {
-  readonly signal: AbortSignal;
-};
+type Wanted<Name extends RouteName> = Partial<RouteInput<Name>> & Abortable;
 
 /** Characters of an answer from which on it is checked sooner by a parser that is compiled first. */
 const worthCompilingFor = 100_000;
@@ -91,26 +90,19 @@ export class ApiClient {
   }
 
   /** A connection for the frames of a console. @throws ApiError, or what the transport throws. */
-  async openConsole(options: { readonly signal: AbortSignal }): Promise<ConsoleStream> {
+  async openConsole(options: Abortable): Promise<ConsoleStream> {
     const stream = await this.transport.openConsole?.(options);
     if (stream === undefined) throw new ApiError("internal", "There is no way to open a console.");
     return stream;
   }
 
   /** Hands a piece to the machine that is asked, which checks it. */
-  async upload(
-    piece: Piece,
-    body: Bytes,
-    { signal }: { readonly signal: AbortSignal },
-  ): Promise<void> {
+  async upload(piece: Piece, body: Bytes, { signal }: Abortable): Promise<void> {
     await joined((await this.#carry(piece, { method: "PUT", body, signal })).lines);
   }
 
   /** The bytes of a piece that some machine of the cluster has. */
-  async *download(
-    piece: Piece,
-    { signal }: { readonly signal: AbortSignal },
-  ): AsyncIterable<Uint8Array> {
+  async *download(piece: Piece, { signal }: Abortable): AsyncIterable<Uint8Array> {
     const { bytes } = await this.#carry(piece, { method: "GET", body: undefined, signal });
     if (bytes === undefined) throw new ApiError("internal", "There is no way to get bytes.");
     yield* bytes;

@@ -3,6 +3,7 @@ import { z } from "zod";
 import { upload } from "../../features/file-sync/io/deploy/upload.ts";
 import { codeOf, messageOf } from "../../lib/index.ts";
 import type { Piece } from "../../lib/piece.ts";
+import { formatBytes } from "../../lib/units.ts";
 import { mountsOf, type ServiceSpec } from "../../model/spec/index.ts";
 import type { Session } from "../session/session.ts";
 
@@ -25,7 +26,7 @@ export async function savePieces(
       note(`warning: the files of ${nameOf(spec)} are left out, so keep its project. ${why}\n`);
     const wanted = piecesOf(spec).filter(({ digest }) => saved[digest] === undefined);
     if (sizeOf(wanted) > leftBytes) {
-      leaveOut(`A backup holds ${maxBytes / 2 ** 20} MiB of them.`);
+      leaveOut(`A backup holds ${formatBytes(maxBytes)} of them.`);
       continue;
     }
     try {

@@ -7,6 +7,7 @@ import type { Backup } from "../../api/contract/index.ts";
 import { messageOf } from "../../lib/index.ts";
 import { writeFileAtomicSync, writeFileInPlaceSync } from "../../lib/io/atomic-file.ts";
 import { openPipe, readPipe } from "../../lib/io/pipe.ts";
+import { formatBytes } from "../../lib/units.ts";
 import { newerSetting } from "../../model/spec/index.ts";
 import { type ServiceSpec, serviceSpecSchema } from "../../model/spec/service-spec.ts";
 import { voterCounts } from "../../model/state/voter-counts.ts";
@@ -134,7 +135,7 @@ async function readJson({ workingDirectory, signal }: Session, name: string): Pr
 }
 
 function tooLarge(name: string): CliError {
-  return unusable(name, `it is larger than ${maxFileBytes / 2 ** 20} MiB`);
+  return unusable(name, `it is larger than ${formatBytes(maxFileBytes)}`);
 }
 
 function unusable(name: string, why: string, remedy = "Use another backup."): CliError {

@@ -1,5 +1,6 @@
 import type { Command } from "commander";
 import { codeOf } from "../../lib/index.ts";
+import { timeoutSignal } from "../../lib/io/system.ts";
 import { withSession } from "../client-command.ts";
 import { choiceOf } from "../commands/observe/top/choice.ts";
 import { namedServices } from "../project/chosen-services.ts";
@@ -33,7 +34,7 @@ export async function fittedOffer(program: Command, offer: Offer): Promise<strin
   // The offer is read as if it were typed, and then only looked at.
   withSession(offer.command, async (session, [first], flags: Shared) => {
     const names = [first ?? []].flat().map(String);
-    const signal = AbortSignal.any([session.signal, AbortSignal.timeout(answerMs)]);
+    const signal = timeoutSignal(answerMs, session.signal);
     const asking = { ...session, signal, note: () => undefined };
     text = (await fitting(asking, offer, { names, flags })) ?? text;
   });

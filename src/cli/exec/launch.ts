@@ -2,6 +2,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { ConsoleEnd } from "../../api/contract/console/index.ts";
 import type { ServiceView, TaskView } from "../../api/contract/index.ts";
 import { codeOf, messageOf, taskId } from "../../lib/index.ts";
+import { timeoutSignal } from "../../lib/io/system.ts";
 import { watchTransfers } from "../output/transfer-watch.ts";
 import { visible } from "../output/visible.ts";
 import { CliError } from "../session/cli-error.ts";
@@ -153,7 +154,7 @@ function pendingText({ name, pending }: ServiceView): string {
 
 async function removeQuietly(session: Session, params: OneOff): Promise<void> {
   // Also after Ctrl-C.
-  const signal = AbortSignal.timeout(10_000);
+  const signal = timeoutSignal(10_000);
   try {
     const query = { queue: "false" } as const;
     await session.client.call("removeService", { params, query, signal });

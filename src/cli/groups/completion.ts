@@ -1,4 +1,5 @@
 import { Argument, type Command } from "commander";
+import { timeoutSignal } from "../../lib/io/system.ts";
 import { makeSession } from "../project/process-session.ts";
 
 /** Somebody has pressed Tab and can type nothing meanwhile. */
@@ -29,7 +30,7 @@ In ~/.config/fish/config.fish   skein completion fish | source`,
       const lines = await complete(program, words, (options) => {
         const context = chosenContext(options, process.env);
         const client = () => connect(options, process.env, context);
-        return makeSession(options, client, AbortSignal.timeout(patienceMs), context);
+        return makeSession(options, client, timeoutSignal(patienceMs), context);
       });
       process.stdout.write(lines.map((line) => `${line}\n`).join(""));
     });

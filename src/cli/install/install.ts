@@ -4,6 +4,7 @@ import { join } from "node:path";
 import type { Option } from "commander";
 import { counted, messageOf } from "../../lib/index.ts";
 import { systemClock as clock, timeoutSignal } from "../../lib/io/system.ts";
+import { formatSeconds } from "../../lib/units.ts";
 import { joinToken, refuseOtherCluster } from "../../node/identity/enter-cluster.ts";
 import { refuseRemoved } from "../../node/identity/removal.ts";
 import { type Paths, pathsOf, systemDataDirectory } from "../../node/paths.ts";
@@ -196,7 +197,7 @@ async function untilAnswering({ apiSocket }: Paths, signal: AbortSignal): Promis
     if (clock.monotonic() > deadlineMs) {
       throw new CliError(
         "timed_out",
-        `The daemon has not answered within ${startTimeoutMs / 1_000} s. ${seeLog}`,
+        `The daemon has not answered within ${formatSeconds(startTimeoutMs)}. ${seeLog}`,
       );
     }
     await clock.sleep(lookMs, { signal });
@@ -207,7 +208,7 @@ async function untilAnswering({ apiSocket }: Paths, signal: AbortSignal): Promis
 async function untilRouting({ proxySocket }: Paths, signal: AbortSignal): Promise<void> {
   const hasRoutes = async () => {
     using control = await ControlConnection.open(proxySocket);
-    const asking = { signal: AbortSignal.any([signal, timeoutSignal(routesTimeoutMs)]) };
+    const asking = { signal: timeoutSignal(routesTimeoutMs, signal) };
     return (await control.request({ kind: "hello" }, asking)).tableVersion > 0;
   };
   const deadlineMs = clock.monotonic() + routesTimeoutMs;

@@ -1,5 +1,6 @@
 import type { ApiClient } from "../../api/client/client.ts";
 import { type Clock, codeOf, messageOf } from "../../lib/index.ts";
+import { timeoutSignal } from "../../lib/io/system.ts";
 import { drainNode, StuckDrain } from "../commands/cluster/node.ts";
 import { CliError } from "../session/cli-error.ts";
 import type { Session } from "../session/session.ts";
@@ -36,7 +37,7 @@ export async function leaveCluster(session: Session, leaving: Leaving): Promise<
       session.note(`${messageOf(error)}\n${stillListed(name)}`);
       return false;
     }
-    const signal = AbortSignal.timeout(patienceMs);
+    const signal = timeoutSignal(patienceMs);
     await client.call("setEligibility", { params, body: { eligibility }, signal }).catch(() => {
       session.note(
         `${name} may still be drained. Give it work again with: skein node resume ${name}\n`,

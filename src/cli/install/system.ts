@@ -4,6 +4,7 @@ import { createApiClient } from "../../api/client/io/create-client.ts";
 import { socketTransport } from "../../api/client/io/http-transport.ts";
 import type { StatusView } from "../../api/contract/index.ts";
 import { codeOf } from "../../lib/index.ts";
+import { timeoutSignal } from "../../lib/io/system.ts";
 import { CliError } from "../session/cli-error.ts";
 import { places } from "./places.ts";
 
@@ -56,7 +57,7 @@ export async function statusAt(
   socket: string,
   wanted: AbortSignal,
 ): Promise<StatusView | undefined> {
-  const signal = AbortSignal.any([wanted, AbortSignal.timeout(answerTimeoutMs)]);
+  const signal = timeoutSignal(answerTimeoutMs, wanted);
   return await createApiClient(socketTransport(socket))
     .call("status", { signal })
     .catch(() => void wanted.throwIfAborted());

@@ -1,6 +1,6 @@
 import type { ImageTransfer } from "../../api/contract/index.ts";
 import { systemClock, timeoutSignal } from "../../lib/io/system.ts";
-import { formatBytes } from "../../lib/units.ts";
+import { formatBytes, formatElapsed } from "../../lib/units.ts";
 import type { Session } from "../session/session.ts";
 import { shortImage } from "./table.ts";
 
@@ -27,8 +27,8 @@ export function watchTransfers(
     const lines = new Set(
       all.filter(({ image }) => image.startsWith(of.image ?? "")).map(transferText),
     );
-    const seconds = ((session.now() - startedAt) / 1_000).toFixed(1);
-    for (const line of lines.difference(said)) session.note(`${seconds.padStart(6)}s  ${line}\n`);
+    const elapsed = formatElapsed(session.now() - startedAt);
+    for (const line of lines.difference(said)) session.note(`${elapsed}  ${line}\n`);
     said = lines;
   };
   const watch = async () => {
@@ -47,7 +47,7 @@ export async function transfersNow(
   session: Session,
   namespace?: string,
 ): Promise<readonly ImageTransfer[]> {
-  const signal = AbortSignal.any([session.signal, timeoutSignal(answerMs)]);
+  const signal = timeoutSignal(answerMs, session.signal);
   return await session.client
     .call("imageTransfers", { query: { namespace }, signal })
     .catch(() => []);

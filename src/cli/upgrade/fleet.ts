@@ -5,8 +5,8 @@ import type { NodeView } from "../../api/contract/index.ts";
 import { upload } from "../../features/file-sync/io/deploy/upload.ts";
 import type { LoadedPiece } from "../../features/file-sync/io/parcel.ts";
 import type { Machine } from "../../features/upgrade/index.ts";
-import { CodedError, codeOf, messageOf } from "../../lib/index.ts";
-import { systemClock as clock } from "../../lib/io/system.ts";
+import { type Abortable, CodedError, codeOf, messageOf } from "../../lib/index.ts";
+import { systemClock as clock, timeoutSignal } from "../../lib/io/system.ts";
 import { CliError } from "../session/cli-error.ts";
 import type { Session } from "../session/session.ts";
 import { patiently } from "./patiently.ts";
@@ -94,7 +94,7 @@ export async function claim(session: Session, { ask }: Reached): Promise<Claim> 
     }
   };
   const keeping = keep().catch(() => undefined);
-  const release = (limit: { readonly signal: AbortSignal }): Promise<unknown> =>
+  const release = (limit: Abortable): Promise<unknown> =>
     ask({ kind: "release", run }, limit).catch(() =>
       clock.sleep(retryMs, limit).then(() => release(limit)),
     );
@@ -104,7 +104,7 @@ export async function claim(session: Session, { ask }: Reached): Promise<Claim> 
       over.abort();
       await keeping;
       // Else it ends by itself.
-      await release({ signal: AbortSignal.timeout(releaseTimeoutMs) }).catch(() => undefined);
+      await release({ signal: timeoutSignal(releaseTimeoutMs) }).catch(() => undefined);
     },
   };
 }

@@ -1,11 +1,10 @@
-import { codeOf } from "../../lib/index.ts";
-import { systemClock as clock } from "../../lib/io/system.ts";
+import { type Abortable, codeOf } from "../../lib/index.ts";
+import { systemClock as clock, timeoutSignal } from "../../lib/io/system.ts";
 import type { Session } from "../session/session.ts";
 
 export const pollMs = { cluster: 250, ssh: 2_000 };
 const answerTimeoutMs = 15_000;
 
-type Wanted = { readonly signal: AbortSignal };
 type Patience = {
   readonly withinMs: number;
   /** So much longer, by what the attempts have found. */
@@ -17,13 +16,13 @@ type Patience = {
 export async function patiently<T>(
   session: Session,
   { withinMs, graceMs = () => 0, everyMs = pollMs.cluster }: Patience,
-  attempt: (wanted: Wanted) => Promise<T>,
+  attempt: (wanted: Abortable) => Promise<T>,
 ): Promise<T> {
   const giveUpAtMs = clock.monotonic() + withinMs;
   for (;;) {
     try {
       return await attempt({
-        signal: AbortSignal.any([session.signal, AbortSignal.timeout(answerTimeoutMs)]),
+        signal: timeoutSignal(answerTimeoutMs, session.signal),
       });
     } catch (error) {
       const isFinal = ["unauthorized", "forbidden", "usage"].includes(codeOf(error) ?? "");

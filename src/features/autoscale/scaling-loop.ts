@@ -30,15 +30,13 @@ const warnAfterMs = 15_000;
 
 export type Step = Extract<Command, { readonly kind: "autoscale_service" }>;
 
-type Cancellable = { readonly signal: AbortSignal };
-
 type ScalingLoopOptions = Pick<
   NodeContext,
   "state" | "observations" | "clock" | "logger" | "isLeader"
 > & {
   /** Rejects soon where the node does not answer. */
-  readonly figuresOf: (node: NodeId, options: Cancellable) => Promise<NodeFigures>;
-  readonly submit: (step: Step, options: Cancellable) => Promise<unknown>;
+  readonly figuresOf: (node: NodeId, options: Abortable) => Promise<NodeFigures>;
+  readonly submit: (step: Step, options: Abortable) => Promise<unknown>;
   readonly onMissing: (service: ServiceKey, message: string) => void;
 };
 

@@ -1,17 +1,17 @@
-import { CodedError } from "../../lib/index.ts";
+import { type Abortable, CodedError } from "../../lib/index.ts";
 import {
   type HostRecord,
   type HttpsCommand,
   type StoredHost,
   storedHost,
 } from "../../model/state/index.ts";
-import type { IssuingParts, Wanted } from "./parts.ts";
+import type { IssuingParts } from "./parts.ts";
 
 /** The index of the entry. @throws where it is rejected. */
 export async function agree(
   { submit }: Pick<IssuingParts, "submit">,
   command: HttpsCommand,
-  wanted: Wanted,
+  wanted: Abortable,
 ): Promise<number> {
   wanted.signal.throwIfAborted();
   const outcome = await submit(command, wanted);
@@ -35,7 +35,7 @@ export class HostFile {
     return this.#stored.record;
   }
 
-  async write(record: HostRecord, { signal }: Wanted): Promise<void> {
+  async write(record: HostRecord, { signal }: Abortable): Promise<void> {
     const changes = [{ host: this.#host, seen: this.#stored.version, record }];
     const version = await agree(this.#parts, { kind: "put_hosts", changes }, { signal });
     this.#stored = { version, record };

@@ -1,4 +1,4 @@
-import { startController } from "../../lib/index.ts";
+import { type Abortable, startController } from "../../lib/index.ts";
 import { dayMs, dueAtMs, keptUntilMs } from "../../model/state/certificates/schedule.ts";
 import {
   httpsChanges,
@@ -12,7 +12,7 @@ import { accountKey, ticketKey } from "../secrets/index.ts";
 import { agree } from "./host-file.ts";
 import { Jobs } from "./jobs.ts";
 import { signLocally } from "./obtain.ts";
-import type { IssuingParts, Wanted } from "./parts.ts";
+import type { IssuingParts } from "./parts.ts";
 
 /** Of names in one entry of the log. */
 const maxChanges = 100;
@@ -28,7 +28,7 @@ export function startIssuing(parts: IssuingParts): AsyncDisposable {
   running.defer(() => jobs.end());
   running.defer(isLeader.subscribe(() => jobs.keep(new Map())));
 
-  async function reconcile(wanted: Wanted): Promise<void> {
+  async function reconcile(wanted: Abortable): Promise<void> {
     if (!isLeader.get()) return;
     await settleIssuer(parts, wanted);
     await forgetHosts(parts, wanted);
@@ -64,13 +64,13 @@ export function startIssuing(parts: IssuingParts): AsyncDisposable {
 }
 
 /** A cluster without host names writes nothing. */
-async function settleIssuer(parts: IssuingParts, wanted: Wanted): Promise<void> {
+async function settleIssuer(parts: IssuingParts, wanted: Abortable): Promise<void> {
   const [state, issuer] = [parts.state.get(), parts.issuer.get()];
   if (issuer === (state.https?.issuer ?? "off") || ingressRules(state).length === 0) return;
   await agree(parts, { kind: "put_https", shared: { issuer } }, wanted);
 }
 
-async function provideKeys(parts: IssuingParts, wishes: readonly Wish[], wanted: Wanted) {
+async function provideKeys(parts: IssuingParts, wishes: readonly Wish[], wanted: Abortable) {
   const { seal, mint } = parts;
   const { account, tickets } = parts.state.get().https ?? {};
   const sinceMs = parts.clock.now();
@@ -85,7 +85,7 @@ async function provideKeys(parts: IssuingParts, wishes: readonly Wish[], wanted:
   await agree(parts, { kind: "put_https", shared }, wanted);
 }
 
-async function forgetHosts(parts: IssuingParts, wanted: Wanted): Promise<void> {
+async function forgetHosts(parts: IssuingParts, wanted: Abortable): Promise<void> {
   const [state, nowMs] = [parts.state.get(), parts.clock.now()];
   const routed = new Set(ingressRules(state).map(({ host }) => host));
   const changes = [...(state.https?.hosts ?? [])]

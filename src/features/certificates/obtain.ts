@@ -1,4 +1,4 @@
-import { assert } from "../../lib/index.ts";
+import { type Abortable, assert } from "../../lib/index.ts";
 import { CertificateError } from "../../model/state/certificates/errors.ts";
 import { toStore } from "../../model/state/certificates/own-secrets.ts";
 import { afterFailure, withCertificate } from "../../model/state/certificates/schedule.ts";
@@ -12,7 +12,7 @@ import {
 import { authorityKey, certificateKey } from "../secrets/index.ts";
 import { agree } from "./host-file.ts";
 import { type Job, orderCertificate } from "./order.ts";
-import type { IssuingParts, KeyPair, Wanted } from "./parts.ts";
+import type { IssuingParts, KeyPair } from "./parts.ts";
 
 /** Chain and key may be two secrets, which are stored one after the other. */
 const secondSecretMs = 1_000;
@@ -51,7 +51,7 @@ async function ownCertificate(job: Job): Promise<KeyPair> {
 }
 
 /** Has the local authority sign for all of these, in one entry of the log. */
-export async function signLocally(parts: IssuingParts, wishes: readonly Wish[], wanted: Wanted) {
+export async function signLocally(parts: IssuingParts, wishes: readonly Wish[], wanted: Abortable) {
   const state = parts.state.get();
   const { rootPem, key } = await ensureAuthority(parts, wanted);
   const authority = { rootPem, keyPem: parts.open(authorityKey, key) };
@@ -66,7 +66,7 @@ export async function signLocally(parts: IssuingParts, wishes: readonly Wish[], 
 }
 
 /** Any member may make it: the first one in the log stays. */
-export async function ensureAuthority(parts: IssuingParts, wanted: Wanted) {
+export async function ensureAuthority(parts: IssuingParts, wanted: Abortable) {
   const { https, clusterId } = parts.state.get();
   if (https?.authority !== undefined) return https.authority;
   const { rootPem, keyPem } = await parts.mint.newAuthority(clusterId);

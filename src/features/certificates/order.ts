@@ -1,4 +1,4 @@
-import { assert, backoffMs, codeOf } from "../../lib/index.ts";
+import { type Abortable, assert, backoffMs, codeOf } from "../../lib/index.ts";
 import { CertificateError } from "../../model/state/certificates/errors.ts";
 import {
   dayMs,
@@ -15,11 +15,10 @@ import {
   issuerCallMs,
   type KeyPair,
   type OfferedChallenge,
-  type Wanted,
   type Way,
 } from "./parts.ts";
 
-export type Job = IssuingParts & Wish & Wanted & { readonly file: HostFile };
+export type Job = IssuingParts & Wish & Abortable & { readonly file: HostFile };
 
 /** About three minutes. */
 const maxLooks = 40;

@@ -1,9 +1,7 @@
-import type { ReadableCell } from "../../lib/index.ts";
+import type { Abortable, ReadableCell } from "../../lib/index.ts";
 import type { Envelope, HttpsCommand, Outcome } from "../../model/state/index.ts";
 import type { NodeContext } from "../../node/context.ts";
 import type { SealedName } from "../secrets/index.ts";
-
-export type Wanted = { readonly signal: AbortSignal };
 
 export const ways = ["http-01", "tls-alpn-01", "dns-01"] as const;
 /** How the issuer is shown that a name is ours. */
@@ -60,16 +58,16 @@ export type IssuingParts = Pick<NodeContext, "state" | "clock" | "logger" | "isL
   /** What the machines' settings come to. */
   readonly issuer: ReadableCell<string>;
   /** Resolves once `state` shows it. */
-  readonly submit: (command: HttpsCommand, wanted: Wanted) => Promise<Outcome>;
+  readonly submit: (command: HttpsCommand, wanted: Abortable) => Promise<Outcome>;
   readonly seal: (name: SealedName, text: string) => Envelope;
   readonly open: (name: SealedName, envelope: Envelope) => string;
   readonly mint: Mint;
   readonly connect: (
     to: { readonly directory: string; readonly accountKeyPem: string; readonly host: string },
-    wanted: Wanted,
+    wanted: Abortable,
   ) => Promise<Issuer>;
   /** The best first. @throws CertificateError where the name does not lead to this cluster. */
-  readonly waysTo: (host: string, wanted: Wanted) => Promise<readonly Way[]>;
+  readonly waysTo: (host: string, wanted: Abortable) => Promise<readonly Way[]>;
   /** Resolves when the answer can be had; it is taken back by disposing. */
-  readonly present: (challenge: Challenge, wanted: Wanted) => Promise<AsyncDisposable>;
+  readonly present: (challenge: Challenge, wanted: Abortable) => Promise<AsyncDisposable>;
 };

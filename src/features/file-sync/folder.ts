@@ -1,9 +1,8 @@
+import type { Abortable } from "../../lib/index.ts";
 import type { Entry } from "./listing.ts";
 import type { Found, Step } from "./merge.ts";
 
-type Wanted = { readonly signal: AbortSignal };
-
-export type ChangeOptions = Wanted & {
+export type ChangeOptions = Abortable & {
   readonly bytesOf: (file: Entry) => Promise<Uint8Array>;
   /** The volume holds one file, which containers mount by itself. */
   readonly isFile: boolean;
@@ -16,7 +15,7 @@ export interface Folder {
   /** Where the engine has it. */
   readonly mountpoint: string;
   /** What is not there is left out. With each path, its directories have to be asked for. */
-  look(paths: readonly string[], options: Wanted): Promise<ReadonlyMap<string, Found>>;
+  look(paths: readonly string[], options: Abortable): Promise<ReadonlyMap<string, Found>>;
   /** Those of the steps that {@link change} cannot take. */
   impossible(steps: readonly Step[]): readonly Step[];
   change(steps: readonly Step[], options: ChangeOptions): Promise<void>;

@@ -1,4 +1,4 @@
-import type { NodeId } from "../../lib/index.ts";
+import type { Abortable, NodeId } from "../../lib/index.ts";
 import {
   containersOf,
   fingerprintIn,
@@ -16,11 +16,7 @@ import {
 import type { PinImage } from "./pin-images.ts";
 
 /** Whether a container of this node was made of what the name of an image stands for now. */
-export type IsMadeOf = (
-  containerId: string,
-  image: string,
-  options: { readonly signal: AbortSignal },
-) => Promise<boolean>;
+export type IsMadeOf = (containerId: string, image: string, options: Abortable) => Promise<boolean>;
 
 type Context = {
   readonly facts: {

@@ -3,6 +3,7 @@ import { randomUUID } from "node:crypto";
 import { addAbortListener } from "node:events";
 import { Socket } from "node:net";
 import type { Readable } from "node:stream";
+import { formatSeconds } from "../units.ts";
 
 const outputMaxLength = 16 << 20;
 
@@ -34,7 +35,10 @@ export class ToolShell implements Disposable {
   /** The command must not read the shell's input. Rejects when the shell has ended, or had to. */
   async run(command: string, timeoutMs: number): Promise<Outcome> {
     const { stdin, stdout, stderr } = this.#child;
-    using _deadline = setTimeout(() => this.#kill(`it took more than ${timeoutMs} ms`), timeoutMs);
+    using _deadline = setTimeout(
+      () => this.#kill(`it took more than ${formatSeconds(timeoutMs)}`),
+      timeoutMs,
+    );
     const mark = randomUUID();
     stdin?.write(`${command}; printf %03d${mark} $?; printf ${mark} >&2\n`);
     const [out, said] = await Promise.all([this.#until(stdout, mark), this.#until(stderr, mark)]);

@@ -1,4 +1,5 @@
 import { Cell, type ReadableCell } from "../../lib/index.ts";
+import { timeoutSignal } from "../../lib/io/system.ts";
 import type { RaftRunner } from "../../raft/index.ts";
 import type { NodeContext } from "../context.ts";
 
@@ -47,6 +48,6 @@ export async function resignLeadership({
   raft,
 }: Pick<NodeContext, "self" | "raft">): Promise<void> {
   if (raft.status.get().leader !== self) return;
-  const signal = AbortSignal.timeout(transferTimeoutMs);
+  const signal = timeoutSignal(transferTimeoutMs);
   await raft.transferLeadership({ signal }).catch(() => undefined);
 }

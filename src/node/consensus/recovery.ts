@@ -1,5 +1,6 @@
 import type { RecoveryView } from "../../api/contract/index.ts";
-import { CodedError, type NodeId } from "../../lib/index.ts";
+import { type Abortable, CodedError, type NodeId } from "../../lib/index.ts";
+import { timeoutSignal } from "../../lib/io/system.ts";
 import { type Command, encodeCommand, neededVolumesOn } from "../../model/state/index.ts";
 import type { EntryId, RaftRunner } from "../../raft/index.ts";
 import type { NodeContext } from "../context.ts";
@@ -22,11 +23,11 @@ export class Recovery {
   }
 
   /** Asks every node how far its log reaches, and says what a recovery here would do. */
-  async view({ signal }: { readonly signal: AbortSignal }): Promise<RecoveryView> {
+  async view({ signal }: Abortable): Promise<RecoveryView> {
     const { self, raft, state } = this.#options;
     const { nodes, clusterId } = state.get();
     const others = [...nodes.keys()].filter((node) => node !== self);
-    const inTime = AbortSignal.any([signal, AbortSignal.timeout(answerMs)]);
+    const inTime = timeoutSignal(answerMs, signal);
     const positions = new Map(await raft.positions(others, { signal: inTime }));
     signal.throwIfAborted();
     positions.set(self, raft.position());
@@ -53,7 +54,7 @@ export class Recovery {
    */
   async recover(
     lost: readonly string[],
-    { signal }: { readonly signal: AbortSignal },
+    { signal }: Abortable,
   ): Promise<{ readonly index: number }> {
     const { raft, self } = this.#options;
     const { nodes, refusal } = await this.view({ signal });
@@ -67,7 +68,7 @@ export class Recovery {
       .map(({ id }) => id as NodeId)
       .filter((id) => id !== self && !gone.includes(id));
     const command: Command = { kind: "recover", lost: gone };
-    const inTime = AbortSignal.any([signal, AbortSignal.timeout(recoverMs)]);
+    const inTime = timeoutSignal(recoverMs, signal);
     const wanted = { learners, data: encodeCommand(command, this.#options.clock.now()) };
     return { index: await raft.recover(wanted, { signal: inTime }) };
   }

@@ -1,4 +1,4 @@
-import { startController } from "../../lib/index.ts";
+import { type Abortable, startController } from "../../lib/index.ts";
 import { knownRules, membersWithout, rulesOf } from "../../model/state/index.ts";
 import type { NodeContext } from "../context.ts";
 
@@ -21,7 +21,7 @@ export function startRulesLoop(options: RulesLoopOptions): AsyncDisposable {
   const { isLeader, state, observations, submit, addressRange, clock, logger } = options;
   const isOutdated = () => rulesOf(state.get()) < knownRules;
 
-  async function reconcile({ signal }: { readonly signal: AbortSignal }): Promise<void> {
+  async function reconcile({ signal }: Abortable): Promise<void> {
     if (!isOutdated()) return;
     controller.wakeAfter(pollMs);
     const facts = { state: state.get(), observations: observations.get() };

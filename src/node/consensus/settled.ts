@@ -1,4 +1,11 @@
-import { Cell, type Clock, type Logger, messageOf, type ReadableCell } from "../../lib/index.ts";
+import {
+  type Abortable,
+  Cell,
+  type Clock,
+  type Logger,
+  messageOf,
+  type ReadableCell,
+} from "../../lib/index.ts";
 
 /** Without a leader for this long, the last agreed state is all there is to act on. */
 export const graceMs = 10_000;
@@ -12,7 +19,7 @@ const retryMs = 100;
  */
 export function watchSettled(options: {
   /** Resolves once this node has applied everything that was agreed when it was asked. */
-  readonly barrier: (options: { readonly signal: AbortSignal }) => Promise<unknown>;
+  readonly barrier: (options: Abortable) => Promise<unknown>;
   readonly clock: Clock;
   readonly logger: Logger;
   readonly signal: AbortSignal;

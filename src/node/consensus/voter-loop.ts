@@ -1,4 +1,4 @@
-import { type Clock, type NodeId, startController } from "../../lib/index.ts";
+import { type Abortable, type Clock, type NodeId, startController } from "../../lib/index.ts";
 import { defaultMaxVoters, memberStatus } from "../../model/state/index.ts";
 import { planVoters, type VoterCandidate } from "../../raft/index.ts";
 import type { NodeContext } from "../context.ts";
@@ -8,10 +8,7 @@ type VoterLoopOptions = Pick<
   "self" | "state" | "observations" | "clock" | "logger" | "raft"
 > & {
   /** Asked before learners become voters: whether they hold what a voter has to hold. */
-  readonly mayVote: (
-    nodes: readonly NodeId[],
-    options: { readonly signal: AbortSignal },
-  ) => Promise<boolean>;
+  readonly mayVote: (nodes: readonly NodeId[], options: Abortable) => Promise<boolean>;
 };
 
 /** A voter that has failed keeps its seat this long: most machines come back. */
@@ -34,7 +31,7 @@ export function startVoterLoop(options: VoterLoopOptions): AsyncDisposable {
   const { self, raft, state, observations, clock, logger } = options;
   const learning = new LearnerWatch(clock);
 
-  async function reconcile({ signal }: { readonly signal: AbortSignal }): Promise<void> {
+  async function reconcile({ signal }: Abortable): Promise<void> {
     const { leader, isSettled, voters, learners } = raft.status.get();
     if (leader !== self) {
       learning.clear();

@@ -1,5 +1,6 @@
 import { resolve } from "node:path";
 import { type Abortable, abortOnDispose, messageOf, quoted, whenCell } from "../../lib/index.ts";
+import { timeoutSignal } from "../../lib/io/system.ts";
 import {
   type ClusterNode,
   type Command,
@@ -171,7 +172,7 @@ async function untilDone(
     try {
       const command = await make();
       if (command === undefined) return;
-      const inTime = AbortSignal.any([signal, AbortSignal.timeout(attemptMs)]);
+      const inTime = timeoutSignal(attemptMs, signal);
       const outcome = await submit(command, { signal: inTime });
       if (outcome.kind === "accepted") return;
       // A bootstrap that is there already came from this node before a crash.

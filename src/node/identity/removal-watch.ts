@@ -1,5 +1,6 @@
 import type { ContainerRuntime } from "../../agent/runtime/index.ts";
 import { type Logger, messageOf, nodeId } from "../../lib/index.ts";
+import { timeoutSignal } from "../../lib/io/system.ts";
 import { dropClusterKey } from "../../transport/io/pki/cluster-key.ts";
 import type { LocalContext, NodeContext } from "../context.ts";
 import { markRemoved, removedError } from "./removal.ts";
@@ -54,7 +55,7 @@ function onOwnRemoval({ self, state, clock, signal }: LocalContext, act: () => v
 
 /** The cluster runs these tasks elsewhere by now, and nobody would ever stop them here. */
 async function removeContainers(runtime: ContainerRuntime, logger: Logger): Promise<void> {
-  const signal = AbortSignal.timeout(stopMs);
+  const signal = timeoutSignal(stopMs);
   try {
     const containers = await runtime.list({ signal });
     logger.warn({ containers: containers.length }, "removing this node's containers");

@@ -1,4 +1,4 @@
-import { CodedError, type NodeId } from "../../lib/index.ts";
+import { type Abortable, CodedError, type NodeId } from "../../lib/index.ts";
 import { rulesOf } from "../../model/state/index.ts";
 import type { Admission } from "../../transport/io/join/join-messages.ts";
 import type { NodeContext } from "../context.ts";
@@ -18,7 +18,7 @@ export function admitter(
     /** By which tokens end, wall clock, ms. */
     readonly now: (tokenId: string) => number;
   },
-): (admission: Admission, options: { readonly signal: AbortSignal }) => Promise<readonly Member[]> {
+): (admission: Admission, options: Abortable) => Promise<readonly Member[]> {
   const { state, submit, now } = options;
   return async ({ nodeId, name, address, labels, tokenId, secret, ...known }, { signal }) => {
     if (rulesOf(known) < rulesOf(state.get())) throw new CodedError("invalid", tooOld);

@@ -1,4 +1,5 @@
 import { Cell } from "../../lib/index.ts";
+import { timeoutSignal } from "../../lib/io/system.ts";
 import { AdmissionDesk } from "../../transport/io/join/admission.ts";
 import {
   type ClusterKey,
@@ -68,7 +69,7 @@ export function startTrust(
     mayVote: async (nodes, { signal }) => {
       // A leader that has lost the key itself must not keep others from voting.
       if (clusterKey.get() === undefined) return true;
-      const inTime = AbortSignal.any([signal, AbortSignal.timeout(keyAnswerMs)]);
+      const inTime = timeoutSignal(keyAnswerMs, signal);
       return (await desk.holdersAmong(nodes, { signal: inTime })).length === nodes.length;
     },
   };

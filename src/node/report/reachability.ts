@@ -1,5 +1,12 @@
 import { z } from "zod";
-import { Cell, messageOf, type NodeId, type ReadableCell, whenCell } from "../../lib/index.ts";
+import {
+  type Abortable,
+  Cell,
+  messageOf,
+  type NodeId,
+  type ReadableCell,
+  whenCell,
+} from "../../lib/index.ts";
 import { serveUnary, unaryProtocol } from "../../transport/index.ts";
 import type { NodeContext } from "../context.ts";
 import { clockProblemMs } from "./clock-warning.ts";
@@ -41,9 +48,7 @@ export type OthersView = {
  * agreed and nowhere else, and tell what time it is.
  */
 export function watchReachability(
-  options: Pick<NodeContext, "self" | "state" | "network" | "clock" | "logger"> & {
-    readonly signal: AbortSignal;
-  },
+  options: Pick<NodeContext, "self" | "state" | "network" | "clock" | "logger"> & Abortable,
 ): OthersView {
   const { self, network, state, clock, logger, signal } = options;
   const isDialOutOnly = new Cell(false);

@@ -1,4 +1,5 @@
 import {
+  type Abortable,
   Cell,
   type Clock,
   type Logger,
@@ -17,7 +18,7 @@ type DrainWatchOptions = {
   /** How many requests are under way at each of these tasks on this node. */
   readonly inUse: (
     tasks: readonly TaskId[],
-    options: { readonly signal: AbortSignal },
+    options: Abortable,
   ) => Promise<ReadonlyMap<TaskId, number>>;
   /** Absent where all traffic passes the proxy. */
   readonly readCallers?: ReadCallers;
@@ -59,7 +60,7 @@ export function startDrainWatch(options: DrainWatchOptions): DrainWatch {
     return unused;
   }
 
-  async function reconcile({ signal }: { readonly signal: AbortSignal }): Promise<void> {
+  async function reconcile({ signal }: Abortable): Promise<void> {
     for (;;) {
       const draining = [...state.get().tasks.values()].filter(
         (task) => task.nodeId === self && task.desired === "stopped",

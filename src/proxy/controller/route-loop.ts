@@ -20,10 +20,10 @@ import type { StartGate } from "./start-gate.ts";
 interface RouteSink {
   setTable(
     table: RoutePlan,
-    options: { readonly signal: AbortSignal },
+    options: Abortable,
   ): Promise<{ readonly problems: readonly PortProblem[] }>;
   /** Ports that cannot be served at the moment, as far as the proxy tells. */
-  problems(options: { readonly signal: AbortSignal }): Promise<readonly PortProblem[]>;
+  problems(options: Abortable): Promise<readonly PortProblem[]>;
   /** What it did before this daemon fed it. */
   readonly found?: RoutePlan | undefined;
 }

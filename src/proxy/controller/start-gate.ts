@@ -1,5 +1,12 @@
 import type { ContainerRequest, ContainerRuntime } from "../../agent/runtime/index.ts";
-import { Cell, type Clock, type ReadableCell, type TaskId, whenCell } from "../../lib/index.ts";
+import {
+  type Abortable,
+  Cell,
+  type Clock,
+  type ReadableCell,
+  type TaskId,
+  whenCell,
+} from "../../lib/index.ts";
 import {
   type ClusterState,
   type Observations,
@@ -41,7 +48,7 @@ export class StartGate {
   async run(
     runtime: Pick<ContainerRuntime, "run">,
     request: ContainerRequest,
-    { signal }: { readonly signal: AbortSignal },
+    { signal }: Abortable,
   ): Promise<string> {
     const { state, observations, status } = this.#options;
     const task = state.get().tasks.get(request.taskId);

@@ -1,4 +1,5 @@
 // The global one is a getter, which each request would call several times.
+
 import { performance } from "node:perf_hooks";
 import {
   type Logger,
@@ -7,6 +8,7 @@ import {
   silentLogger,
   type TaskId,
 } from "../../lib/index.ts";
+import { timeoutSignal } from "../../lib/io/system.ts";
 import type {
   CountedTraffic,
   PortProblem,
@@ -206,7 +208,7 @@ export class ProxyEngine implements AsyncDisposable {
   /** Lets go of all ports; `ended` resolves when what is under way has ended, or is given up. */
   async close(how: Closing = { isReplaced: false }): Promise<{ readonly ended: Promise<unknown> }> {
     this.demands.close();
-    const patience = how.hasHandedOver ? AbortSignal.timeout(retiredMaxMs) : undefined;
+    const patience = how.hasHandedOver ? timeoutSignal(retiredMaxMs) : undefined;
     this.#context.isRetired = patience !== undefined;
     const closed = await Promise.all([
       patience ? this.#listeners.retire(patience) : this.#listeners.close(),

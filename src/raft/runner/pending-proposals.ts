@@ -1,4 +1,4 @@
-import type { Clock, NodeId } from "../../lib/index.ts";
+import type { Abortable, Clock, NodeId } from "../../lib/index.ts";
 import {
   decodeLeaderAnswer,
   encodeExchange,
@@ -37,11 +37,7 @@ export type PendingProposalsOptions = {
   /** Unique in the cluster, anew for each start of the node. */
   readonly session: string;
   readonly propose: (encoded: readonly Uint8Array[]) => ProposeResult;
-  readonly request: (
-    to: NodeId,
-    body: Uint8Array,
-    options: { readonly signal: AbortSignal },
-  ) => Promise<Uint8Array>;
+  readonly request: (to: NodeId, body: Uint8Array, options: Abortable) => Promise<Uint8Array>;
   /** Asks for a `flush` soon. */
   readonly wake: () => void;
 };

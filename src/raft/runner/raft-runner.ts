@@ -1,4 +1,5 @@
 import {
+  type Abortable,
   assert,
   assertNever,
   Cell,
@@ -215,16 +216,13 @@ class Runner implements RaftRunner {
     return this.#proposals.propose(data, options);
   }
 
-  async barrier({ signal }: { readonly signal: AbortSignal }): Promise<number> {
+  async barrier({ signal }: Abortable): Promise<number> {
     if (this.#stop.signal.aborted) throw stopped();
     if (this.#isLeaderless) throw noQuorum("no leader can be found");
     return await this.#reads.read({ signal });
   }
 
-  async changeConfiguration(
-    target: TargetConfiguration,
-    { signal }: { readonly signal: AbortSignal },
-  ): Promise<void> {
+  async changeConfiguration(target: TargetConfiguration, { signal }: Abortable): Promise<void> {
     const { self } = this.#options;
     const { term } = this.#raft;
     const result = this.#raft.proposeConfiguration(target);
@@ -253,7 +251,7 @@ class Runner implements RaftRunner {
 
   async positions(
     nodes: readonly NodeId[],
-    { signal }: { readonly signal: AbortSignal },
+    { signal }: Abortable,
   ): Promise<ReadonlyMap<NodeId, EntryId>> {
     const found = new Map<NodeId, EntryId>();
     const body = encodeExchange({ kind: "position" });
@@ -269,7 +267,7 @@ class Runner implements RaftRunner {
 
   async recover(
     { learners, data }: { readonly learners: readonly NodeId[]; readonly data: Uint8Array },
-    { signal }: { readonly signal: AbortSignal },
+    { signal }: Abortable,
   ): Promise<number> {
     if (this.#raft.leader !== undefined) {
       throw new RaftError("has_quorum", "A leader works here, so nothing is to be recovered.");
@@ -309,11 +307,7 @@ class Runner implements RaftRunner {
     return this.#raft.progress();
   }
 
-  async transferLeadership({
-    signal,
-  }: {
-    readonly signal: AbortSignal;
-  }): Promise<NodeId | undefined> {
+  async transferLeadership({ signal }: Abortable): Promise<NodeId | undefined> {
     const { self, clock, timing } = this.#options;
     if (this.#raft.role !== "leader") throw changeRefused("not_leader");
     const target = this.#raft.mostAdvancedVoter();

@@ -1,4 +1,4 @@
-import type { Clock, NodeId } from "../../lib/index.ts";
+import type { Abortable, Clock, NodeId } from "../../lib/index.ts";
 import type { ReadAnswer, ReadRequest } from "../message.ts";
 import { RaftError } from "../raft-error.ts";
 import type { ConfirmedRead } from "../ready.ts";
@@ -73,7 +73,7 @@ export class ReadRounds {
    * Resolves with an index that covers all that was committed before the call, once this node
    * has applied it. @throws RaftError `no_quorum`, `overloaded`.
    */
-  read({ signal }: { readonly signal: AbortSignal }): Promise<number> {
+  read({ signal }: Abortable): Promise<number> {
     if (signal.aborted) return Promise.reject(signal.reason);
     if (this.#isFull) return Promise.reject(overloaded());
     const { promise, resolve, reject } = Promise.withResolvers<number>();

@@ -1,8 +1,8 @@
-import type { Clock, Logger, NodeId, Random, ReadableCell } from "../../lib/index.ts";
+import type { Abortable, Clock, Logger, NodeId, Random, ReadableCell } from "../../lib/index.ts";
 import { isSameSet, type TargetConfiguration } from "../configuration.ts";
 import type { FeedLimits } from "../followers/feed-server.ts";
 import type { EntryId, LogStorage } from "../log-storage.ts";
-import type { MemberProgress, Raft } from "../raft.ts";
+import type { MemberProgress } from "../raft.ts";
 import type { RaftTiming } from "../timing.ts";
 import type { RaftStateMachine, RaftTransport } from "../transport.ts";
 
@@ -86,23 +86,17 @@ export interface RaftRunner extends AsyncDisposable {
    * Resolves with an index that covers everything committed before the call, once this node
    * has applied it: what is read then is linearizable. @throws RaftError `no_quorum`.
    */
-  barrier(options: { readonly signal: AbortSignal }): Promise<number>;
+  barrier(options: Abortable): Promise<number>;
   /**
    * On the leader: changes the members and resolves when the change is finished.
    * @throws RaftError `not_leader`, `configuration_pending`, `invalid_configuration`,
    *   `leadership_lost` (it may still be finished by the next leader).
    */
-  changeConfiguration(
-    target: TargetConfiguration,
-    options: { readonly signal: AbortSignal },
-  ): Promise<void>;
+  changeConfiguration(target: TargetConfiguration, options: Abortable): Promise<void>;
   /**
    * How far the logs of other nodes reach, as they answer: only those that do are in the map.
    */
-  positions(
-    nodes: readonly NodeId[],
-    options: { readonly signal: AbortSignal },
-  ): Promise<ReadonlyMap<NodeId, EntryId>>;
+  positions(nodes: readonly NodeId[], options: Abortable): Promise<ReadonlyMap<NodeId, EntryId>>;
   /** How far this node's own log reaches. */
   position(): EntryId;
   /**
@@ -112,7 +106,7 @@ export interface RaftRunner extends AsyncDisposable {
    */
   recover(
     wanted: { readonly learners: readonly NodeId[]; readonly data: Uint8Array },
-    options: { readonly signal: AbortSignal },
+    options: Abortable,
   ): Promise<number>;
   /**
    * On the leader: tells the others now what is committed, for they are to act on it. Without it
@@ -133,7 +127,7 @@ export interface RaftRunner extends AsyncDisposable {
    * On the leader: hands over to the most advanced voter and resolves with the new leader, or
    * undefined when nobody took over in time. @throws RaftError `not_leader`.
    */
-  transferLeadership(options: { readonly signal: AbortSignal }): Promise<NodeId | undefined>;
+  transferLeadership(options: Abortable): Promise<NodeId | undefined>;
 }
 
 export function isSameStatus(left: RaftStatus, right: RaftStatus): boolean {

@@ -1,4 +1,4 @@
-import { Cell, type Clock, whenCell } from "../../lib/index.ts";
+import { type Abortable, Cell, type Clock, whenCell } from "../../lib/index.ts";
 
 const minWindowBytes = 64 * 2 ** 10;
 const maxWindowBytes = 4 * 2 ** 20;
@@ -22,7 +22,7 @@ export class Pace {
   }
 
   /** Waits for room for some of the bytes. `settle` is for when they have arrived, or are lost. */
-  async take(wanted: number, options: { readonly signal: AbortSignal }): Promise<Portion> {
+  async take(wanted: number, options: Abortable): Promise<Portion> {
     const hasRoom = () => this.#underWay.get() < this.#windowBytes;
     // In turn: one that never got a word in would be taken for silent.
     const turn = this.#lastTurn.then(() => whenCell(this.#underWay, hasRoom, options));

@@ -2,6 +2,7 @@ import { z } from "zod";
 import type { Abortable } from "../../lib/async.ts";
 import type { Clock, NodeId } from "../../lib/index.ts";
 import { type Bytes, digestSchema, type Piece } from "../../lib/piece.ts";
+import { formatSeconds } from "../../lib/units.ts";
 import { NetworkError, openDuplex, type PeerStream, type RpcHost, serveDuplex } from "../index.ts";
 import { decodeMessage, encodeMessage } from "../rpc.ts";
 import { askToCheck } from "./damage.ts";
@@ -151,6 +152,6 @@ class SilenceWatch implements Disposable {
       this.#hasMoved = false;
       await clock.sleep(silenceMs, { signal: this.signal });
     }
-    throw new NetworkError("timed_out", `Nothing moved for ${silenceMs / 1000} s.`);
+    throw new NetworkError("timed_out", `Nothing moved for ${formatSeconds(silenceMs)}.`);
   }
 }

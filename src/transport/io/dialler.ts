@@ -9,6 +9,7 @@ import {
   type NodeId,
   nodeId,
 } from "../../lib/index.ts";
+import { timeoutSignal } from "../../lib/io/system.ts";
 import { type DialPlace, DialSlots } from "../dial-slots.ts";
 import { NetworkError } from "../errors.ts";
 import { PeerCodec } from "../peer-codec.ts";
@@ -118,7 +119,7 @@ export class Dialler {
     const { host, watch, addressOf, signal: closing } = this.#options;
     const address = addressOf(node);
     if (address === undefined) throw noAddress(node);
-    const signal = AbortSignal.any([closing, AbortSignal.timeout(dialTimeoutMs)]);
+    const signal = timeoutSignal(dialTimeoutMs, closing);
     try {
       const target = peerAddress(address, node);
       const connection = await host.dial(target, { signal });

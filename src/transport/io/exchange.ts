@@ -40,7 +40,7 @@ export async function ask(
   checkSize(body, { what: "request", maxBytes: maxBodyBytes });
   const peer = nodeId(connection.remotePeer.toString());
   if (signal.aborted) throw interruption(signal, peer);
-  const bounded = AbortSignal.any([signal, AbortSignal.timeout(maxWaitMs)]);
+  const bounded = timeoutSignal(maxWaitMs, signal);
   let stream: Stream | undefined;
   try {
     stream = await connection.newStream(protocol, {
@@ -92,7 +92,7 @@ export async function answer(
   const gone = new AbortController();
   stream.addEventListener("close", () => gone.abort(new Error("the asker is gone")));
   const frames = lpStream(stream, { maxDataLength: limits?.maxBytes ?? maxBodyBytes });
-  const signal = AbortSignal.any([gone.signal, AbortSignal.timeout(maxWaitMs)]);
+  const signal = timeoutSignal(maxWaitMs, gone.signal);
   try {
     const inTime = timeoutSignal(limits?.receiveMs ?? maxReceiveMs);
     const body = await frames.read({ signal: AbortSignal.any([signal, inTime]) });

@@ -1,7 +1,7 @@
 import type { Stream } from "@libp2p/interface";
 import { encodeFrame, FrameReader } from "../../lib/frames.ts";
-import { messageOf, type NodeId } from "../../lib/index.ts";
-import { useWakeUp } from "../../lib/io/system.ts";
+import { type Abortable, messageOf, type NodeId } from "../../lib/index.ts";
+import { timeoutSignal, useWakeUp } from "../../lib/io/system.ts";
 import { interruption, NetworkError, orInterrupted } from "../errors.ts";
 import { checkSize, maxFrameBytes, peerFrameFormat } from "../limits.ts";
 import type { PeerStream } from "../peer-network.ts";
@@ -61,7 +61,7 @@ export class FramedStream implements PeerStream {
     });
   }
 
-  async send(frame: Uint8Array, { signal }: { readonly signal: AbortSignal }): Promise<void> {
+  async send(frame: Uint8Array, { signal }: Abortable): Promise<void> {
     checkSize(frame, { what: "frame", maxBytes: maxFrameBytes });
     if (signal.aborted) throw interruption(signal, this.#peer);
     try {
@@ -91,7 +91,7 @@ export class FramedStream implements PeerStream {
   }
 
   async close({
-    signal = AbortSignal.timeout(closeTimeoutMs),
+    signal = timeoutSignal(closeTimeoutMs),
   }: {
     readonly signal?: AbortSignal;
   } = {}): Promise<void> {

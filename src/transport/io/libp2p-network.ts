@@ -2,6 +2,7 @@ import { TopicValidatorResult } from "@chainsafe/libp2p-gossipsub";
 import type { Connection, PeerId, Stream } from "@libp2p/interface";
 import { peerIdFromString } from "@libp2p/peer-id";
 import {
+  type Abortable,
   Cell,
   type Clock,
   type Logger,
@@ -11,6 +12,7 @@ import {
   type Random,
   type ReadableCell,
 } from "../../lib/index.ts";
+import { timeoutSignal } from "../../lib/io/system.ts";
 import { interruption, NetworkError, orInterrupted } from "../errors.ts";
 import { checkSize, maxMessageBytes } from "../limits.ts";
 import type { PeerNetwork, PeerStream } from "../peer-network.ts";
@@ -174,31 +176,23 @@ export class Libp2pNetwork implements PeerNetwork {
     to: NodeId,
     protocol: string,
     body: Uint8Array,
-    { signal }: { readonly signal: AbortSignal },
+    { signal }: Abortable,
   ): Promise<Uint8Array> {
     return await ask(await this.#connectionTo(to, signal), protocol, body, signal);
   }
 
   handle(
     protocol: string,
-    handler: (
-      from: NodeId,
-      body: Uint8Array,
-      options: { readonly signal: AbortSignal },
-    ) => Promise<Uint8Array>,
+    handler: (from: NodeId, body: Uint8Array, options: Abortable) => Promise<Uint8Array>,
   ): void {
     this.#register(protocol, (stream, from) =>
       answer(stream, (body, signal) => handler(from, body, { signal })),
     );
   }
 
-  async openStream(
-    to: NodeId,
-    protocol: string,
-    { signal }: { readonly signal: AbortSignal },
-  ): Promise<PeerStream> {
+  async openStream(to: NodeId, protocol: string, { signal }: Abortable): Promise<PeerStream> {
     const connection = await this.#connectionTo(to, signal);
-    const bounded = AbortSignal.any([signal, AbortSignal.timeout(negotiationMs)]);
+    const bounded = timeoutSignal(negotiationMs, signal);
     try {
       const stream = await connection.newStream(protocol, {
         signal: bounded,
@@ -324,7 +318,7 @@ export class Libp2pNetwork implements PeerNetwork {
     const { ping } = this.#host.services;
     this.#links.dialNow();
     const tried = [...this.#connected.get()].map(async (peer) => {
-      const signal = AbortSignal.any([this.#closing.signal, AbortSignal.timeout(answerMs)]);
+      const signal = timeoutSignal(answerMs, this.#closing.signal);
       await ping.ping(peerIdFromString(peer), { signal }).catch(() => this.drop(peer));
     });
     await Promise.all(tried);

@@ -1,4 +1,5 @@
 import { type Clock, codeOf, type Logger, messageOf, type NodeId } from "../../../lib/index.ts";
+import { timeoutSignal } from "../../../lib/io/system.ts";
 import type { ContainerRuntime } from "../container-runtime.ts";
 import { findOnPath } from "./process/process-command.ts";
 
@@ -51,7 +52,7 @@ export async function chooseRuntime(
     return { runtime, kind: "docker", reason: "The container engine was asked for." };
   }
   const runtime = await openDockerRuntime(options);
-  const timeout = AbortSignal.timeout(answerTimeoutMs);
+  const timeout = timeoutSignal(answerTimeoutMs);
   try {
     const info = await runtime.info({ signal: AbortSignal.any([options.signal, timeout]) });
     return { runtime, kind: "docker", reason: `A container engine answers (${info.version}).` };

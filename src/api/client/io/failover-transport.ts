@@ -1,4 +1,6 @@
-import { codeOf, messageOf } from "../../../lib/index.ts";
+import { type Abortable, codeOf, messageOf } from "../../../lib/index.ts";
+import { timeoutSignal } from "../../../lib/io/system.ts";
+import { formatSeconds } from "../../../lib/units.ts";
 import { endpoints } from "../../contract/io/route-index.ts";
 import { problemStatus } from "../../contract/problem.ts";
 import type { HttpTransport } from "./http-transport.ts";
@@ -10,8 +12,6 @@ export type Host = {
   /** Called anew after a failure. */
   readonly open: () => HttpTransport;
 };
-
-type Wanted = { readonly signal: AbortSignal };
 
 const usualPatienceMs = 5_000;
 
@@ -26,7 +26,7 @@ export function failoverTransport(
 ): HttpTransport {
   let chosen: { readonly host: Host; readonly transport: HttpTransport } | undefined;
 
-  async function choose({ signal }: Wanted): Promise<HttpTransport> {
+  async function choose({ signal }: Abortable): Promise<HttpTransport> {
     const failures: unknown[] = [];
     const last = chosen;
     for (const host of new Set([...(last ? [last.host] : []), ...hosts])) {
@@ -80,9 +80,9 @@ export function failoverTransport(
 async function probe(
   { name }: Host,
   transport: HttpTransport,
-  { signal, patienceMs }: Wanted & { readonly patienceMs: number },
+  { signal, patienceMs }: Abortable & { readonly patienceMs: number },
 ): Promise<void> {
-  const late = AbortSignal.timeout(patienceMs);
+  const late = timeoutSignal(patienceMs);
   try {
     const { status, lines } = await transport.send({
       ...endpoints.whoami,
@@ -95,6 +95,9 @@ async function probe(
     throw new TransportError("unreachable", `${name} is there, and its daemon takes no requests.`);
   } catch (error) {
     if (!late.aborted) throw error;
-    throw new TransportError("unreachable", `${name} did not answer in ${patienceMs / 1_000} s.`);
+    throw new TransportError(
+      "unreachable",
+      `${name} did not answer in ${formatSeconds(patienceMs)}.`,
+    );
   }
 }

@@ -1,6 +1,6 @@
 import type { Duplex } from "node:stream";
 import { encodeFrame, type FrameFormat, FrameReader } from "../../../lib/frames.ts";
-import { messageOf } from "../../../lib/index.ts";
+import { type Abortable, messageOf } from "../../../lib/index.ts";
 import type { ConsoleStream } from "../../contract/console/link.ts";
 import { maxConsoleFrameBytes } from "../../contract/http.ts";
 import { ApiError } from "../../contract/problem.ts";
@@ -31,7 +31,7 @@ export class FrameSocket implements ConsoleStream {
     });
   }
 
-  async send(frame: Uint8Array, { signal }: { readonly signal: AbortSignal }): Promise<void> {
+  async send(frame: Uint8Array, { signal }: Abortable): Promise<void> {
     signal.throwIfAborted();
     const socket = this.#socket;
     if (!socket.writable) throw this.#broken("it was closed");

@@ -1,7 +1,7 @@
 import type { IncomingMessage } from "node:http";
 import type { RequestOptions } from "node:https";
 import type { DetailedPeerCertificate, TLSSocket } from "node:tls";
-import { codeOf, messageOf, raceAbort } from "../../../lib/index.ts";
+import { type Abortable, codeOf, messageOf, raceAbort } from "../../../lib/index.ts";
 import { http } from "../../../lib/io/http.ts";
 import type { ConsoleStream } from "../../contract/console/link.ts";
 import { consolePath, consoleProtocol, roleHeader } from "../../contract/http.ts";
@@ -212,7 +212,7 @@ async function sendWith(
 async function upgradeWith(
   request: typeof http.request,
   connection: RequestOptions,
-  { signal }: { readonly signal: AbortSignal },
+  { signal }: Abortable,
   describe: (error: Error) => TransportError,
 ): Promise<ConsoleStream> {
   const headers = { ...connection.headers, connection: "Upgrade", upgrade: consoleProtocol };

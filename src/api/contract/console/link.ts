@@ -1,4 +1,5 @@
-import type { Clock } from "../../../lib/index.ts";
+import type { Abortable, Clock } from "../../../lib/index.ts";
+import { formatSeconds } from "../../../lib/units.ts";
 import { ApiError } from "../problem.ts";
 import { decodeConsoleFrame } from "./frame.ts";
 import { type ConsoleFrame, encodeConsoleFrame } from "./octets.ts";
@@ -6,17 +7,17 @@ import { type ConsoleFrame, encodeConsoleFrame } from "./octets.ts";
 /** What carries the frames of a console: a connection of a client, or a stream between nodes. */
 export interface ConsoleStream {
   /** Resolves when there is room for more. */
-  send(frame: Uint8Array, options: { readonly signal: AbortSignal }): Promise<void>;
+  send(frame: Uint8Array, options: Abortable): Promise<void>;
   /** Read by one reader, once. Ends when the other side closes; throws when it breaks. */
   frames(): AsyncIterable<Uint8Array>;
   /** No more frames from this side. Resolves when what was sent is under way, or it is aborted. */
-  close(options: { readonly signal: AbortSignal }): Promise<void>;
+  close(options: Abortable): Promise<void>;
   abort(reason: Error): void;
 }
 
 /** One end of a console. */
 export interface ConsolePort {
-  send(frame: ConsoleFrame, options: { readonly signal: AbortSignal }): Promise<void>;
+  send(frame: ConsoleFrame, options: Abortable): Promise<void>;
   /** The next frame; undefined at the end. Throws when the other side broke off, or lies. */
   next(): Promise<ConsoleFrame | undefined>;
   close(): Promise<void>;
@@ -56,7 +57,7 @@ export class ConsoleLink implements ConsolePort {
     void this.#watch();
   }
 
-  async send(frame: ConsoleFrame, { signal }: { readonly signal: AbortSignal }): Promise<void> {
+  async send(frame: ConsoleFrame, { signal }: Abortable): Promise<void> {
     await this.#stream.send(encodeConsoleFrame(frame), { signal });
   }
 
@@ -111,7 +112,7 @@ export class ConsoleLink implements ConsolePort {
       if (signal.aborted) return;
       const silentForMs = this.#clock.monotonic() - this.#heardAtMs;
       if ((this.#isReading || this.#isClosing) && silentForMs > silentMs) {
-        const message = `The other side of the console was not heard of for ${silentMs / 1_000} s.`;
+        const message = `The other side of the console was not heard of for ${formatSeconds(silentMs)}.`;
         this.abort(new ApiError("timed_out", message));
         return;
       }

@@ -1,13 +1,12 @@
 import type { FastifyInstance } from "fastify";
+import type { Abortable } from "../../../lib/index.ts";
 import { metricsPaths } from "../../contract/http.ts";
 import { rawEndpoints } from "../rbac/checks.ts";
 import type { LifeOf } from "./console-upgrade.ts";
 
 /** What Prometheus is told, in its own formats. */
 export interface Metrics {
-  scrape(options: {
-    readonly signal: AbortSignal;
-  }): Promise<{ readonly type: string; readonly text: string }>;
+  scrape(options: Abortable): Promise<{ readonly type: string; readonly text: string }>;
   /** All machines, as its `http_sd_configs` wants them. */
   targets(): Promise<unknown>;
 }

@@ -27,7 +27,7 @@ export async function status(session: Session): Promise<void> {
 type Failing = readonly (readonly [key: string, share: string])[];
 
 async function failingServices(session: Session): Promise<Failing> {
-  const signal = AbortSignal.any([session.signal, timeoutSignal(figuresMs)]);
+  const signal = timeoutSignal(figuresMs, session.signal);
   const figures = await session.client
     .call("listFigures", { query: { of: "services" }, signal })
     .catch(() => undefined);

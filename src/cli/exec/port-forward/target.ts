@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { TaskView } from "../../../api/contract/index.ts";
-import { backoffMs, codeOf, taskId } from "../../../lib/index.ts";
+import { type Abortable, backoffMs, codeOf, taskId } from "../../../lib/index.ts";
 import { findTask } from "../../session/find-task.ts";
 import type { Session } from "../../session/session.ts";
 import { ByteConsole } from "../byte-console.ts";
@@ -28,7 +28,7 @@ export class Target {
     this.#name = `${task.namespace}/${task.service}${isOfService ? "" : `/${task.name}`}`;
   }
 
-  async connect(port: number, { signal }: { readonly signal: AbortSignal }): Promise<ByteConsole> {
+  async connect(port: number, { signal }: Abortable): Promise<ByteConsole> {
     const { client, now } = this.#session;
     const untilMs = now() + patienceMs;
     for (let retry = 0; ; retry += 1) {

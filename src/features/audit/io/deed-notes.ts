@@ -1,6 +1,7 @@
 import { readFileSync } from "node:fs";
 import { z } from "zod";
 import {
+  type Abortable,
   type Controller,
   codeOf,
   filterChanges,
@@ -90,7 +91,7 @@ export class DeedNotes implements AsyncDisposable {
     return false;
   }
 
-  async #propose({ signal }: { readonly signal: AbortSignal }): Promise<void> {
+  async #propose({ signal }: Abortable): Promise<void> {
     const { state, log, submit } = this.#options;
     if (!log.get().hasQuorum || rulesOf(state.get()) < rolesRules) return;
     const done = new Set<DeedCommand>();

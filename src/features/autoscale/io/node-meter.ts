@@ -1,4 +1,4 @@
-import { codeOf, type ReadableCell, type ServiceKey } from "../../../lib/index.ts";
+import { type Abortable, codeOf, type ReadableCell, type ServiceKey } from "../../../lib/index.ts";
 import {
   autoscaleOf,
   type ClusterState,
@@ -25,10 +25,7 @@ type Sources = {
 };
 
 /** What this node has seen of the services that scale by themselves, since it was last asked. */
-export async function measureNode(
-  sources: Sources,
-  options: { readonly signal: AbortSignal },
-): Promise<NodeFigures> {
+export async function measureNode(sources: Sources, options: Abortable): Promise<NodeFigures> {
   const state = sources.state.get();
   const scaled = [...state.services].filter(([, service]) => autoscaleOf(service) !== undefined);
   // What a program burns while it starts says nothing of the load.
@@ -61,7 +58,7 @@ export async function measureNode(
 
 async function askProxy(
   { proxy }: Sources,
-  options: { readonly signal: AbortSignal },
+  options: Abortable,
 ): Promise<(service: ServiceKey) => Partial<ServiceFigures>> {
   try {
     const demand = await proxy.takeDemand(options);

@@ -1,4 +1,10 @@
-import { onAbort, type ServiceKey, selectChanges, startController } from "../../../lib/index.ts";
+import {
+  type Abortable,
+  onAbort,
+  type ServiceKey,
+  selectChanges,
+  startController,
+} from "../../../lib/index.ts";
 import {
   type ClusterState,
   isAsleep,
@@ -30,7 +36,7 @@ export function startWakeLoop(options: WakeLoopOptions): AsyncDisposable {
     if (outcome.kind === "rejected" && outcome.code !== "stale") throw new Error(outcome.message);
   }
 
-  async function reconcile({ signal }: { readonly signal: AbortSignal }): Promise<void> {
+  async function reconcile({ signal }: Abortable): Promise<void> {
     const asleep = sleepersOf(state.get());
     if (asleep.length === 0) return;
     // The request is a long poll, which is out of date once the set of sleeping services changes.

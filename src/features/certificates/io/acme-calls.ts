@@ -2,6 +2,8 @@ import { AsyncLocalStorage } from "node:async_hooks";
 import acme from "acme-client";
 import { z } from "zod";
 import { messageOf } from "../../../lib/index.ts";
+import { timeoutSignal } from "../../../lib/io/system.ts";
+import { formatSeconds } from "../../../lib/units.ts";
 import { CertificateError } from "../../../model/state/certificates/errors.ts";
 import { issuerCallMs } from "../parts.ts";
 
@@ -38,13 +40,15 @@ interceptors.response.use((response) => {
 
 /** Runs calls of the library within a limit of time. @throws CertificateError */
 export async function ask<T>(signal: AbortSignal, calls: () => Promise<T>): Promise<T> {
-  const limit = AbortSignal.timeout(issuerCallMs);
+  const limit = timeoutSignal(issuerCallMs);
   try {
     return await signals.run(AbortSignal.any([signal, limit]), calls);
   } catch (error) {
     signal.throwIfAborted();
     if (error instanceof CertificateError) throw error;
-    throw away(limit.aborted ? `no answer within ${issuerCallMs / 1_000} s` : messageOf(error));
+    throw away(
+      limit.aborted ? `no answer within ${formatSeconds(issuerCallMs)}` : messageOf(error),
+    );
   }
 }
 

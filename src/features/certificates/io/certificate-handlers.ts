@@ -4,6 +4,7 @@ import { rejectionError } from "../../../api/contract/problem.ts";
 import type { Handlers } from "../../../api/server/handler.ts";
 import { anyDeployer, anyRequest, unfiltered } from "../../../api/server/rbac/checks.ts";
 import { isOwnHost } from "../../../api/server/rbac/filters.ts";
+import type { Abortable } from "../../../lib/index.ts";
 import { timeText } from "../../../lib/time-text.ts";
 import { toStore } from "../../../model/state/certificates/own-secrets.ts";
 import { certificateViews } from "../../../model/state/certificates/views.ts";
@@ -15,7 +16,7 @@ import {
   storedHost,
 } from "../../../model/state/index.ts";
 import type { NodeContext, Submit } from "../../../node/context.ts";
-import { ensureAuthority, type IssuingParts, type Wanted } from "../index.ts";
+import { ensureAuthority, type IssuingParts } from "../index.ts";
 
 type Deps = Pick<NodeContext, "state" | "clock" | "submit"> & { readonly issuing: IssuingParts };
 
@@ -56,7 +57,7 @@ export const certificateHandlers: Handlers<"certificates", Deps> = {
 };
 
 /** Submits in the name of who has asked, and tells him of a rejection. */
-export function submitterFor({ author, from, signal }: Wanted & Asked, submit: Submit) {
+export function submitterFor({ author, from, signal }: Abortable & Asked, submit: Submit) {
   return async (command: HttpsCommand) => {
     const outcome = await submit(command, { author, from, signal });
     if (outcome.kind === "rejected") throw rejectionError(outcome);

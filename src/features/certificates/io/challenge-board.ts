@@ -1,10 +1,10 @@
 import { z } from "zod";
-import { CodedError, messageOf, type NodeId } from "../../../lib/index.ts";
+import { type Abortable, CodedError, messageOf, type NodeId } from "../../../lib/index.ts";
 import { systemClock as clock } from "../../../lib/io/system.ts";
 import type { NodeContext } from "../../../node/context.ts";
 import type { ServingKeys } from "../../../proxy/index.ts";
 import { serveUnary, type UnaryClient, unaryProtocol } from "../../../transport/index.ts";
-import type { Challenge, Wanted } from "../index.ts";
+import type { Challenge } from "../index.ts";
 import { challengeCertificate } from "./mint.ts";
 import type { ServedKeys } from "./served-keys.ts";
 
@@ -56,7 +56,7 @@ export class ChallengeBoard {
     });
   }
 
-  async present({ host, token, answer }: Omit<Challenge, "way">, wanted: Wanted) {
+  async present({ host, token, answer }: Omit<Challenge, "way">, wanted: Abortable) {
     await this.#tell({ host, token, answer }, wanted);
     return {
       [Symbol.asyncDispose]: async () => {
@@ -67,7 +67,7 @@ export class ChallengeBoard {
   }
 
   /** A machine that does not answer holds nothing up: the name may not lead there. */
-  async #tell(notice: Notice, { signal }: Wanted): Promise<void> {
+  async #tell(notice: Notice, { signal }: Abortable): Promise<void> {
     const { others, logger } = this.#options;
     const told = others().map((node) =>
       this.#notify(node, notice, { signal }).catch((error: unknown) => {
@@ -77,7 +77,7 @@ export class ChallengeBoard {
     await Promise.all([this.#take(notice, { signal }), ...told]);
   }
 
-  async #take({ host, token, answer }: Notice, wanted: Wanted): Promise<void> {
+  async #take({ host, token, answer }: Notice, wanted: Abortable): Promise<void> {
     const posted = this.#posted;
     if (answer !== undefined) {
       const alpn = await challengeCertificate(host, answer);

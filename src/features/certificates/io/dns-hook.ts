@@ -1,7 +1,7 @@
 import { execFile } from "node:child_process";
-import { type Logger, messageOf } from "../../../lib/index.ts";
+import { type Abortable, type Logger, messageOf } from "../../../lib/index.ts";
 import { CertificateError } from "../../../model/state/certificates/errors.ts";
-import type { Challenge, Wanted } from "../parts.ts";
+import type { Challenge } from "../parts.ts";
 
 /** `present` waits until the record is served, which takes some providers minutes. */
 const limitMs = { present: 600_000, cleanup: 30_000 } as const;
@@ -10,7 +10,7 @@ const limitMs = { present: 600_000, cleanup: 30_000 } as const;
 export async function presentByHook(
   program: string,
   { host, answer }: Challenge,
-  { signal, logger }: Wanted & { readonly logger: Logger },
+  { signal, logger }: Abortable & { readonly logger: Logger },
 ): Promise<AsyncDisposable> {
   const name = `_acme-challenge.${host.replace(/^\*\./, "")}.`;
   const run = (action: keyof typeof limitMs) =>

@@ -2,6 +2,7 @@ import { createPrivateKey, X509Certificate } from "node:crypto";
 import { isIP } from "node:net";
 import { createSecureContext } from "node:tls";
 import { messageOf } from "../../../lib/index.ts";
+import { formatBytes } from "../../../lib/units.ts";
 import type { KeyPair } from "../parts.ts";
 
 const maxPemLength = 64 * 1024;
@@ -10,7 +11,7 @@ const leewayMs = 300_000;
 
 /** The chain and the key in a text, in any order, or why they cannot serve that name now. */
 export function readKeyPair(pem: string, host: string, nowMs: number): KeyPair | string {
-  if (pem.length > maxPemLength) return `it is larger than ${maxPemLength / 1024} KiB`;
+  if (pem.length > maxPemLength) return `it is larger than ${formatBytes(maxPemLength)}`;
   const blocks = pem.match(/-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g);
   if (blocks === null) return "there is no certificate in PEM";
   if (/BEGIN ENCRYPTED|Proc-Type: 4,ENCRYPTED/.test(pem)) return "the key has a passphrase";

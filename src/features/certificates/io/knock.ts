@@ -3,9 +3,10 @@ import { lookup, Resolver } from "node:dns/promises";
 import { addAbortListener, once } from "node:events";
 import { get, type IncomingMessage } from "node:http";
 import { connect } from "node:tls";
-import { codeOf, messageOf } from "../../../lib/index.ts";
+import { type Abortable, codeOf, messageOf } from "../../../lib/index.ts";
+import { timeoutSignal } from "../../../lib/io/system.ts";
 import { CertificateError } from "../../../model/state/certificates/errors.ts";
-import type { Challenge, Wanted } from "../parts.ts";
+import type { Challenge } from "../parts.ts";
 import type { Knock } from "../ways.ts";
 
 const knockMs = 3_000;
@@ -18,7 +19,7 @@ type Door = { readonly host: string; readonly port: number; readonly signal: Abo
 export async function addressesOf(
   name: string,
   server: string | undefined,
-  { signal }: Wanted,
+  { signal }: Abortable,
 ): Promise<readonly string[]> {
   const resolver = new Resolver({ timeout: knockMs, tries: 2 });
   if (server !== undefined) resolver.setServers([server]);
@@ -49,10 +50,10 @@ function unlessUnknown(error: unknown): readonly string[] {
 export async function knock(
   at: { readonly address: string; readonly httpPort: number; readonly httpsPort: number },
   question: Question,
-  wanted: Wanted,
+  wanted: Abortable,
 ): Promise<Knock> {
   const { address: host } = at;
-  const signal = AbortSignal.any([wanted.signal, AbortSignal.timeout(knockMs)]);
+  const signal = timeoutSignal(knockMs, wanted.signal);
   const [http, tls] = await Promise.all([
     whoAnswers(answersHttp({ host, port: at.httpPort, signal }, question)),
     whoAnswers(answersTls({ host, port: at.httpsPort, signal }, question)),

@@ -1,5 +1,6 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
 import {
+  type Abortable,
   Cell,
   type Controller,
   codeOf,
@@ -14,7 +15,6 @@ import type { ServingKeys } from "../../../proxy/index.ts";
 import type { ProxyClient } from "../../../proxy/io/control/proxy-client.ts";
 import { certificateKey, type SealedName, ticketKey } from "../../secrets/index.ts";
 import type { KeyDesk } from "../../secrets/io/key-desk.ts";
-import type { Wanted } from "../index.ts";
 
 type Options = Pick<NodeContext, "state" | "clock" | "logger"> & {
   /** Until it is true the proxy keeps what it has. */
@@ -54,7 +54,7 @@ export class ServedKeys implements AsyncDisposable {
   }
 
   /** Resolves when the proxy answers these and no others. */
-  async answer(challenges: ServingKeys["challenges"], wanted: Wanted): Promise<void> {
+  async answer(challenges: ServingKeys["challenges"], wanted: Abortable): Promise<void> {
     this.#challenges = challenges;
     await whenCell(this.#hasLooked, (has) => has, wanted);
     await this.#send(wanted);
@@ -64,7 +64,7 @@ export class ServedKeys implements AsyncDisposable {
     await this.#controller[Symbol.asyncDispose]();
   }
 
-  async #reconcile(wanted: Wanted): Promise<void> {
+  async #reconcile(wanted: Abortable): Promise<void> {
     const { state, isReady, servesHttps } = this.#options;
     if (!isReady.get() || state.get().https === undefined) return;
     const needed = servesHttps ? neededKeys(state.get()) : [];
@@ -81,7 +81,7 @@ export class ServedKeys implements AsyncDisposable {
   }
 
   /** Resolves with the last failure. Where a key is not to be had, the one before it serves on. */
-  async #open(missing: readonly Sealed[], { signal }: Wanted): Promise<unknown> {
+  async #open(missing: readonly Sealed[], { signal }: Abortable): Promise<unknown> {
     const { desk } = this.#options;
     let failure: unknown;
     for (const each of missing) {
@@ -100,7 +100,7 @@ export class ServedKeys implements AsyncDisposable {
     return failure;
   }
 
-  async #send(wanted: Wanted): Promise<void> {
+  async #send(wanted: Abortable): Promise<void> {
     const opened = [...this.#opened.values()];
     const certificates = opened.flatMap(({ name, chainPem, text }) =>
       chainPem === undefined ? [] : { names: [name.name], chainPem, keyPem: text },

@@ -6,7 +6,12 @@ import { namespaceDeployer, namespaceViewer } from "../../../api/server/rbac/che
 import { ownKeys } from "../../../api/server/rbac/filters.ts";
 import type { Scope } from "../../../api/server/rbac/scope.ts";
 import type { Facts } from "../../../api/views/views-of-state.ts";
-import { type ServiceKey, serviceKey, splitServiceKey } from "../../../lib/index.ts";
+import {
+  type Abortable,
+  type ServiceKey,
+  serviceKey,
+  splitServiceKey,
+} from "../../../lib/index.ts";
 import { membersWithout, namesRules } from "../../../model/state/index.ts";
 import type { FactsSource } from "../../../node/facts.ts";
 import {
@@ -18,17 +23,15 @@ import {
   serviceZone,
 } from "../../../proxy/discovery/index.ts";
 
-type Wanted = { readonly signal: AbortSignal };
-
 /** What only the machines that run the tasks can tell. */
 export interface NamesBackend {
   /** @throws ApiError `not_found`, `conflict` */
   reach(
     from: { readonly service: ServiceKey; readonly task?: string | undefined },
     target: Target,
-    options: Wanted,
+    options: Abortable,
   ): Promise<ReachView>;
-  nameless(namespace: string, options: Wanted): Promise<string[]>;
+  nameless(namespace: string, options: Abortable): Promise<string[]>;
 }
 
 type Deps = FactsSource & { readonly names: NamesBackend };

@@ -1,5 +1,5 @@
 import { deadline } from "../../../lib/async.ts";
-import { messageOf, type NodeId, Wakeup } from "../../../lib/index.ts";
+import { type Abortable, messageOf, type NodeId, Wakeup } from "../../../lib/index.ts";
 import { memberStatus, nodeName } from "../../../model/state/index.ts";
 import type { NodeContext } from "../../../node/context.ts";
 import { fanOut } from "../../../transport/index.ts";
@@ -70,18 +70,12 @@ export class ClusterEvents {
     this.#fetch = serveEvents(options, options.journal);
   }
 
-  async list(
-    selection: EventSelection,
-    { signal }: { readonly signal: AbortSignal },
-  ): Promise<EventsFound> {
+  async list(selection: EventSelection, { signal }: Abortable): Promise<EventsFound> {
     return (await this.#collect(selection, { signal })).found;
   }
 
   /** What there is already, then what comes, in parcels. Ends when `signal` aborts. */
-  async *follow(
-    selection: EventSelection,
-    { signal }: { readonly signal: AbortSignal },
-  ): AsyncIterable<EventsFound> {
+  async *follow(selection: EventSelection, { signal }: Abortable): AsyncIterable<EventsFound> {
     const { journal, observations, clock } = this.#options;
     const wakeup = new Wakeup();
     const wake = () => wakeup.wake();
@@ -128,7 +122,7 @@ export class ClusterEvents {
 
   async #collect(
     selection: EventSelection,
-    { signal }: { readonly signal: AbortSignal },
+    { signal }: Abortable,
   ): Promise<{ readonly found: EventsFound; readonly cursors: Map<NodeId, Cursor> }> {
     const { journal, clock } = this.#options;
     const { sinceMs } = selection;
@@ -161,10 +155,7 @@ export class ClusterEvents {
   }
 
   /** What this node added after a position; from its files where it is not at hand any more. */
-  async *#ownAfter(
-    position: number,
-    { signal }: { readonly signal: AbortSignal },
-  ): AsyncIterable<ClusterEvent> {
+  async *#ownAfter(position: number, { signal }: Abortable): AsyncIterable<ClusterEvent> {
     const { journal, clock } = this.#options;
     const added = journal.after(position);
     if (added !== undefined) yield* added;
@@ -224,7 +215,7 @@ export class ClusterEvents {
   /** A few at a time, and all in a limited time. Returns the names of those that did not answer. */
   async #askAll(
     nodes: readonly NodeId[],
-    ask: (node: NodeId, options: { readonly signal: AbortSignal }) => Promise<void>,
+    ask: (node: NodeId, options: Abortable) => Promise<void>,
     signal: AbortSignal,
   ): Promise<readonly string[]> {
     const { state, clock, logger } = this.#options;

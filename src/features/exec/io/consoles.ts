@@ -11,7 +11,7 @@ import {
 } from "../../../api/contract/console/index.ts";
 import { ApiError } from "../../../api/contract/index.ts";
 import { deadline, onAbort, withTimeout } from "../../../lib/async.ts";
-import { codeOf, messageOf } from "../../../lib/index.ts";
+import { type Abortable, codeOf, messageOf } from "../../../lib/index.ts";
 import { timeoutSignal } from "../../../lib/io/system.ts";
 import { nodeName, type Task, taskName } from "../../../model/state/index.ts";
 import type { NodeContext } from "../../../node/context.ts";
@@ -72,7 +72,7 @@ export class Consoles {
   readonly open = async (
     request: ConsoleRequest,
     client: ConsolePort,
-    { signal }: { readonly signal: AbortSignal },
+    { signal }: Abortable,
   ): Promise<void> => {
     try {
       const task = this.#findTask(request);

@@ -6,8 +6,9 @@ import { holderOf, ownerOf } from "../../../agent/index.ts";
 import { ProcSocketLook } from "../../../agent/io/socket-look.ts";
 import type { Container, ContainerConsole } from "../../../agent/runtime/index.ts";
 import { ApiError } from "../../../api/contract/index.ts";
-import { codeOf, messageOf } from "../../../lib/index.ts";
+import { type Abortable, codeOf, messageOf } from "../../../lib/index.ts";
 import { timeoutSignal } from "../../../lib/io/system.ts";
+import { formatSeconds } from "../../../lib/units.ts";
 import { byteConsole } from "./byte-console.ts";
 import { connectWithin } from "./inner-loopback.ts";
 import { listensOnLoopback } from "./loopback-listener.ts";
@@ -26,12 +27,12 @@ type Place = {
 export async function openPortConsole(
   place: Place,
   port: number,
-  { signal }: { readonly signal: AbortSignal },
+  { signal }: Abortable,
 ): Promise<ContainerConsole> {
-  const inTime = AbortSignal.any([signal, timeoutSignal(connectMs)]);
+  const inTime = timeoutSignal(connectMs, signal);
   const socket = await socketTo(place, port, inTime).catch((cause: unknown) => {
     signal.throwIfAborted();
-    const why = inTime.aborted ? `no answer within ${connectMs / 1_000} s` : messageOf(cause);
+    const why = inTime.aborted ? `no answer within ${formatSeconds(connectMs)}` : messageOf(cause);
     const message =
       codeOf(cause) === "ECONNREFUSED"
         ? `Nothing listens on port ${port} of ${place.name}.`

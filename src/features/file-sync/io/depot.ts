@@ -1,5 +1,6 @@
 import { containerLabels, type Volume, type VolumeStore } from "../../../agent/runtime/index.ts";
 import type { DeliveryCheck } from "../../../api/contract/storage/file-sync.ts";
+import type { Abortable } from "../../../lib/index.ts";
 import type { Piece } from "../../../lib/piece.ts";
 import { Slots } from "../../../lib/slots.ts";
 import type { Content } from "../../../transport/blobs/index.ts";
@@ -22,7 +23,6 @@ import type { Inherit } from "./inheritance.ts";
 import { missingPacks, packReader, readListing } from "./pieces.ts";
 import type { Receipt, Receipts } from "./receipts.ts";
 
-type Wanted = { readonly signal: AbortSignal };
 type Opened = { readonly folder: Folder; readonly receipt: Receipt };
 type Part = Pick<Destination, "volume" | "within">;
 
@@ -58,7 +58,7 @@ export class Depot {
   }
 
   /** Makes the volume where it is missing, and merges the files into it. */
-  async deliver(to: Destination, { signal }: Wanted): Promise<Undelivered> {
+  async deliver(to: Destination, { signal }: Abortable): Promise<Undelivered> {
     const { content, receipts, index } = this.#options;
     const { volume, within, isFile } = to;
     const [listing, ...packs] = to.pieces;
@@ -92,7 +92,7 @@ export class Depot {
   }
 
   /** What {@link deliver} would leave as it is. */
-  async check(check: DeliveryCheck, { signal }: Wanted): Promise<Undelivered> {
+  async check(check: DeliveryCheck, { signal }: Abortable): Promise<Undelivered> {
     const { volume, listing, overwrite } = check;
     using _turn = await this.#turn(check, signal);
     const opened = await this.#open(volume, signal);
@@ -110,7 +110,7 @@ export class Depot {
   }
 
   /** Where the engine finds a part of a volume. It would follow a link, so there must be none. */
-  async locate(part: Part, { signal }: Wanted): Promise<string> {
+  async locate(part: Part, { signal }: Abortable): Promise<string> {
     const { volume, within } = part;
     using _turn = await this.#turn(part, signal);
     const { folder } = (await this.#open(volume, signal)) ?? (await this.#create(volume, signal));
@@ -137,7 +137,7 @@ export class Depot {
   async watch(
     part: Part,
     listener: () => void,
-    { signal }: Wanted,
+    { signal }: Abortable,
   ): Promise<Disposable | undefined> {
     using _turn = await this.#turn(part, signal);
     using watching = new DisposableStack();
@@ -156,7 +156,7 @@ export class Depot {
   }
 
   /** A volume is about to get other files, by a copy or an import: its receipt is not of those. */
-  async beforeFilling(volume: string, { signal }: Wanted): Promise<void> {
+  async beforeFilling(volume: string, { signal }: Abortable): Promise<void> {
     const { receipts } = this.#options;
     using _turn = await this.#turn({ volume, within: "" }, signal);
     const receipt = await receipts.read(volume);
@@ -167,7 +167,7 @@ export class Depot {
    * Removes read-only copies, which a rollback makes again of pieces that the cluster keeps; and the
    * receipts of other volumes, once somebody has removed these.
    */
-  async sweep(isNeeded: (volume: string) => boolean, { signal }: Wanted): Promise<void> {
+  async sweep(isNeeded: (volume: string) => boolean, { signal }: Abortable): Promise<void> {
     const { receipts, volumes } = this.#options;
     const unneeded = (await receipts.volumes()).filter((each) => !isNeeded(each));
     const users = unneeded.some(isReadOnlyCopy) ? await volumes.users({ signal }) : [];

@@ -1,13 +1,11 @@
 import { Readable } from "node:stream";
 import { extract, type Header, pack } from "tar-stream";
 import type { VolumeStore } from "../../../agent/runtime/index.ts";
-import { codeOf } from "../../../lib/index.ts";
+import { type Abortable, codeOf } from "../../../lib/index.ts";
 import type { ChangeOptions, Folder } from "../folder.ts";
 import type { Found, Step } from "../merge.ts";
 import { parentOf } from "../paths.ts";
 import { digestOf, digestOfStream } from "./digest.ts";
-
-type Wanted = { readonly signal: AbortSignal };
 
 /** Up to so many paths are asked for one by one; for more the whole volume is read. */
 const fewPaths = 16;
@@ -28,7 +26,7 @@ export class EngineFolder implements Folder {
     this.mountpoint = of.mountpoint;
   }
 
-  async look(paths: readonly string[], { signal }: Wanted): Promise<ReadonlyMap<string, Found>> {
+  async look(paths: readonly string[], { signal }: Abortable): Promise<ReadonlyMap<string, Found>> {
     const found = new Map<string, Found>();
     if (paths.length > fewPaths) {
       const asked = new Set(paths);

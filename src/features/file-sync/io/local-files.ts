@@ -1,6 +1,7 @@
 import { existsSync, lstatSync, readdirSync, readlinkSync, realpathSync, statSync } from "node:fs";
 import { basename, dirname, join, resolve } from "node:path";
 import { codeOf } from "../../../lib/index.ts";
+import { formatBytes } from "../../../lib/units.ts";
 import { DeliveryError } from "../errors.ts";
 import type { MountPoint, Place } from "../layout.ts";
 import { type Entry, maxDeliveryBytes, maxDeliveryEntries, plainDirectory } from "../listing.ts";
@@ -60,7 +61,7 @@ export function listLocalFiles(
     if (hidden.has(path) && entry.kind === "directory") return;
     entries.set(path, hidden.has(path) && entry.kind === "file" ? emptyFile(path) : entry);
     bytes += hidden.has(path) ? 0 : entry.size;
-    if (bytes > maxDeliveryBytes) throw tooMuch(`${maxDeliveryBytes / 2 ** 20} MiB`, real);
+    if (bytes > maxDeliveryBytes) throw tooMuch(`${formatBytes(maxDeliveryBytes)}`, real);
     if (entries.size > maxDeliveryEntries) throw tooMuch(`${maxDeliveryEntries} files`, real);
     if (entry.kind === "directory") for (const name of namesIn(real)) visit(below(path, name));
   };

@@ -1,11 +1,10 @@
 import { buffer } from "node:stream/consumers";
+import type { Abortable } from "../../../lib/index.ts";
 import type { Piece } from "../../../lib/piece.ts";
 import type { Content } from "../../../transport/blobs/index.ts";
 import { DeliveryError, decodeListing, type Entry } from "../index.ts";
 
-type Wanted = { readonly signal: AbortSignal };
-
-export async function readListing(content: Content, piece: Piece, wanted: Wanted) {
+export async function readListing(content: Content, piece: Piece, wanted: Abortable) {
   return decodeListing(await readPiece(content, piece, wanted));
 }
 
@@ -16,7 +15,7 @@ export function missingPacks(content: Content, packs: readonly Piece[], files: r
 }
 
 /** Gives the bytes of files. Only the packs that are asked for come to this node. */
-export function packReader(content: Content, packs: readonly Piece[], wanted: Wanted) {
+export function packReader(content: Content, packs: readonly Piece[], wanted: Abortable) {
   const read = new Map<Piece, Promise<Uint8Array>>();
   return async ({ path, bytes }: Entry): Promise<Uint8Array> => {
     if (bytes === undefined) return new Uint8Array();
@@ -30,7 +29,7 @@ export function packReader(content: Content, packs: readonly Piece[], wanted: Wa
   };
 }
 
-async function readPiece(content: Content, piece: Piece, wanted: Wanted): Promise<Uint8Array> {
+async function readPiece(content: Content, piece: Piece, wanted: Abortable): Promise<Uint8Array> {
   await content.fetch(piece, wanted);
   return await buffer(content.read(piece.digest));
 }

@@ -1,4 +1,4 @@
-import { codeOf, messageOf, type NodeId, type TaskId } from "../../../lib/index.ts";
+import { type Abortable, codeOf, messageOf, type NodeId, type TaskId } from "../../../lib/index.ts";
 import type { MountSpec } from "../../../model/spec/index.ts";
 import type { PrestartHook } from "../../../node/feature.ts";
 import { DeliveryError } from "../index.ts";
@@ -6,11 +6,7 @@ import type { Depot } from "./depot.ts";
 import { type Destination, destinationOf } from "./destination.ts";
 
 /** {@link Depot.deliver} on behalf of a task, whose events tell what was left undone. */
-export type Deliver = (
-  taskId: TaskId,
-  to: Destination,
-  wanted: { readonly signal: AbortSignal },
-) => Promise<void>;
+export type Deliver = (taskId: TaskId, to: Destination, wanted: Abortable) => Promise<void>;
 
 /** Puts the delivered files of a container in place, and gives it mounts that an engine knows. */
 export function prepareDeliveries(self: NodeId, depot: Depot, deliver: Deliver): PrestartHook {

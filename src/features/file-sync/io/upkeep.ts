@@ -1,4 +1,5 @@
 import type { ContainerRuntime } from "../../../agent/runtime/index.ts";
+import type { Abortable } from "../../../lib/index.ts";
 import { mountsOf } from "../../../model/spec/index.ts";
 import {
   homesOfVolume,
@@ -12,7 +13,6 @@ import type { Depot } from "./depot.ts";
 import { type Destination, destinationOf, isReadOnlyCopy } from "./destination.ts";
 import type { Deliver } from "./prepare.ts";
 
-type Wanted = { readonly signal: AbortSignal };
 type Use = Destination & { readonly task: Task; readonly readOnly: boolean };
 
 type UpkeepOptions = Pick<NodeContext, "self" | "state" | "submit"> & {
@@ -33,7 +33,7 @@ export class Upkeep implements Disposable {
     this.#options = options;
   }
 
-  async pass(wanted: Wanted): Promise<void> {
+  async pass(wanted: Abortable): Promise<void> {
     const { state, depot } = this.#options;
     const places = Map.groupBy(this.#uses(), placeOf);
     const failures: unknown[] = [];
@@ -83,7 +83,7 @@ export class Upkeep implements Disposable {
   }
 
   /** Containers that outlive a failed update get their files back, though none of them starts. */
-  async #catchUp(uses: readonly Use[], wanted: Wanted): Promise<void> {
+  async #catchUp(uses: readonly Use[], wanted: Abortable): Promise<void> {
     const { depot, runtime, deliver } = this.#options;
     const live = uses.filter(({ task }) => task.desired === "running" && task.result === undefined);
     const listings = new Set(live.map(({ pieces }) => pieces[0]?.digest));
@@ -94,7 +94,7 @@ export class Upkeep implements Disposable {
   }
 
   /** Ties the replicas that use a place to this node as soon as it holds something of theirs. */
-  async #watch(place: string, roaming: readonly Use[], wanted: Wanted): Promise<void> {
+  async #watch(place: string, roaming: readonly Use[], wanted: Abortable): Promise<void> {
     const { depot, submit } = this.#options;
     const [first] = roaming;
     if (first === undefined) return this.#endWatch(place);

@@ -4,13 +4,12 @@ import { pipeline } from "node:stream/promises";
 import { extract, pack } from "tar-stream";
 import { z } from "zod";
 import { identityIn } from "../../../agent/runtime/io/inspection.ts";
-import { CodedError } from "../../../lib/index.ts";
+import { type Abortable, CodedError } from "../../../lib/index.ts";
 import type { Bytes, Piece } from "../../../lib/piece.ts";
 import { maxDescriptionBytes, type Parcel, piecesOf } from "../../../model/spec/parcel.ts";
 
-type Wanted = { readonly signal: AbortSignal };
 type Pieces = {
-  put(bytes: Bytes, options: Wanted): Promise<Piece>;
+  put(bytes: Bytes, options: Abortable): Promise<Piece>;
   read(digest: string): AsyncIterable<Uint8Array>;
 };
 
@@ -27,7 +26,7 @@ const unneeded = /(?:^|\/)(?:VERSION|json|repositories|index\.json|oci-layout)$/
 export async function readArchive(
   archive: AsyncIterable<Uint8Array>,
   pieces: Pieces,
-  wanted: Wanted,
+  wanted: Abortable,
 ): Promise<Parcel> {
   const files = new Map<string, Piece>();
   const links = new Map<string, string>();

@@ -1,13 +1,13 @@
 import { RuntimeError } from "../../../agent/runtime/errors.ts";
 import type { ImageTransfer } from "../../../api/contract/index.ts";
-import { codeOf, messageOf } from "../../../lib/index.ts";
+import { type Abortable, codeOf, messageOf } from "../../../lib/index.ts";
 import { timeoutSignal } from "../../../lib/io/system.ts";
 import type { FailureDetails } from "../../../model/reasons/schemas.ts";
 import { runsOn } from "../../../model/spec/images/platform.ts";
 import { fingerprintIn, withoutPin } from "../../../model/spec/index.ts";
 import { piecesOf } from "../../../model/spec/parcel.ts";
 import { isNeverPulled } from "../image-uses.ts";
-import { type ImageParts, ownName, type Wanted } from "./image-parts.ts";
+import { type ImageParts, ownName } from "./image-parts.ts";
 import type { Holder, Machine } from "./image-peers.ts";
 import { SharedWork } from "./shared-work.ts";
 
@@ -34,13 +34,13 @@ export class Bringer {
   }
 
   /** @throws CodedError `image_not_found`, or what the engine fails with. */
-  async bring(image: string, wanted: Wanted): Promise<Brought> {
-    const work = (shared: Wanted) =>
+  async bring(image: string, wanted: Abortable): Promise<Brought> {
+    const work = (shared: Abortable) =>
       this.#bring(image, shared).finally(() => this.#transfers.delete(image));
     return await this.#work.join(image, work, wanted);
   }
 
-  async #bring(image: string, wanted: Wanted): Promise<Brought> {
+  async #bring(image: string, wanted: Abortable): Promise<Brought> {
     const { own, peers, state } = this.#parts;
     const isByContent = fingerprintIn(image) !== undefined;
     const present = await own.keep(image, wanted);
@@ -70,14 +70,14 @@ export class Bringer {
     );
   }
 
-  async #isServed(image: string, wanted: Wanted): Promise<boolean> {
-    const signal = AbortSignal.any([wanted.signal, timeoutSignal(registryMs)]);
+  async #isServed(image: string, wanted: Abortable): Promise<boolean> {
+    const signal = timeoutSignal(registryMs, wanted.signal);
     return await this.#parts.registries
       .pin(image, { isFresh: true, signal })
       .then(Boolean, () => false);
   }
 
-  async #pull(image: string, wanted: Wanted): Promise<Brought> {
+  async #pull(image: string, wanted: Abortable): Promise<Brought> {
     const { own, registries } = this.#parts;
     const transfer = this.#begin(image, null, "pulling");
     await registries.pull(image, {
@@ -89,7 +89,11 @@ export class Bringer {
     return { name: image, bytes: 0 };
   }
 
-  async #fetchFromAny(image: string, sources: readonly Holder[], wanted: Wanted): Promise<Brought> {
+  async #fetchFromAny(
+    image: string,
+    sources: readonly Holder[],
+    wanted: Abortable,
+  ): Promise<Brought> {
     const failures: string[] = [];
     for (const { machine } of sources.slice(0, maxSources)) {
       try {
@@ -106,7 +110,7 @@ export class Bringer {
     );
   }
 
-  async #fetch(image: string, source: Machine, { signal }: Wanted): Promise<Brought> {
+  async #fetch(image: string, source: Machine, { signal }: Abortable): Promise<Brought> {
     const { own, peers, content, logger } = this.#parts;
     const transfer = this.#begin(image, source.name, "packing");
     const parcel = await peers.ask(source, { kind: "pack", image }, { signal });

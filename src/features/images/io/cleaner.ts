@@ -1,12 +1,13 @@
 import type { ImageFacts } from "../../../agent/runtime/image-store.ts";
 import type { ImageCopy } from "../../../api/contract/index.ts";
+import type { Abortable } from "../../../lib/index.ts";
 import { isPinned, isPinTag } from "../../../model/spec/index.ts";
 import { imageUses } from "../image-uses.ts";
 import { type ImageRecord, overdue } from "../index.ts";
-import { type ImageParts, ownName, type Wanted } from "./image-parts.ts";
+import { type ImageParts, ownName } from "./image-parts.ts";
 
 /** What this machine has of the images that services use or Skein has brought. */
-export async function listCopies(parts: ImageParts, wanted: Wanted): Promise<ImageCopy[]> {
+export async function listCopies(parts: ImageParts, wanted: Abortable): Promise<ImageCopy[]> {
   const { state, ledger, own } = parts;
   const copies: ImageCopy[] = [];
   for (const image of new Set([
@@ -25,7 +26,7 @@ export async function listCopies(parts: ImageParts, wanted: Wanted): Promise<Ima
 /** Takes away what Skein brought and no revision needs; gives the images that go with that. */
 export async function cleanImages(
   parts: ImageParts,
-  options: Wanted & { readonly which: "overdue" | "unused"; readonly isDryRun?: boolean },
+  options: Abortable & { readonly which: "overdue" | "unused"; readonly isDryRun?: boolean },
 ): Promise<ImageCopy[]> {
   const { ledger, clock, logger } = parts;
   if (ledger.all().length === 0) return [];
@@ -46,7 +47,7 @@ export async function cleanImages(
 
 async function markUnused(
   { state, ledger, own, clock }: ImageParts,
-  wanted: Wanted,
+  wanted: Abortable,
 ): Promise<void> {
   // By id: services may call one image by several names.
   const needed = new Set<string | undefined>();
@@ -62,7 +63,7 @@ async function markUnused(
 async function removeNames(
   { state, ledger, own }: ImageParts,
   records: readonly ImageRecord[],
-  { isDryRun, signal }: Wanted & { readonly isDryRun?: boolean },
+  { isDryRun, signal }: Abortable & { readonly isDryRun?: boolean },
 ): Promise<ImageRecord | undefined> {
   const taken: string[] = [];
   for (const record of records) {

@@ -10,12 +10,12 @@ import {
 } from "../../../api/server/rbac/checks.ts";
 import { ownKeys } from "../../../api/server/rbac/filters.ts";
 import type { Scope } from "../../../api/server/rbac/scope.ts";
-import { codeOf } from "../../../lib/index.ts";
+import { type Abortable, codeOf } from "../../../lib/index.ts";
 import { runsOn } from "../../../model/spec/images/platform.ts";
 import { isPinned, pinnedByContent, withoutPin } from "../../../model/spec/index.ts";
 import { imagesOf } from "../../../model/state/index.ts";
 import { imageUses } from "../image-uses.ts";
-import type { ImageParts, Wanted } from "./image-parts.ts";
+import type { ImageParts } from "./image-parts.ts";
 import type { Machine } from "./image-peers.ts";
 
 const listMs = 15_000;
@@ -118,7 +118,7 @@ export const imageHandlers: Handlers<"images", ImageParts> = {
 async function copiesOf(
   peers: ImageParts["peers"],
   kind: "list" | "unused" | "prune",
-  options: Wanted & { readonly withinMs: number },
+  options: Abortable & { readonly withinMs: number },
 ) {
   const { results, failures } = await peers.each(
     peers.machines(),
@@ -167,7 +167,7 @@ const transfersMs = 1_500;
 async function transfersOf(
   { state, peers }: ImageParts,
   namespace: string | undefined,
-  { signal }: Wanted,
+  { signal }: Abortable,
 ) {
   const isMeant = (service: string) => service.startsWith(`${namespace}/`);
   const nodes = new Set(
@@ -191,7 +191,7 @@ async function transfersOf(
 async function push(
   { own, peers, clock }: ImageParts,
   asked: { readonly image: string; readonly nodes: readonly string[] },
-  { signal }: Wanted,
+  { signal }: Abortable,
 ) {
   const machines = peers.machines();
   const named = [...new Set(asked.nodes)].map((node) => {
@@ -215,7 +215,7 @@ async function push(
     ? asked.image
     : pinnedByContent(asked.image, copy.fingerprint);
   checkPlatform(machines, { image, platform: copy.platform });
-  const handOver = async (machine: Machine, wanted: Wanted) => {
+  const handOver = async (machine: Machine, wanted: Abortable) => {
     for (let tries = 0; ; tries += 1) {
       try {
         return {

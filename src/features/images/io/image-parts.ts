@@ -1,10 +1,9 @@
 import type { PullOptions } from "../../../agent/runtime/index.ts";
+import type { Abortable } from "../../../lib/index.ts";
 import type { NodeContext } from "../../../node/context.ts";
 import type { ImagePeers } from "./image-peers.ts";
 import type { Ledger } from "./ledger.ts";
 import type { OwnImages } from "./own-images.ts";
-
-export type Wanted = { readonly signal: AbortSignal };
 
 /** All that is asked of registries. */
 export type Registries = {
@@ -12,7 +11,7 @@ export type Registries = {
   /** As `pinImage` of a runtime, for a service of that namespace. */
   pin(
     image: string,
-    options: Wanted & { readonly namespace?: string | undefined; readonly isFresh?: boolean },
+    options: Abortable & { readonly namespace?: string | undefined; readonly isFresh?: boolean },
   ): Promise<string | undefined>;
 };
 
@@ -23,9 +22,9 @@ export type ImageParts = Pick<NodeContext, "self" | "state" | "clock" | "logger"
   readonly registries: Registries;
   readonly ledger: Ledger;
   /** Of this machine: `linux/amd64`. */
-  readonly platform: (options: Wanted) => Promise<string>;
+  readonly platform: (options: Abortable) => Promise<string>;
   /** Resolves once this node knows everything agreed so far. */
-  readonly catchUp: (options: Wanted) => Promise<unknown>;
+  readonly catchUp: (options: Abortable) => Promise<unknown>;
   /** The daemon's end. */
   readonly signal: AbortSignal;
 };

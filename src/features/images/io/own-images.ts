@@ -1,6 +1,6 @@
 import type { ImageFacts, ImageStore } from "../../../agent/runtime/image-store.ts";
 import { identityIn } from "../../../agent/runtime/io/inspection.ts";
-import { CodedError } from "../../../lib/index.ts";
+import { type Abortable, CodedError } from "../../../lib/index.ts";
 import type { Piece } from "../../../lib/piece.ts";
 import { engineTagOf, fingerprintIn, isPinned, withoutPin } from "../../../model/spec/index.ts";
 import { type Layer, type Parcel, piecesOf } from "../../../model/spec/parcel.ts";
@@ -12,8 +12,6 @@ import { SharedWork } from "./shared-work.ts";
 
 const maxParcels = 100;
 
-type Wanted = { readonly signal: AbortSignal };
-
 /** An image of this machine, and a name under which its engine has it. */
 export type OwnImage = ImageFacts & { readonly name: string };
 
@@ -24,7 +22,7 @@ type Fitted = {
   readonly missing: readonly Piece[];
 };
 
-type Options = Wanted & {
+type Options = Abortable & {
   /** Absent where the runtime has no images. */
   readonly store: ImageStore | undefined;
   readonly content: Content;
@@ -50,7 +48,7 @@ export class OwnImages {
     );
   }
 
-  async find(image: string, wanted: Wanted): Promise<OwnImage | undefined> {
+  async find(image: string, wanted: Abortable): Promise<OwnImage | undefined> {
     const fingerprint = fingerprintIn(image);
     const tag = isPinned(image) ? [engineTagOf(image)] : [];
     for (const name of fingerprint === undefined ? [image, ...tag] : [...tag, withoutPin(image)]) {
@@ -64,7 +62,7 @@ export class OwnImages {
   /** The same under a name that the next build does not take away. */
   async keep(
     image: string,
-    options: Wanted & { readonly isBuilt?: boolean },
+    options: Abortable & { readonly isBuilt?: boolean },
   ): Promise<OwnImage | undefined> {
     const { ledger } = this.#options;
     const found = await this.find(image, options);
@@ -81,7 +79,7 @@ export class OwnImages {
   }
 
   /** Gives an image that is here the name before its pin, as `docker load` would. */
-  async name(image: string, wanted: Wanted): Promise<void> {
+  async name(image: string, wanted: Abortable): Promise<void> {
     const found = await this.#require(image, wanted);
     const name = engineTagOf(withoutPin(image));
     if ((await this.store.find(name, wanted))?.fingerprint === found.fingerprint) return;
@@ -94,12 +92,12 @@ export class OwnImages {
   }
 
   /** Resolves when others can fetch its pieces from this machine. */
-  async pack(image: string, wanted: Wanted): Promise<Parcel> {
+  async pack(image: string, wanted: Abortable): Promise<Parcel> {
     const { content } = this.#options;
     const { id } = await this.#require(image, wanted);
     const known = this.#parcels.get(id);
     if (known && piecesOf(known).every(({ digest }) => content.has(digest))) return known;
-    const save = async (shared: Wanted) => {
+    const save = async (shared: Abortable) => {
       const parcel = await readArchive(await this.store.save(id, shared), content, shared);
       if (this.#parcels.size >= maxParcels) this.#parcels.clear();
       this.#parcels.set(id, parcel);
@@ -109,7 +107,7 @@ export class OwnImages {
   }
 
   /** Puts the layers that this machine has in the place of those of another one's parcel. */
-  async fit({ config, layers: offered }: Parcel, wanted: Wanted): Promise<Fitted> {
+  async fit({ config, layers: offered }: Parcel, wanted: Abortable): Promise<Fitted> {
     const { content } = this.#options;
     const { reused, donors } = planLayers(offered, {
       images: await this.store.recent(wanted),
@@ -132,7 +130,7 @@ export class OwnImages {
   }
 
   /** Once nothing is missing. The engine checks the layers against the configuration. */
-  async load(image: string, { parcel, reused }: Fitted, wanted: Wanted): Promise<OwnImage> {
+  async load(image: string, { parcel, reused }: Fitted, wanted: Abortable): Promise<OwnImage> {
     const { content } = this.#options;
     const { fingerprint } = identityIn(await readJson(parcel.config, content));
     if ((fingerprintIn(image) ?? fingerprint) !== fingerprint) {
@@ -148,7 +146,7 @@ export class OwnImages {
     return loaded;
   }
 
-  async #require(image: string, wanted: Wanted): Promise<OwnImage> {
+  async #require(image: string, wanted: Abortable): Promise<OwnImage> {
     const found = await this.find(image, wanted);
     if (found !== undefined) return found;
     throw new CodedError("not_found", `The engine does not have the image ${image}.`);

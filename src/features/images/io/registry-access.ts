@@ -1,6 +1,7 @@
 import { RuntimeError } from "../../../agent/runtime/errors.ts";
 import type { ContainerRuntime } from "../../../agent/runtime/index.ts";
 import {
+  type Abortable,
   CodedError,
   codeOf,
   messageOf,
@@ -17,13 +18,13 @@ import {
   templateOf,
   type ValueName,
 } from "../../../model/state/index.ts";
-import type { Registries, Wanted } from "./image-parts.ts";
+import type { Registries } from "./image-parts.ts";
 
 export type RegistryAccessOptions = {
   readonly self: NodeId;
   readonly state: ReadableCell<ClusterState>;
   readonly runtime: Pick<ContainerRuntime, "ensureImage" | "pinImage">;
-  readonly open: (value: ValueName, options: Wanted) => Promise<Uint8Array>;
+  readonly open: (value: ValueName, options: Abortable) => Promise<Uint8Array>;
 };
 
 /**
@@ -92,7 +93,7 @@ export class RegistryAccess implements Registries {
     return [...namespaces];
   }
 
-  async #open(name: string | undefined, wanted: Wanted): Promise<RegistryLogin | undefined> {
+  async #open(name: string | undefined, wanted: Abortable): Promise<RegistryLogin | undefined> {
     if (name === undefined) return undefined;
     const bytes = await this.#options.open({ kind: "login", name }, wanted);
     try {

@@ -1,8 +1,9 @@
+import type { Abortable } from "../../../lib/index.ts";
 import { runsOn } from "../../../model/spec/images/platform.ts";
 import { fingerprintIn } from "../../../model/spec/index.ts";
 import { imageUses } from "../image-uses.ts";
 import type { Bringer } from "./bringer.ts";
-import type { ImageParts, Wanted } from "./image-parts.ts";
+import type { ImageParts } from "./image-parts.ts";
 
 /** The images that services run and no registry has. */
 export function unservedImages({ state }: ImageParts): readonly string[] {
@@ -18,7 +19,7 @@ export function unservedImages({ state }: ImageParts): readonly string[] {
 export async function takeSecondCopies(
   parts: ImageParts,
   bringer: Bringer,
-  wanted: Wanted,
+  wanted: Abortable,
 ): Promise<void> {
   const { self, peers, own } = parts;
   const platform = await parts.platform(wanted);

@@ -1,6 +1,5 @@
-import { raceAbort } from "../../../lib/index.ts";
+import { type Abortable, raceAbort } from "../../../lib/index.ts";
 
-type Wanted = { readonly signal: AbortSignal };
 type Running<Result> = {
   readonly result: Promise<Result>;
   readonly unwanted: AbortController;
@@ -22,8 +21,8 @@ export class SharedWork<Result> {
 
   async join(
     key: string,
-    work: (wanted: Wanted) => Promise<Result>,
-    { signal }: Wanted,
+    work: (wanted: Abortable) => Promise<Result>,
+    { signal }: Abortable,
   ): Promise<Result> {
     signal.throwIfAborted();
     const running = this.#running.getOrInsertComputed(key, () => {

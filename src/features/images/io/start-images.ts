@@ -1,5 +1,10 @@
 import { bindHandlers } from "../../../api/server/handler.ts";
-import { abortOnDispose, selectChanges, startController } from "../../../lib/index.ts";
+import {
+  type Abortable,
+  abortOnDispose,
+  selectChanges,
+  startController,
+} from "../../../lib/index.ts";
 import { isPinned } from "../../../model/spec/index.ts";
 import type { NodeContext } from "../../../node/context.ts";
 import type { PrestartHook } from "../../../node/feature.ts";
@@ -7,7 +12,7 @@ import type { PinImage } from "../pin-images.ts";
 import { Bringer } from "./bringer.ts";
 import { cleanImages } from "./cleaner.ts";
 import { imageHandlers } from "./image-handlers.ts";
-import type { ImageParts, Registries, Wanted } from "./image-parts.ts";
+import type { ImageParts, Registries } from "./image-parts.ts";
 import { ImagePeers } from "./image-peers.ts";
 import { Ledger } from "./ledger.ts";
 import { OwnImages } from "./own-images.ts";
@@ -39,7 +44,7 @@ export function startImages(context: NodeContext, registries: Registries) {
     );
     return { ...request, template: { ...template, image: await nameOf(template.image), mounts } };
   };
-  const ensure = async (image: string, wanted: Wanted) => {
+  const ensure = async (image: string, wanted: Abortable) => {
     await (hasImages ? bringer.bring(image, wanted) : registries.pull(image, wanted));
   };
   return { pin, prestart, ensure, handlers: bindHandlers(imageHandlers, parts) };

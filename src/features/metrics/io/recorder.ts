@@ -1,4 +1,5 @@
 import {
+  type Abortable,
   type Clock,
   type Logger,
   messageOf,
@@ -39,8 +40,6 @@ const nothingYet: Totals = {
   sentBytes: 0,
   memoryBytes: 0,
 };
-
-type Cancellable = { readonly signal: AbortSignal };
 
 type RecorderOptions = {
   readonly state: Pick<ReadableCell<ClusterState>, "get">;
@@ -85,7 +84,7 @@ export class Recorder {
   }
 
   /** Until the signal aborts. All machines sample when their clocks show a full ten seconds. */
-  async run({ signal }: Cancellable): Promise<void> {
+  async run({ signal }: Abortable): Promise<void> {
     const { clock, logger } = this.#options;
     for (let waitMs = firstMs; ; waitMs = stepMs + firstMs - ((clock.now() + firstMs) % stepMs)) {
       await clock.sleep(waitMs, { slackMs, signal });
@@ -108,7 +107,7 @@ export class Recorder {
     return { ...last, machine, tasks };
   }
 
-  async #sample(options: Cancellable): Promise<void> {
+  async #sample(options: Abortable): Promise<void> {
     const { clock, traffic } = this.#options;
     const before = this.#reading;
     const now = {

@@ -1,6 +1,6 @@
 import type { Agent } from "../../../agent/index.ts";
 import { bindHandlers, type Handlers } from "../../../api/server/handler.ts";
-import { abortOnDispose, type TaskId } from "../../../lib/index.ts";
+import { type Abortable, abortOnDispose, type TaskId } from "../../../lib/index.ts";
 import { lazy } from "../../../lib/lazy.ts";
 import {
   type Entry,
@@ -30,7 +30,7 @@ export type Readings = {
 };
 
 export type Measuring = {
-  read(options: { readonly signal: AbortSignal }): Promise<Readings>;
+  read(options: Abortable): Promise<Readings>;
   readonly taskMeter: TaskMeter;
   /** Whoever reads it at its own pace feeds the history too. */
   readonly machineMeter: MachineMeter;

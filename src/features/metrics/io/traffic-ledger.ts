@@ -1,11 +1,10 @@
-import type { Clock } from "../../../lib/index.ts";
+import type { Abortable, Clock } from "../../../lib/index.ts";
 import { type Entry, type Subject, sumOfTraffic, type Traffic } from "../../../lib/stats/index.ts";
 import type { ProxyClient } from "../../../proxy/io/control/proxy-client.ts";
 
 /** A proxy that is silent for longer holds up no sample. What it tells later goes into the next. */
 const patienceMs = 1_000;
 
-type Cancellable = { readonly signal: AbortSignal };
 type Rows = Map<string, Entry<Traffic>>;
 
 type LedgerOptions = {
@@ -29,13 +28,13 @@ export class TrafficLedger {
   }
 
   /** Up to this moment, since this daemon started; of the routes that have had requests. */
-  async totals(options: Cancellable): Promise<readonly Entry<Traffic>[]> {
+  async totals(options: Abortable): Promise<readonly Entry<Traffic>[]> {
     await this.#take(options);
     return [...this.#totals.values()];
   }
 
   /** The rates since the call before; undefined where the proxy has not told. */
-  async endStep(options: Cancellable): Promise<readonly Entry<Traffic>[] | undefined> {
+  async endStep(options: Abortable): Promise<readonly Entry<Traffic>[] | undefined> {
     await this.#take(options);
     const seconds = this.#spanMs / 1_000;
     const rates = [...this.#step.values()].map((entry) => ({
@@ -50,7 +49,7 @@ export class TrafficLedger {
     return seconds > 0 ? rates : undefined;
   }
 
-  async #take({ signal }: Cancellable): Promise<void> {
+  async #take({ signal }: Abortable): Promise<void> {
     // Never given up: the proxy forgets what it has told.
     this.#taking ??= this.#options.proxy
       .takeTraffic({ signal: new AbortController().signal })

@@ -4,7 +4,7 @@ import { peerIdFromString } from "@libp2p/peer-id";
 import { containerLabels } from "../../../agent/runtime/index.ts";
 import { bindHandlers } from "../../../api/server/handler.ts";
 import { onChange } from "../../../lib/coalesce.ts";
-import { assert, messageOf } from "../../../lib/index.ts";
+import { type Abortable, assert, messageOf } from "../../../lib/index.ts";
 import {
   factsOfTask,
   findVersion,
@@ -21,8 +21,6 @@ import { GrantedKeys } from "./granted-keys.ts";
 import { KeyDesk } from "./key-desk.ts";
 import { isInMemory, MemoryFiles } from "./memory-files.ts";
 import { valueHandlers } from "./value-handlers.ts";
-
-type Wanted = { readonly signal: AbortSignal };
 
 /** A burst of changes is cleared up after once. */
 const coalesceMs = 100;
@@ -41,7 +39,7 @@ export function startValues(context: NodeContext) {
   );
 
   /** The bytes of a value that a task of this machine needs. */
-  async function open(reference: ValueReference, wanted: Wanted): Promise<Uint8Array> {
+  async function open(reference: ValueReference, wanted: Abortable): Promise<Uint8Array> {
     const body = findVersion(state.get(), reference)?.body;
     if (body === undefined) throw new SecretsError("not_found", missingValueText(reference));
     if (body.kind === "sealed") return await desk.open(reference, body, wanted);

@@ -5,6 +5,7 @@ import type { RouteResponse } from "../../../api/contract/routes.ts";
 import type { RouteRequest } from "../../../api/server/handler.ts";
 import { changeOf, withRevision } from "../../../api/views/changes.ts";
 import type { ReadableCell } from "../../../lib/index.ts";
+import { formatBytes } from "../../../lib/units.ts";
 import {
   isValueName,
   maxValueBytes,
@@ -96,7 +97,7 @@ function checkedBytes({ params: { kind, name }, body }: Request): Uint8Array {
   }
   const bytes = Buffer.from(body.data, "base64");
   if (bytes.length <= maxValueBytes[kind]) return bytes;
-  const limit = `${maxValueBytes[kind] / 1024} KiB`;
+  const limit = `${formatBytes(maxValueBytes[kind])}`;
   throw new ApiError("too_large", `The ${kind} ${name} is larger than ${limit}. Split it.`);
 }
 

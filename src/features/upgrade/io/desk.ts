@@ -7,6 +7,7 @@ import {
   type Standing,
 } from "../../../api/contract/cluster/upgrade.ts";
 import { createDirectorySync, writeFileAtomicSync } from "../../../lib/io/atomic-file.ts";
+import { formatSeconds } from "../../../lib/units.ts";
 import { refuseOlderRules, UpgradeError } from "../index.ts";
 import { manifestIn, pinnedNode } from "./package.ts";
 import { type ReadPiece, stage } from "./stage.ts";
@@ -124,7 +125,7 @@ export class Desk {
     if (holder !== undefined && holder.run !== run) {
       throw new UpgradeError(
         "conflict",
-        `Another upgrade is under way, by ${holder.by}. Wait for its end; if it was killed, ${claimMs / 1_000} s.`,
+        `Another upgrade is under way, by ${holder.by}. Wait for its end; if it was killed, ${formatSeconds(claimMs)}.`,
       );
     }
     createDirectorySync(this.#versions.directory);

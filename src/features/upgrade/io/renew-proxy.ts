@@ -1,6 +1,7 @@
 import { once } from "node:events";
 import { whenCell } from "../../../lib/index.ts";
 import { listeningSockets } from "../../../lib/io/listening.ts";
+import { timeoutSignal } from "../../../lib/io/system.ts";
 import type { NodeContext } from "../../../node/context.ts";
 import { proxyCommand } from "../../../node/start-proxy.ts";
 import { proxyRevision } from "../../../proxy/index.ts";
@@ -41,7 +42,7 @@ export async function renewProxy(
 /** A proxy says a word when it has loaded, and then waits for its ports. */
 async function refuseBroken(command: readonly string[], { paths }: NodeContext): Promise<void> {
   const child = await spawnProxy(command, paths.proxyLog);
-  const signal = AbortSignal.timeout(loadTimeoutMs);
+  const signal = timeoutSignal(loadTimeoutMs);
   const hasLoaded = await Promise.race([
     once(child, "message", { signal }).then(() => true),
     once(child, "exit").then(() => false),

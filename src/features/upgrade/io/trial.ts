@@ -10,6 +10,7 @@ import {
   wordSchema,
 } from "../../../api/contract/cluster/upgrade.ts";
 import { type Clock, messageOf } from "../../../lib/index.ts";
+import { formatSeconds } from "../../../lib/units.ts";
 import { lastWords } from "./last-words.ts";
 
 /** Holds the terms. Any two versions speak this: a change that one could misread needs another name. */
@@ -73,7 +74,8 @@ export async function tryDaemon(options: {
   });
   void after(
     startWithinMs,
-    () => hasStarted || fail(`it was not back in the cluster after ${startWithinMs / 1_000} s`),
+    () =>
+      hasStarted || fail(`it was not back in the cluster after ${formatSeconds(startWithinMs)}`),
   );
   void after(trialMs(terms.watchMs), () => fail("it stopped answering"));
 

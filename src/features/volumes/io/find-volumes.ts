@@ -1,5 +1,6 @@
 import { ApiError, type VolumeList, type VolumeView } from "../../../api/contract/index.ts";
 import { messageOf } from "../../../lib/index.ts";
+import { timeoutSignal } from "../../../lib/io/system.ts";
 import {
   type ClusterNode,
   compareText,
@@ -24,7 +25,7 @@ export async function volumesOn(
   query: Query,
   wanted: Wanted,
 ): Promise<VolumeView[]> {
-  const late = AbortSignal.timeout(answerTimeoutMs);
+  const late = timeoutSignal(answerTimeoutMs);
   try {
     const signal = AbortSignal.any([wanted.signal, late]);
     return (await Array.fromAsync(peers.list(node.id, query, { signal }))).flat();

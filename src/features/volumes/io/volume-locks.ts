@@ -2,6 +2,7 @@ import { randomUUID } from "node:crypto";
 import { ApiError } from "../../../api/contract/index.ts";
 import { rejectionError } from "../../../api/contract/problem.ts";
 import { Cell, type NodeId, Wakeup, whenCell } from "../../../lib/index.ts";
+import { timeoutSignal } from "../../../lib/io/system.ts";
 import { isSharedVolume, stopTimeMs } from "../../../model/spec/index.ts";
 import {
   type Command,
@@ -62,7 +63,7 @@ export class VolumeLocks {
     const over = undo.adopt(new AbortController(), (controller) => controller.abort());
     this.#held.add(id);
     undo.defer(async () => {
-      const signal = AbortSignal.timeout(releaseTimeoutMs);
+      const signal = timeoutSignal(releaseTimeoutMs);
       // Where this fails, it is an abandoned one.
       if (isLocked())
         await this.#submit({ kind: "unlock_volumes", id }, { signal }).catch(() => undefined);

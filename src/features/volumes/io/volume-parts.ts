@@ -1,8 +1,9 @@
 import type { ContainerRuntime } from "../../../agent/runtime/index.ts";
+import type { Abortable } from "../../../lib/index.ts";
 import type { NodeContext } from "../../../node/context.ts";
 import type { EventDraft } from "../../events/index.ts";
 
-export type Wanted = { readonly signal: AbortSignal };
+export type Wanted = Abortable;
 
 /** What the care of volumes needs of the daemon. */
 export type VolumeParts = Pick<

@@ -8,6 +8,7 @@ import {
   whenCell,
 } from "../../../lib/index.ts";
 import { areSocketsOffered } from "../../../lib/io/listening.ts";
+import { timeoutSignal } from "../../../lib/io/system.ts";
 import { type PortProblem, reservedAddresses } from "../../../model/state/index.ts";
 import { Directory } from "../directory.ts";
 import type { NameTable } from "../name-table.ts";
@@ -145,7 +146,7 @@ export class Switchboard {
       if (isReplaced || table === undefined) return;
       await this.#plumbing?.dismantle(new Directory(withoutTasks(table, hasEnded)));
     });
-    const signal = patience ?? AbortSignal.timeout(lastCallsMs);
+    const signal = patience ?? timeoutSignal(lastCallsMs);
     const ended = whenCell(this.#reception.connections, (open) => open === 0, { signal });
     return { ended: ended.catch(() => undefined) };
   }

@@ -2,7 +2,7 @@ import type { ChildProcess } from "node:child_process";
 import { once } from "node:events";
 import { createServer, type Server, type Socket } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
-import { codeOf } from "../../../lib/index.ts";
+import { type Abortable, codeOf } from "../../../lib/index.ts";
 import { heldConnectionsMax } from "../limits.ts";
 import type { Asked, Binding } from "../listeners/bindings.ts";
 import { bind } from "../sockets/bind.ts";
@@ -31,7 +31,7 @@ export class HeldPorts implements Disposable {
   }
 
   /** Resolves when the new proxy has all of them; rejects when `signal` ends the wait. */
-  async handOver(proxy: ChildProcess, { signal }: { readonly signal: AbortSignal }): Promise<void> {
+  async handOver(proxy: ChildProcess, { signal }: Abortable): Promise<void> {
     // Each message that is sent would let this process end before the answer.
     proxy.channel?.ref();
     // It says so once it listens to messages.

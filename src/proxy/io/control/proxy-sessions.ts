@@ -1,4 +1,6 @@
 import { type Clock, type Logger, messageOf } from "../../../lib/index.ts";
+import { timeoutSignal } from "../../../lib/io/system.ts";
+import { formatSeconds } from "../../../lib/units.ts";
 import { controlProtocolVersion } from "../../control-protocol.ts";
 import { ProxyError } from "../../errors.ts";
 import type { PortProblem, ProxyConfiguration, RouteTable } from "../../index.ts";
@@ -77,7 +79,7 @@ export class ProxySessions {
       throw new ProxyError("proxy_unreachable", message, { cause });
     });
     this.#hasStarted = true;
-    const signal = AbortSignal.any([this.#holder.signal, AbortSignal.timeout(startTimeoutMs)]);
+    const signal = timeoutSignal(startTimeoutMs, this.#holder.signal);
     try {
       await held.handOver(child, { signal });
     } catch (error) {
@@ -98,7 +100,7 @@ export class ProxySessions {
       if (session !== undefined) return session;
       if (clock.monotonic() > giveUpAtMs) {
         const log = logPath ?? `${socketPath}.log`;
-        const message = `The proxy did not answer at ${socketPath} within ${startTimeoutMs} ms. Its log is ${log}.`;
+        const message = `The proxy did not answer at ${socketPath} within ${formatSeconds(startTimeoutMs)}. Its log is ${log}.`;
         throw new ProxyError("proxy_unreachable", message);
       }
       await clock.sleep(startPollMs, { signal: this.#holder.signal });
@@ -166,7 +168,7 @@ async function readTable(
 /** Asks a proxy to end and waits until it has let go of its ports and then of its connection. */
 export async function stopProxy(
   connection: ControlConnection,
-  signal = AbortSignal.timeout(stopTimeoutMs),
+  signal = timeoutSignal(stopTimeoutMs),
 ): Promise<void> {
   await connection.request({ kind: "stop" }, { signal });
   await connection.closed;

@@ -1,3 +1,4 @@
+import { formatSeconds } from "../../../lib/units.ts";
 import {
   bodyStallTimeoutMs,
   clientIdleTimeoutMs,
@@ -45,7 +46,7 @@ const byPhase: Readonly<Record<Phase, Patience>> = {
     ms: bodyStallTimeoutMs,
     refusal: {
       status: 408,
-      message: `Nothing of the request's body came for ${bodyStallTimeoutMs / 1_000} s.`,
+      message: `Nothing of the request's body came for ${formatSeconds(bodyStallTimeoutMs)}.`,
     },
   },
   answer: endless,
@@ -58,7 +59,7 @@ const withReplica: Patience = {
   ms: replicaStallTimeoutMs,
   refusal: {
     status: 504,
-    message: `The replica took nothing of the request's body for ${replicaStallTimeoutMs / 1_000} s.`,
+    message: `The replica took nothing of the request's body for ${formatSeconds(replicaStallTimeoutMs)}.`,
   },
 };
 

@@ -1,3 +1,4 @@
+import { formatSeconds } from "../../../lib/units.ts";
 import type { RouteOptions } from "../../../model/spec/network/ingress-spec.ts";
 import type { OwnAnswer } from "../http1/answers.ts";
 
@@ -20,7 +21,7 @@ export function tooLarge(maxBytes: number): OwnAnswer {
 }
 
 export function tooLate(key: string, ms: number): OwnAnswer {
-  return { status: 504, message: `The route's ${key} of ${ms / 1_000} s has passed.` };
+  return { status: 504, message: `The route's ${key} of ${formatSeconds(ms)} has passed.` };
 }
 
 export function maintenance({ maintenancePage: text }: RouteOptions): OwnAnswer {

@@ -1,5 +1,6 @@
 import { connect, type Socket } from "node:net";
 import { longestTimerMs } from "../../../lib/io/system.ts";
+import { formatSeconds } from "../../../lib/units.ts";
 import { ReplicaSocket } from "./replica-socket.ts";
 
 /** After this much silence the kernel begins to ask whether the other side is still there. */
@@ -37,7 +38,9 @@ export function connectTcp({
   socket.connect({ host, port, ...source });
   const timer = setTimeout(
     () => {
-      socket.destroy(new Error(`No connection to ${host}:${port} within ${timeoutMs} ms.`));
+      socket.destroy(
+        new Error(`No connection to ${host}:${port} within ${formatSeconds(timeoutMs)}.`),
+      );
     },
     Math.min(timeoutMs, longestTimerMs),
   );

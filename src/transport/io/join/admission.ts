@@ -1,7 +1,15 @@
 import type { Connection, Stream } from "@libp2p/interface";
 import { peerIdFromString } from "@libp2p/peer-id";
 import { z } from "zod";
-import { CodedError, codeOf, messageOf, type NodeId, nodeId } from "../../../lib/index.ts";
+import {
+  type Abortable,
+  CodedError,
+  codeOf,
+  messageOf,
+  type NodeId,
+  nodeId,
+} from "../../../lib/index.ts";
+import { timeoutSignal } from "../../../lib/io/system.ts";
 import { NetworkError } from "../../errors.ts";
 import type { NodeSigner } from "../../node-signer.ts";
 import { PeerCodec } from "../../peer-codec.ts";
@@ -53,7 +61,6 @@ const keyAnswerSchema = z.object({
   sealed: z.instanceof(Uint8Array).optional(),
 });
 
-type Wanted = { readonly signal: AbortSignal };
 type Member = { readonly nodeId: NodeId; readonly address: string };
 
 export type AdmissionOptions = {
@@ -71,7 +78,7 @@ export type AdmissionOptions = {
    * Agrees on it with the cluster and gives the members; throws a CodedError `token_invalid`
    * (or another) to refuse.
    */
-  readonly admit: (admission: Admission, options: Wanted) => Promise<readonly Member[]>;
+  readonly admit: (admission: Admission, options: Abortable) => Promise<readonly Member[]>;
   /** Told of a daemon that holds a copy of this node's own key, and where it was started. */
   readonly onTwin?: (where: string) => void;
   readonly now: () => number;
@@ -107,7 +114,7 @@ export class AdmissionDesk {
   }
 
   /** New certificates for this node itself. @throws NetworkError, CodedError `no_quorum` */
-  async renew(publicKeyPem: string, { signal }: Wanted): Promise<Issued> {
+  async renew(publicKeyPem: string, { signal }: Abortable): Promise<Issued> {
     const { identity, clusterKey } = this.#options;
     if (clusterKey() !== undefined) return await this.#issue(identity.nodeId, publicKeyPem);
     const body = packr.pack({ publicKeyPem });
@@ -115,7 +122,7 @@ export class AdmissionDesk {
   }
 
   /** The cluster key, from another node that holds it. @throws CodedError `no_quorum` */
-  async fetchClusterKey({ signal }: Wanted): Promise<ClusterKey> {
+  async fetchClusterKey({ signal }: Abortable): Promise<ClusterKey> {
     const { identity, credentials } = this.#options;
     const schema = keyAnswerSchema.required({ sealed: true });
     const body = packr.pack({ kind: "get" });
@@ -126,8 +133,8 @@ export class AdmissionDesk {
   }
 
   /** Which of these nodes say that they hold the cluster key. */
-  async holdersAmong(nodes: readonly NodeId[], { signal }: Wanted): Promise<readonly NodeId[]> {
-    const bounded = AbortSignal.any([signal, AbortSignal.timeout(voterMs)]);
+  async holdersAmong(nodes: readonly NodeId[], { signal }: Abortable): Promise<readonly NodeId[]> {
+    const bounded = timeoutSignal(voterMs, signal);
     const asked = nodes.map(async (node): Promise<NodeId | undefined> => {
       const body = packr.pack({ kind: "has" });
       const reply = await this.#options.network.request(node, clusterKeyProtocol, body, {
@@ -242,13 +249,13 @@ export class AdmissionDesk {
   async #askVoters<T>(
     protocol: string,
     body: Uint8Array,
-    { signal, schema }: Wanted & { readonly schema: z.ZodType<T> },
+    { signal, schema }: Abortable & { readonly schema: z.ZodType<T> },
   ): Promise<T> {
     const { network, voters, identity } = this.#options;
     const problems: string[] = [];
     for (const voter of voters()) {
       if (voter === identity.nodeId) continue;
-      const bounded = AbortSignal.any([signal, AbortSignal.timeout(voterMs)]);
+      const bounded = timeoutSignal(voterMs, signal);
       try {
         const reply = await network.request(voter, protocol, body, { signal: bounded });
         return schema.parse(packr.unpack(reply));

@@ -2,6 +2,7 @@ import { connect } from "node:net";
 import type { Connection } from "@libp2p/interface";
 import { z } from "zod";
 import { messageOf } from "../../../lib/index.ts";
+import { timeoutSignal } from "../../../lib/io/system.ts";
 import { NetworkError, type NetworkErrorCode } from "../../errors.ts";
 import { PeerCodec } from "../../peer-codec.ts";
 import { type ClusterToken, decodeToken } from "../../token.ts";
@@ -70,7 +71,7 @@ export async function joinCluster(options: JoinOptions): Promise<Joined> {
   let isUndecided = false;
   try {
     for (const seed of options.seeds) {
-      const signal = AbortSignal.any([options.signal, AbortSignal.timeout(seedTimeoutMs)]);
+      const signal = timeoutSignal(seedTimeoutMs, options.signal);
       try {
         const connection = await host.dial(peerAddress(seed), { signal });
         return await joinThrough(connection, { ...options, signal, seed, token });

@@ -3,6 +3,7 @@ import { connect } from "node:net";
 import { generateKeyPair } from "@libp2p/crypto/keys";
 import { peerIdFromPrivateKey } from "@libp2p/peer-id";
 import { type NodeId, nodeId } from "../../../lib/index.ts";
+import { timeoutSignal } from "../../../lib/io/system.ts";
 import type { NodeSigner } from "../../node-signer.ts";
 import { PeerCodec } from "../../peer-codec.ts";
 import { ask } from "../exchange.ts";
@@ -62,7 +63,7 @@ export async function meetsTwin(
   if (!(await speaksLibp2p(address))) return false;
   const privateKey = await generateKeyPair("Ed25519");
   const speaker = nodeId(peerIdFromPrivateKey(privateKey).toString());
-  const bounded = AbortSignal.any([signal, AbortSignal.timeout(meetingMs)]);
+  const bounded = timeoutSignal(meetingMs, signal);
   const host = await createHost({
     identity: { nodeId: speaker, privateKey },
     listen: undefined,

@@ -5,6 +5,7 @@ import type Docker from "dockerode";
 import { codeOf, messageOf, raceAbort } from "../../../../lib/index.ts";
 import { http } from "../../../../lib/io/http.ts";
 import { longestTimerMs, timeoutSignal } from "../../../../lib/io/system.ts";
+import { formatSeconds } from "../../../../lib/units.ts";
 import { RuntimeError } from "../../errors.ts";
 
 /** An ordinary call to the engine may take this long; a busy disk makes removals slow. */
@@ -135,7 +136,7 @@ export class DockerEngine implements Disposable {
   #unanswered(what: string, timeoutMs: number, cause: unknown): RuntimeError {
     return new RuntimeError(
       "engine_unreachable",
-      `${what}: the container engine at ${this.socketPath} gave no answer within ${timeoutMs / 1000} s.`,
+      `${what}: the container engine at ${this.socketPath} gave no answer within ${formatSeconds(timeoutMs)}.`,
       { cause },
     );
   }

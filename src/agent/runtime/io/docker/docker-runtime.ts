@@ -1,5 +1,5 @@
 import { join } from "node:path";
-import type { Clock, Logger, NodeId, TaskId } from "../../../../lib/index.ts";
+import type { Abortable, Clock, Logger, NodeId, TaskId } from "../../../../lib/index.ts";
 import type { RegistryLogin } from "../../../../model/spec/images/registry-login.ts";
 import { AttachDesk } from "../../attach-desk.ts";
 import type { ContainerConsole, ExecRequest } from "../../container-console.ts";
@@ -158,7 +158,7 @@ class DockerRuntime implements ContainerRuntime {
     });
   }
 
-  async info({ signal }: { readonly signal: AbortSignal }): Promise<RuntimeInfo> {
+  async info({ signal }: Abortable): Promise<RuntimeInfo> {
     const info = await this.#engine.call(
       "The engine cannot be asked about itself",
       () => this.#engine.docker.info(),
@@ -176,7 +176,7 @@ class DockerRuntime implements ContainerRuntime {
     };
   }
 
-  async list(options: { readonly signal: AbortSignal }): Promise<readonly Container[]> {
+  async list(options: Abortable): Promise<readonly Container[]> {
     return await this.#listings.list(options);
   }
 
@@ -187,11 +187,7 @@ class DockerRuntime implements ContainerRuntime {
     return await pinDockerImage(this.#engine, image, options);
   }
 
-  async isMadeOf(
-    containerId: string,
-    image: string,
-    options: { readonly signal: AbortSignal },
-  ): Promise<boolean> {
+  async isMadeOf(containerId: string, image: string, options: Abortable): Promise<boolean> {
     return await isMadeOfImage(this.#engine, { containerId, image }, options);
   }
 
@@ -211,7 +207,7 @@ class DockerRuntime implements ContainerRuntime {
     return await this.#answered(this.#starts.run(request, options), options.signal);
   }
 
-  async leftovers(options: { readonly signal: AbortSignal }): Promise<readonly string[]> {
+  async leftovers(options: Abortable): Promise<readonly string[]> {
     return (await this.#leftovers.find(options)).map(nameOf);
   }
 
@@ -241,7 +237,7 @@ class DockerRuntime implements ContainerRuntime {
   async exec(
     containerId: string,
     argv: readonly string[],
-    { signal }: { readonly signal: AbortSignal },
+    { signal }: Abortable,
   ): Promise<{ readonly exitCode: number; readonly output: string }> {
     const where = { containers: this.#containers, containerId };
     return await execInDocker(this.#engine, where, argv, { signal });
@@ -250,16 +246,13 @@ class DockerRuntime implements ContainerRuntime {
   async openExec(
     containerId: string,
     request: ExecRequest,
-    { signal }: { readonly signal: AbortSignal },
+    { signal }: Abortable,
   ): Promise<ContainerConsole> {
     await this.#containers.requireOwn(containerId, { signal });
     return await openDockerExec(this.#engine, containerId, request, { signal });
   }
 
-  async attach(
-    taskId: TaskId,
-    { signal }: { readonly signal: AbortSignal },
-  ): Promise<ContainerConsole> {
+  async attach(taskId: TaskId, { signal }: Abortable): Promise<ContainerConsole> {
     // Looked at first: one that waits for its client cannot start in between.
     const known = (await this.list({ signal })).find((each) => each.taskId === taskId);
     if (known === undefined || known.state.kind === "created") {

@@ -2,10 +2,10 @@ import { readFile } from "node:fs/promises";
 import { dirname } from "node:path";
 import { json } from "node:stream/consumers";
 import { z } from "zod";
-import { type Logger, messageOf } from "../../../../lib/index.ts";
+import { type Abortable, type Logger, messageOf } from "../../../../lib/index.ts";
 import { createDirectorySync, writeFileAtomic } from "../../../../lib/io/atomic-file.ts";
 import { http } from "../../../../lib/io/http.ts";
-import { systemClock } from "../../../../lib/io/system.ts";
+import { systemClock, timeoutSignal } from "../../../../lib/io/system.ts";
 import type { Container } from "../../container-runtime.ts";
 import { RuntimeError } from "../../errors.ts";
 
@@ -22,7 +22,6 @@ const notesSchema = z.object({
 });
 
 type Notes = z.infer<typeof notesSchema>;
-type Wanted = { readonly signal: AbortSignal };
 type ExitedState = Extract<Container["state"], { readonly kind: "exited" }>;
 
 export type EngineLifeOptions = {
@@ -67,7 +66,7 @@ export class EngineLife {
    * The containers as listed, with {@link ExitedState.isInterrupted} where that is so.
    * @throws RuntimeError `engine_unreachable` while that cannot be told, as the engine goes down.
    */
-  async judge(containers: readonly Container[], wanted: Wanted): Promise<readonly Container[]> {
+  async judge(containers: readonly Container[], wanted: Abortable): Promise<readonly Container[]> {
     const notes = await this.#read();
     const ended = containers.flatMap((each) =>
       each.state.kind === "exited" ? [{ ...each, state: each.state }] : [],
@@ -98,7 +97,7 @@ export class EngineLife {
   }
 
   /** What an engine says while it goes down is about itself, and not about what it was asked for. */
-  async explain(error: unknown, wanted: Wanted): Promise<unknown> {
+  async explain(error: unknown, wanted: Abortable): Promise<unknown> {
     if (!(error instanceof RuntimeError) || error.code === "engine_unreachable") return error;
     try {
       const bridge = await this.#bridge(wanted);
@@ -114,7 +113,7 @@ export class EngineLife {
   async #isNew(
     before: Notes,
     { bridge, bootId }: Pick<Notes, "bridge" | "bootId">,
-    wanted: Wanted,
+    wanted: Abortable,
   ): Promise<boolean> {
     if (bootId !== before.bootId) return true;
     if (bridge === before.bridge) return false;
@@ -124,17 +123,17 @@ export class EngineLife {
   }
 
   /** Empty where the engine was told to have none. */
-  async #bridge(wanted: Wanted): Promise<string> {
+  async #bridge(wanted: Abortable): Promise<string> {
     const filters = encodeURIComponent(JSON.stringify({ name: ["bridge"] }));
     const networks = networksSchema.parse(await this.#ask(`/networks?filters=${filters}`, wanted));
     return networks.find(({ Name }) => Name === "bridge")?.Id ?? "";
   }
 
   /** On a connection of its own: one from before would be answered until the very end. */
-  async #ask(path: string, { signal }: Wanted): Promise<unknown> {
+  async #ask(path: string, { signal }: Abortable): Promise<unknown> {
     const { socketPath } = this.#options;
     const { promise, resolve, reject } = Promise.withResolvers<unknown>();
-    const limited = AbortSignal.any([signal, AbortSignal.timeout(answerTimeoutMs)]);
+    const limited = timeoutSignal(answerTimeoutMs, signal);
     const asking = http.request({ socketPath, path, agent: false, signal: limited }, (response) => {
       if (response.statusCode === 200) json(response).then(resolve, reject);
       else reject(new Error(`status ${response.statusCode}`));

@@ -1,5 +1,5 @@
 import { spawn } from "node:child_process";
-import { codeOf, messageOf, onAbort } from "../../../../lib/index.ts";
+import { type Abortable, codeOf, messageOf, onAbort } from "../../../../lib/index.ts";
 
 const maxOutputBytes = 4 * 1024;
 /** As shells say that a command does not exist. */
@@ -10,7 +10,7 @@ const signalExitCode = 128 + 9;
 export async function execBeside(
   argv: readonly string[],
   of: { readonly workingDirectory: string; readonly environment: Readonly<Record<string, string>> },
-  { signal }: { readonly signal: AbortSignal },
+  { signal }: Abortable,
 ): Promise<{ readonly exitCode: number; readonly output: string }> {
   signal.throwIfAborted();
   const [command = "", ...rest] = argv;

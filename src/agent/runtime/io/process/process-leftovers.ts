@@ -1,6 +1,6 @@
 import { readdir, readFile, readlink } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
-import type { Clock, Logger } from "../../../../lib/index.ts";
+import type { Abortable, Clock, Logger } from "../../../../lib/index.ts";
 import { containerLabels } from "../../container-labels.ts";
 import type { ContainerRequest } from "../../container-runtime.ts";
 import { lives } from "../data-home.ts";
@@ -13,8 +13,6 @@ import {
   signalGroup,
   supervisedBy,
 } from "./process-supervisor.ts";
-
-type Wanted = { readonly signal: AbortSignal };
 
 /** A machine that was found without any is not searched again for so long. */
 const noneForMs = 10_000;
@@ -42,7 +40,10 @@ export class ProcessLeftovers {
   }
 
   /** Ends those that hold a port that is needed, or do the same work. */
-  async makeRoom({ template, labels, name }: ContainerRequest, { signal }: Wanted): Promise<void> {
+  async makeRoom(
+    { template, labels, name }: ContainerRequest,
+    { signal }: Abortable,
+  ): Promise<void> {
     const { monotonic } = this.#clock;
     if (this.#noneAtMs !== undefined && monotonic() - this.#noneAtMs < noneForMs) return;
     const found = await this.find();
@@ -66,7 +67,7 @@ export class ProcessLeftovers {
     return programs.flatMap((each) => each ?? []);
   }
 
-  async #stop({ program, service }: Leftover, name: string, { signal }: Wanted): Promise<void> {
+  async #stop({ program, service }: Leftover, name: string, { signal }: Abortable): Promise<void> {
     const { processId } = program;
     this.#logger.warn(
       { processId, service, for: name },

@@ -1,5 +1,6 @@
 import { chmod, mkdir, realpath, writeFile } from "node:fs/promises";
 import { basename, dirname, join, resolve } from "node:path";
+import { timeoutSignal } from "../../../../lib/io/system.ts";
 import type { ContainerRequest } from "../../container-runtime.ts";
 import { askerDots } from "../../name-settings.ts";
 import { defaultPath, findOnPath, isFolder } from "./process-command.ts";
@@ -42,7 +43,7 @@ export async function prepareNames(names: Names, folder: string): Promise<Proces
   const { exitCode, output } = await execBeside(
     [...create, env, "--chdir=/", env],
     { workingDirectory: folder, environment: {} },
-    { signal: AbortSignal.timeout(trialMs) },
+    { signal: timeoutSignal(trialMs) },
   );
   if (exitCode !== 0) throw new Error(output.trim());
   return { create, enter, env };

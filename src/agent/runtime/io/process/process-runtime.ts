@@ -2,8 +2,15 @@ import { randomBytes } from "node:crypto";
 import { readFile, rm } from "node:fs/promises";
 import { availableParallelism, release, totalmem } from "node:os";
 import { join, resolve } from "node:path";
-import { type Clock, type Logger, type NodeId, Wakeup } from "../../../../lib/index.ts";
+import {
+  type Abortable,
+  type Clock,
+  type Logger,
+  type NodeId,
+  Wakeup,
+} from "../../../../lib/index.ts";
 import { createDirectorySync } from "../../../../lib/io/atomic-file.ts";
+import { formatSeconds } from "../../../../lib/units.ts";
 import type { ContainerConsole, ExecRequest } from "../../container-console.ts";
 import { containerLabels } from "../../container-labels.ts";
 import type {
@@ -141,7 +148,7 @@ class ProcessRuntime implements ContainerRuntime {
     });
   }
 
-  async info({ signal }: { readonly signal: AbortSignal }): Promise<RuntimeInfo> {
+  async info({ signal }: Abortable): Promise<RuntimeInfo> {
     signal.throwIfAborted();
     const constrained = process.constrainedMemory();
     return {
@@ -154,7 +161,7 @@ class ProcessRuntime implements ContainerRuntime {
     };
   }
 
-  async list({ signal }: { readonly signal: AbortSignal }): Promise<readonly Container[]> {
+  async list({ signal }: Abortable): Promise<readonly Container[]> {
     signal.throwIfAborted();
     await this.#containers.refresh();
     const { monitors } = this.#containers;
@@ -169,7 +176,7 @@ class ProcessRuntime implements ContainerRuntime {
     return state?.kind !== "running" || (await changedAtMs(image)) <= state.startedAtMs;
   }
 
-  async ensureImage(image: string, { signal }: { readonly signal: AbortSignal }): Promise<void> {
+  async ensureImage(image: string, { signal }: Abortable): Promise<void> {
     signal.throwIfAborted();
     await resolveImage(image);
   }
@@ -237,7 +244,7 @@ class ProcessRuntime implements ContainerRuntime {
     if (await monitor.whenStarted({ atMostMs: startTimeoutMs, signal })) return;
     throw new RuntimeError(
       "engine_failed",
-      `The container ${record.name} was not started within ${startTimeoutMs / 1000} s.`,
+      `The container ${record.name} was not started within ${formatSeconds(startTimeoutMs)}.`,
     );
   }
 
@@ -277,7 +284,7 @@ class ProcessRuntime implements ContainerRuntime {
   async exec(
     containerId: string,
     argv: readonly string[],
-    { signal }: { readonly signal: AbortSignal },
+    { signal }: Abortable,
   ): Promise<{ readonly exitCode: number; readonly output: string }> {
     const monitor = this.#require(containerId);
     if ((await monitor.check()).kind === "running") {
@@ -289,7 +296,7 @@ class ProcessRuntime implements ContainerRuntime {
   async openExec(
     containerId: string,
     request: ExecRequest,
-    { signal }: { readonly signal: AbortSignal },
+    { signal }: Abortable,
   ): Promise<ContainerConsole> {
     const monitor = this.#require(containerId);
     if ((await monitor.check()).kind === "running") {
@@ -352,15 +359,12 @@ class ProcessRuntime implements ContainerRuntime {
     await this.#containers.remove(containerId).catch(() => undefined);
   }
 
-  async #kill(
-    monitor: ProcessMonitor,
-    { signal }: { readonly signal: AbortSignal },
-  ): Promise<void> {
+  async #kill(monitor: ProcessMonitor, { signal }: Abortable): Promise<void> {
     await monitor.signal("SIGKILL");
     if (await monitor.whenEnded({ atMostMs: killWaitMs, signal })) return;
     throw new RuntimeError(
       "engine_failed",
-      `The container ${monitor.record.id} still runs ${killWaitMs / 1000} s after it was killed.`,
+      `The container ${monitor.record.id} still runs ${formatSeconds(killWaitMs)} after it was killed.`,
     );
   }
 

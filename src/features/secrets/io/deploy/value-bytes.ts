@@ -3,6 +3,7 @@ import { resolve } from "node:path";
 import { type DeployContext, DeployError } from "../../../../api/client/deploy-context.ts";
 import { codeOf, messageOf } from "../../../../lib/index.ts";
 import { openPipe, readPipe } from "../../../../lib/io/pipe.ts";
+import { formatBytes } from "../../../../lib/units.ts";
 
 /** A file or a pipe, byte for byte. `what` it holds is for messages: `the secret db`. */
 export async function readValueBytes(
@@ -11,7 +12,7 @@ export async function readValueBytes(
   { what, maxBytes }: { readonly what: string; readonly maxBytes: number },
 ): Promise<Buffer> {
   const path = resolve(workingDirectory, file);
-  let why = `it is larger than ${maxBytes / 1024} KiB. Split it, or mount it under \`volumes\``;
+  let why = `it is larger than ${formatBytes(maxBytes)}. Split it, or mount it under \`volumes\``;
   try {
     const stream = openPipe(path, file) ?? createReadStream(path);
     const bytes = await readPipe(stream, { signal, maxBytes });

@@ -1,5 +1,5 @@
 import { codeOf, type ReadableCell, whenCell } from "../../../../lib/index.ts";
-import { longestTimerMs } from "../../../../lib/io/system.ts";
+import { timeoutSignal } from "../../../../lib/io/system.ts";
 import { isInRange } from "../../../../model/state/index.ts";
 import type { Directory, Party } from "../../directory.ts";
 import type { NamedTask } from "../../name-table.ts";
@@ -31,7 +31,7 @@ export async function untilKnown(
   knows: (directory: Directory) => boolean,
   ms: number,
 ): Promise<void> {
-  const signal = AbortSignal.timeout(Math.min(ms, longestTimerMs));
+  const signal = timeoutSignal(ms);
   await whenCell(directory, (now) => now !== undefined && knows(now), { signal }).catch(
     () => undefined,
   );

@@ -1,11 +1,15 @@
 import type { ContainerInfo } from "dockerode";
-import { type Clock, type Logger, messageOf, type NodeId } from "../../../../../lib/index.ts";
+import {
+  type Abortable,
+  type Clock,
+  type Logger,
+  messageOf,
+  type NodeId,
+} from "../../../../../lib/index.ts";
 import { containerLabels } from "../../../container-labels.ts";
 import type { ContainerRequest } from "../../../container-runtime.ts";
 import { hasLeft } from "../../data-home.ts";
 import { type DockerEngine, engineStatusOf } from "../docker-engine.ts";
-
-type Wanted = { readonly signal: AbortSignal };
 
 /** A machine that was found without any is not searched again for so long. */
 const noneForMs = 10_000;
@@ -38,7 +42,7 @@ export class DockerLeftovers {
   }
 
   /** Says in the log what there is; never rejects. */
-  async report(wanted: Wanted): Promise<void> {
+  async report(wanted: Abortable): Promise<void> {
     try {
       const found = await this.find(wanted);
       if (found.length === 0) return;
@@ -50,7 +54,7 @@ export class DockerLeftovers {
   }
 
   /** Stops those that have what a task needs. They are not removed, nor is any of their data. */
-  async makeRoom(request: ContainerRequest, { signal }: Wanted): Promise<void> {
+  async makeRoom(request: ContainerRequest, { signal }: Abortable): Promise<void> {
     const { monotonic } = this.#clock;
     if (this.#noneAtMs !== undefined && monotonic() - this.#noneAtMs < noneForMs) return;
     const found = await this.find({ signal });
@@ -67,7 +71,7 @@ export class DockerLeftovers {
   }
 
   /** Those that run. */
-  async find({ signal }: Wanted): Promise<readonly ContainerInfo[]> {
+  async find({ signal }: Abortable): Promise<readonly ContainerInfo[]> {
     const filters = { label: [containerLabels.nodeId], status: ["running", "paused"] };
     const all = await this.#engine.call(
       "The containers of others cannot be listed",
@@ -100,7 +104,7 @@ export class DockerLeftovers {
   async #stop(
     container: ContainerInfo,
     { name }: ContainerRequest,
-    { signal }: Wanted,
+    { signal }: Abortable,
   ): Promise<void> {
     const what = `The container ${nameOf(container)}, which a former identity of this machine left running, cannot be stopped`;
     this.#logger.warn(

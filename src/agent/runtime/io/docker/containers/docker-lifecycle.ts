@@ -1,5 +1,6 @@
-import type { NodeId } from "../../../../../lib/index.ts";
+import type { Abortable, NodeId } from "../../../../../lib/index.ts";
 import { timeoutSignal } from "../../../../../lib/io/system.ts";
+import { formatSeconds } from "../../../../../lib/units.ts";
 import { containerLabels } from "../../../container-labels.ts";
 import type { RemoveOptions } from "../../../container-runtime.ts";
 import { RuntimeError, stillRunning } from "../../../errors.ts";
@@ -26,10 +27,7 @@ export class OwnDockerContainers {
     this.#owner = owner;
   }
 
-  async requireOwn(
-    containerId: string,
-    { signal }: { readonly signal: AbortSignal },
-  ): Promise<void> {
+  async requireOwn(containerId: string, { signal }: Abortable): Promise<void> {
     if (this.#knownIds.has(containerId)) return;
     if ((await this.inspect(containerId, { signal })) === undefined) {
       throw new RuntimeError("not_found", `There is no container ${containerId} on this node.`);
@@ -58,14 +56,14 @@ export class OwnDockerContainers {
     if (await this.#waitUntil("not-running", containerId, { signal, atMostMs: killWaitMs })) return;
     throw new RuntimeError(
       "engine_failed",
-      `The container ${containerId} still runs ${killWaitMs / 1000} s after it was killed.`,
+      `The container ${containerId} still runs ${formatSeconds(killWaitMs)} after it was killed.`,
     );
   }
 
   /** Absent when it does not exist, or is not one of ours: then it must not be touched. */
   async inspect(
     containerIdOrName: string,
-    { signal }: { readonly signal: AbortSignal },
+    { signal }: Abortable,
   ): Promise<InspectedContainer | undefined> {
     if (!idOrName.test(containerIdOrName)) return undefined;
     try {
@@ -89,11 +87,7 @@ export class OwnDockerContainers {
   }
 
   /** False when there was nothing left to kill. */
-  async #kill(
-    containerId: string,
-    killSignal: string,
-    { signal }: { readonly signal: AbortSignal },
-  ): Promise<boolean> {
+  async #kill(containerId: string, killSignal: string, { signal }: Abortable): Promise<boolean> {
     try {
       await this.#engine.call(
         `The container ${containerId} cannot be sent ${killSignal}`,

@@ -1,5 +1,5 @@
 import type { ContainerInfo } from "dockerode";
-import type { Clock } from "../../../../../lib/index.ts";
+import type { Abortable, Clock } from "../../../../../lib/index.ts";
 import type { Container } from "../../../container-runtime.ts";
 import type { DockerEngine } from "../docker-engine.ts";
 import type { EngineLife } from "../engine-life.ts";
@@ -42,7 +42,7 @@ export class DockerListings {
     this.#parts = parts;
   }
 
-  async list({ signal }: { readonly signal: AbortSignal }): Promise<readonly Container[]> {
+  async list({ signal }: Abortable): Promise<readonly Container[]> {
     const { inspections, life, clock } = this.#parts;
     const { heard, isHearing } = inspections;
     const now = { heard, deeds: this.#deeds, askedAtMs: clock.monotonic() };
@@ -57,7 +57,7 @@ export class DockerListings {
     return containers;
   }
 
-  async #listAnew({ signal }: { readonly signal: AbortSignal }): Promise<readonly Container[]> {
+  async #listAnew({ signal }: Abortable): Promise<readonly Container[]> {
     const { engine, labels, inspections } = this.#parts;
     const found = await engine.call(
       "The containers cannot be listed",
@@ -82,10 +82,7 @@ export class DockerListings {
     return containers.toSorted((a, b) => (a.id < b.id ? -1 : 1));
   }
 
-  async #look(
-    summary: ContainerInfo,
-    { signal }: { readonly signal: AbortSignal },
-  ): Promise<Container | undefined> {
+  async #look(summary: ContainerInfo, { signal }: Abortable): Promise<Container | undefined> {
     const { containers, inspections } = this.#parts;
     const known = inspections.find(summary) ?? createdContainerOf(summary);
     if (known !== undefined) return known;

@@ -1,5 +1,5 @@
 import type { Container as DockerContainer } from "dockerode";
-import { type Logger, messageOf } from "../../../../../lib/index.ts";
+import { type Abortable, type Logger, messageOf } from "../../../../../lib/index.ts";
 import type { AttachDesk } from "../../../attach-desk.ts";
 import type { ContainerRequest, RunOptions } from "../../../container-runtime.ts";
 import { RuntimeError } from "../../../errors.ts";
@@ -18,8 +18,6 @@ import {
 import { createOptionsOf, type DockerPlacement } from "./docker-create.ts";
 import type { DockerLeftovers } from "./docker-leftovers.ts";
 import type { OwnDockerContainers } from "./docker-lifecycle.ts";
-
-type Signal = { readonly signal: AbortSignal };
 
 /** Of these another attempt with a new container would know no better. */
 const hopeless = new Set(["port_in_use", "engine_unreachable", "image_not_found"]);
@@ -133,7 +131,7 @@ export class DockerStarts {
   async #create(
     what: string,
     request: ContainerRequest,
-    { signal }: Signal,
+    { signal }: Abortable,
   ): Promise<DockerContainer> {
     const { image, engine } = request.template;
     const keptVolumes = await this.#volumesOf(request, signal);
@@ -193,7 +191,10 @@ export class DockerStarts {
   }
 
   /** Two programs must not write to one volume that neither knows to be shared. */
-  async #inUse(volumes: readonly KeptVolume[], { signal }: Signal): Promise<ReadonlySet<string>> {
+  async #inUse(
+    volumes: readonly KeptVolume[],
+    { signal }: Abortable,
+  ): Promise<ReadonlySet<string>> {
     if (volumes.length === 0) return new Set();
     const filters = {
       volume: volumes.map(({ name }) => name),

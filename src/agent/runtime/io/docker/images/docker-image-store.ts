@@ -1,5 +1,6 @@
 import { Readable } from "node:stream";
 import { z } from "zod";
+import type { Abortable } from "../../../../../lib/index.ts";
 import { isImageName, repositoryOf } from "../../../../../model/spec/index.ts";
 import { RuntimeError } from "../../../errors.ts";
 import type { ImageFacts, ImageStore } from "../../../image-store.ts";
@@ -14,8 +15,6 @@ const maxRecent = 200;
 
 const loadLineSchema = z.object({ error: z.string().optional(), stream: z.string().optional() });
 
-type Wanted = { readonly signal: AbortSignal };
-
 export class DockerImageStore implements ImageStore {
   readonly #engine: DockerEngine;
   readonly #onGone: (name: string) => void;
@@ -27,7 +26,7 @@ export class DockerImageStore implements ImageStore {
     this.#onGone = onGone;
   }
 
-  async find(name: string, wanted: Wanted): Promise<ImageFacts | undefined> {
+  async find(name: string, wanted: Abortable): Promise<ImageFacts | undefined> {
     // It becomes part of the path of a request, which it must not be able to leave.
     if (!isImageName(name)) return undefined;
     const inspect = () => this.#engine.docker.getImage(name).inspect();
@@ -42,7 +41,7 @@ export class DockerImageStore implements ImageStore {
     }
   }
 
-  async recent(wanted: Wanted): Promise<readonly Pick<ImageFacts, "id" | "layers">[]> {
+  async recent(wanted: Abortable): Promise<readonly Pick<ImageFacts, "id" | "layers">[]> {
     const list = (abortSignal: AbortSignal) => this.#engine.docker.listImages({ abortSignal });
     const all = await this.#engine.call("The images cannot be listed", list, wanted);
     const known = new Map<string, readonly string[]>();
@@ -57,7 +56,7 @@ export class DockerImageStore implements ImageStore {
   }
 
   /** Docker's own store opens only the files of layers that it lacks; containerd's wants all. */
-  async reusesLayers(wanted: Wanted): Promise<boolean> {
+  async reusesLayers(wanted: Abortable): Promise<boolean> {
     const what = "The engine cannot be asked about itself";
     const { DriverStatus } = await this.#engine.call(
       what,
@@ -67,7 +66,7 @@ export class DockerImageStore implements ImageStore {
     return !String(DriverStatus).includes("io.containerd.snapshotter");
   }
 
-  async tag(id: string, name: string, wanted: Wanted): Promise<void> {
+  async tag(id: string, name: string, wanted: Abortable): Promise<void> {
     const repo = repositoryOf(name);
     const tag = () =>
       this.#engine.docker.getImage(id).tag({ repo, tag: name.slice(repo.length + 1) });
@@ -76,7 +75,7 @@ export class DockerImageStore implements ImageStore {
 
   async remove(
     name: string,
-    options: Wanted & { readonly withParents: boolean },
+    options: Abortable & { readonly withParents: boolean },
   ): Promise<boolean> {
     const remove = () =>
       this.#engine.docker.getImage(name).remove({ noprune: !options.withParents });
@@ -89,7 +88,7 @@ export class DockerImageStore implements ImageStore {
     return true;
   }
 
-  async save(id: string, { signal }: Wanted): Promise<AsyncIterable<Uint8Array>> {
+  async save(id: string, { signal }: Abortable): Promise<AsyncIterable<Uint8Array>> {
     const save = () => this.#engine.docker.getImage(id).get();
     return await this.#engine.stream("The engine does not hand out the image", save, {
       signal,
@@ -97,7 +96,7 @@ export class DockerImageStore implements ImageStore {
     });
   }
 
-  async load(archive: AsyncIterable<Uint8Array>, { signal }: Wanted): Promise<void> {
+  async load(archive: AsyncIterable<Uint8Array>, { signal }: Abortable): Promise<void> {
     const what = "The engine does not take the image";
     const broken = new AbortController();
     const body = Readable.from(archive, { objectMode: false }).on("error", (error) =>

@@ -1,5 +1,6 @@
 import { z } from "zod";
-import { type Clock, messageOf } from "../../../../../lib/index.ts";
+import { type Abortable, type Clock, messageOf } from "../../../../../lib/index.ts";
+import { timeoutSignal } from "../../../../../lib/io/system.ts";
 import type { FailureDetails } from "../../../../../model/reasons/schemas.ts";
 import { registryOf } from "../../../../../model/spec/images/registry-login.ts";
 import { isPinTag, withoutPin } from "../../../../../model/spec/index.ts";
@@ -66,7 +67,7 @@ async function ensureDockerImage(
   const present = await volumesOfPresent(engine, image, { signal });
   if (present !== undefined) return present;
   if (isPinTag(image)) throw notFound(image, "it was removed, and no registry has it", undefined);
-  const timeout = AbortSignal.timeout(pullTimeoutMs);
+  const timeout = timeoutSignal(pullTimeoutMs);
   const stall = new AbortController();
   const timer = setTimeout(() => stall.abort(), pullStallMs);
   const either = AbortSignal.any([signal, timeout, stall.signal]);
@@ -95,7 +96,7 @@ async function ensureDockerImage(
 async function volumesOfPresent(
   engine: DockerEngine,
   image: string,
-  { signal }: { readonly signal: AbortSignal },
+  { signal }: Abortable,
 ): Promise<readonly string[] | undefined> {
   try {
     const what = `The image ${image} cannot be looked up`;

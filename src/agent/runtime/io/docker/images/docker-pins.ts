@@ -1,4 +1,5 @@
 import { z } from "zod";
+import type { Abortable } from "../../../../../lib/index.ts";
 import {
   isImageName,
   isPinned,
@@ -71,7 +72,7 @@ const containerSchema = z.object({ Image: z.string() });
 export async function isMadeOfImage(
   engine: DockerEngine,
   { containerId, image }: { readonly containerId: string; readonly image: string },
-  { signal }: { readonly signal: AbortSignal },
+  { signal }: Abortable,
 ): Promise<boolean> {
   const what = `The image of the container ${containerId} cannot be looked up`;
   try {

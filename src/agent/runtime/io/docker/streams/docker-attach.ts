@@ -1,3 +1,6 @@
+import type { Abortable } from "../../../../../lib/index.ts";
+import { timeoutSignal } from "../../../../../lib/io/system.ts";
+import { formatSeconds } from "../../../../../lib/units.ts";
 import type { AttachDesk, WaitingClient } from "../../../attach-desk.ts";
 import type { ConsoleOutcome, ContainerConsole, TerminalSize } from "../../../container-console.ts";
 import type { ContainerRequest } from "../../../container-runtime.ts";
@@ -42,13 +45,13 @@ export async function startWithClient(
     readonly desk: AttachDesk;
   },
   start: () => Promise<void>,
-  { signal }: { readonly signal: AbortSignal },
+  { signal }: Abortable,
 ): Promise<void> {
-  const waited = AbortSignal.any([signal, AbortSignal.timeout(clientWaitMs)]);
+  const waited = timeoutSignal(clientWaitMs, signal);
   const client = await desk.clientOf(request.taskId, { signal: waited });
   signal.throwIfAborted();
   if (client === undefined) {
-    const message = `The container ${request.name} starts only with somebody attached to it, and nobody came within ${clientWaitMs / 1_000} s.`;
+    const message = `The container ${request.name} starts only with somebody attached to it, and nobody came within ${formatSeconds(clientWaitMs)}.`;
     throw new RuntimeError("invalid_request", message);
   }
   await startFor(client, engine, { id, request }, start);
@@ -108,8 +111,8 @@ class MainProcess implements DockerProcess {
       });
   }
 
-  async outcome({ signal }: { readonly signal: AbortSignal }): Promise<ConsoleOutcome> {
-    const over = AbortSignal.timeout(endWaitMs);
+  async outcome({ signal }: Abortable): Promise<ConsoleOutcome> {
+    const over = timeoutSignal(endWaitMs);
     try {
       const { StatusCode } = await this.#engine.call(
         "The end of the container cannot be awaited",

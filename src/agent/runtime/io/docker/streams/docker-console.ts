@@ -1,7 +1,7 @@
 import type { Duplex } from "node:stream";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Exec } from "dockerode";
-import { backoffMs } from "../../../../../lib/index.ts";
+import { type Abortable, backoffMs } from "../../../../../lib/index.ts";
 import { systemClock as clock } from "../../../../../lib/io/system.ts";
 import type {
   ConsoleOutcome,
@@ -34,7 +34,7 @@ export async function openDockerExec(
   engine: DockerEngine,
   containerId: string,
   request: ExecRequest,
-  { signal }: { readonly signal: AbortSignal },
+  { signal }: Abortable,
 ): Promise<ContainerConsole> {
   const { argv, environment, workingDirectory, user, tty, stdin } = request;
   const what = `The command ${argv[0] ?? ""} cannot be run in the container`;
@@ -68,7 +68,7 @@ export async function openDockerExec(
 /** What a console's process is to the engine. */
 export interface DockerProcess {
   resize(size: TerminalSize): Promise<void>;
-  outcome(options: { readonly signal: AbortSignal }): Promise<ConsoleOutcome>;
+  outcome(options: Abortable): Promise<ConsoleOutcome>;
   signal?(name: string): Promise<void>;
   /** The client has gone before the process ended. */
   abandon(): Promise<void>;
@@ -95,7 +95,7 @@ class ExecProcess implements DockerProcess {
     );
   }
 
-  async outcome({ signal }: { readonly signal: AbortSignal }): Promise<ConsoleOutcome> {
+  async outcome({ signal }: Abortable): Promise<ConsoleOutcome> {
     for (let retry = 0; ; retry += 1) {
       const { Running, ExitCode } = await this.#engine.call(
         "The command cannot be looked up",

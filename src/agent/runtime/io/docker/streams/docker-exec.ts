@@ -1,5 +1,6 @@
 import { readFile } from "node:fs/promises";
 import type { Exec } from "dockerode";
+import type { Abortable } from "../../../../../lib/index.ts";
 import { RuntimeError } from "../../../errors.ts";
 import type { OwnDockerContainers } from "../containers/docker-lifecycle.ts";
 import { type DockerEngine, withoutArguments } from "../docker-engine.ts";
@@ -18,7 +19,7 @@ export async function execInDocker(
     containerId,
   }: { readonly containers: OwnDockerContainers; readonly containerId: string },
   argv: readonly string[],
-  { signal }: { readonly signal: AbortSignal },
+  { signal }: Abortable,
 ): Promise<{ readonly exitCode: number; readonly output: string }> {
   const what = `The command ${argv[0]?.split(/\s/)[0] ?? ""} cannot be run in the container`;
   const create = async () => {

@@ -2,14 +2,14 @@ import type { IncomingMessage } from "node:http";
 import { posix } from "node:path";
 import { Readable } from "node:stream";
 import { z } from "zod";
+import type { Abortable } from "../../../../../lib/index.ts";
 import { longestTimerMs } from "../../../../../lib/io/system.ts";
+import { formatSeconds } from "../../../../../lib/units.ts";
 import type { ContainerFiles, PathFacts } from "../../../container-files.ts";
 import { RuntimeError } from "../../../errors.ts";
 import type { OwnDockerContainers } from "../containers/docker-lifecycle.ts";
 import { type DockerEngine, engineStatusOf } from "../docker-engine.ts";
 import { emptyArchive, whole } from "./tar-entries.ts";
-
-type Wanted = { readonly signal: AbortSignal };
 
 /** An engine locks a container while it copies: nobody can check or stop it meanwhile. */
 const maxStandstillMs = 60_000;
@@ -32,7 +32,7 @@ export class DockerFiles implements ContainerFiles {
     this.#containers = containers;
   }
 
-  async stat(containerId: string, path: string, wanted: Wanted): Promise<PathFacts | undefined> {
+  async stat(containerId: string, path: string, wanted: Abortable): Promise<PathFacts | undefined> {
     const container = await this.#own(containerId, path, wanted);
     const what = `${path} cannot be looked at`;
     const ask = (method: "infoArchive" | "getArchive") =>
@@ -52,7 +52,7 @@ export class DockerFiles implements ContainerFiles {
     }
   }
 
-  async *read(containerId: string, path: string, wanted: Wanted): AsyncGenerator<Uint8Array> {
+  async *read(containerId: string, path: string, wanted: Abortable): AsyncGenerator<Uint8Array> {
     const container = await this.#own(containerId, path, wanted);
     const what = `${path} cannot be read`;
     using moving = watchMovement(wanted);
@@ -74,7 +74,7 @@ export class DockerFiles implements ContainerFiles {
   async write(
     containerId: string,
     path: string,
-    { archive, signal }: Wanted & { readonly archive: AsyncIterable<Uint8Array> },
+    { archive, signal }: Abortable & { readonly archive: AsyncIterable<Uint8Array> },
   ): Promise<void> {
     const container = await this.#own(containerId, path, { signal });
     using moving = watchMovement({ signal });
@@ -95,7 +95,7 @@ export class DockerFiles implements ContainerFiles {
     }
   }
 
-  async #own(containerId: string, path: string, wanted: Wanted) {
+  async #own(containerId: string, path: string, wanted: Abortable) {
     await this.#containers.requireOwn(containerId, wanted);
     const container = this.#engine.docker.getContainer(containerId);
     const inspected = await this.#engine.call(
@@ -133,9 +133,9 @@ function factsOf(header: string): PathFacts {
 }
 
 /** Its signal also aborts when nothing has gone `through` it for too long. */
-function watchMovement({ signal }: Wanted) {
+function watchMovement({ signal }: Abortable) {
   const still = new AbortController();
-  const message = `The copy stood still for ${maxStandstillMs / 1_000} s and was given up: it holds up the container's health checks.`;
+  const message = `The copy stood still for ${formatSeconds(maxStandstillMs)} and was given up: it holds up the container's health checks.`;
   const timer = setTimeout(
     () => still.abort(new RuntimeError("invalid_request", message)),
     maxStandstillMs,

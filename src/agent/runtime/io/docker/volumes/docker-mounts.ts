@@ -1,4 +1,5 @@
 import type { HostConfig, MountSettings } from "dockerode";
+import type { Abortable } from "../../../../../lib/index.ts";
 import { type MountSpec, tmpfsOptionsOf } from "../../../../../model/spec/index.ts";
 import { RuntimeError } from "../../../errors.ts";
 import type { DockerEngine } from "../docker-engine.ts";
@@ -31,7 +32,7 @@ const recursions = {
 export async function refuseTooNewMounts(
   engine: DockerEngine,
   mounts: readonly MountSpec[],
-  wanted: { readonly signal: AbortSignal },
+  wanted: Abortable,
 ): Promise<void> {
   const needed = novelties.find(({ isIn }) => mounts.some(isIn));
   if (needed === undefined) return;

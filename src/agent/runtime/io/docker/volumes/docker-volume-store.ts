@@ -3,7 +3,7 @@ import { existsSync } from "node:fs";
 import { Readable } from "node:stream";
 import { promisify } from "node:util";
 import { z } from "zod";
-import type { NodeId } from "../../../../../lib/index.ts";
+import type { Abortable, NodeId } from "../../../../../lib/index.ts";
 import { longestTimerMs } from "../../../../../lib/io/system.ts";
 import { withoutPasswords } from "../../../../../model/spec/index.ts";
 import { containerLabels } from "../../../container-labels.ts";
@@ -13,8 +13,6 @@ import { type DockerEngine, engineReasonOf, engineStatusOf } from "../docker-eng
 import { DockerHatches, hatchLabel } from "./docker-hatches.ts";
 import { mountSettings } from "./docker-mounts.ts";
 import { movedInto } from "./tar-entries.ts";
-
-type Wanted = { readonly signal: AbortSignal };
 
 /** Where a hatch has the volume. */
 const folder = "volume";
@@ -48,7 +46,7 @@ export class DockerVolumeStore implements VolumeStore {
     this.#owner = owner;
   }
 
-  async list(wanted: Wanted): Promise<readonly Volume[]> {
+  async list(wanted: Abortable): Promise<readonly Volume[]> {
     const { Volumes } = await this.#engine.call(
       "The volumes cannot be listed",
       (abortSignal) => this.#engine.docker.listVolumes({ abortSignal }),
@@ -57,7 +55,7 @@ export class DockerVolumeStore implements VolumeStore {
     return (Volumes ?? []).map(volumeOf);
   }
 
-  async find(name: string, wanted: Wanted): Promise<Volume | undefined> {
+  async find(name: string, wanted: Abortable): Promise<Volume | undefined> {
     try {
       const what = `The volume ${name} cannot be looked up`;
       return volumeOf(await this.#engine.call(what, () => this.#named(name).inspect(), wanted));
@@ -67,7 +65,7 @@ export class DockerVolumeStore implements VolumeStore {
     }
   }
 
-  async users(wanted: Wanted): Promise<readonly VolumeUser[]> {
+  async users(wanted: Abortable): Promise<readonly VolumeUser[]> {
     const containers = await this.#engine.call(
       "The users of the volumes cannot be listed",
       (abortSignal) => this.#engine.docker.listContainers({ all: true, abortSignal }),
@@ -85,7 +83,7 @@ export class DockerVolumeStore implements VolumeStore {
     });
   }
 
-  async size(name: string, { signal }: Wanted): Promise<number | undefined> {
+  async size(name: string, { signal }: Abortable): Promise<number | undefined> {
     const how = { signal, timeoutMs: countTimeoutMs };
     // It counts all that it has, and older engines for one caller at a time.
     const usage = await this.#engine
@@ -95,7 +93,7 @@ export class DockerVolumeStore implements VolumeStore {
     return found === undefined || found.UsageData.Size < 0 ? undefined : found.UsageData.Size;
   }
 
-  async create(definition: VolumeDefinition, wanted: Wanted): Promise<Volume> {
+  async create(definition: VolumeDefinition, wanted: Abortable): Promise<Volume> {
     const { name, driver = "local", options = {}, labels } = definition;
     const earlier = await this.find(name, wanted);
     if (earlier !== undefined) return earlier;
@@ -123,7 +121,7 @@ export class DockerVolumeStore implements VolumeStore {
     return await this.#require(name, wanted);
   }
 
-  async hasPath(source: string, { signal }: Wanted): Promise<boolean> {
+  async hasPath(source: string, { signal }: Abortable): Promise<boolean> {
     signal.throwIfAborted();
     const Mounts = mountSettings(
       [{ kind: "bind", source, target: `/${folder}`, readOnly: true }],
@@ -138,7 +136,7 @@ export class DockerVolumeStore implements VolumeStore {
     }
   }
 
-  async makePath(path: string, wanted: Wanted): Promise<void> {
+  async makePath(path: string, wanted: Abortable): Promise<void> {
     const what = `The directory ${path} cannot be made`;
     // A bind mount in this older form gets its source when it is first looked into.
     await using hatch = await this.#hatches.open(what, { Binds: [`${path}:/${folder}`] });
@@ -147,7 +145,7 @@ export class DockerVolumeStore implements VolumeStore {
     (await this.#engine.stream(what, look, wanted)).destroy();
   }
 
-  async remove(name: string, { signal }: Wanted): Promise<void> {
+  async remove(name: string, { signal }: Abortable): Promise<void> {
     await this.#hatches.sweep();
     try {
       const what = `The volume ${name} cannot be removed`;
@@ -160,7 +158,7 @@ export class DockerVolumeStore implements VolumeStore {
 
   async *read(
     name: string,
-    { path = ".", signal }: Wanted & { readonly path?: string },
+    { path = ".", signal }: Abortable & { readonly path?: string },
   ): AsyncGenerator<Uint8Array> {
     const what = `The volume ${name} cannot be read`;
     await using hatch = await this.#open(what, name, { signal });
@@ -179,7 +177,7 @@ export class DockerVolumeStore implements VolumeStore {
     }
   }
 
-  async write(name: string, archive: AsyncIterable<Uint8Array>, wanted: Wanted): Promise<void> {
+  async write(name: string, archive: AsyncIterable<Uint8Array>, wanted: Abortable): Promise<void> {
     const what = `The volume ${name} cannot be written to`;
     await using hatch = await this.#open(what, name, wanted);
     // Unpacked from above: the engine passes over the entry of the very directory that it unpacks
@@ -201,14 +199,14 @@ export class DockerVolumeStore implements VolumeStore {
     await flush(hatch.mountpoint, wanted);
   }
 
-  async #open(what: string, source: string, wanted: Wanted) {
+  async #open(what: string, source: string, wanted: Abortable) {
     const { options, mountpoint } = await this.#require(source, wanted); // Or the engine would make it.
     const mount = { source, target: `/${folder}`, readOnly: false, noCopy: true };
     const Mounts = mountSettings([{ kind: "volume", ...mount }], []);
     return { ...(await this.#hatches.open(what, { Mounts })), options, mountpoint };
   }
 
-  async #require(name: string, wanted: Wanted): Promise<Volume> {
+  async #require(name: string, wanted: Abortable): Promise<Volume> {
     const volume = await this.find(name, wanted);
     if (volume !== undefined) return volume;
     throw new RuntimeError("not_found", `There is no volume ${name} on this machine.`);
@@ -224,7 +222,7 @@ export class DockerVolumeStore implements VolumeStore {
 }
 
 /** The engine leaves that to the kernel's own time. Who cannot see its disk flushes all. */
-async function flush(mountpoint: string, { signal }: Wanted): Promise<void> {
+async function flush(mountpoint: string, { signal }: Abortable): Promise<void> {
   await promisify(execFile)("sync", existsSync(mountpoint) ? ["-f", mountpoint] : [], { signal });
 }
 
