@@ -95,7 +95,7 @@ export class Checker {
       for (const host of this.#ring.hosts) this.#checkRoom(host);
       for (const { id, daemon } of this.#ring.hosts) {
         const [warning] = daemon?.warnings() ?? [];
-        if (warning !== undefined) this.#ring.violated(`${id} warns: ${warning}`);
+        if (warning !== undefined) this.#ring.violated(`${id} warns: ${warning.message}`);
       }
       this.#keepLooking();
     });

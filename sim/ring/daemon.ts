@@ -15,6 +15,7 @@ import {
 } from "../../src/features/offline-queue/index.ts";
 import { type Gossip, startGossip } from "../../src/gossip/index.ts";
 import { Cell, type Logger, type NodeId, type ReadableCell } from "../../src/lib/index.ts";
+import type { NodeWarning } from "../../src/model/reasons/schemas.ts";
 import {
   authorOf,
   ClusterStore,
@@ -76,7 +77,7 @@ export type Daemon = {
   readonly intents: ReadableCell<readonly Intent[]>;
   /** A person decides about what was refused. */
   decide(number: number, what: Decision): Promise<unknown>;
-  warnings(): readonly string[];
+  warnings(): readonly NodeWarning[];
 };
 
 /**

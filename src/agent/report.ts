@@ -1,5 +1,5 @@
 import type { TaskId } from "../lib/index.ts";
-import { truncateFailure } from "../model/reasons/failure.ts";
+import { truncateTexts } from "../model/reasons/failure.ts";
 import { decodeStoredFailure } from "../model/reasons/legacy/state.ts";
 import type { TaskFailure } from "../model/reasons/schemas.ts";
 import type { TaskTemplate } from "../model/spec/index.ts";
@@ -269,7 +269,7 @@ function statusAtRest(
 }
 
 function failureFields(failure: TaskFailure | undefined) {
-  return failure === undefined ? { message: "" } : truncateFailure(failure, maxMessageLength);
+  return failure === undefined ? { message: "" } : truncateTexts(failure, maxMessageLength);
 }
 
 /** What is perhaps no fault of the task. */

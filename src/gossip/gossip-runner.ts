@@ -1,4 +1,6 @@
 import { Cell, messageOf, type NodeId, type ReadableCell } from "../lib/index.ts";
+import type { NodeWarning } from "../model/reasons/schemas.ts";
+import { nodeWarning } from "../model/reasons/warning.ts";
 import { FailureDetector } from "./failure-detector.ts";
 import type { Gossip, GossipOptions } from "./gossip.ts";
 import { type Claim, claimOf, isPlausible, MemberTable, strongest } from "./member-table.ts";
@@ -167,8 +169,8 @@ class RunningGossip implements Gossip {
     else clock.sleep(waitMs, { signal: this.#stopping.signal }).then(send, () => undefined);
   }
 
-  warnings(): readonly string[] {
-    return this.#hasTwin() ? [`${twinProblem}. ${twinRemedy}`] : [];
+  warnings(): readonly NodeWarning[] {
+    return this.#hasTwin() ? [nodeWarning("node_copied", twinProblem, { remedy: twinRemedy })] : [];
   }
 
   unreached(): readonly NodeId[] {

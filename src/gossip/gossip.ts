@@ -1,4 +1,5 @@
 import type { Clock, Logger, NodeId, Random, ReadableCell } from "../lib/index.ts";
+import type { NodeWarning } from "../model/reasons/schemas.ts";
 import type { NodeSigner, PeerNetwork } from "../transport/index.ts";
 import type { KnownMember } from "./member-view.ts";
 import type { GossipTiming } from "./presets.ts";
@@ -34,7 +35,7 @@ export interface Gossip extends AsyncDisposable {
    */
   publish(body: Uint8Array): void;
   /** What somebody should see to: that another process speaks in this node's name. */
-  warnings(): readonly string[];
+  warnings(): readonly NodeWarning[];
   /** Of the few that this node watches, those that others reach and it does not. */
   unreached(): readonly NodeId[];
   /** Says goodbye: the others need not find out. */

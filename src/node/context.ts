@@ -3,6 +3,7 @@ import type { ChosenRuntime, chooseRuntime } from "../agent/runtime/io/choose-ru
 import type { Trial } from "../api/contract/cluster/upgrade.ts";
 import type { Gossip, GossipOptions } from "../gossip/index.ts";
 import type { Abortable, Cell, Clock, Logger, NodeId, Random, ReadableCell } from "../lib/index.ts";
+import type { NodeWarning } from "../model/reasons/schemas.ts";
 import type {
   Asked,
   ClusterState,
@@ -112,7 +113,7 @@ export type Submit = (
 
 export type Trust = {
   /** What a person has to look at. */
-  warnings(): readonly string[];
+  warnings(): readonly NodeWarning[];
   /** As they are now: certificates are renewed. */
   readonly credentials: ReadableCell<Credentials>;
   /** While this node votes. */

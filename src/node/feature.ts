@@ -1,5 +1,6 @@
 import type { ContainerRequest } from "../agent/runtime/index.ts";
 import type { Abortable } from "../lib/index.ts";
+import type { NodeWarning } from "../model/reasons/schemas.ts";
 
 /**
  * Runs before every start of a container: provides what the container needs and returns the
@@ -11,7 +12,7 @@ export type PrestartHook = (
 ) => Promise<ContainerRequest>;
 
 /** Lists the problems that need an operator right now. */
-export type Warnings = () => readonly string[];
+export type Warnings = () => readonly NodeWarning[];
 
 /** The result of a feature's start function, which may add members for other features to use. */
 export type Feature = {

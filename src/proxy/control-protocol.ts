@@ -1,5 +1,6 @@
 import { z } from "zod";
 import { logLevels, nodeId, serviceKey, taskId } from "../lib/index.ts";
+import { nodeWarningSchema } from "../model/reasons/schemas.ts";
 import { balanceSpec } from "../model/spec/network/balance-spec.ts";
 import { routeOptionsSpec } from "../model/spec/network/ingress-spec.ts";
 import { namesStatusSchema, nameTableSchema, nameWays, refusalsSchema } from "./discovery/index.ts";
@@ -176,6 +177,8 @@ const problemSchema = z.object({
   protocol: z.literal("udp").optional(),
   address: text.optional(),
   message: z.string(),
+  // Absent from a proxy of 0.2.
+  ...nodeWarningSchema.omit({ message: true }).partial().shape,
 });
 
 /** A port that could not be bound. It is tried again until it can, or is no longer wanted. */

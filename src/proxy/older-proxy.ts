@@ -1,3 +1,4 @@
+import { nodeWarning } from "../model/reasons/warning.ts";
 import { atAddress, portsText } from "../model/spec/index.ts";
 import type { PortProblem } from "./control-protocol.ts";
 import type { HostRoute, NarrowPort, RoutePlan } from "./route-table.ts";
@@ -37,7 +38,11 @@ export function portsUnknownTo(
     port,
     ...(protocol === "udp" && { protocol }),
     ...(address && { address }),
-    message: `Port ${atAddress(address, portsText(port, count))}/${protocol} is closed: the proxy runs since before the upgrade. Have it replaced: ${toStopProxy(socketPath)}`,
+    ...nodeWarning(
+      "port_closed",
+      `Port ${atAddress(address, portsText(port, count))}/${protocol} is closed: the proxy runs since before the upgrade`,
+      { remedy: `Have it replaced: ${toStopProxy(socketPath)}` },
+    ),
   }));
 }
 

@@ -53,7 +53,9 @@ t.test("a node that hears what it signed and does not know says so, once", async
   await hand(self, { epoch: 6, version: 1 });
   t.equal(errors.length, 1);
   t.match(errors[0], /in this node's name/);
-  matchWhole(t, gossip.warnings(), [/in this node's name.*stop one of the two daemons/]);
+  matchWhole(t, gossip.warnings(), [
+    { message: /in this node's name.*stop one of the two daemons/ },
+  ]);
   laterMs = 600_000;
   t.strictSame(gossip.warnings(), [], "it has been stopped since");
 });

@@ -10,6 +10,7 @@ import {
   seededRandom,
   whenCell,
 } from "../../../src/lib/index.ts";
+import type { NodeWarning } from "../../../src/model/reasons/schemas.ts";
 import type { ClusterStore, Command, CommandLog, Task } from "../../../src/model/state/index.ts";
 import { createMemoryNetwork } from "../../../src/transport/index.ts";
 import { PlayedMachine } from "./played-machine.ts";
@@ -62,7 +63,7 @@ export class Players implements Gossip {
     return [];
   }
 
-  warnings(): readonly string[] {
+  warnings(): readonly NodeWarning[] {
     return [];
   }
 

@@ -1,4 +1,6 @@
 import { CodedError } from "../../lib/index.ts";
+import type { ErrorDetails, ErrorFields, ErrorReason } from "../../model/reasons/codes.ts";
+import { parseLegacyError } from "../../model/reasons/legacy/errors.ts";
 
 /** Every failure that the API can answer with, its HTTP status, and what `type` points to. */
 export const problemStatus = {
@@ -22,10 +24,14 @@ export const problemStatus = {
 
 export type ProblemCode = keyof typeof problemStatus;
 
-export class ApiError extends CodedError<ProblemCode> {}
+export class ApiError extends CodedError<ProblemCode, ErrorReason, ErrorDetails> {}
+
+export function hasReason(error: unknown, reason: ErrorReason): error is ApiError {
+  return error instanceof ApiError && error.reason === reason;
+}
 
 /** `application/problem+json` (RFC 9457) with our code beside the standard members. */
-type Problem = {
+type Problem = ErrorFields & {
   readonly type: string;
   readonly title: string;
   readonly status: number;
@@ -55,9 +61,16 @@ const titles: Readonly<Record<ProblemCode, string>> = {
 export function problemFrom(status: number, text: string): ApiError {
   const unknown = withoutProblem(status, text);
   try {
-    const { code, detail } = Object(JSON.parse(text)) as Readonly<Record<string, unknown>>;
+    const { code, detail, reason, details } = Object(JSON.parse(text)) as Readonly<
+      Record<string, unknown>
+    >;
     if (typeof code !== "string" || typeof detail !== "string") return unknown;
-    return isProblemCode(code) ? new ApiError(code, detail) : unknown;
+    if (!isProblemCode(code)) return unknown;
+    const fields =
+      typeof reason === "string"
+        ? ({ reason, details } as ErrorFields)
+        : parseLegacyError(code, detail);
+    return new ApiError(code, detail, fields);
   } catch {
     return unknown;
   }
@@ -73,13 +86,15 @@ function withoutProblem(status: number, text: string): ApiError {
 }
 
 /** What the agreed state makes impossible; what only nodes are told apart is a conflict here. */
-export function rejectionError(rejected: {
-  readonly code: string;
-  readonly message: string;
-}): ApiError {
-  const { code, message } = rejected;
+export function rejectionError(
+  rejected: ErrorFields & {
+    readonly code: string;
+    readonly message: string;
+  },
+): ApiError {
+  const { code, message, reason, details } = rejected;
   if (code === "token_invalid") return new ApiError("unauthorized", message);
-  return new ApiError(isProblemCode(code) ? code : "conflict", message);
+  return new ApiError(isProblemCode(code) ? code : "conflict", message, { reason, details });
 }
 
 export function isProblemCode(code: string | undefined): code is ProblemCode {
@@ -94,12 +109,18 @@ export function isProblem(document: unknown): boolean {
   return typeof type === "string" && type.startsWith(typePrefix);
 }
 
-export function problemOf(code: ProblemCode, detail: string): Problem {
+export function problemOf(
+  code: ProblemCode,
+  detail: string,
+  { reason, details }: ErrorFields = {},
+): Problem {
   return {
     type: `${typePrefix}${code}`,
     title: titles[code],
     status: problemStatus[code],
     detail,
     code,
+    ...(reason && { reason }),
+    ...(details && { details }),
   };
 }

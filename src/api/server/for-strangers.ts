@@ -1,14 +1,13 @@
+import { maskLoggedQuotations } from "../../model/reasons/legacy/log-lines.ts";
 import { mask } from "../../model/reasons/mask.ts";
 import type { ServiceSpec } from "../../model/spec/index.ts";
 import type { ClusterState } from "../../model/state/index.ts";
 import { shownText, shownValue } from "../views/secret-looks.ts";
-import { withoutQuotations } from "./rbac/sentences.ts";
 import { specWithoutValues } from "./rbac/without-values.ts";
 
 export { masked, specWithoutValues } from "./rbac/without-values.ts";
 
-/** A program may print its secrets, of which no daemon knows all. The group stays. */
-const unfit = [/(\bprinted last: |\bafter printing ).+/is, /()\bskein1_[\w-]+/g];
+const tokens = /\bskein1_[\w-]+/g;
 
 /** A value as it stands in a sentence, and a long part of one within a word, as in a URL. */
 const wordShapes = [/[^\s"'=,;()]{5,}[^\s"'=,;().:]/g, /\w{12,}/g];
@@ -20,10 +19,7 @@ const wordShapes = [/[^\s"'=,;()]{5,}[^\s"'=,;().:]/g, /\w{12,}/g];
 export function forStrangers(state: ClusterState): (document: unknown) => unknown {
   const values = valuesOf(state);
   const cleaned = (text: string) => {
-    const told = unfit.reduce(
-      (rest, each) => rest.replace(each, `$1${mask}`),
-      withoutQuotations(text),
-    );
+    const told = maskLoggedQuotations(text).replace(tokens, mask);
     return wordShapes.reduce(
       (rest, shape) => rest.replace(shape, (word) => (values.has(word) ? mask : word)),
       shownText(told),

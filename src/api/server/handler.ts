@@ -1,3 +1,4 @@
+import type { Audience } from "../../model/reasons/redact.ts";
 import type { Deed, Grant } from "../../model/state/index.ts";
 import type { AuditRecord } from "../contract/observability/audit.ts";
 import type {
@@ -20,6 +21,8 @@ export type RouteRequest<Name extends RouteName> = RouteInput<Name> & {
   readonly within?: readonly string[];
   /** With `within`: secrets and volumes belong to a namespace without lying in one. */
   readonly mayRead?: (record: AuditRecord) => boolean;
+  /** Set if the response is redacted, for handlers that compose text from failures or warnings. */
+  readonly audience?: Audience;
   /** Aborted when the client goes away. */
   readonly signal: AbortSignal;
 };
@@ -29,7 +32,7 @@ export type Asking = Pick<RouteRequest<"status">, "author" | "from" | "signal">;
 
 /**
  * The lowest role that may use a route. A route that is open to more than admins must state how it
- * confines a token to its namespaces. Admins bypass both functions.
+ * confines a token to its namespaces. Admins bypass these functions.
  */
 type Permission<Name extends RouteName, Deps> =
   | { readonly role: "admin" }
@@ -37,8 +40,10 @@ type Permission<Name extends RouteName, Deps> =
       readonly role: "viewer" | "deploy";
       /** Throws a `Refusal` if the request refers to anything outside the token's scope. */
       readonly authorize: (request: RouteRequest<Name>, scope: Scope, deps: Deps) => void;
-      /** Removes what the token may not see. The guard redacts messages afterwards. */
+      /** Removes what the token may not see. */
       readonly filter: (response: RouteResponse<Name>, scope: Scope) => RouteResponse<Name>;
+      /** Reduces messages to their public fields, after `filter`. Default: hides every message. */
+      readonly redact?: (response: RouteResponse<Name>, audience: Audience) => RouteResponse<Name>;
     };
 
 /**
@@ -82,6 +87,7 @@ export type AnyHandler = {
     readonly role: Grant["role"];
     readonly authorize?: (request: Asking, scope: Scope, deps?: unknown) => void;
     readonly filter?: (response: unknown, scope: Scope) => unknown;
+    readonly redact?: (response: unknown, audience: Audience) => unknown;
   };
   readonly audit?: string | ((request: Asking, response: unknown) => Deed | false);
   readonly handle: (request: Asking, deps?: unknown) => HandlerResult;

@@ -1,5 +1,7 @@
 import { type NodeId, type ServiceKey, serviceKey } from "../../lib/index.ts";
 import { timeText } from "../../lib/time-text.ts";
+import { type Audience, redactWarning } from "../../model/reasons/redact.ts";
+import type { WarningFields } from "../../model/reasons/warning.ts";
 import {
   compareText,
   defaultMaxVoters,
@@ -9,9 +11,12 @@ import {
   nodeName,
   type PauseCause,
   type Service,
+  type Task,
   tasksOf,
 } from "../../model/state/index.ts";
 import type { StatusView } from "../contract/cluster/cluster.ts";
+import type { TaskView } from "../contract/workloads/tasks.ts";
+import { redactMessage, redactService } from "./redact.ts";
 import { isWanted } from "./rollout/replica-failures.ts";
 import {
   type Facts,
@@ -21,8 +26,9 @@ import {
   taskView,
 } from "./views-of-state.ts";
 
-export function statusView(facts: Facts): StatusView {
-  const closed = closedPorts(facts);
+/** With an `audience`, the sentences are built from redacted failures and warnings. */
+export function statusView(facts: Facts, audience?: Audience): StatusView {
+  const closed = closedPorts(facts, audience);
   const { state, observations, log, self } = facts;
   const nodes = [...state.nodes.keys()];
   const statusOfNode = (node: NodeId) => memberStatus(observations, node);
@@ -55,15 +61,15 @@ export function statusView(facts: Facts): StatusView {
         .sort(compareText),
     },
     warnings: [
-      ...(facts.warnings ?? []),
+      ...(facts.warnings ?? []).map((warning) => warningText(warning, audience)),
       ...closed.map(({ node, message }) => `${node}: ${message}`),
-      ...othersWarnings(facts),
+      ...othersWarnings(facts, audience),
       ...silentEngines(facts),
       ...fullDisks(facts),
     ],
     closedPorts: closed,
     ...portAddresses(facts),
-    unsettled: unsettledServices(facts),
+    unsettled: unsettledServices(facts, audience),
     certificateExpiresAt:
       facts.certificateExpiresAtMs === undefined ? null : timeText(facts.certificateExpiresAtMs),
     services: state.services.size,
@@ -84,20 +90,31 @@ export function quorumView({ state, observations, log }: Facts): StatusView["quo
   };
 }
 
-function unsettledServices(facts: Facts): StatusView["unsettled"] {
+function unsettledServices(facts: Facts, audience: Audience | undefined): StatusView["unsettled"] {
   return serviceViews(facts)
     .filter(
       ({ running, desired, rollout, pending, troubles }) =>
         running < desired || rollout !== "normal" || pending.length > 0 || troubles !== undefined,
     )
+    .map((view) => (audience ? redactService(view, audience) : view))
     .map(({ namespace, name, running, desired, rollout, pauseCause, pending, troubles = [] }) => {
       const service = serviceKey(namespace, name);
       const halted = rolloutText(service, { rollout, pauseCause });
       // What is missing is missing for a reason of its own, whatever became of the last update.
-      const missing =
-        pending.length > 0 || running >= desired ? pending : notServing(facts, service);
+      const isExplained = pending.length > 0 || running >= desired;
+      const tasks = isExplained ? [] : notServing(facts, service);
+      const named = tasks
+        .slice(0, maxNamedTasks)
+        .map((task) => taskView(facts, task))
+        .map((view) => (audience ? redactMessage(view, audience) : view));
+      const more = tasks.length - named.length;
+      const missing = [
+        ...pending,
+        ...named.map(taskLine),
+        ...(more > 0 ? [`and ${more} more`] : []),
+      ];
       const causes = troubles
-        .filter(({ message }) => !missing.some((line) => line.includes(message)))
+        .filter(({ message }) => !named.some((task) => task.message === message))
         .map(({ task, node, message }) => `${task} on ${node}: ${message}`);
       const remedies = new Set(troubles.flatMap(({ remedy }) => remedy ?? []));
       const reasons = [...(halted === "" ? [] : [halted]), ...missing, ...causes, ...remedies];
@@ -124,34 +141,41 @@ export function rolloutText(
 
 const maxNamedTasks = 3;
 
-/** What its tasks that do not serve are at, such as one whose health check fails. */
-function notServing(facts: Facts, key: ServiceKey): string[] {
-  const tasks = tasksOf(facts.state, key).filter(
+function notServing(facts: Facts, key: ServiceKey): readonly Task[] {
+  return tasksOf(facts.state, key).filter(
     (task) => isWanted(task) && !isServingNow(facts, task) && !hasCompleted(facts, task),
   );
-  const lines = tasks.slice(0, maxNamedTasks).map((task) => {
-    const { name, node, status, health, message, restarts } = taskView(facts, task);
-    const isBetweenStarts = status === "preparing" && restarts > 0;
-    const phase = isBetweenStarts ? "to be started again" : status;
-    const state = health === "unhealthy" ? "unhealthy" : phase;
-    return `${name} on ${node} is ${state}${message === "" ? "" : `: ${message}`}`;
-  });
-  const more = tasks.length - lines.length;
-  return more === 0 ? lines : [...lines, `and ${more} more`];
+}
+
+function taskLine({ name, node, status, health, message, restarts }: TaskView): string {
+  const isBetweenStarts = status === "preparing" && restarts > 0;
+  const phase = isBetweenStarts ? "to be started again" : status;
+  const state = health === "unhealthy" ? "unhealthy" : phase;
+  return `${name} on ${node} is ${state}${message === "" ? "" : `: ${message}`}`;
+}
+
+function warningText(
+  warning: WarningFields & { readonly message: string },
+  audience: Audience | undefined,
+): string {
+  return (audience ? redactWarning(warning) : warning).message;
 }
 
 /** What other machines ask a person to look at: whoever looks may ask any of them. */
-function othersWarnings(facts: Facts): string[] {
+function othersWarnings(facts: Facts, audience: Audience | undefined): string[] {
   return reporting(facts)
     .filter(({ report }) => report.nodeId !== facts.self)
-    .flatMap(({ name, report }) => (report.warnings ?? []).map((text) => `${name}: ${text}`));
+    .flatMap(({ name, report }) =>
+      (report.warnings ?? []).map((warning) => `${name}: ${warningText(warning, audience)}`),
+    );
 }
 
-function closedPorts(facts: Facts): StatusView["closedPorts"] {
+function closedPorts(facts: Facts, audience: Audience | undefined): StatusView["closedPorts"] {
   return reporting(facts).flatMap(({ name, report }) =>
-    (report.portProblems ?? []).map((problem) => ({
+    (report.portProblems ?? []).map(({ reason, details: _, ...problem }) => ({
       node: name,
       ...problem,
+      message: warningText({ ...problem, reason }, audience),
       isHttp: problem.port === report.httpPort && !problem.protocol && !problem.address,
       ...(problem.port === report.httpsPort &&
         !problem.protocol &&

@@ -2,7 +2,7 @@ import { type NodeId, type ServiceKey, splitServiceKey } from "../../lib/index.t
 import { timeText } from "../../lib/time-text.ts";
 import { reportedFailure } from "../../model/reasons/failure.ts";
 import { decodeStoredFailure, wasStoppedAsFailed } from "../../model/reasons/legacy/state.ts";
-import type { PendingReason } from "../../model/reasons/schemas.ts";
+import type { NodeWarning, PendingReason } from "../../model/reasons/schemas.ts";
 import { endpointText, isJobMode } from "../../model/spec/index.ts";
 import {
   type ClusterNode,
@@ -50,7 +50,7 @@ export type Facts = {
   /** Sentences of the scheduler about what it could not place; empty on other nodes than the leader. */
   readonly pending: ReadonlyMap<ServiceKey, readonly PendingReason[]>;
   /** Sentences about what a person has to look at. */
-  readonly warnings?: readonly string[];
+  readonly warnings?: readonly NodeWarning[];
   /** Wall clock, ms; tells when a schedule is due next. */
   readonly nowMs?: number;
   /** Wall clock, ms: when the own certificate ends. */

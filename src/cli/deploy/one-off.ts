@@ -84,8 +84,10 @@ export async function oneOffSpec(
   const parsed = parseManifest(files);
   if (parsed.kind === "invalid") {
     // Where it stands in a file that nobody sees is of no use.
-    const problems = parsed.problems.map(({ message, hint }) => [message, hint].join("; "));
-    throw new CliError("usage", problems.join("\n").replaceAll(/; $/gm, ""));
+    const problems = parsed.problems.map(({ message, hint }) =>
+      hint ? `${message}; ${hint}` : message,
+    );
+    throw new CliError("usage", problems.join("\n"));
   }
   for (const { message, hint } of parsed.notices) {
     session.note(`notice: ${message}${hint === undefined ? "" : `; ${hint}`}\n`);

@@ -72,7 +72,7 @@ export async function withNearNames(
   error: unknown,
 ): Promise<unknown> {
   const message = messageOf(error);
-  if (/did you mean/i.test(message)) return error;
+  if (error instanceof CliError && error.reason === "has_suggestion") return error;
   const said = new Set(message.split(/[\s"/,]+|[.:](?:\s|$)/));
   const typed = [{ kind: "-n", text: typedNamespace(session, command) }, ...typedNames(command)];
   const isBlamed = ({ text }: Typed) =>

@@ -1,4 +1,5 @@
 import type { AppliedChanges } from "../../api/contract/index.ts";
+import { parseChangeLine } from "../../model/reasons/legacy/change-lines.ts";
 import { shortImage } from "./table.ts";
 
 /** What an accepted change does to each service, a line for each. */
@@ -18,6 +19,7 @@ export function describeChanges({ changes }: AppliedChanges, isDryRun: boolean):
 
 /** In a difference, being stopped is a fact like any other. */
 function spoken(detail: string): string {
-  if (detail === "stopped added: true") return "stopping";
-  return detail === "stopped removed (was true)" ? "starting again" : detail;
+  const change = parseChangeLine(detail);
+  if (change?.fact !== "stopped" || change.kind === "changed") return detail;
+  return change.kind === "added" ? "stopping" : "starting again";
 }

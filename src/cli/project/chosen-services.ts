@@ -24,7 +24,9 @@ export function namedServices(
     const known = services.map((each) => each.name);
     const meant = nearest(name, known);
     const remedy = meant === undefined ? `It has: ${known.join(", ")}` : `Did you mean "${meant}"?`;
-    throw new CliError("not_found", `The Compose file has no service "${name}". ${remedy}`);
+    throw new CliError("not_found", `The Compose file has no service "${name}". ${remedy}`, {
+      reason: meant === undefined ? undefined : "has_suggestion",
+    });
   });
   return [...new Set(found)];
 }

@@ -1,8 +1,9 @@
 import { existsSync } from "node:fs";
 import { resolve } from "node:path";
+import { hasReason } from "../../api/contract/problem.ts";
 import type { ParseManifestOptions } from "../../compose/parse-manifest.ts";
 import { orphansAmong } from "../../features/services/io/deploy/orphans.ts";
-import { CodedError, codeOf, messageOf } from "../../lib/index.ts";
+import { CodedError } from "../../lib/index.ts";
 import type { Session } from "../session/session.ts";
 import { Deployments } from "./deployments.ts";
 
@@ -12,26 +13,25 @@ export async function withRenameHint(
   error: unknown,
   { namespace, files }: { readonly namespace: string; readonly files: ParseManifestOptions },
 ): Promise<unknown> {
-  if (codeOf(error) !== "port_taken") return error;
+  if (!hasReason(error, "address_taken")) return error;
   const { client, signal } = session;
-  const message = messageOf(error);
-  const namesake = /^Service [^/]+\/(\S+) cannot have .*: service ([^/]+)\/\1 has it\. [^,]+/.exec(
-    message,
-  );
-  if (namesake !== null) {
+  const { message, details: { service, owner, summary, remedy } = {} } = error;
+  const [stack, ownerName] = owner?.split("/") ?? [];
+  if (stack !== undefined && ownerName === service?.split("/")[1]) {
     // Most likely the same service, which is not to be removed for its copy.
-    const [cause, , stack = ""] = namesake;
     const hint =
       session.namespace === undefined && !(await isOfOtherFolder(session, stack, files))
         ? ` If this very file was deployed as ${stack}, and that is to change, add -n ${stack} to this command.`
         : "";
-    return new CodedError("port_taken", `${cause} for this one.${hint}`, { cause: error });
+    return new CodedError("port_taken", `${summary}. ${remedy} for this one.${hint}`, {
+      cause: error,
+    });
   }
   const orphans = await client
     .call("listServices", { query: { namespace }, signal })
     .then((present) => orphansAmong(present, files))
     .catch(() => []);
-  const holder = orphans.find(({ name }) => message.endsWith(` ${namespace}/${name}`));
+  const holder = orphans.find(({ name }) => owner === `${namespace}/${name}`);
   if (holder === undefined) return error;
   const hint = `The file has no ${holder.name}. If it was renamed, add --remove-orphans to this command.`;
   return new CodedError("port_taken", `${message}\n${hint}`, { cause: error });

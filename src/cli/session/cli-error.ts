@@ -11,5 +11,7 @@ export class CliError extends CodedError<
   | "failed"
   | "interrupted"
   | "timed_out"
-  | "unreachable"
+  | "unreachable",
+  // The message already names what the user may have meant.
+  "has_suggestion"
 > {}

@@ -1,11 +1,9 @@
-import { codeOf, messageOf } from "../../lib/index.ts";
+import { hasReason } from "../../api/contract/problem.ts";
 import { CliError } from "./cli-error.ts";
 
 /** For `catch`: says so where a daemon knows no such route, or no such kind of console. */
 export function refuseOldDaemon(error: unknown): never {
-  const isUnknown =
-    (codeOf(error) === "not_found" && messageOf(error).endsWith(" in this API.")) ||
-    (codeOf(error) === "invalid" && messageOf(error).startsWith("kind: "));
+  const isUnknown = hasReason(error, "unknown_route") || hasReason(error, "unknown_field");
   if (!isUnknown) throw error;
   throw new CliError(
     "failed",

@@ -3,7 +3,6 @@ import { compareText, memberStatus, nodeName } from "../../model/state/index.ts"
 import { doctor, startDaemon, typed } from "./actions.ts";
 import { type Finding, ofCluster, ofNode } from "./concern.ts";
 import { isWanted, type Scene, silentSinceMs } from "./scene.ts";
-import { reasonOfWarning } from "./warnings.ts";
 import { byCount, clause, listed } from "./words.ts";
 
 /** An election is over sooner, and a daemon that starts has found its cluster. */
@@ -53,7 +52,7 @@ function whyLeaderless(scene: Scene, answering: number): readonly [cause: string
   if (hasVoterReturned(scene)) {
     return [`${voters} again, and their leader is not known here yet`, "Give them a few seconds."];
   }
-  if (warnings.some((text) => reasonOfWarning(text) === "link_broken")) {
+  if (warnings.some(({ reason }) => reason === "link_broken")) {
     return [
       `${name} has a broken link, and hears no leader`,
       `Mend that link; until then, ask another machine than ${name}.`,
@@ -132,12 +131,12 @@ function refusedChanges({ state, self, intents }: Scene): readonly Finding[] {
   const name = nodeName(state, self);
   return intents
     .filter(({ state: is }) => is === "refused")
-    .map(({ number, change, services, message }) => {
+    .map(({ number, change, services, refusal = "" }) => {
       const [namespace = null, other] = new Set(services.map((key) => key.split("/")[0]));
       // It is shown to who may see one of its namespaces, and says nothing of the others.
       const what =
         other === undefined
-          ? `"${change}", queued on ${name}, was not made: ${clause(message.replace(/^\w+: /, ""))}`
+          ? `"${change}", queued on ${name}, was not made: ${clause(refusal)}`
           : `A change of several namespaces, queued on ${name}, was not made`;
       return {
         ...ofNode(name, "change_refused", String(number)),

@@ -1,4 +1,6 @@
-import { wasStoppedAsFailed } from "../../model/reasons/legacy/state.ts";
+import { reportedFailure } from "../../model/reasons/failure.ts";
+import { decodeStoredFailure, wasStoppedAsFailed } from "../../model/reasons/legacy/state.ts";
+import type { TaskFailure } from "../../model/reasons/schemas.ts";
 import {
   isAlike,
   isServing,
@@ -12,7 +14,7 @@ import {
   templateOf,
 } from "../../model/state/index.ts";
 import type { Pending } from "../../scheduler/index.ts";
-import { type Failure, failureOf, isInterruption, unhealthy } from "./failure.ts";
+import { describeFailure, type Failure, isInterruption, type TaskContext } from "./failure.ts";
 import { type Case, isWanted, onsetOf, placeOf, type Scene } from "./scene.ts";
 import type { Sighting } from "./survey.ts";
 import { byCount } from "./words.ts";
@@ -39,6 +41,8 @@ export type FailingPlace = {
 };
 
 type Ailment = Pick<FailingPlace, "failure" | "sinceMs"> & { readonly isMild?: boolean };
+
+const unexplained: TaskFailure = { reason: "unknown", message: "", details: {} };
 
 /** Most lists are the very same at the next look. */
 const unwellAmong = new WeakMap<readonly Sighting[], readonly Sighting[]>();
@@ -100,8 +104,8 @@ export function failingPlaces(
   });
 }
 
-function wasGivenUp({ desired, stopReason = "", run }: Task): boolean {
-  return desired === "stopped" && run === undefined && wasStoppedAsFailed({ desired, stopReason });
+function wasGivenUp(task: Task): boolean {
+  return task.run === undefined && wasStoppedAsFailed(task);
 }
 
 /** `before`: the tasks of its place that were given up, the newest first. */
@@ -128,12 +132,10 @@ function ailmentOf(
 function inherited(scene: Scene, given: readonly Sighting[]): Ailment | undefined {
   const [last, first] = [given[0], given.at(-1)];
   if (last === undefined || first === undefined) return undefined;
-  const message = (last.task.stopReason ?? "")
-    .replace(/^Failed: (?:it could not be started on \S+: )?/, "")
-    .replace(/ Its volumes wait on its node\.$/, "");
+  const reported = decodeStoredFailure(last.task.stopReason) ?? unexplained;
   const onset = onsetOf(scene, first.task.nodeId, onsetKeys.task(first.task.id));
   return {
-    failure: failureOf(saidOf(scene, last.task, message, true)),
+    failure: describeFailure(reported, contextOf(scene, last.task, true)),
     sinceMs: onset?.sinceMs ?? first.status?.sinceMs ?? first.task.createdAtMs,
   };
 }
@@ -144,16 +146,25 @@ function ownAilment(
   status: TaskStatus,
   hasFailedBefore: boolean,
 ): Ailment | undefined {
-  const { phase, health, message, startFailures = 0 } = status;
+  const { phase, health, startFailures = 0 } = status;
+  const reported = reportedFailure(status) ?? unexplained;
   const onset = onsetOf(scene, task.nodeId, onsetKeys.task(task.id));
   const sinceMs = onset?.sinceMs ?? status.sinceMs;
   const ends = ownEnds(status) - (onset?.endsBefore ?? 0);
   const isForGood = phase === "failed" && task.result !== undefined;
-  if (isForGood) return { failure: failedForGood(scene, task, message), sinceMs };
-  if (health === "unhealthy") return { failure: unhealthy(status, { words: message }), sinceMs };
-  if (message === "" || isInterruption(message)) return slowStart(scene, { task, status });
+  if (isForGood) return { failure: failedForGood(scene, task, reported), sinceMs };
+  if (health === "unhealthy") {
+    // In a pod the status may hold another container's failure, or none.
+    const check: TaskFailure =
+      reported.reason === "hook_failed" ? reported : { ...reported, reason: "probe_failed" };
+    return { failure: describeFailure(check, contextOf(scene, task, false)), sinceMs };
+  }
+  // A probe may fail while the container still starts.
+  const isHarmless =
+    reported === unexplained || reported.reason === "probe_failed" || isInterruption(reported);
+  if (isHarmless) return slowStart(scene, { task, status });
   const isLoop = hasFailedBefore || ends > (intervalMs(status, onset) > quickMs ? 2 : 1);
-  const failure = failureOf(saidOf(scene, task, message, isLoop));
+  const failure = describeFailure(reported, contextOf(scene, task, isLoop));
   const forMs = ageMs(scene, task, status);
   // By a clock that is far ahead it would never have run for long.
   const isUnsure = onset === undefined && forMs < -calmMs;
@@ -163,30 +174,32 @@ function ownAilment(
     case "task_paused":
       return { failure, sinceMs };
     case "not_listening": {
-      const patienceMs = message.includes("It listens on") ? listenElsewhereMs : listenMs;
+      const patienceMs = reported.details.otherPorts ? listenElsewhereMs : listenMs;
       return forMs < patienceMs ? undefined : { failure, sinceMs: status.sinceMs };
     }
     case "unhealthy":
       return isServing(status) && (!isLoop || isCalm) ? undefined : { failure, sinceMs };
     case "out_of_memory": {
       if (isLoop && !isCalm) return { failure, sinceMs };
-      const once = failureOf(saidOf(scene, task, message, false));
+      const once = describeFailure(reported, contextOf(scene, task, false));
       const isOver = phase === "running" && (isUnsure || forMs >= taskOnsetMemoryMs);
       return isOver ? undefined : { failure: once, sinceMs, isMild: true };
     }
     case "crash_loop":
       return isLoop && !isCalm ? { failure, sinceMs } : slowStart(scene, { task, status });
     default:
-      // What a probe or a hook says of a container that still starts is no failure.
+      // What a hook says of a container that still starts is no failure.
       return startFailures > 0 ? { failure, sinceMs } : slowStart(scene, { task, status });
   }
 }
 
-function failedForGood(scene: Scene, task: Task, message: string): Failure {
-  const said = saidOf(scene, task, message, false);
-  const { predicate } = failureOf(said);
+function failedForGood(scene: Scene, task: Task, reported: TaskFailure): Failure {
+  const context = contextOf(scene, task, false);
+  const { predicate } = describeFailure(reported, context);
   const what = (count: number) =>
-    isInterruption(message) ? `ended with the container engine of ${said.node}` : predicate(count);
+    isInterruption(reported)
+      ? `ended with the container engine of ${context.node}`
+      : predicate(count);
   return {
     reason: "task_failed",
     predicate: what,
@@ -220,9 +233,9 @@ function slowStart(
   return { failure, sinceMs };
 }
 
-function saidOf({ state }: Scene, task: Task, message: string, isRepeated: boolean) {
+function contextOf({ state, audience }: Scene, task: Task, isRepeated: boolean): TaskContext {
   const template = templateOf(state, task);
-  return { message, template, node: nodeName(state, task.nodeId), isRepeated };
+  return { audience, template, node: nodeName(state, task.nodeId), isRepeated };
 }
 
 /** For how long it has been in its phase. A clock that is behind does not make it older. */

@@ -1,71 +1,69 @@
 import { formatBytes } from "../../lib/units.ts";
-import { containersOf, type TaskTemplate, withoutPin } from "../../model/spec/index.ts";
+import { formatHook } from "../../model/reasons/failure.ts";
+import { formatCheckResult } from "../../model/reasons/legacy/format.ts";
+import { redactFailure } from "../../model/reasons/redact.ts";
+import type { FailureCode, FailureDetails, TaskFailure } from "../../model/reasons/schemas.ts";
+import { containersOf, type TaskTemplate } from "../../model/spec/index.ts";
 import { type Action, findHolder, typed, typedOn } from "./actions.ts";
 import type { Reason } from "./concern.ts";
-import { byCount, clause, naming, sentence, sentencesOf } from "./words.ts";
+import type { Scene } from "./scene.ts";
+import { byCount, clause, naming, sentence } from "./words.ts";
 
 /** What is wrong with a task, in words that fit any number of them. */
 export type Failure = {
   readonly reason: Reason;
   /** What follows `2 of 3 tasks`. */
   readonly predicate: (count: number) => string;
+  /** What follows `a new task`, where that differs from `predicate(1)`. */
+  readonly pastPredicate?: string;
+  /** Why the container did not start, if that is the failure. */
+  readonly startError?: string;
   readonly remedy: string;
   readonly actions?: readonly Action[];
 };
 
-/** What a node has said of a task, and what else is known of it. */
-type Said = {
-  readonly message: string;
+/** What is known of a task besides its failure. */
+export type TaskContext = Pick<Scene, "audience"> & {
   readonly template: TaskTemplate | undefined;
   readonly node: string;
   /** Whether it has happened more than once. */
   readonly isRepeated: boolean;
 };
 
-/**
- * Reads a node's words on a task. Nodes of every version send sentences and no codes; one that is
- * not known here is passed on as it is.
- */
-export function failureOf(said: Said): Failure {
-  for (const [pattern, read] of readers) {
-    const found = pattern.exec(said.message);
-    if (found !== null) return read(said, found.groups ?? {});
+/** The only way by which a task's text enters an alert, so it redacts for the audience. */
+export function describeFailure(reported: TaskFailure, context: TaskContext): Failure {
+  const failure = context.audience ? redactFailure(reported, context.audience) : reported;
+  switch (failure.reason) {
+    case "oom_killed":
+      return outOfMemory(context, failure.details);
+    case "exited":
+      return exited(context, failure);
+    case "killed":
+      return killed(context);
+    case "paused":
+      return paused(context, failure.details);
+    case "probe_failed":
+    case "unhealthy":
+    case "hook_failed":
+      return unhealthy(failure);
+    case "not_listening":
+      return notListening(failure.details);
+    case "image_unavailable":
+      return { ...notStarted(context, failure), ...noImage(context, failure.details) };
+    default:
+      return notStarted(context, failure);
   }
-  return notStarted(said);
 }
 
-/** Whether it tells of an end that was the engine's, the machine's or the network's. */
-export function isInterruption(message: string): boolean {
-  return /^The container(?: \S+)? ended with the container engine|^Stopped here: /.test(message);
+/** Whether the engine, the host or the network ended the task. */
+export function isInterruption({ reason }: TaskFailure): boolean {
+  return reason === "interrupted" || reason === "fenced";
 }
 
-type Groups = Readonly<Record<string, string | undefined>>;
-const container = "^The container(?: (?<name>\\S+))?";
-
-const readers: readonly (readonly [RegExp, (said: Said, groups: Groups) => Failure])[] = [
-  [new RegExp(`${container} was killed because it used more memory`), outOfMemory],
-  [new RegExp(`${container} (?:is unhealthy|was stopped): (?<words>.*)`, "s"), unhealthy],
-  [
-    new RegExp(
-      `${container} exited \\(exit code (?<code>-?\\d+)\\).*?(?: It printed last: "(?<output>.*?)(?:"\\.)?)?$`,
-      "s",
-    ),
-    exited,
-  ],
-  [new RegExp(`${container} was (?:killed|removed) from outside`), killed],
-  [/^paused by somebody.*: docker unpause (?<name>\S+)$/, paused],
-  [
-    /^It does not listen yet on port (?<ports>[\d, ]+), or.*?(?:on port (?<others>[\d, ]+):|$)/,
-    notListening,
-  ],
-  [/^The image \S+ |^No machine that answers has this build|has no container images/, noImage],
-  [
-    /(?:^|cannot be started: (?:.*?: )??)(?<words>(?:exec: "|The command (?!ended |\S+ is missing)).*)/s,
-    noProgram,
-  ],
-];
-
-function outOfMemory({ template, node, isRepeated }: Said, { name }: Groups): Failure {
+function outOfMemory(
+  { template, node, isRepeated }: TaskContext,
+  { container: name }: FailureDetails,
+): Failure {
   const own = template && containersOf(template).find((each) => each.name === name)?.template;
   const limit = (own ?? template)?.limits.memoryBytes;
   const how =
@@ -83,21 +81,25 @@ function outOfMemory({ template, node, isRepeated }: Said, { name }: Groups): Fa
   };
 }
 
-export function unhealthy(_: unknown, { name, words = "" }: Groups): Failure {
-  const hook = /^Its (?<hook>.*?) failed: (?<rest>.*)/s.exec(words)?.groups;
-  const what = hook === undefined ? "the health check" : `the ${hook["hook"]}`;
-  const found = clause(hook?.["rest"] ?? words);
+function unhealthy(failure: TaskFailure): Failure {
+  const { reason, message, details } = failure;
+  const what = reason === "hook_failed" ? `the ${formatHook(details)}` : "the health check";
+  const found = clause(
+    reason === "probe_failed" ? message : (details.summary ?? formatCheckResult(failure)),
+  );
+  const rest = `${what}${within(details.container)}${found && `: ${found}`}`;
   return {
     reason: "unhealthy",
-    predicate: (count) =>
-      `${byCount(count, "fails", "fail")} ${what}${within(name)}${found && `: ${found}`}`,
+    predicate: (count) => `${byCount(count, "fails", "fail")} ${rest}`,
+    pastPredicate: `failed ${rest}`,
     remedy: `Mend what ${what} finds, or change it in the service's file and deploy again.`,
   };
 }
 
-function exited({ isRepeated, template }: Said, { name, code, output }: Groups): Failure {
+function exited({ isRepeated, template }: TaskContext, { details, output }: TaskFailure): Failure {
+  const { container: name, exitCode: code } = details;
   const printed = output === undefined ? "" : `, after printing "${output}"`;
-  const runsOnce = code === "0" && template?.restart.condition === "any";
+  const runsOnce = code === 0 && template?.restart.condition === "any";
   return {
     reason: "crash_loop",
     predicate: (count) =>
@@ -108,7 +110,7 @@ function exited({ isRepeated, template }: Said, { name, code, output }: Groups):
   };
 }
 
-function killed({ isRepeated, node }: Said): Failure {
+function killed({ isRepeated, node }: TaskContext): Failure {
   return {
     reason: "crash_loop",
     predicate: (count) =>
@@ -117,7 +119,7 @@ function killed({ isRepeated, node }: Said): Failure {
   };
 }
 
-function paused({ node }: Said, { name }: Groups): Failure {
+function paused({ node }: TaskContext, { engineName: name }: FailureDetails): Failure {
   return {
     reason: "task_paused",
     predicate: (count) =>
@@ -127,11 +129,14 @@ function paused({ node }: Said, { name }: Groups): Failure {
   };
 }
 
-function notListening(_: Said, { ports, others }: Groups): Failure {
+function notListening(details: FailureDetails): Failure {
+  const ports = details.ports?.join(", ");
+  const others = details.otherPorts?.join(", ");
   const instead = others === undefined ? ", or only on localhost" : `, but on ${others}`;
   return {
     reason: "not_listening",
     predicate: (count) => `${byCount(count, "does", "do")} not listen on port ${ports}${instead}`,
+    pastPredicate: `did not listen on port ${ports}${instead}`,
     remedy:
       others === undefined
         ? `Have the program listen on 0.0.0.0 at port ${ports}, or name its real port in the service's file.`
@@ -139,62 +144,59 @@ function notListening(_: Said, { ports, others }: Groups): Failure {
   };
 }
 
-export function noImage({ message, node }: Pick<Said, "message" | "node">): Failure {
-  const [first = "", ...others] = sentencesOf(message);
-  const command = /: (skein (?:registry login|image push) [^\s;]+)/.exec(others.join(" "))?.[1];
-  const isLogin = command?.includes("login") === true;
-  const [what = "", advice] = first.split(/: (?=give )/);
-  const cause = clause(what)
-    .replace(/(?<=^the image |images, and )\S+/, withoutPin)
-    .replace(" is not on this machine and cannot", " cannot");
-  const usual = /dial tcp|timeout/i.test(message)
-    ? "let the machines reach its registry, or correct the image's name and deploy again"
-    : "correct the image's name and deploy again";
-  const remedy = isLogin
-    ? "Correct the image's name, or, if it is private, give the cluster a login for its registry."
-    : command !== undefined
-      ? "Push the image from the machine that has it, or build it anew and deploy again."
-      : sentence(advice ?? others.at(-1) ?? usual);
-  return {
-    reason: "image_unavailable",
-    predicate: () => `cannot start: ${naming(node, cause)}`,
-    remedy: naming(node, remedy),
-    actions: command === undefined ? [] : [typed(isLogin ? "Log in" : "Push", command)],
-  };
+function noImage(
+  { node }: TaskContext,
+  { image, imageProblem, registry, remedy }: FailureDetails,
+): Pick<Failure, "reason" | "remedy" | "actions"> {
+  const reason = "image_unavailable";
+  switch (imageProblem) {
+    case "denied":
+      return {
+        reason,
+        remedy:
+          "Correct the image's name, or, if it is private, give the cluster a login for its registry.",
+        actions: registry ? [typed("Log in", `skein registry login ${registry}`)] : [],
+      };
+    case "not_pushed":
+      return {
+        reason,
+        remedy: "Push the image from the machine that has it, or build it anew and deploy again.",
+        actions: image ? [typed("Push", `skein image push ${image}`)] : [],
+      };
+    case "unreachable":
+    case "timeout":
+      return {
+        reason,
+        remedy:
+          "Let the machines reach its registry, or correct the image's name and deploy again.",
+      };
+    case undefined:
+      return {
+        reason,
+        remedy: naming(node, sentence(remedy ?? "correct the image's name and deploy again")),
+      };
+  }
 }
 
-/** What quotes a command stays in one piece, so that it can be hidden from who may not see it. */
-function noProgram({ node }: Said, { words = "" }: Groups): Failure {
-  return {
-    reason: "start_failed",
-    predicate: () => `cannot start: ${naming(node, clause(words.replace(/: unknown\.?$/, "")))}`,
-    remedy:
-      "Correct command or entrypoint in the service's file, or the image, and deploy again: the first item has to be a program that can be run.",
+function notStarted({ node }: TaskContext, { reason, message, details }: TaskFailure): Failure {
+  const startError = naming(node, clause(details.summary ?? message));
+  const remedies: Partial<Record<FailureCode, string>> = {
+    command_not_found:
+      "correct command or entrypoint in the service's file, or the image, and deploy again: the first item has to be a program that can be run",
+    no_space: `free space on ${node}`,
   };
-}
-
-function notStarted({ message, node }: Said): Failure {
-  const text = message.replace(/^The container \S+ cannot be started: /, "");
-  const [first = "", ...others] = text.includes('"') ? [text] : sentencesOf(text);
-  // Most say what helps: in their last sentence, or behind their last colon.
-  const [what = "", advice] = first.split(/: (?=(?:free|leave|name|give|make) )/);
-  const isFull = /no space left on device/i.test(text);
-  const remedy = isFull ? `free space on ${node}` : (advice ?? others.at(-1));
-  const cause = clause([what, ...others.slice(0, -1)].join(". "))
-    .replace(/, so the container \S+ cannot start/, "")
-    .replace(/ of the container \S+/, "");
-  const port = /^The port (\d+)(?:\/\w+)? of this machine is taken/.exec(text)?.[1];
+  const remedy =
+    remedies[reason] ??
+    details.remedy ??
+    `mend that in the service's file and deploy again; if the machine is at fault, mend ${node}`;
+  const ports = reason === "port_in_use" ? (details.ports ?? []) : [];
   return {
     reason: "start_failed",
-    ...(port !== undefined && { actions: [findHolder(node, Number(port))] }),
-    predicate: () => `cannot start: ${naming(node, cause)}`,
-    remedy: naming(
-      node,
-      sentence(
-        remedy ??
-          `mend that in the service's file and deploy again; if the machine is at fault, mend ${node}`,
-      ),
-    ),
+    startError,
+    predicate: () => `cannot start: ${startError}`,
+    pastPredicate: `could not start: ${startError}`,
+    remedy: naming(node, sentence(remedy)),
+    actions: ports.map((port) => findHolder(node, port)),
   };
 }
 

@@ -4,15 +4,15 @@ import { storedHost } from "../../model/state/index.ts";
 import { typed } from "./actions.ts";
 import { type Finding, ofCluster, ofService } from "./concern.ts";
 import type { Scene } from "./scene.ts";
-import { clause, sentence, sentencesOf } from "./words.ts";
+import { clause, sentence } from "./words.ts";
 
 /** Host names whose certificate is missing or ending, each under the first service that has it. */
 export function certificateFindings(scene: Scene): readonly Finding[] {
   const { state, nowMs } = scene;
   if (state.https === undefined) return [];
   const list = typed("Certificates", "skein certificate ls");
-  const findings = issuerWarnings(scene).map((text): Finding => {
-    const [cause = "", remedy = ""] = sentencesOf(text);
+  const findings = issuerWarnings(scene).map(({ message, details }): Finding => {
+    const { summary: cause = message, remedy = "" } = details;
     return {
       ...ofCluster("issuer_differs"),
       severity: "warning",

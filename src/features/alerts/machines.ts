@@ -1,8 +1,10 @@
 import { counted } from "../../lib/index.ts";
+import { truncateTexts } from "../../model/reasons/failure.ts";
+import { redactWarning } from "../../model/reasons/redact.ts";
+import type { NodeWarning } from "../../model/reasons/schemas.ts";
 import { runsPerNode } from "../../model/spec/index.ts";
 import {
   type ClusterNode,
-  engineAwayWarning,
   fullDiskPercent,
   maxReasonLength,
   type NodeReport,
@@ -15,7 +17,7 @@ import { type Finding, ofNode } from "./concern.ts";
 import { isToldOfByQuorum } from "./decisions.ts";
 import { isWanted, onsetOf, type Scene, silentSinceMs } from "./scene.ts";
 import { warningFinding } from "./warnings.ts";
-import { byCount, clause, naming, sentence, sentencesOf } from "./words.ts";
+import { byCount, clause, naming, sentence } from "./words.ts";
 
 /** What is wrong with a machine. What one said that is silent since may be true no more. */
 export function machineFindings(scene: Scene, node: ClusterNode): readonly Finding[] {
@@ -24,13 +26,16 @@ export function machineFindings(scene: Scene, node: ClusterNode): readonly Findi
     return isToldOfByQuorum(scene, node.id) ? [] : [lost(scene, node, sinceMs)];
   const report = scene.observations.reports.get(node.id);
   const warnings = node.id === scene.self ? scene.warnings : (report?.warnings ?? []);
-  const others = warnings.filter((text) => text !== engineAwayWarning);
+  const away = warnings.find(({ reason }) => reason === "engine_away");
+  const others = warnings.filter((warning) => warning !== away);
   const isSilent = report?.isEngineSilent === true;
   return [
-    ...(isSilent || others.length < warnings.length ? [silentEngine(scene, node, isSilent)] : []),
+    ...(isSilent || away ? [silentEngine(scene, node, away, isSilent)] : []),
     ...(report === undefined ? [] : fullDisk(scene, node, report)),
     ...(report?.portProblems ?? []).map((problem) => closedPort(scene, node, problem)),
-    ...others.map((text) => warningFinding(scene, node, text.slice(0, maxReasonLength))),
+    ...others.map((warning) =>
+      warningFinding(scene, node, truncateTexts(warning, maxReasonLength)),
+    ),
   ];
 }
 
@@ -78,8 +83,13 @@ function lost(scene: Scene, node: ClusterNode, sinceMs: number): Finding {
 }
 
 /** `isLong`: for longer than a restart takes, so that the cluster acts on it. */
-function silentEngine(scene: Scene, { id, name }: ClusterNode, isLong: boolean): Finding {
-  const first = onsetOf(scene, id, onsetKeys.warning(engineAwayWarning));
+function silentEngine(
+  scene: Scene,
+  { id, name }: ClusterNode,
+  away: NodeWarning | undefined,
+  isLong: boolean,
+): Finding {
+  const first = away && onsetOf(scene, id, onsetKeys.warning(away));
   const effect = isLong
     ? "nothing new is placed there, and what ran there starts elsewhere if it can"
     : "if that lasts, what ran there will start elsewhere";
@@ -112,8 +122,8 @@ function fullDisk(scene: Scene, { id, name }: ClusterNode, report: NodeReport): 
 
 function closedPort(scene: Scene, { id, name }: ClusterNode, problem: PortProblem): Finding {
   const key = onsetKeys.port(problem);
-  const [cause = "", ...advice] = sentencesOf(problem.message);
-  const service = /\bservice (\S+\/[\w.-]*\w)/.exec(cause)?.[1];
+  const { reason, message, details } = scene.audience ? redactWarning(problem) : problem;
+  const { summary = message, remedy, service } = details ?? {};
   const namespace = service?.split("/")[0] ?? null;
   const holder = findHolder(name, problem.port);
   return {
@@ -122,8 +132,8 @@ function closedPort(scene: Scene, { id, name }: ClusterNode, problem: PortProble
     severity: "broken",
     tasks: 0,
     sinceMs: onsetOf(scene, id, key)?.sinceMs,
-    cause: `On ${name}, ${naming(name, clause(cause)).replace(" here:", ":")}.`,
-    remedy: sentence(advice.at(-1) ?? `free the port on ${name}, or publish another`),
-    actions: [...(cause.includes("taken by another process") ? [holder] : []), doctor(name)],
+    cause: `On ${name}, ${naming(name, clause(summary))}.`,
+    remedy: sentence(remedy ?? `free the port on ${name}, or publish another`),
+    actions: [...(reason === "port_taken" ? [holder] : []), doctor(name)],
   };
 }

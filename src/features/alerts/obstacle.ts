@@ -13,6 +13,8 @@ export type Obstacle = {
   readonly cause: string;
   readonly remedy: string;
   readonly actions?: readonly Action[];
+  /** Set if only drained nodes fit: the cause, for a sentence that says already that they drain. */
+  readonly causeOfDrain?: string;
   /** It is likely to go by itself within seconds. */
   readonly isPassing?: boolean;
 };
@@ -53,8 +55,7 @@ export function obstacleOf(
   if (first === undefined) {
     return { cause: "the cluster has no machine", remedy: "add one", isPassing: true };
   }
-  const data = all.find(({ code }) => code === "volume_elsewhere")?.message ?? "";
-  const volume = /^the data of volume (\S+) is on /.exec(data)?.[1];
+  const volume = all.find(({ code }) => code === "volume_elsewhere")?.volume;
   const obstacle = obstacleAt(scene, found, { first, nearest, all, volume, tasks });
   const away = all.filter(({ code }) => code === "not_alive");
   if (away.some(({ node }) => silentSinceMs(scene, node) === undefined)) {
@@ -112,6 +113,10 @@ function obstacleAt(scene: Scene, found: Case, refusals: Refusals): Obstacle {
     case "draining":
       return {
         cause: only(`${byCount(count, "is", "are")} drained`),
+        causeOfDrain:
+          volume === undefined
+            ? `only ${names} could take ${them}`
+            : `the data of volume ${volume} is on ${names}`,
         remedy: `resume ${first.nodeName}${orAnother || ", or copy the volume to another machine, which may have to join first"}`,
         actions: [resumeNode(first.nodeName)],
       };
@@ -158,7 +163,7 @@ function unmet(scene: Scene, { service }: Case, refusals: Refusals): Obstacle {
     const asked = { ...spec, placement: { ...spec.placement, constraints: some } };
     return !unmetConstraint(asked, { node, report: scene.observations.reports.get(node.id) });
   };
-  const address = /the address (\S+) of a host port/.exec(first.message)?.[1];
+  const { address } = first;
   if (address !== undefined) {
     return {
       cause: `no machine that is open to the service has the address ${address} of its host port`,

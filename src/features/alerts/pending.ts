@@ -1,4 +1,5 @@
 import { counted, type ServiceKey, serviceKey } from "../../lib/index.ts";
+import { conditionTexts } from "../../model/reasons/codes.ts";
 import { isJobMode } from "../../model/spec/index.ts";
 import { heldOf, isAlike, nodeName, onsetKeys } from "../../model/state/index.ts";
 import type { Pending } from "../../scheduler/index.ts";
@@ -125,10 +126,8 @@ function noSuccessor(scene: Scene, found: Case, obstacle: Obstacle, count: numbe
 }
 
 function blockedDrain({ key }: Case, name: string, obstacle: Obstacle, count: number): Told {
-  const isOnlyOne = obstacle.actions?.[0]?.kind === "resume_node";
-  const cause = isOnlyOne
-    ? obstacle.cause.replace(/, which (?:is|are) drained(?:,|$)/, "")
-    : obstacle.cause;
+  const isOnlyOne = obstacle.causeOfDrain !== undefined;
+  const cause = obstacle.causeOfDrain ?? obstacle.cause;
   return {
     ...ofNode(name, "drain_blocked", key),
     namespace: ofService(key, "drain_blocked").namespace,
@@ -148,11 +147,8 @@ export function dependencyFindings(
 ): readonly Finding[] {
   const { key, service, sightings } = found;
   const waiting = pending.filter(({ cause }) => cause === "waiting_for_dependency");
-  const awaited = / waits for (?<name>\S+) (?<condition>to run|to be healthy|to complete)/.exec(
-    waiting[0]?.message ?? "",
-  )?.groups;
-  if (awaited === undefined) return [];
-  const { name = "", condition } = awaited;
+  const { dependency: name, condition } = waiting[0]?.details ?? {};
+  if (name === undefined || condition === undefined) return [];
   const other = serviceKey(service.spec.namespace, name);
   const hindrance = hindranceOf(scene, other, broken);
   if (hindrance === undefined) return [];
@@ -163,7 +159,7 @@ export function dependencyFindings(
       severity: isUpdate ? "warning" : "broken",
       tasks: waiting.length,
       sinceMs: pendingSinceMs(scene, found),
-      cause: `${isUpdate ? "Its update" : "It"} waits for ${name} ${condition}, and ${hindrance.cause}.`,
+      cause: `${isUpdate ? "Its update" : "It"} waits for ${name} ${conditionTexts[condition]}, and ${hindrance.cause}.`,
       remedy: sentence(hindrance.remedy),
       actions: [why(key), ...(hindrance.actions ?? [])],
     },

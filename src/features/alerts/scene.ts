@@ -1,4 +1,6 @@
 import type { NodeId, ServiceKey } from "../../lib/index.ts";
+import type { Audience } from "../../model/reasons/redact.ts";
+import type { NodeWarning, TaskFailure } from "../../model/reasons/schemas.ts";
 import { runsPerNode } from "../../model/spec/index.ts";
 import {
   type ClusterNode,
@@ -26,20 +28,22 @@ export type Circumstances = {
   readonly startedAtMs: number;
   readonly leaderlessSinceMs: number | undefined;
   /** What it says of itself, which its report may not have yet. */
-  readonly warnings: readonly string[];
+  readonly warnings: readonly NodeWarning[];
+  /** Set if the alerts are to be redacted. */
+  readonly audience?: Audience | undefined;
   /** The changes that are queued on it. */
   readonly intents: readonly {
     readonly number: number;
     readonly change: string;
     readonly services: readonly string[];
     readonly state: "waiting" | "refused";
-    readonly message: string;
+    readonly refusal?: string | undefined;
   }[];
   /** What went wrong last with a task of a revision whose tasks may be forgotten by now. */
   readonly recall: (
     key: ServiceKey,
     of: { readonly revision: number; readonly atMs: number },
-  ) => string | undefined;
+  ) => TaskFailure | undefined;
 };
 
 export type Scene = Circumstances & {

@@ -1,14 +1,16 @@
 import { counted } from "../../lib/index.ts";
-import { isJobMode } from "../../model/spec/index.ts";
+import { decodeStoredFailure } from "../../model/reasons/legacy/state.ts";
+import type { TaskFailure } from "../../model/reasons/schemas.ts";
+import { isJobMode, type TaskTemplate } from "../../model/spec/index.ts";
 import { imagesAhead, isAlike, isServing, nodeName, templateOf } from "../../model/state/index.ts";
 import type { Pending } from "../../scheduler/index.ts";
 import { type Action, logs, restart, resumeRollout, rollBack, typed, why } from "./actions.ts";
 import { type Finding, ofService, type Reason } from "./concern.ts";
 import { type FailingPlace, failingPlaces } from "./failing-places.ts";
-import { type Failure, failureOf, noImage } from "./failure.ts";
+import { describeFailure, type Failure } from "./failure.ts";
 import { type Case, isUpdating, isWanted, type Scene } from "./scene.ts";
 import { isRestarted, rolloutName, sourceOf, wayBack } from "./ways-back.ts";
-import { byCount, sentence, tasksText } from "./words.ts";
+import { byCount, clause, sentence, tasksText } from "./words.ts";
 
 const rolledBackMs = 86_400_000;
 
@@ -40,7 +42,7 @@ export function serviceFindings(
     ...(service.rollout === "paused" && !hasFailed ? [waitingUpdate(scene, found)] : []),
     ...rolledBack(scene, found),
     ...imageAhead(scene, found),
-    ...failedRun(found),
+    ...failedRun(scene, found),
   ];
 }
 
@@ -204,25 +206,23 @@ function wayOutOf(scene: Scene, found: Case, failure: Failure | undefined): read
 function recalled(scene: Scene, { key, service }: Case, revision: number): Failure | undefined {
   const { atMs = service.createdAtMs } =
     service.revisions?.find((each) => each.revision === revision) ?? {};
-  const message = scene.recall(key, { revision, atMs });
-  if (message === undefined) return undefined;
-  const template = service.templates.get(revision);
-  return failureOf({ message, template, node: "its machine", isRepeated: false });
+  const reported = scene.recall(key, { revision, atMs });
+  return reported && describeOnce(scene, reported, service.templates.get(revision));
+}
+
+function describeOnce(
+  { audience }: Scene,
+  reported: TaskFailure,
+  template: TaskTemplate | undefined,
+  node = "its machine",
+): Failure {
+  return describeFailure(reported, { audience, template, node, isRepeated: false });
 }
 
 function pastFailure(failure: Failure | undefined): string {
   if (failure === undefined) return "its new tasks failed";
-  const what = failure
-    .predicate(1)
-    .replace(/^(?:fails|cannot|does)\b/, (verb) => pastTense[verb] ?? verb);
-  return `a new task ${what}`;
+  return `a new task ${failure.pastPredicate ?? failure.predicate(1)}`;
 }
-
-const pastTense: Readonly<Record<string, string>> = {
-  fails: "failed",
-  cannot: "could not",
-  does: "did",
-};
 
 /** An update that stops first has its image fetched before anything stops. */
 function imageAhead(scene: Scene, found: Case): Finding[] {
@@ -238,14 +238,20 @@ function imageAhead(scene: Scene, found: Case): Finding[] {
       });
     if (missing === undefined) continue;
     const node = nodeName(state, task.nodeId);
-    const failure = noImage({ message: missing.message ?? "", node });
+    const { message = "", details = {} } = missing;
+    const failure = describeOnce(
+      scene,
+      { reason: "image_unavailable", message, details },
+      undefined,
+      node,
+    );
     return [
       {
         ...ofService(key, "image_unavailable", "ahead"),
         severity: "warning",
         tasks: 0,
         sinceMs: service.updatedAtMs,
-        cause: `${rolloutName(service)} ${failure.predicate(1).replace(":", ` on ${node}:`)}.`,
+        cause: `${rolloutName(service)} cannot start on ${node}: ${failure.startError}.`,
         remedy: failure.remedy,
         actions: [...lookingAt(found, failure), ...wayBack(scene, found)],
       },
@@ -254,28 +260,22 @@ function imageAhead(scene: Scene, found: Case): Finding[] {
   return [];
 }
 
-function failedRun({ key, service }: Case): Finding[] {
+function failedRun(scene: Scene, { key, service }: Case): Finding[] {
   const run = service.runs?.findLast(({ state }) => state === "succeeded" || state === "failed");
   // Who runs a command once is told its end there and then.
   if (run?.state !== "failed" || service.spec.removedAtEnd) return [];
   if (!isJobMode(service.spec.mode) || !isAlike(service, run.revision, service.revision)) return [];
-  const message = run.message.replace(/^.*? failed (?:once|\d+ times): /, "");
-  const template = service.spec.template;
-  const { predicate, reason } = failureOf({
-    message,
-    template,
-    node: "its machine",
-    isRepeated: false,
-  });
-  const hasNoOutput =
-    message !== run.message && ["start_failed", "image_unavailable"].includes(reason);
+  const reported = decodeStoredFailure(run.message);
+  const failure = reported && describeOnce(scene, reported, service.spec.template);
+  const cause = failure ? `its last attempt ${failure.predicate(1)}` : clause(run.message);
+  const hasNoOutput = failure?.startError !== undefined;
   return [
     {
       ...ofService(key, "job_failed"),
       severity: "broken",
       tasks: 0,
       sinceMs: run.endedAtMs,
-      cause: `Run ${run.number} of the job has failed: its last attempt ${predicate(1)}.`,
+      cause: `Run ${run.number} of the job has failed: ${cause}.`,
       remedy: "Mend the cause, and run the job again.",
       actions: [
         hasNoOutput ? why(key) : logs(key),

@@ -1,37 +1,37 @@
+import { redactWarning } from "../../model/reasons/redact.ts";
+import type { NodeWarning } from "../../model/reasons/schemas.ts";
 import { type ClusterNode, onsetKeys } from "../../model/state/index.ts";
 import { doctor, typedOn } from "./actions.ts";
 import { type Finding, ofNode, type Reason } from "./concern.ts";
 import { onsetOf, type Scene } from "./scene.ts";
-import { clause, naming, sentence, sentencesOf } from "./words.ts";
+import { clause, naming, sentence } from "./words.ts";
 
-const knownWarnings: readonly (readonly [RegExp, Reason])[] = [
-  [/^the clock of this machine/, "clock_wrong"],
-  [/^a copy of this node|^something was said in this node's name/, "node_copied"],
-  [/^the proxy of this machine runs since before the upgrade/, "proxy_old"],
-  [/^the proxy of this machine (?:hangs|does not start)/, "proxy_down"],
-  [/^this machine does not reach .*, though others do/, "link_broken"],
-];
+/** The warnings that have an alert reason of their own. */
+const alertReasons = [
+  "clock_wrong",
+  "node_copied",
+  "proxy_old",
+  "proxy_down",
+  "link_broken",
+] as const;
 const breaking: ReadonlySet<Reason> = new Set(["proxy_down", "link_broken"]);
 
-export function reasonOfWarning(text: string): Reason {
-  return knownWarnings.find(([is]) => is.test(text))?.[1] ?? "node_warning";
-}
-
-/** Machines send sentences, of which the last says what helps. */
-export function warningFinding(scene: Scene, { id, name }: ClusterNode, text: string): Finding {
-  const key = onsetKeys.warning(text);
-  const parts = sentencesOf(naming(name, text.replace(/: use /, ". Use ")));
-  const advice = parts.length > 1 && !parts.at(-1)?.startsWith("The ") ? parts.at(-1) : undefined;
-  const cause = clause(parts.slice(0, advice === undefined ? undefined : -1).join(". "));
-  const [remedy = `have ${name} examined`, command] = advice?.split(/: (?=sudo |skein )/) ?? [];
-  const reason = reasonOfWarning(text);
+export function warningFinding(
+  scene: Scene,
+  { id, name }: ClusterNode,
+  reported: NodeWarning,
+): Finding {
+  const warning = scene.audience ? redactWarning(reported) : reported;
+  const { summary = warning.message, remedy = `have ${name} examined`, command } = warning.details;
+  const reason = alertReasons.find((each) => each === warning.reason) ?? "node_warning";
   return {
-    ...ofNode(name, reason, key),
+    // The key is made of the message, so the id takes that of the redacted warning.
+    ...ofNode(name, reason, onsetKeys.warning(warning)),
     severity: breaking.has(reason) ? "broken" : "warning",
     tasks: 0,
-    sinceMs: onsetOf(scene, id, key)?.sinceMs,
-    cause: /^(?:this (?:machine|node)\b|-)/i.test(text) ? `${cause}.` : sentence(cause),
-    remedy: sentence(remedy === "See" ? `have ${name} examined` : remedy),
-    actions: [command && remedy !== "See" ? typedOn(name, "Mend", command) : doctor(name)],
+    sinceMs: onsetOf(scene, id, onsetKeys.warning(reported))?.sinceMs,
+    cause: naming(name, sentence(clause(summary))),
+    remedy: naming(name, sentence(remedy)),
+    actions: [command ? typedOn(name, "Mend", command) : doctor(name)],
   };
 }

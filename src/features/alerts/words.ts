@@ -1,3 +1,5 @@
+import { splitSentences } from "../../model/reasons/sentences.ts";
+
 const maxListed = 3;
 
 /** `n1`, `n1 and n2`, `n1, n2, n3 and 4 more`. */
@@ -20,7 +22,7 @@ export function tasksText(count: number, of: number): string {
 
 /** With a capital and a full stop. For what begins with a word of ours, not with a name. */
 export function sentence(text: string): string {
-  return `${text.charAt(0).toUpperCase()}${text.slice(1)}.`;
+  return `${text.charAt(0).toUpperCase()}${text.slice(1)}${text.endsWith(".") ? "" : "."}`;
 }
 
 /** What a machine has said of itself, for a reader who may be anywhere. */
@@ -28,18 +30,9 @@ export function naming(node: string, text: string): string {
   return text.replace(/\bthis (?:machine|node)\b/gi, () => node);
 }
 
-/** The sentences of a message, without their full stops. */
-export function sentencesOf(message: string): readonly string[] {
-  return message
-    .replace(/[\s\p{Cc}]+/gu, " ")
-    .trim()
-    .split(/(?<=\S)\.(?: (?=[A-Z])|$)/)
-    .filter((each) => each !== "");
-}
-
 /** A message as a part of another sentence. */
 export function clause(message: string): string {
-  return sentencesOf(message)
+  return splitSentences(message)
     .map((each) => each.replace(/^(?:[A-Z][a-z]+|A)\b(?![-_./]|:\S)/, (word) => word.toLowerCase()))
     .join("; ");
 }

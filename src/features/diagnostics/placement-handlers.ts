@@ -1,9 +1,13 @@
+import type { RouteResponse } from "../../api/contract/routes.ts";
 import type { WhyView } from "../../api/contract/workloads/placement.ts";
 import type { Handlers } from "../../api/server/handler.ts";
 import { namespaceViewer } from "../../api/server/rbac/checks.ts";
+import { redactMessage, redactPendingView, redactStopReason } from "../../api/views/redact.ts";
 import { type Abortable, type ServiceKey, serviceKey } from "../../lib/index.ts";
+import type { Audience } from "../../model/reasons/redact.ts";
 import type { NodeContext } from "../../node/context.ts";
 import type { FactsSource } from "../../node/facts.ts";
+import { redactEvents } from "../events/redact-event.ts";
 import { whyView } from "./planning.ts";
 
 export type PlacementDeps = FactsSource &
@@ -20,7 +24,7 @@ export type PlacementDeps = FactsSource &
 
 export const placementHandlers: Handlers<"placement", PlacementDeps> = {
   why: {
-    permission: namespaceViewer,
+    permission: { ...namespaceViewer, redact: redactWhy },
     handle: async ({ params, signal }, { facts, clock, recentEvents, explainScaling }) => {
       const service = serviceKey(params.namespace, params.name);
       const view = whyView(facts(), service, clock.now());
@@ -32,3 +36,11 @@ export const placementHandlers: Handlers<"placement", PlacementDeps> = {
     },
   },
 };
+
+function redactWhy(view: RouteResponse<"why">, audience: Audience): RouteResponse<"why"> {
+  const tasks = view.tasks.map((task) => ({
+    ...redactMessage(task, audience),
+    stopReason: redactStopReason(task.stopReason, audience),
+  }));
+  return { ...redactEvents(view, audience), tasks, pending: view.pending.map(redactPendingView) };
+}

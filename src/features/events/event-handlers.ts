@@ -9,6 +9,9 @@ import type { RouteInput, RouteResponse } from "../../api/contract/routes.ts";
 import type { Handlers } from "../../api/server/handler.ts";
 import { checkQueryNamespace } from "../../api/server/rbac/checks.ts";
 import type { Scope } from "../../api/server/rbac/scope.ts";
+import { redactEach } from "../../api/views/redact.ts";
+import type { Audience } from "../../model/reasons/redact.ts";
+import { redactEvent, redactEvents } from "./redact-event.ts";
 
 /** Which events are asked for. Times are wall clock, ms. */
 export type EventQuery = {
@@ -44,17 +47,32 @@ export interface EventsBackend {
 
 export const eventHandlers: Handlers<"events", EventsBackend> = {
   listEvents: {
-    permission: { role: "viewer", authorize: checkQueryNamespace, filter: filterEvents },
+    permission: {
+      role: "viewer",
+      authorize: checkQueryNamespace,
+      filter: filterEvents,
+      redact: redactEvents,
+    },
     handle: ({ query, within, signal }, history) =>
       history.events({ ...queryOf(query), within }, { signal }),
   },
   watchEvents: {
-    permission: { role: "viewer", authorize: checkQueryNamespace, filter: filterEvents },
+    permission: {
+      role: "viewer",
+      authorize: checkQueryNamespace,
+      filter: filterEvents,
+      redact: redactEvents,
+    },
     handle: ({ query, within, signal }, history) =>
       history.followEvents({ ...queryOf(query), within }, { signal }),
   },
   whyThen: {
-    permission: { role: "viewer", authorize: checkQueryNamespace, filter: filterPast },
+    permission: {
+      role: "viewer",
+      authorize: checkQueryNamespace,
+      filter: filterPast,
+      redact: redactPast,
+    },
     handle: ({ query, within, signal }, history) => {
       const { namespace, object, at } = query;
       return history.whyThen({ namespace, within, object, atMs: msOf(at) ?? 0 }, { signal });
@@ -96,4 +114,14 @@ export function msOf(text: string | undefined): number | undefined {
   // Reads the given text, no clock.
   // biome-ignore lint/style/noRestrictedGlobals: see above
   return text === undefined ? undefined : Date.parse(text);
+}
+
+function redactPast(view: RouteResponse<"whyThen">, audience: Audience): RouteResponse<"whyThen"> {
+  const redact = redactEach(redactEvent);
+  return {
+    ...view,
+    tasks: view.tasks.map((task) => redactEvents(task, audience)),
+    pending: redact(view.pending, audience),
+    service: redact(view.service, audience),
+  };
 }

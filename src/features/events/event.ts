@@ -1,5 +1,5 @@
 import { type NodeId, type ServiceKey, splitServiceKey } from "../../lib/index.ts";
-import { truncateFailure } from "../../model/reasons/failure.ts";
+import { truncateTexts } from "../../model/reasons/failure.ts";
 import type { PendingReason, TaskFailure } from "../../model/reasons/schemas.ts";
 import {
   type Asker,
@@ -85,9 +85,9 @@ export function eventOf(
     ...(node === undefined ? {} : { node }),
     ...(revision === undefined ? {} : { revision }),
     ...(key === undefined ? {} : { key }),
-    ...(failure && { failure: truncateFailure(failure, maxEventMessageLength) }),
+    ...(failure && { failure: truncateTexts(failure, maxEventMessageLength) }),
     ...(pending && {
-      pending: { ...pending, message: pending.message.slice(0, maxEventMessageLength) },
+      pending: truncateTexts(pending, maxEventMessageLength),
     }),
   };
 }

@@ -5,6 +5,7 @@ import type { Handlers, RouteRequest } from "../../api/server/handler.ts";
 import { anyRequest } from "../../api/server/rbac/checks.ts";
 import { ofOwnServices } from "../../api/server/rbac/filters.ts";
 import type { Scope } from "../../api/server/rbac/scope.ts";
+import { keepMessages } from "../../api/views/redact.ts";
 import { statusView } from "../../api/views/status-view.ts";
 import type { Facts } from "../../api/views/views-of-state.ts";
 import { covers } from "../../model/spec/index.ts";
@@ -14,17 +15,22 @@ import type { FactsSource } from "../../node/facts.ts";
 
 /** Lists the alerts of the namespaces that the caller may see. */
 export type ListAlerts = (
-  request: Pick<RouteRequest<"status">, "within" | "signal">,
+  request: Pick<RouteRequest<"status">, "within" | "audience" | "signal">,
 ) => Promise<Attention[]>;
 
 type Deps = FactsSource & Pick<NodeContext, "submit"> & { readonly attention: ListAlerts };
 
 export const clusterHandlers: Handlers<"cluster", Deps> = {
   status: {
-    permission: { role: "viewer", authorize: anyRequest, filter: filterStatus },
+    permission: {
+      role: "viewer",
+      authorize: anyRequest,
+      filter: filterStatus,
+      redact: keepMessages,
+    },
     handle: async (request, { attention, facts }) => ({
       attention: await attention(request),
-      ...statusView(facts()),
+      ...statusView(facts(), request.audience),
     }),
   },
   nameCluster: {

@@ -6,7 +6,9 @@ import { anyRequest, unfiltered } from "../../api/server/rbac/checks.ts";
 import { filterByNamespace } from "../../api/server/rbac/filters.ts";
 import type { Scope } from "../../api/server/rbac/scope.ts";
 import { nodeDetail, nodeViews } from "../../api/views/node-views-of-state.ts";
-import type { Facts } from "../../api/views/views-of-state.ts";
+import { redactMessage, redactPendingList } from "../../api/views/redact.ts";
+import { type Facts, pendingFields } from "../../api/views/views-of-state.ts";
+import type { Audience } from "../../model/reasons/redact.ts";
 import { type ClusterNode, type Command, neededVolumesOn } from "../../model/state/index.ts";
 import type { NodeContext } from "../../node/context.ts";
 import type { FactsSource } from "../../node/facts.ts";
@@ -20,7 +22,7 @@ export const nodeHandlers: Handlers<"nodes", Deps> = {
     handle: async (_, { facts }) => nodeViews(facts()),
   },
   getNode: {
-    permission: { role: "viewer", authorize: anyRequest, filter: filterNode },
+    permission: { role: "viewer", authorize: anyRequest, filter: filterNode, redact: redactNode },
     handle: async ({ params }, { facts, clock }) =>
       nodeDetail(facts(), findNode(facts(), params.node).id, clock.now()),
   },
@@ -72,8 +74,9 @@ export const nodeHandlers: Handlers<"nodes", Deps> = {
 
 function filterNode(view: RouteResponse<"getNode">, scope: Scope): RouteResponse<"getNode"> {
   const taskList = filterByNamespace(view.taskList, scope);
-  const pending = view.pending.filter((sentence) => scope.hasKey(sentence));
-  return { ...view, taskList, pending };
+  const { pendingReasons = [], ...rest } = view;
+  const own = pendingReasons.filter(({ details }) => scope.hasKey(details.task ?? ""));
+  return { ...rest, taskList, ...pendingFields(own) };
 }
 
 /** What a plan is to suppose of machines that stay. @throws ApiError `not_found` */
@@ -104,4 +107,9 @@ function findNode({ state }: Facts, text: string): ClusterNode {
       ? `Node ${text} was removed from the cluster.`
       : `There is no node "${text}". See: skein node ls`,
   );
+}
+
+function redactNode(view: RouteResponse<"getNode">, audience: Audience): RouteResponse<"getNode"> {
+  const taskList = view.taskList.map((task) => redactMessage(task, audience));
+  return { ...redactPendingList(view), taskList };
 }

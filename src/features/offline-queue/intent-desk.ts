@@ -8,6 +8,9 @@ import {
   randomName,
   startController,
 } from "../../lib/index.ts";
+import type { NodeWarning } from "../../model/reasons/schemas.ts";
+import { splitSentences } from "../../model/reasons/sentences.ts";
+import { nodeWarning } from "../../model/reasons/warning.ts";
 import { type Asked, apply, type Command, type Outcome } from "../../model/state/index.ts";
 import type { NodeContext } from "../../node/context.ts";
 import { expecting, type Intent, type IntentCommand } from "./intent.ts";
@@ -101,13 +104,13 @@ export class IntentDesk implements AsyncDisposable {
   }
 
   /** What a person has to know of them. */
-  warnings(): readonly string[] {
+  warnings(): readonly NodeWarning[] {
     const intents = this.#options.queue.intents.get();
     const refused = intents.filter(({ refusal }) => refusal !== undefined).length;
     if (intents.length === 0) return [];
     const waiting = `${counted(intents.length, "change")} queued on this node, not agreed yet`;
     const decide = refused === 0 ? "" : `; to be decided by you: ${refused}`;
-    return [`${waiting}${decide}. See: skein queue ls`];
+    return [nodeWarning("changes_queued", `${waiting}${decide}. See: skein queue ls`)];
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -124,9 +127,9 @@ export class IntentDesk implements AsyncDisposable {
       const agreed = state.get();
       if (apply(agreed, agreed.index + 1, bare).outcome.kind === "rejected") return outcome;
       // Its remedy is for a state that has not come yet.
-      const reason = outcome.message.replace(/\.(?: .*)?$/s, "");
+      const [reason] = splitSentences(outcome.message);
       const message = `There is no quorum, and after the changes that wait for one on this node, this would be refused ("${reason}"). See: skein queue ls`;
-      return { ...outcome, message };
+      return { kind: "rejected", code: outcome.code, message };
     }
     try {
       const intent = queue.take({ command, ...by, takenAtMs: clock.now() });

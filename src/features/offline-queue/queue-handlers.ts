@@ -4,6 +4,7 @@ import { auditEntry } from "../../api/server/audit.ts";
 import type { Asking, Handlers, RouteRequest } from "../../api/server/handler.ts";
 import { anyRequest, unfiltered } from "../../api/server/rbac/checks.ts";
 import { Refusal, type Scope } from "../../api/server/rbac/scope.ts";
+import { keepMessages } from "../../api/views/redact.ts";
 import type { Deed } from "../../model/state/index.ts";
 
 /** The changes that wait for a quorum on this node. */
@@ -17,7 +18,12 @@ export type QueuedChanges = {
 
 export const queueHandlers: Handlers<"offlineQueue", QueuedChanges> = {
   listIntents: {
-    permission: { role: "viewer", authorize: anyRequest, filter: filterIntents },
+    permission: {
+      role: "viewer",
+      authorize: anyRequest,
+      filter: filterIntents,
+      redact: keepMessages,
+    },
     handle: async (_, queue) => [...queue.views()],
   },
   cancelIntent: {

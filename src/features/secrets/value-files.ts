@@ -6,6 +6,7 @@ import {
   valuePath,
 } from "../../model/spec/index.ts";
 import { usualValueMode, type ValueUse } from "../../model/spec/storage/value-spec.ts";
+import { TemplateError } from "../../model/spec/templates/template-syntax.ts";
 import { valueKey } from "../../model/state/index.ts";
 import { SecretsError } from "./errors.ts";
 
@@ -69,7 +70,7 @@ function filled(
   } catch (error) {
     // The filler names the words that it does not know.
     const isQuoting = use.kind === "secret" && codeOf(error) === "bad_template";
-    const line = /line \d+/.exec(messageOf(error))?.[0] ?? "it";
+    const line = error instanceof TemplateError && error.line ? `line ${error.line}` : "it";
     const why = isQuoting ? `there is a mistake in ${line}` : messageOf(error);
     throw new SecretsError("invalid", `The ${valueKey(use)} cannot be filled in: ${why}.`);
   }

@@ -5,6 +5,7 @@ import { checkSpec } from "../../api/server/rbac/deployable.ts";
 import { ofOwnServices } from "../../api/server/rbac/filters.ts";
 import type { Scope } from "../../api/server/rbac/scope.ts";
 import { changeOf, changeOfReplicas, othersThan } from "../../api/views/changes.ts";
+import { redactPendingView } from "../../api/views/redact.ts";
 import { serviceKey } from "../../lib/index.ts";
 import { type Command, keyOf, supposedValues } from "../../model/state/index.ts";
 import type { NodeContext } from "../../node/context.ts";
@@ -27,6 +28,7 @@ export const planHandlers: Handlers<"plan", Deps> = {
         for (const { namespace } of [...body.scale, ...(body.load ?? [])]) scope.need(namespace);
       },
       filter: filterPlan,
+      redact: (view) => ({ ...view, pending: view.pending.map(redactPendingView) }),
     },
     audit: "none",
     handle: async ({ body, query, signal }, deps) => {

@@ -5,6 +5,7 @@ import { checkSpec } from "../../api/server/rbac/deployable.ts";
 import { filterByNamespace } from "../../api/server/rbac/filters.ts";
 import type { Scope } from "../../api/server/rbac/scope.ts";
 import { specWithoutValues } from "../../api/server/rbac/without-values.ts";
+import { redactEach, redactService } from "../../api/views/redact.ts";
 import { serviceView, serviceViews } from "../../api/views/views-of-state.ts";
 import { serviceKey } from "../../lib/index.ts";
 import { asFirstSpec } from "../../model/spec/first-spec.ts";
@@ -19,12 +20,17 @@ type Deps = ApplyDeps & {
 
 export const serviceHandlers: Handlers<"services", Deps> = {
   listServices: {
-    permission: { role: "viewer", authorize: checkQueryNamespace, filter: filterServices },
+    permission: {
+      role: "viewer",
+      authorize: checkQueryNamespace,
+      filter: filterServices,
+      redact: redactEach(redactService),
+    },
     handle: async ({ query }, { facts }) => serviceViews(facts(), query.namespace),
     forLegacyClient: (views) => views.map(toLegacyView),
   },
   getService: {
-    permission: { ...namespaceViewer, filter: filterService },
+    permission: { ...namespaceViewer, filter: filterService, redact: redactService },
     handle: async ({ params }, { facts }) => {
       const key = serviceKey(params.namespace, params.name);
       return serviceView(facts(), key, findService(facts(), key));
@@ -32,7 +38,12 @@ export const serviceHandlers: Handlers<"services", Deps> = {
     forLegacyClient: toLegacyView,
   },
   watchServices: {
-    permission: { role: "viewer", authorize: checkQueryNamespace, filter: filterServices },
+    permission: {
+      role: "viewer",
+      authorize: checkQueryNamespace,
+      filter: filterServices,
+      redact: redactEach(redactService),
+    },
     handle: ({ query, signal }, { subscribe, facts }) =>
       watch(subscribe, () => serviceViews(facts(), query.namespace), signal),
     forLegacyClient: (views) => views.map(toLegacyView),

@@ -1,12 +1,18 @@
 import type { Handlers } from "../../api/server/handler.ts";
 import { checkQueryNamespace } from "../../api/server/rbac/checks.ts";
 import { filterByNamespace } from "../../api/server/rbac/filters.ts";
+import { redactEach, redactMessage } from "../../api/views/redact.ts";
 import { taskViews } from "../../api/views/views-of-state.ts";
 import type { FactsSource } from "../../node/facts.ts";
 
 export const taskHandlers: Handlers<"tasks", FactsSource> = {
   listTasks: {
-    permission: { role: "viewer", authorize: checkQueryNamespace, filter: filterByNamespace },
+    permission: {
+      role: "viewer",
+      authorize: checkQueryNamespace,
+      filter: filterByNamespace,
+      redact: redactEach(redactMessage),
+    },
     handle: async ({ query }, { facts }) => taskViews(facts(), query),
   },
 };

@@ -31,7 +31,10 @@ export type LiveOptions = {
   /** When one of these changes, the facts may have. */
   readonly cells: readonly ReadableCell<unknown>[];
   /** What only the daemon knows of itself. */
-  readonly own: () => Pick<Circumstances, "warnings" | "startedAtMs" | "leaderlessSinceMs">;
+  readonly own: () => Pick<
+    Circumstances,
+    "warnings" | "startedAtMs" | "leaderlessSinceMs" | "audience"
+  >;
   /** How many changes of rows are kept. */
   readonly backlog?: number;
   readonly clock: Clock;

@@ -1,5 +1,5 @@
-import type { EventView } from "../../api/contract/index.ts";
 import type { Clock } from "../../lib/index.ts";
+import type { TaskFailure } from "../../model/reasons/schemas.ts";
 import type { Circumstances } from "../alerts/index.ts";
 import type { EventsBackend } from "../events/event-handlers.ts";
 
@@ -20,7 +20,7 @@ type Options = {
  */
 export class Recollection {
   readonly #options: Options;
-  readonly #answers = new Map<string, { message?: string; readonly askedAtMs: number }>();
+  readonly #answers = new Map<string, { failure?: TaskFailure; readonly askedAtMs: number }>();
   readonly #asking = new Set<Promise<void>>();
 
   constructor(options: Options) {
@@ -36,7 +36,7 @@ export class Recollection {
     const { history, clock, onFound, signal } = this.#options;
     const id = `${key} ${revision} ${atMs}`;
     const known = this.#answers.get(id);
-    if (known?.message !== undefined) return known.message;
+    if (known?.failure !== undefined) return known.failure;
     if (known !== undefined && clock.monotonic() - known.askedAtMs < askAgainMs) return undefined;
     const [oldest = ""] = this.#answers.keys();
     if (this.#answers.size >= maxRemembered) this.#answers.delete(oldest);
@@ -48,8 +48,8 @@ export class Recollection {
       .events(query, { signal })
       .then(({ events }) => {
         const last = events.findLast((event) => event.revision === revision);
-        if (last === undefined) return;
-        this.#answers.set(id, { askedAtMs, message: nodesWords(last) });
+        if (last?.failure === undefined) return;
+        this.#answers.set(id, { askedAtMs, failure: last.failure });
         onFound();
       })
       // It is told without its cause, and asked for again.
@@ -58,10 +58,4 @@ export class Recollection {
     this.#asking.add(asking);
     return undefined;
   };
-}
-
-/** As the task's node had reported it. */
-function nodesWords({ reason, message }: EventView): string {
-  if (reason === "Unhealthy") return `The container is unhealthy: ${message}`;
-  return message.replace(/(?: \(exit code \d+\))? (?:Restart|Attempt) \d+, [^,]*$/, "");
 }

@@ -1,19 +1,47 @@
+import type { RouteResponse } from "../../api/contract/routes.ts";
 import type { Handlers } from "../../api/server/handler.ts";
 import { checkQueryNamespace, unfiltered } from "../../api/server/rbac/checks.ts";
+import { keepMessages, redactMessage } from "../../api/views/redact.ts";
+import type { Audience } from "../../model/reasons/redact.ts";
+import { redactEvent } from "../events/redact-event.ts";
 import type { Live } from "./live.ts";
 
-type Deps = { readonly live: () => Promise<Live> };
+type Deps = { readonly live: (audience: Audience | undefined) => Promise<Live> };
 
 export const watchHandlers: Handlers<"watch" | "alerts", Deps> = {
   watch: {
     // `reader.ts` selects the rows by `within`, here and for alerts.
-    permission: { role: "viewer", authorize: checkQueryNamespace, filter: unfiltered },
+    permission: {
+      role: "viewer",
+      authorize: checkQueryNamespace,
+      filter: unfiltered,
+      redact: redactDocument,
+    },
     handle: async function* (request, { live }) {
-      yield* (await live()).watch(request);
+      yield* (await live(request.audience)).watch(request);
     },
   },
   listAttention: {
-    permission: { role: "viewer", authorize: checkQueryNamespace, filter: unfiltered },
-    handle: async (request, { live }) => (await live()).listAttention(request),
+    permission: {
+      role: "viewer",
+      authorize: checkQueryNamespace,
+      filter: unfiltered,
+      redact: keepMessages,
+    },
+    handle: async (request, { live }) => (await live(request.audience)).listAttention(request),
   },
 };
+
+/** Its alerts are built for the audience already. */
+function redactDocument(view: RouteResponse<"watch">, audience: Audience): RouteResponse<"watch"> {
+  const { tasks, events } = view;
+  return {
+    ...view,
+    ...(tasks && {
+      tasks: { ...tasks, put: tasks.put.map((task) => redactMessage(task, audience)) },
+    }),
+    ...(events && {
+      events: { ...events, put: events.put.map((event) => redactEvent(event, audience)) },
+    }),
+  };
+}

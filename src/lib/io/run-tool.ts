@@ -1,3 +1,4 @@
+import { CodedError } from "../errors.ts";
 import { messageOf, shellWord } from "../index.ts";
 import { ToolShell } from "./tool-shell.ts";
 
@@ -35,7 +36,7 @@ export async function runTool(tool: string, args: readonly string[], input = "")
     throw new Error(`${tool} failed: ${messageOf(error)}`);
   });
   if (status === 0) return stdout;
-  if (status === missingStatus) throw new Error(`${tool} is not installed`);
+  if (status === missingStatus) throw new CodedError("not_installed", `${tool} is not installed`);
   throw new Error(`${tool} failed: ${stderr.trim().split("\n")[0] || `status ${status}`}`);
 }
 

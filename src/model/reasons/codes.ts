@@ -34,6 +34,55 @@ export const pendingCodes = {
   unknown,
 } as const;
 
+export const warningCodes = {
+  engine_away: "The container engine does not answer.",
+  clock_wrong: "The node's clock differs from those of the others.",
+  disk_slow: "Writes to the Raft log take too long.",
+  link_broken: "The node cannot reach a node that others reach.",
+  node_copied: "A copy of the node's data directory was started.",
+  state_diverged: "The replicated state differs between two nodes.",
+  cluster_key_missing: "A voter does not have the cluster key.",
+  node_certificate_expiring: "The node's certificates were not renewed in time.",
+  proxy_down: "The proxy hangs or does not start.",
+  proxy_old: "The proxy was not replaced by an upgrade.",
+  port_taken: "Another process holds a port of the proxy.",
+  port_closed: "The proxy cannot open a port for another reason.",
+  discovery_degraded: "Service discovery works only in part on the node.",
+  isolation_unenforced: "The node cannot enforce network isolation.",
+  address_range_ignored: "`--address-range` differs from the cluster's range.",
+  firewall_failed: "The firewall or its hook cannot be updated.",
+  firewall_stale: "Firewall rules of a former data directory remain.",
+  export_failed: "A scheduled export of a volume failed.",
+  certificate_failed: "A host name has no valid certificate, or its renewal fails.",
+  issuer_differs: "Daemons are configured with different certificate issuers.",
+  changes_queued: "Changes wait on the node for a quorum or a decision.",
+  queue_unreadable: "The file of queued changes could not be read.",
+  unknown,
+} as const;
+
+/** They refine the `code` of an API error, where a client has to tell cases apart. */
+export const errorCodes = {
+  unknown_route: "The daemon has no such route. It may be older than the client.",
+  unknown_field:
+    "The daemon does not know a field of the request. It may be older than the client.",
+  address_taken: "Another service has the published port, or the host name and path.",
+  revision_current: "The service already runs the revision to roll back to.",
+} as const;
+
+export type ErrorReason = keyof typeof errorCodes;
+
+export type ErrorDetails = {
+  /** The service that was submitted. */
+  readonly service?: string | undefined;
+  /** The service that has the address. */
+  readonly owner?: string | undefined;
+  /** The cause alone, and the remedy that leaves the owner in place. */
+  readonly summary?: string | undefined;
+  readonly remedy?: string | undefined;
+};
+
+export type ErrorFields = { readonly reason?: ErrorReason; readonly details?: ErrorDetails };
+
 /** The conditions of `depends_on`, as they continue "waits for db". */
 export const conditionTexts = {
   started: "to run",

@@ -17,8 +17,11 @@ export function reportedFailure(
   return { reason, message, details, ...(output && { output }) };
 }
 
-/** Limits every text of a failure to `maxLength` characters. */
-export function truncateFailure(failure: TaskFailure, maxLength: number): TaskFailure {
+/** Limits every text of a failure, pending reason or warning to `maxLength` characters. */
+export function truncateTexts<Some extends { readonly details?: object | undefined }>(
+  item: Some,
+  maxLength: number,
+): Some {
   const truncate = <Fields extends object>(fields: Fields) =>
     Object.fromEntries(
       Object.entries(fields).map(([key, value]) => [
@@ -26,7 +29,7 @@ export function truncateFailure(failure: TaskFailure, maxLength: number): TaskFa
         typeof value === "string" ? value.slice(0, maxLength) : value,
       ]),
     ) as Fields;
-  return { ...truncate(failure), details: truncate(failure.details) };
+  return { ...truncate(item), ...(item.details && { details: truncate(item.details) }) };
 }
 
 /** The message and options of an error that fails a start and has a known remedy. */

@@ -1,5 +1,5 @@
 import { z } from "zod";
-import { failureCodes, pendingCodes } from "./codes.ts";
+import { failureCodes, pendingCodes, warningCodes } from "./codes.ts";
 
 /** A code of a later version decodes as `unknown` instead of failing the whole document. */
 function codeSchema<Code extends string>(codes: Readonly<Record<Code | "unknown", string>>) {
@@ -61,6 +61,23 @@ export const pendingReasonSchema = z.object({
     failedRun: integer,
   }),
 });
+
+export const nodeWarningSchema = z.object({
+  reason: codeSchema(warningCodes),
+  message: z.string(),
+  details: z.object({
+    /** The cause alone, if `message` also holds a remedy. */
+    summary: text,
+    remedy: text,
+    /** The command that applies the remedy, to be run on the node. */
+    command: text,
+    /** Of a port: the service that publishes it. */
+    service: text,
+  }),
+});
+
+/** A problem of a node that an operator has to look at. */
+export type NodeWarning = Readonly<z.infer<typeof nodeWarningSchema>>;
 
 /** Why a task failed or does not serve. Code decides by `reason` and `details`, never by `message`. */
 export type TaskFailure = Readonly<z.infer<typeof failureSchema>>;

@@ -1,3 +1,4 @@
+import type { ErrorFields } from "../reasons/codes.ts";
 import type { ClusterState } from "./cluster-state.ts";
 import type { Command, Outcome, RejectionCode } from "./fsm/command.ts";
 import type { Task } from "./task.ts";
@@ -11,8 +12,13 @@ export function accepted(state: ClusterState): Applied {
   return { state, outcome: { kind: "accepted", index: state.index } };
 }
 
-export function rejected(state: ClusterState, code: RejectionCode, message: string): Applied {
-  return { state, outcome: { kind: "rejected", code, message } };
+export function rejected(
+  state: ClusterState,
+  code: RejectionCode,
+  message: string,
+  fields: ErrorFields = {},
+): Applied {
+  return { state, outcome: { kind: "rejected", code, message, ...fields } };
 }
 
 export function withEntry<Key, Value>(

@@ -144,7 +144,6 @@ export {
   unknownAfterMs,
 } from "./observations.ts";
 export {
-  engineAwayWarning,
   fullDiskPercent,
   onsetKeys,
   onsetsOf,

@@ -1,6 +1,7 @@
 import type { NodeId, ServiceKey, TaskId } from "../../lib/index.ts";
 import type { FailureFields } from "../reasons/failure.ts";
-import type { PendingReason } from "../reasons/schemas.ts";
+import type { NodeWarning, PendingReason } from "../reasons/schemas.ts";
+import type { WarningFields } from "../reasons/warning.ts";
 import type { Equipment } from "../spec/index.ts";
 import type { StateDigest } from "./fsm/state-digest.ts";
 import type { TaskStatus } from "./task.ts";
@@ -56,8 +57,8 @@ export type NodeReport = {
   readonly portProblems?: readonly PortProblem[];
   /** The addresses on which services publish ports, and whether this machine has each. */
   readonly portAddresses?: Readonly<Record<string, boolean>>;
-  /** What a person has to look at on this machine, in sentences. The first ones only. */
-  readonly warnings?: readonly string[];
+  /** What a person has to look at on this machine. The first ones only. */
+  readonly warnings?: readonly NodeWarning[];
   /** Of the leader: why services are not as they should be. The first ones only. */
   readonly pending?: readonly PendingService[];
   /** Since when all this is wrong, so that every machine tells the same time. The first ones only. */
@@ -100,7 +101,7 @@ export type PendingService = {
   readonly reasons: readonly PendingReason[];
 };
 
-export type PortProblem = {
+export type PortProblem = WarningFields & {
   readonly port: number;
   /** Absent: TCP. */
   readonly protocol?: "udp" | undefined;

@@ -1,4 +1,5 @@
 import type { ServiceKey, TaskId } from "../../lib/index.ts";
+import { warningOnsetKey } from "../reasons/legacy/warnings.ts";
 import type { NodeReport, Onset, PortProblem } from "./observations.ts";
 import { isServing, type TaskStatus } from "./task.ts";
 
@@ -12,9 +13,6 @@ export const taskOnsetMemoryMs = 600_000;
 /** A disk that is fuller than this is told of. */
 const fullDiskShare = 0.9;
 
-/** A node's warning from the engine's first failure on; `isEngineSilent` waits whether it lasts. */
-export const engineAwayWarning = "the container engine of this machine does not answer";
-
 /** What the onsets of a report are known by. */
 export const onsetKeys = {
   engine: "engine",
@@ -24,9 +22,7 @@ export const onsetKeys = {
   pending: (service: ServiceKey): string => `pending:${service}`.slice(0, maxOnsetKeyLength),
   port: ({ address = "", port, protocol }: PortProblem): string =>
     `port:${address && `${address}:`}${port}/${protocol ?? "tcp"}`,
-  /** The same while only its figures change. */
-  warning: (text: string): string =>
-    `warning:${text.replace(/(?:\d+ (?:ms|s|min|h|days)\b|[^A-Za-z])+/g, "-").slice(0, 40)}`.toLowerCase(),
+  warning: warningOnsetKey,
 } as const;
 
 /** How many percent of its disk are used, where that is too many. */

@@ -5,7 +5,8 @@ import { reportedFailure } from "../reasons/failure.ts";
 import { upgradeStatus } from "../reasons/legacy/failures.ts";
 import { parseLegacyPending } from "../reasons/legacy/pending.ts";
 import { encodeStoredFailure } from "../reasons/legacy/state.ts";
-import { failureSchema, pendingReasonSchema } from "../reasons/schemas.ts";
+import { parseLegacyWarning, upgradePortProblem } from "../reasons/legacy/warnings.ts";
+import { failureSchema, nodeWarningSchema, pendingReasonSchema } from "../reasons/schemas.ts";
 import {
   maxAwaitedTasks,
   maxImagesAhead,
@@ -66,6 +67,8 @@ const networkSchema = z.object({
 });
 
 const failureFields = failureSchema.omit({ message: true }).partial().shape;
+
+const warningCodeSchema = nodeWarningSchema.omit({ message: true });
 
 const statusSchema = z.object({
   taskId: z.string().max(64).transform(taskId),
@@ -161,11 +164,14 @@ const reportSchema = z.object({
         protocol: z.literal("udp").optional(),
         address: z.string().max(64).optional(),
         message: z.string().max(maxReasonLength),
+        ...warningCodeSchema.partial().shape,
       }),
     )
     .max(maxPortProblems)
     .optional(),
   warnings: z.array(z.string().max(maxReasonLength)).max(maxWarnings).optional(),
+  /** One for each of `warnings`. */
+  warningReasons: z.array(warningCodeSchema).max(maxWarnings).optional(),
   pending: z
     .array(
       z.object({
@@ -213,12 +219,13 @@ export function encodeReport(report: NodeReport, maxBytes = Number.POSITIVE_INFI
 }
 
 /** Older nodes expect lists of sentences, so the codes travel in lists beside them. */
-function toWire({ pending, ...report }: NodeReport) {
+function toWire({ pending, warnings, ...report }: NodeReport) {
   const messages = (list: readonly { message: string }[]) => list.map(({ message }) => message);
   const codes = (list: readonly { message: string }[]) =>
     list.map(({ message: _, ...code }) => code);
   return {
     ...report,
+    ...(warnings && { warnings: messages(warnings), warningReasons: codes(warnings) }),
     ...(pending && {
       pending: pending.map(({ service, reasons }) => ({
         service,
@@ -229,10 +236,19 @@ function toWire({ pending, ...report }: NodeReport) {
   };
 }
 
-function fromWire({ pending, images, ...report }: WireReport) {
+function fromWire({
+  pending,
+  warnings,
+  warningReasons,
+  portProblems,
+  images,
+  ...report
+}: WireReport) {
   return {
     ...report,
     tasks: report.tasks.map(upgradeStatus),
+    ...(warnings && { warnings: withCodes(warnings, warningReasons, parseLegacyWarning) }),
+    ...(portProblems && { portProblems: portProblems.map(upgradePortProblem) }),
     ...(images && { images: images.map(upgradeStatus) }),
     ...(pending && {
       pending: pending.map(({ service, reasons, codes }) => ({

@@ -1,4 +1,6 @@
 import type { NodeId } from "../../lib/index.ts";
+import type { NodeWarning } from "../../model/reasons/schemas.ts";
+import { nodeWarning } from "../../model/reasons/warning.ts";
 import type { ClusterStore } from "../../model/state/index.ts";
 import type { NodeContext } from "../context.ts";
 
@@ -14,7 +16,7 @@ export function watchDigests({
   logger,
 }: Pick<NodeContext, "self" | "observations" | "logger"> & {
   readonly store: Pick<ClusterStore, "state" | "digest" | "digestAt">;
-}): Disposable & { warnings(): readonly string[] } {
+}): Disposable & { warnings(): readonly NodeWarning[] } {
   const differing = new Map<NodeId, number>();
   const nameOf = (node: NodeId) => store.state.get().nodes.get(node)?.name ?? node;
 
@@ -44,10 +46,15 @@ export function watchDigests({
   const stops = [observations.subscribe(look), store.state.subscribe(lookAtNew)];
   return {
     warnings: () =>
-      [...differing].map(
-        ([node, index]) =>
-          `The agreed state at index ${index} differs between ${nameOf(self)} and ${nameOf(node)}. ` +
-          "Ask the other nodes with `skein status` which of the two is alone with it; that one has to join anew.",
+      [...differing].map(([node, index]) =>
+        nodeWarning(
+          "state_diverged",
+          `The agreed state at index ${index} differs between ${nameOf(self)} and ${nameOf(node)}`,
+          {
+            remedy:
+              "Ask the other nodes with `skein status` which of the two is alone with it; that one has to join anew.",
+          },
+        ),
       ),
     [Symbol.dispose]: () => {
       for (const stop of stops) stop();

@@ -1,6 +1,8 @@
 import { existsSync } from "node:fs";
 import { hostname } from "node:os";
 import type { Clock, ReadableCell } from "../../lib/index.ts";
+import type { NodeWarning } from "../../model/reasons/schemas.ts";
+import { nodeWarning } from "../../model/reasons/warning.ts";
 import type { ClusterState } from "../../model/state/index.ts";
 import { defaultName } from "../settings.ts";
 
@@ -35,7 +37,7 @@ export class TwinWatch {
   };
 
   /** What a person has to look at. */
-  warnings(): readonly string[] {
+  warnings(): readonly NodeWarning[] {
     if (this.#last === undefined) return [];
     const { where, atMs, isSeenTo } = this.#last;
     if (this.#clock.monotonic() - atMs > toldMs || isSeenTo()) {
@@ -43,7 +45,11 @@ export class TwinWatch {
       return [];
     }
     return [
-      `a copy of this node's data directory was started in the last ten minutes: ${where}. It refused to run. Delete the copy; that machine can join with a directory of its own`,
+      nodeWarning(
+        "node_copied",
+        `a copy of this node's data directory was started in the last ten minutes: ${where}. It refused to run`,
+        { remedy: "Delete the copy; that machine can join with a directory of its own" },
+      ),
     ];
   }
 }

@@ -5,6 +5,8 @@ import {
   type ReadableCell,
   startController,
 } from "../../lib/index.ts";
+import type { NodeWarning } from "../../model/reasons/schemas.ts";
+import { nodeWarning } from "../../model/reasons/warning.ts";
 import type { AdmissionDesk } from "../../transport/io/join/admission.ts";
 import {
   type Credentials,
@@ -45,7 +47,7 @@ type CertificateLoopOptions = {
 
 export type CertificateLoop = AsyncDisposable & {
   /** What a person has to look at. */
-  warnings(): readonly string[];
+  warnings(): readonly NodeWarning[];
 };
 
 /** Renews this node's certificates in place, long before they end; the TLS key with them. */
@@ -121,14 +123,14 @@ function warningsOf(
   credentials: ReadableCell<Credentials>,
   nowMs: number,
   problem: string | undefined,
-): readonly string[] {
+): readonly NodeWarning[] {
   const { fromMs, untilMs } = validityOf(credentials.get());
   if (untilMs - nowMs > (untilMs - fromMs) * warnBelow) return [];
   const when = new Date(untilMs).toISOString();
   const why = problem === undefined ? "" : ` The last attempt failed: ${problem}`;
-  return [
+  const message =
     nowMs < untilMs
       ? `This node's certificates end at ${when} and have not been renewed.${why}`
-      : `This node's certificates ended at ${when}.${why}`,
-  ];
+      : `This node's certificates ended at ${when}.${why}`;
+  return [nodeWarning("node_certificate_expiring", message)];
 }

@@ -6,6 +6,8 @@ import {
   type ReadableCell,
   startController,
 } from "../../lib/index.ts";
+import type { NodeWarning } from "../../model/reasons/schemas.ts";
+import { nodeWarning } from "../../model/reasons/warning.ts";
 import type { RaftStatus } from "../../raft/index.ts";
 import type { AdmissionDesk } from "../../transport/io/join/admission.ts";
 import type { ClusterKey } from "../../transport/io/pki/cluster-key.ts";
@@ -31,7 +33,7 @@ type ClusterKeyLoopOptions = {
 
 export type ClusterKeyLoop = AsyncDisposable & {
   /** What a person has to look at. */
-  warnings(): readonly string[];
+  warnings(): readonly NodeWarning[];
 };
 
 /**
@@ -86,7 +88,11 @@ export function startClusterKeyLoop(options: ClusterKeyLoopOptions): ClusterKeyL
       if (!isMissing || sinceMs === undefined) return [];
       if (clock.monotonic() - sinceMs < missedAfterMs) return [];
       return [
-        "This node votes, but no other voter gives it the cluster key: it can admit no machine and renew no certificate. Start a machine that voted before.",
+        nodeWarning(
+          "cluster_key_missing",
+          "This node votes, but no other voter gives it the cluster key: it can admit no machine and renew no certificate",
+          { remedy: "Start a machine that voted before." },
+        ),
       ];
     },
     [Symbol.asyncDispose]: () => controller[Symbol.asyncDispose](),

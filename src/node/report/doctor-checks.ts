@@ -52,7 +52,7 @@ const nowhere = { taskId: taskId("doctor"), target: 1 };
 export async function tryDataPath(
   node: { readonly id: NodeId; readonly address: string },
   identity: TlsIdentity,
-): Promise<string | undefined> {
+): Promise<{ readonly message: string; readonly isTimeout: boolean } | undefined> {
   const { host, port } = splitAddress(node.address);
   const connect = () => connectTcp({ host, port, timeoutMs: connectMs });
   try {
@@ -60,7 +60,8 @@ export async function tryDataPath(
     socket.destroy();
     return undefined;
   } catch (error) {
-    return error instanceof UnknownEndpointError ? undefined : messageOf(error);
+    if (error instanceof UnknownEndpointError) return undefined;
+    return { message: messageOf(error), isTimeout: codeOf(error) === "tunnel_timeout" };
   }
 }
 

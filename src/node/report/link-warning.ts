@@ -1,13 +1,24 @@
 import type { NodeId } from "../../lib/index.ts";
+import type { NodeWarning } from "../../model/reasons/schemas.ts";
+import { nodeWarning } from "../../model/reasons/warning.ts";
 import type { ClusterState } from "../../model/state/index.ts";
 
 /** What `skein status` says of machines that others reach, and this one does not. */
-export function linkWarnings(state: ClusterState, unreached: readonly NodeId[]): readonly string[] {
+export function linkWarnings(
+  state: ClusterState,
+  unreached: readonly NodeId[],
+): readonly NodeWarning[] {
   const nodes = unreached.flatMap((id) => state.nodes.get(id) ?? []);
   if (nodes.length === 0) return [];
   const names = nodes.map(({ name }) => name).join(", ");
   const addresses = nodes.map(({ address }) => address).join(", ");
   return [
-    `this machine does not reach ${names}, though others do: requests and calls that have to go that way fail. Mend the firewalls or the network in between, so that this machine can connect to ${addresses}`,
+    nodeWarning(
+      "link_broken",
+      `this machine does not reach ${names}, though others do: requests and calls that have to go that way fail`,
+      {
+        remedy: `Mend the firewalls or the network in between, so that this machine can connect to ${addresses}`,
+      },
+    ),
   ];
 }

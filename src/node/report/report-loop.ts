@@ -1,8 +1,8 @@
 import { maxRecordBytes } from "../../gossip/index.ts";
 import { onChange } from "../../lib/coalesce.ts";
 import type { Clock, NodeId, ReadableCell, ServiceKey, TaskId } from "../../lib/index.ts";
-import { reportedFailure, truncateFailure } from "../../model/reasons/failure.ts";
-import type { PendingReason } from "../../model/reasons/schemas.ts";
+import { truncateTexts } from "../../model/reasons/failure.ts";
+import type { NodeWarning, PendingReason } from "../../model/reasons/schemas.ts";
 import {
   type ClusterState,
   encodeReport,
@@ -76,7 +76,7 @@ type ReportOptions = {
   readonly portProblems: ReadableCell<readonly PortProblem[]>;
   readonly portAddresses: ReadableCell<NodeReport["portAddresses"]>;
   /** What a person has to look at on this machine. */
-  readonly warnings: () => readonly string[];
+  readonly warnings: () => readonly NodeWarning[];
   /** What they follow at once; else they are read every second. */
   readonly warnedBy?: readonly ReadableCell<unknown>[];
   readonly eventsHead: ReadableCell<number>;
@@ -147,7 +147,7 @@ export function startReportLoop(options: ReportOptions): Disposable {
       ...(feeder === undefined ? {} : { feeder }),
       ...(used === undefined ? {} : { usage: used }),
       ...(digested === undefined ? {} : { digest: digested }),
-      ...optional("portProblems", portProblems.get().slice(0, maxPortProblems).map(shortMessage)),
+      ...optional("portProblems", portProblems.get().slice(0, maxPortProblems).map(short)),
       ...(addresses && { portAddresses: addresses }),
       ...optional("warnings", shortWarnings()),
       ...optional("images", images.get().slice(0, maxImagesAhead).map(shortImage)),
@@ -158,8 +158,8 @@ export function startReportLoop(options: ReportOptions): Disposable {
     };
   }
 
-  function shortWarnings(): readonly string[] {
-    return warnings().slice(0, maxWarnings).map(shortText);
+  function shortWarnings(): readonly NodeWarning[] {
+    return warnings().slice(0, maxWarnings).map(short);
   }
 
   function send(report: NodeReport): void {
@@ -242,17 +242,13 @@ function optional<K extends string, T>(key: K, list: readonly T[]) {
   return list.length === 0 ? {} : ({ [key]: list } as { readonly [key in K]?: readonly T[] });
 }
 
-function shortText(text: string): string {
-  return text.slice(0, maxReasonLength);
+function short<Some extends { readonly details?: object | undefined }>(item: Some): Some {
+  return truncateTexts(item, maxReasonLength);
 }
 
-function shortImage(image: ImageAhead): ImageAhead {
-  const failure = reportedFailure(image);
-  return { ...image, ...(failure && truncateFailure(failure, maxReasonLength)) };
-}
-
-function shortMessage<Some extends { readonly message: string }>(item: Some): Some {
-  return { ...item, message: shortText(item.message) };
+/** The name of the image stays whole: the scheduler looks it up. */
+function shortImage({ image, ...rest }: ImageAhead): ImageAhead {
+  return { image, ...short(rest) };
 }
 
 function shortened(
@@ -260,6 +256,6 @@ function shortened(
 ): readonly PendingService[] {
   return [...pending].slice(0, maxPendingServices).map(([service, reasons]) => ({
     service,
-    reasons: reasons.slice(0, maxPendingReasons).map(shortMessage),
+    reasons: reasons.slice(0, maxPendingReasons).map(short),
   }));
 }

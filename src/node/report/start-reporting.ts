@@ -1,7 +1,8 @@
 import { type Agent, startImagesAhead } from "../../agent/index.ts";
 import type { ContainerRuntime, RuntimeInfo } from "../../agent/runtime/index.ts";
 import { abortOnDispose, type ReadableCell } from "../../lib/index.ts";
-import { engineAwayWarning, knownRules, type SoughtVolume } from "../../model/state/index.ts";
+import { nodeWarning } from "../../model/reasons/warning.ts";
+import { knownRules, type SoughtVolume } from "../../model/state/index.ts";
 import { watchPortAddresses } from "../../proxy/controller/io/machine-ports.ts";
 import type { RouteLoop } from "../../proxy/controller/route-loop.ts";
 import { raftTimings } from "../../raft/index.ts";
@@ -27,6 +28,12 @@ type ReportSources = Pick<Scheduling, "pending"> & {
   readonly featureWarnings: Warnings;
   readonly discoveryWarnings: Warnings;
 };
+
+/** Reported from the engine's first failure on; `isEngineSilent` follows if it lasts. */
+const engineAwayWarning = nodeWarning(
+  "engine_away",
+  "the container engine of this machine does not answer",
+);
 
 export type NodeWarnings = {
   readonly warnings: Warnings;

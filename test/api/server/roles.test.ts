@@ -6,6 +6,8 @@ import { Guard } from "../../../src/api/server/rbac/guard.ts";
 import type { Facts } from "../../../src/api/views/views-of-state.ts";
 import { parseManifest } from "../../../src/compose/parse-manifest.ts";
 import { codeOf, messageOf, nodeId, serviceKey, taskId } from "../../../src/lib/index.ts";
+import { parseLegacyFailure } from "../../../src/model/reasons/legacy/failures.ts";
+import { mask } from "../../../src/model/reasons/mask.ts";
 import type { ServiceSpec } from "../../../src/model/spec/index.ts";
 import { type Command, type Grant, noObservations } from "../../../src/model/state/index.ts";
 import { applyAll, clusterOf, task, updateTasks } from "../../builders.ts";
@@ -275,9 +277,11 @@ t.test(
       'It failed: exec: "/bin/a --key=1": stat /bin/a --key=1: no such file or directory: unknown',
       'It failed: exec: "/bin/a --key=1',
     ];
-    t.strictSame(await call("nameless", { author: "token t1", params }, () => said), [
-      "It failed: exec: <hidden by skein>: no such file or directory: unknown",
-      "It failed: exec: <hidden by skein>",
+    const tasks = said.map((message) => ({ message, failure: parseLegacyFailure(message) }));
+    const hidden = { message: mask, failure: { reason: "unknown", message: mask, details: {} } };
+    t.strictSame(await call("listTasks", { author: "token t1", query: {} }, () => tasks), [
+      hidden,
+      hidden,
     ]);
   },
 );

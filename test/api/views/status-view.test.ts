@@ -4,6 +4,7 @@ import type { Facts } from "../../../src/api/views/views-of-state.ts";
 import { nodeId } from "../../../src/lib/index.ts";
 import type { MemberStatus, NodeReport } from "../../../src/model/state/index.ts";
 import { clusterOf } from "../../builders.ts";
+import { uncoded } from "../../model/reasons/uncoded.ts";
 
 const names = ["n1", "n2", "n3"];
 
@@ -37,7 +38,7 @@ function viewOf(
       hasQuorum: true,
     },
     pending: new Map(),
-    warnings: ["its own"],
+    warnings: [uncoded("its own")],
     nowMs: 0,
   };
   return statusView(facts);
@@ -64,8 +65,8 @@ const shop = { port: 8072, message: "Port 8072 is taken." };
 
 t.test("whichever machine is asked names what is wrong with any of them", async (t) => {
   const { warnings, closedPorts } = viewOf({
-    n1: { warnings: ["its own"], portProblems: [shop] },
-    n2: { warnings: ["the clock is wrong"], portProblems: [web] },
+    n1: { warnings: [uncoded("its own")], portProblems: [shop] },
+    n2: { warnings: [uncoded("the clock is wrong")], portProblems: [web] },
   });
   t.strictSame(warnings, [
     "its own",
@@ -83,7 +84,7 @@ t.test("what a machine said last is not told of once it is gone", async (t) => {
   const full = { cpuMillis: 0, memoryBytes: 0, diskBytes: 99, diskCapacityBytes: 100 };
   const reports = {
     n2: {
-      warnings: ["the clock is wrong"],
+      warnings: [uncoded("the clock is wrong")],
       portProblems: [web],
       isEngineSilent: true,
       usage: full,

@@ -2,9 +2,10 @@ import t from "tap";
 import { notFound } from "../../../src/agent/runtime/io/docker/images/docker-images.ts";
 import { resolveArgv } from "../../../src/agent/runtime/io/process/process-command.ts";
 import { endOfExited, newTaskRecord } from "../../../src/agent/task-record.ts";
-import type { Scope } from "../../../src/api/server/rbac/scope.ts";
-import { sentenceFor } from "../../../src/api/server/rbac/sentences.ts";
-import { failureOf, isInterruption } from "../../../src/features/alerts/failure.ts";
+import { redactStopReason } from "../../../src/api/views/redact.ts";
+import { describeFailure, isInterruption } from "../../../src/features/alerts/failure.ts";
+import { parseLegacyFailure } from "../../../src/model/reasons/legacy/failures.ts";
+import type { Audience } from "../../../src/model/reasons/redact.ts";
 import { notStartedReason } from "../../../src/scheduler/reasons.ts";
 import { template } from "../../builders.ts";
 import { uncoded } from "../../model/reasons/uncoded.ts";
@@ -16,9 +17,14 @@ function ended(how: Partial<Parameters<typeof endOfExited>[2]>, name = ""): stri
   return endOfExited(newTaskRecord, { name, role: "main" }, end).failure.message;
 }
 
-function told(message: string): readonly string[] {
-  const said = { message, template: template(), node: "n2", isRepeated: true };
-  const { reason, predicate, remedy, actions = [] } = failureOf(said);
+function told(message: string, audience?: Audience): readonly string[] {
+  const context = { audience, template: template(), node: "n2", isRepeated: true };
+  const {
+    reason,
+    predicate,
+    remedy,
+    actions = [],
+  } = describeFailure(parseLegacyFailure(message), context);
   return [reason, predicate(2), remedy, ...actions.map(({ command }) => command)];
 }
 
@@ -121,11 +127,13 @@ t.test("what a node says of a task becomes a cause and a remedy", async (t) => {
   for (const [message, ...start] of cases) {
     t.strictSame(told(message).slice(0, start.length), start);
   }
-  t.ok(isInterruption(ended({ isInterrupted: true })), "the engine's end is not the task's fault");
+  t.ok(
+    isInterruption(parseLegacyFailure(ended({ isInterrupted: true }))),
+    "the engine's end is not the task's fault",
+  );
 });
 
 t.test("what is hidden from a viewer in a task's message is hidden in a cause", async (t) => {
-  const viewer = { seesValues: false, isWholeCluster: true } as Scope;
   for (const message of [
     "The container is unhealthy: The command ended with exit code 1. Bad login. Tried hunter2",
     "The container is unhealthy: The check of the image ended with exit code 1. Tried hunter2",
@@ -140,16 +148,15 @@ t.test("what is hidden from a viewer in a task's message is hidden in a cause", 
   ]) {
     const words = told(message);
     t.match(words.join(), "hunter2");
-    t.notMatch(words.map((each) => sentenceFor(viewer, each)).join(), "hunter2");
+    t.notMatch(told(message, "viewer").join(), "hunter2");
   }
 });
 
 t.test("a command is hidden from a viewer also where its sentence was cut off", async (t) => {
-  const viewer = { seesValues: false, isWholeCluster: true } as Scope;
   const message = `The command run hunter2 ${"x".repeat(600)} is not an executable file.`;
   t.equal(
-    sentenceFor(viewer, notStartedReason("n3", uncoded(message))),
-    "Failed: it could not be started on n3: The command <hidden by skein>",
+    redactStopReason(notStartedReason("n3", uncoded(message)), "viewer"),
+    "Failed: The command <hidden by skein> is not an executable file.",
   );
 });
 

@@ -1,5 +1,6 @@
 import { type Circumstances, type Concern, Lookout } from "../../../src/features/alerts/index.ts";
 import { type NodeId, nodeId } from "../../../src/lib/index.ts";
+import { upgradeStatus } from "../../../src/model/reasons/legacy/failures.ts";
 import type { LogStatus, NodeReport, Observations } from "../../../src/model/state/index.ts";
 import { onsetsOf } from "../../../src/model/state/index.ts";
 import type { World } from "../../scheduler/world.ts";
@@ -68,7 +69,12 @@ export class Looking {
     const { state, now: nowMs, observations, lastPlan } = this.#world;
     const pending = [...lastPlan.explanations.keys()].map((service) => ({ service, reasons: [] }));
     for (const [id, plain] of observations.reports) {
-      const report = { ...plain, ...(id === "n1" && { pending }), ...this.said.get(id) };
+      // The model reports sentences only, like a node of 0.2.
+      const coded = {
+        tasks: plain.tasks.map(upgradeStatus),
+        images: plain.images?.map(upgradeStatus) ?? [],
+      };
+      const report = { ...plain, ...coded, ...(id === "n1" && { pending }), ...this.said.get(id) };
       const isDraining = state.nodes.get(id)?.eligibility === "drain";
       const onsets = onsetsOf(report, this.#reports.get(id), { nowMs, isDraining });
       this.#reports.set(id, { ...report, onsets });

@@ -1,6 +1,8 @@
 import t from "tap";
 import { Lookout } from "../../../src/features/alerts/index.ts";
 import { nodeId, randomBelow, seededRandom } from "../../../src/lib/index.ts";
+import { parseLegacyFailure } from "../../../src/model/reasons/legacy/failures.ts";
+import type { TaskFailure } from "../../../src/model/reasons/schemas.ts";
 import type { ServiceSpec } from "../../../src/model/spec/index.ts";
 import type { Task, TaskStatus } from "../../../src/model/state/index.ts";
 import { clockWarnings } from "../../../src/node/report/clock-warning.ts";
@@ -248,11 +250,11 @@ t.test("no roll-back is offered to a revision that failed the same way", async (
   world.put({ ...replicas(1), template: template({ image: "web:2" }) });
   looking.run(60_000);
   set({ restarts: 3, message: crashed });
-  const offers = (before: string | undefined) => {
+  const offers = (before: TaskFailure | undefined) => {
     const { concerns } = new Lookout().look({ ...looking.circumstances, recall: () => before });
     return concerns[0]?.actions.some(({ kind }) => kind === "rollback");
   };
-  t.strictSame([offers(undefined), offers(crashed)], [true, false]);
+  t.strictSame([offers(undefined), offers(parseLegacyFailure(crashed))], [true, false]);
 });
 
 t.test("without a quorum the silent voters are one thing; an election is none", async (t) => {

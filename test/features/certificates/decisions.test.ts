@@ -52,7 +52,7 @@ t.test("one machine that names an issuer is enough, also while it is away", asyn
   t.match(chosenIssuer(facts(agreed, {}, {})), /letsencrypt/);
   const split = facts(agreed, { issuer: "local" }, { issuer });
   t.equal(chosenIssuer(split), issuer);
-  matchWhole(t, issuerWarnings(split), [/not that of n1\./]);
+  matchWhole(t, issuerWarnings(split), [{ message: /not that of n1\./ }]);
   t.equal(chosenIssuer(facts(agreed, { httpsPort: undefined }, { httpsPort: undefined })), "off");
 });
 
@@ -189,7 +189,7 @@ t.test("an own certificate holds its secret, and its end is told a month ahead",
   const state = applyAll([putHost(host, { certificate: own })], stored);
   t.strictSame(certificateWarnings(state, 9 * dayMs), []);
   matchWhole(t, certificateWarnings(state, 11 * dayMs), [
-    /ends on 1970-02-10.*skein secret set pem/,
+    { message: /ends on 1970-02-10.*skein secret set pem/ },
   ]);
   t.match(certificateViews(state, 41 * dayMs).get(host), { state: "expired", issuer: "own" });
 });

@@ -98,7 +98,10 @@ const cases: readonly {
   {
     title: "a proxy that says nothing is no matter of clocks",
     nodes: [
-      withLink("n1", "n3", { dataPathProblem: "No answer from 10.0.0.3:7946 within 5000 ms." }),
+      withLink("n1", "n3", {
+        dataPathProblem: "No answer from 10.0.0.3:7946 within 5000 ms.",
+        isDataPathTimeout: true,
+      }),
       healthy("n2"),
       healthy("n3"),
     ],

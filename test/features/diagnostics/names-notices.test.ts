@@ -78,7 +78,9 @@ t.test(
     const apart = { network: { allow: [] } };
     const usual = { ...namedCluster({ web: apart }), names: namesOn, runtime: "docker" };
     const warned = (machine: Partial<Parameters<typeof namesWarnings>[0]>) =>
-      namesWarnings({ ...usual, askedRange: "198.18.0.0/15", ...machine }).join("|");
+      namesWarnings({ ...usual, askedRange: "198.18.0.0/15", ...machine })
+        .map(({ message }) => message)
+        .join("|");
     t.equal(warned({}), "");
     t.match(warned({ names: namesOff }), /shop\/web .* not enforced .* are off/);
     t.match(

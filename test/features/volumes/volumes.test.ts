@@ -274,13 +274,15 @@ t.test("exports make up for a missed time, keep their number, and tell of failur
   t.match((await told(2))[1], /^VolumeExportFailed: .*breaks off/);
   t.strictSame(readdirSync(directory), [named(2), named(5), "notes"]);
   t.strictSame(world.perNode(), { a: 1 });
-  matchWhole(t, a.warnings(), [/last export of the volume data has failed.*breaks off/]);
+  matchWhole(t, a.warnings(), [
+    { message: /last export of the volume data has failed.*breaks off/ },
+  ]);
 
   a.files.set("data", await archiveOf("mended"));
   rmSync(directory, { recursive: true });
   time.day = 7;
   await told(3);
-  matchWhole(t, a.warnings(), [/There is no directory/]);
+  matchWhole(t, a.warnings(), [{ message: /There is no directory/ }]);
   mkdirSync(directory);
   time.day = 8;
   t.match((await told(4))[3], /^VolumeExported/);

@@ -13,6 +13,7 @@ import { type NodeReport, type Observations, sameValue } from "../../../src/mode
 import { changesOfService } from "../../../src/ui/model/index.ts";
 import { VirtualClock } from "../../agent/virtual-clock.ts";
 import { serviceSpec, template } from "../../builders.ts";
+import { uncoded } from "../../model/reasons/uncoded.ts";
 import { World } from "../../scheduler/world.ts";
 import { leading } from "../alerts/looking.ts";
 import { Mirror } from "./mirror.ts";
@@ -58,7 +59,11 @@ class Rig {
         followEvents: (_, { signal }) => this.#follow(signal),
       },
       cells: [this.#observations],
-      own: () => ({ warnings: this.warnings, startedAtMs: 0, leaderlessSinceMs: undefined }),
+      own: () => ({
+        warnings: this.warnings.map(uncoded),
+        startedAtMs: 0,
+        leaderlessSinceMs: undefined,
+      }),
       ...(backlog !== undefined && { backlog }),
       clock: this.clock,
       random: seededRandom(this.#seed + this.looks),

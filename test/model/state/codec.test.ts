@@ -258,8 +258,8 @@ t.test("a report reads back with all that a node can say", async (t) => {
     ],
     eventsHead: 3,
     portAddresses: { "10.0.0.5": true, "fd00::5": false },
-    portProblems: [{ port: 80, message: "taken" }],
-    warnings: ["The disk is full."],
+    portProblems: [{ port: 80, ...uncoded("taken") }],
+    warnings: [uncoded("The disk is full.")],
     pending: [{ service: serviceKey("shop", "web"), reasons: [uncoded("no room")] }],
   };
   t.strictSame(decodeReport(encodeReport(full), "n1"), full);
@@ -270,8 +270,8 @@ t.test("a report that is cut or out of bounds is none", async (t) => {
   for (const wrong of [
     { httpPort: -1 },
     { httpPort: 65_536 },
-    { warnings: ["w".repeat(501)] },
-    { warnings: Array.from({ length: 21 }, () => "w") },
+    { warnings: [uncoded("w".repeat(501))] },
+    { warnings: Array.from({ length: 21 }, () => uncoded("w")) },
   ]) {
     t.equal(decodeReport(encodeReport({ ...report, ...wrong }), "n1"), undefined);
   }

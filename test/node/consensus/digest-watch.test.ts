@@ -45,7 +45,7 @@ t.test("a node with another digest is named with the index, once, until it agree
   own.set(20, 222);
   observations.set(observationsOf({ index: 20, value: 5 }));
   observations.set(observationsOf({ index: 20, value: 5 }));
-  matchWhole(t, watch.warnings(), [/index 20 differs between n1 and n2/]);
+  matchWhole(t, watch.warnings(), [{ message: /index 20 differs between n1 and n2/ }]);
   t.strictSame(errors, [{ node: "n1", other: "n2", index: 20 }]);
   observations.set(observationsOf({ index: 10, value: 111 }));
   t.strictSame(watch.warnings(), []);

@@ -16,7 +16,7 @@ t.test("a copy that was started is told of until nobody starts it any more", asy
   await clock.advance(300_000);
   watch.met("/copy on n2");
   await clock.advance(500_000);
-  t.match(watch.warnings()[0], /copy of this node's data.*\/copy on n2/);
+  t.match(watch.warnings()[0]?.message, /copy of this node's data.*\/copy on n2/);
   t.equal(watch.warnings().length, 1);
   await clock.advance(200_000);
   t.strictSame(watch.warnings(), []);

@@ -83,7 +83,7 @@ t.test("a voter that gets no key says so", async (t) => {
   t.strictSame(loop.warnings(), [], "not in the first seconds");
   // In this time one that has just started to vote would have it.
   await clock.advance(60_000);
-  matchWhole(t, loop.warnings(), [/gives it the cluster key/]);
+  matchWhole(t, loop.warnings(), [{ message: /gives it the cluster key/ }]);
   others.isKeyThere = true;
   await clock.advance(10_000);
   t.strictSame(loop.warnings(), []);
@@ -230,9 +230,11 @@ t.test("without a voter it is tried again, and a person is told in time", async 
   t.ok(voters.asked > 5, `asked ${voters.asked} times`);
   t.strictSame(loop.warnings(), [], "there is time");
   await hours(25);
-  matchWhole(t, loop.warnings(), [/end at .* have not been renewed.*No voter answers/]);
+  matchWhole(t, loop.warnings(), [
+    { message: /end at .* have not been renewed.*No voter answers/ },
+  ]);
   await hours(30);
-  matchWhole(t, loop.warnings(), [/ended at/]);
+  matchWhole(t, loop.warnings(), [{ message: /ended at/ }]);
   voters.answer = true;
   await hours(1);
   t.strictSame(loop.warnings(), [], "also when it comes too late");

@@ -4,8 +4,8 @@ import { clockWarnings } from "../../../src/node/report/clock-warning.ts";
 
 t.test("a clock that is off is told of with how far and in which direction", async (t) => {
   t.strictSame(clockWarnings(29_000), []);
-  t.match(clockWarnings(8 * 3_600_000)[0], /8 h ahead of that of the others.*NTP/);
-  t.match(clockWarnings(-95_000)[0], /95 s behind that/);
+  t.match(clockWarnings(8 * 3_600_000)[0]?.message, /8 h ahead of that of the others.*NTP/);
+  t.match(clockWarnings(-95_000)[0]?.message, /95 s behind that/);
 });
 
 t.test("a span is written in the largest unit of which there are two", async (t) => {

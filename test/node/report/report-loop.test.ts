@@ -12,6 +12,7 @@ import { VirtualClock } from "../../agent/virtual-clock.ts";
 import { task } from "../../builders.ts";
 import { scaledTo } from "../../features/autoscale/services.ts";
 import { matchWhole } from "../../match-whole.ts";
+import { uncoded } from "../../model/reasons/uncoded.ts";
 
 const status: TaskStatus = {
   taskId: taskId("t1"),
@@ -56,7 +57,7 @@ function startDaemon(usage = new Cell<MachineUsage | undefined>(undefined)) {
     isDialOutOnly: new Cell(false),
     portProblems,
     portAddresses: new Cell(undefined),
-    warnings: () => warnings,
+    warnings: () => warnings.map(uncoded),
     digest: () => undefined,
     eventsHead: new Cell(0),
     pending: new Cell(new Map()),
@@ -127,13 +128,13 @@ t.test("what a person has to look at goes to everybody, and goes when it is over
   t.teardown(() => loop[Symbol.dispose]());
   hasLooked.set(true);
   await clock.advance(100);
-  const taken = { port: 8080, message: "Port 8080 is taken." };
+  const taken = { port: 8080, ...uncoded("Port 8080 is taken.") };
   alarms.portProblems.set([taken]);
   await clock.advance(100);
   t.strictSame(last()?.portProblems, [taken], "at once: somebody may be publishing it");
   alarms.warnings.push("x".repeat(3_000));
   await clock.advance(6_000);
-  t.strictSame(last()?.warnings, ["x".repeat(500)]);
+  t.strictSame(last()?.warnings, [uncoded("x".repeat(500))]);
   alarms.warnings.pop();
   alarms.portProblems.set([]);
   await clock.advance(6_000);
@@ -189,7 +190,7 @@ for (const [tasks, reports] of [
       await use(77);
       t.match(
         last(),
-        { warnings: alarms.warnings, usage: { cpuMillis: 77 } },
+        { warnings: alarms.warnings.map(uncoded), usage: { cpuMillis: 77 } },
         "nor does other news",
       );
     },
@@ -206,7 +207,7 @@ t.test("what a person is told of a machine reaches the others within a second", 
   for (const warnings of [["it does not reach n2"], ["it does not reach n3"], []]) {
     alarms.warnings.splice(0, 1, ...warnings);
     await clock.advance(1_000);
-    t.strictSame(last()?.warnings ?? [], warnings);
+    t.strictSame(last()?.warnings ?? [], warnings.map(uncoded));
   }
   for (const diskBytes of [90, 95, 89]) {
     usage.set({ ...disk, diskBytes });

@@ -14,6 +14,8 @@ export const intentViewSchema = z.object({
   state: z.enum(["waiting", "refused"]),
   /** The state in words. */
   message: z.string(),
+  /** Of a refused change: why the cluster rejected it. */
+  refusal: z.string().optional(),
 });
 
 export const appliedIntentSchema = z.object({

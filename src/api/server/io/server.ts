@@ -7,6 +7,7 @@ import { z } from "zod";
 import { type Clock, codeOf, type Logger, messageOf } from "../../../lib/index.ts";
 import { listenPrivately } from "../../../lib/io/private-socket.ts";
 import { longestTimerMs } from "../../../lib/io/system.ts";
+import type { ErrorFields } from "../../../model/reasons/codes.ts";
 import type { Content } from "../../../transport/blobs/index.ts";
 import { maxRequestBytes } from "../../contract/http.ts";
 import { endpoints, loadContract } from "../../contract/io/route-index.ts";
@@ -115,7 +116,9 @@ export async function startApiServer(options: ServerOptions): Promise<AsyncDispo
     });
   }
   app.setNotFoundHandler((request, reply) =>
-    fail(reply, "not_found", `There is no ${request.method} ${request.url} in this API.`),
+    fail(reply, "not_found", `There is no ${request.method} ${request.url} in this API.`, {
+      reason: "unknown_route",
+    }),
   );
   app.setErrorHandler(async (error, request, reply) => {
     const code = problemCodeOf(error);
@@ -123,7 +126,8 @@ export async function startApiServer(options: ServerOptions): Promise<AsyncDispo
     if (code === "internal" && !reply.raw.destroyed) {
       logger.error({ error: messageOf(error), url: request.url }, "request failed");
     }
-    await fail(reply, code, error instanceof z.ZodError ? validationText(error) : messageOf(error));
+    const detail = error instanceof z.ZodError ? validationText(error) : messageOf(error);
+    await fail(reply, code, detail, reasonOf(error));
   });
 
   if (options.content !== undefined) servePieceRoutes(app, options.content, lifeOf);
@@ -246,7 +250,7 @@ async function* linesOf(
   if (signal.reason instanceof ApiError) failure = signal.reason;
   if (failure !== undefined) {
     const { code, message } = failure;
-    yield `${JSON.stringify(problemOf(code, message))}\n`;
+    yield `${JSON.stringify(problemOf(code, message, failure))}\n`;
   }
 }
 
@@ -275,9 +279,21 @@ function problemCodeOf(error: unknown): ProblemCode {
   return "internal";
 }
 
-async function fail(reply: FastifyReply, code: ProblemCode, detail: string): Promise<void> {
+function reasonOf(error: unknown): ErrorFields {
+  if (error instanceof ApiError) return error;
+  const isUnknown =
+    error instanceof z.ZodError && error.issues.some(({ code }) => code === "unrecognized_keys");
+  return isUnknown ? { reason: "unknown_field" } : {};
+}
+
+async function fail(
+  reply: FastifyReply,
+  code: ProblemCode,
+  detail: string,
+  fields?: ErrorFields,
+): Promise<void> {
   await reply
     .status(problemStatus[code])
     .type("application/problem+json")
-    .send(JSON.stringify(problemOf(code, detail)));
+    .send(JSON.stringify(problemOf(code, detail, fields)));
 }

@@ -7,8 +7,8 @@ import type { AnyHandler, Asking } from "../handler.ts";
 import { checkClusterWide, type EndpointAccess, rawEndpoints } from "./checks.ts";
 import { checkEntry } from "./deployable.ts";
 import { isOwnRecord } from "./filters.ts";
+import { hideOtherNamespaces, redactError, redactResponse } from "./redaction.ts";
 import { Refusal, Scope } from "./scope.ts";
-import { sentenceFor, withSentencesFor } from "./sentences.ts";
 
 /** Stands between the handlers and a token that is not an admin's. What refuses throws `forbidden`. */
 export class Guard {
@@ -68,21 +68,25 @@ export class Guard {
     const scope = this.#scope();
     handler.permission.authorize?.(request, scope);
     const { namespaces } = this.#grant;
-    if (namespaces === undefined) return request;
+    const admitted = scope.seesValues ? request : { ...request, audience: "viewer" };
+    if (namespaces === undefined) return admitted;
     const mayRead = (record: AuditRecord) => isOwnRecord(record, scope);
-    return { ...request, within: namespaces, mayRead };
+    return { ...admitted, within: namespaces, mayRead };
   }
 
   #shown(handler: AnyHandler, answer: unknown): unknown {
     const scope = this.#scope();
-    return withSentencesFor(scope, handler.permission.filter?.(answer, scope));
+    const filtered = handler.permission.filter?.(answer, scope);
+    const redacted = scope.seesValues ? filtered : redactResponse(handler, filtered, "viewer");
+    return hideOtherNamespaces(scope, redacted);
   }
 
-  /** That a port is taken is told, and not by whom. */
   #told(error: unknown): unknown {
     const code = codeOf(error);
     if (error instanceof Refusal || !isProblemCode(code)) return error;
-    return new ApiError(code, sentenceFor(this.#scope(), messageOf(error)), { cause: error });
+    const problem =
+      error instanceof ApiError ? error : new ApiError(code, messageOf(error), { cause: error });
+    return redactError(this.#scope(), problem);
   }
 
   #scope(): Scope {

@@ -5,9 +5,12 @@ import type { Session } from "../../session/session.ts";
 const stays = "A task stays where the data of its volume is.";
 
 /** What helps the tasks that a drain cannot move. No room helps one whose data lies there. */
-export async function wayOut(session: Session, { name, pending }: NodeDetail): Promise<string> {
+export async function wayOut(
+  session: Session,
+  { name, pendingReasons = [] }: NodeDetail,
+): Promise<string> {
   const { client, signal } = session;
-  const held = pending.map((reason) => /the data of volume (\S+) is on /.exec(reason)?.[1]);
+  const held = pendingReasons.map(({ details }) => details.volume);
   const volumes = [...new Set(held.filter((each) => each !== undefined))];
   if (volumes.length === 0) return "It moves when there is room. ";
   const known = await client.call("listVolumes", { signal }).catch(() => undefined);

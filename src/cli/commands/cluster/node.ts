@@ -194,8 +194,9 @@ export class StuckDrain extends CliError {
   /** Why, and what helps; for whoever takes the drain back. */
   readonly reasons: string;
 
-  constructor({ name, taskList, pending }: NodeDetail, wayOut: string) {
-    const isNamed = (key: string) => pending.some((reason) => reason.includes(key));
+  constructor({ name, taskList, pending, pendingReasons = [] }: NodeDetail, wayOut: string) {
+    const isNamed = (key: string) =>
+      pendingReasons.some(({ details }) => details.task?.startsWith(`${key}.`));
     const others = taskList
       .filter((task) => !isNamed(`${task.namespace}/${task.name.replace(/\.[^.]*$/, "")}`))
       .map((task) => `${task.namespace}/${task.name} stays until its successor serves.`);

@@ -1,5 +1,6 @@
 import type { CreatedToken, TokenView } from "../../../api/contract/index.ts";
-import { codeOf, counted, messageOf } from "../../../lib/index.ts";
+import { hasReason } from "../../../api/contract/problem.ts";
+import { codeOf, counted } from "../../../lib/index.ts";
 import { type Facts, factsText, remaining, table } from "../../output/table.ts";
 import { checkedNamespace } from "../../session/checked-namespace.ts";
 import { CliError } from "../../session/cli-error.ts";
@@ -57,9 +58,7 @@ export async function createToken(
     .call("createToken", { body, signal: session.signal })
     .catch((error: unknown) => {
       // Our own checks leave a daemon that knows them nothing to say of these.
-      const isUnknown =
-        codeOf(error) === "invalid" && /\brole\b|unrecognized/i.test(messageOf(error));
-      if (!isUnknown) throw error;
+      if (!hasReason(error, "unknown_field")) throw error;
       const message = "The daemon that was asked knows no roles or names of tokens.";
       throw new CliError("conflict", `${message} Upgrade all machines first.`, { cause: error });
     });
@@ -176,6 +175,7 @@ async function withNamesakes({ client, signal }: Session, name: string, error: u
   return new CliError(
     "not_found",
     `${name} is a name; a token goes by its id. Did you mean ${ids}?`,
+    { reason: "has_suggestion" },
   );
 }
 

@@ -1,4 +1,4 @@
-import { codeOf, messageOf } from "../../../lib/index.ts";
+import { hasReason } from "../../../api/contract/problem.ts";
 import { describeChanges } from "../../output/changes-text.ts";
 import { shortImage } from "../../output/table.ts";
 import { followRollout } from "../../rollout/follow.ts";
@@ -71,11 +71,11 @@ export async function promote(
 /** The usual advice is to remove who has the address, and here that is the source. */
 function explainTaken(target: string): (error: unknown) => never {
   return (error) => {
-    const [taken] = /^.* has it\./.exec(messageOf(error)) ?? [];
-    if (codeOf(error) !== "port_taken" || taken === undefined) throw error;
+    const taken = hasReason(error, "address_taken") ? error.details?.summary : undefined;
+    if (taken === undefined) throw error;
     throw new CliError(
       "conflict",
-      `${taken} Deploy it in "${target}" once with a port or host name of its own, which a promotion then keeps. With a Compose file that says so: skein up -n ${target}`,
+      `${taken}. Deploy it in "${target}" once with a port or host name of its own, which a promotion then keeps. With a Compose file that says so: skein up -n ${target}`,
       { cause: error },
     );
   };

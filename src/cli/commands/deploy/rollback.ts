@@ -1,5 +1,6 @@
 import type { ServiceView } from "../../../api/contract/index.ts";
-import { codeOf, messageOf } from "../../../lib/index.ts";
+import { hasReason } from "../../../api/contract/problem.ts";
+import { messageOf } from "../../../lib/index.ts";
 import { describeChanges } from "../../output/changes-text.ts";
 import { doubtAbout, revisionBefore } from "../../rollout/doubtful-revision.ts";
 import { followRollout } from "../../rollout/follow.ts";
@@ -41,7 +42,7 @@ export async function rollBack(
   const applied = await session.client
     .call("rollBackService", { params, query: queueQuery(flags), body, signal })
     .catch((error: unknown) => {
-      if (!(unlessUndone && runsAlready(error))) throw error;
+      if (!(unlessUndone && hasReason(error, "revision_current"))) throw error;
       session.note(`notice: ${messageOf(error)} Nothing is changed.\n`);
     });
   if (applied === undefined) return;
@@ -49,10 +50,6 @@ export async function rollBack(
   if (detach) return;
   const { changes } = applied;
   await followRollout(session, new Set([name]), { namespace, isUpdate: true, changes });
-}
-
-function runsAlready(error: unknown): boolean {
-  return codeOf(error) === "conflict" && messageOf(error).endsWith(" runs already.");
 }
 
 /** The request for the revision that is named, or else for the one before; asks where that is in doubt. */

@@ -125,10 +125,17 @@ function restartLines({ restarts, message, exitCode: code, status }: TaskView): 
 }
 
 /** Why a task waits, and what would help. */
-export function pendingText({ message, nodes, wouldHelp }: PendingView): string {
+export function pendingText({
+  service,
+  slot,
+  node,
+  message,
+  nodes,
+  wouldHelp,
+}: PendingView): string {
   const help = wouldHelp === "" ? "" : `Would be placed by: ${wouldHelp}.\n`;
-  const first = nodes.length === 0 ? message : `${message.split(":")[0]}:`;
-  return `${first}\n${nodes.map((node) => verdictLine(node)).join("")}${help}`;
+  const first = nodes.length === 0 ? message : `${service}.${node ?? slot} is pending:`;
+  return `${first}\n${nodes.map(verdictLine).join("")}${help}`;
 }
 
 function verdictLine(node: {

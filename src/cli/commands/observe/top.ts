@@ -1,3 +1,4 @@
+import { hasReason } from "../../../api/contract/problem.ts";
 import { backoffMs, codeOf, messageOf } from "../../../lib/index.ts";
 import { systemClock } from "../../../lib/io/system.ts";
 import { clockText } from "../../../lib/time-text.ts";
@@ -85,7 +86,7 @@ async function lookAt(session: Session, choice: Choice, sort: string): Promise<L
 }
 
 function tooOld(error: unknown): never {
-  if (codeOf(error) !== "not_found" || !messageOf(error).includes("in this API")) throw error;
+  if (!hasReason(error, "unknown_route")) throw error;
   throw new CliError("conflict", "The machine that was asked is too old to measure. Upgrade it.");
 }
 

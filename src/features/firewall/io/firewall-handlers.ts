@@ -3,6 +3,7 @@ import { auditEntry } from "../../../api/server/audit.ts";
 import type { Handlers } from "../../../api/server/handler.ts";
 import type { Clock } from "../../../lib/index.ts";
 import { runTool } from "../../../lib/io/run-tool.ts";
+import type { NodeWarning } from "../../../model/reasons/schemas.ts";
 import { readExceptions } from "../exceptions.ts";
 import type { MachineFirewall } from "./machine-firewall.ts";
 import type { MachineNeeds } from "./machine-needs.ts";
@@ -13,7 +14,7 @@ type Deps = {
   readonly firewall: MachineFirewall;
   readonly needs: MachineNeeds;
   readonly name: () => string;
-  readonly warnings: () => readonly string[];
+  readonly warnings: () => readonly NodeWarning[];
   readonly wake: () => void;
   readonly clock: Clock;
 };
@@ -59,7 +60,7 @@ async function viewAfter(deps: Deps, change?: () => Promise<void>): Promise<Fire
     secondsLeft: trial ? Math.floor((trial.untilMs - clock.monotonic()) / 1_000) : null,
     ports: [...(await needs.ports()), ...allowed],
     trusted,
-    warnings: [...deps.warnings(), ...(await otherFirewalls())],
+    warnings: [...deps.warnings().map(({ message }) => message), ...(await otherFirewalls())],
   };
 }
 

@@ -1,5 +1,7 @@
 import { bindHandlers, type Handlers } from "../../../api/server/handler.ts";
 import { filterChanges, selectChanges, startController } from "../../../lib/index.ts";
+import type { NodeWarning } from "../../../model/reasons/schemas.ts";
+import { nodeWarning } from "../../../model/reasons/warning.ts";
 import { type ClusterState, compareText, splitAddress } from "../../../model/state/index.ts";
 import type { NodeContext } from "../../../node/context.ts";
 import { nft } from "../../../proxy/discovery/io/netfilter/nftables.ts";
@@ -13,12 +15,15 @@ const lookAgainMs = 20_000;
 /** With neither a table nor a hook there is nothing to look at. */
 const unusedMs = 86_400_000;
 
-const strayWarning =
-  "this machine still has the firewall rules of a former data directory, which open no port for new services. Enable the firewall anew, or remove them: skein firewall disable";
+const strayWarning = nodeWarning(
+  "firewall_stale",
+  "this machine still has the firewall rules of a former data directory, which open no port for new services",
+  { remedy: "Enable the firewall anew, or remove them", command: "skein firewall disable" },
+);
 
 type Firewall = {
   readonly handlers: Handlers<"firewall">;
-  readonly warnings: () => readonly string[];
+  readonly warnings: () => readonly NodeWarning[];
 };
 
 /** Keeps the machine's table and the hook in step with the services. The table outlives it. */
@@ -75,7 +80,9 @@ export function startFirewall(context: NodeContext): Firewall {
     }),
   ].map((controller) => resources.use(controller));
   const warnings = () => [
-    ...new Set(controllers.flatMap(({ failure }) => failure ?? [])),
+    ...new Set(controllers.flatMap(({ failure }) => failure ?? []))
+      .values()
+      .map((message) => nodeWarning("firewall_failed", message)),
     ...(firewall.hasStray ? [strayWarning] : []),
   ];
   const wakeAll = () => {

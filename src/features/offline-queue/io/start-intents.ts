@@ -3,6 +3,8 @@ import type { NoteDeed } from "../../../api/server/audit.ts";
 import type { SubmitOrQueue } from "../../../api/server/commit.ts";
 import { bindHandlers, type Handlers } from "../../../api/server/handler.ts";
 import { timeText } from "../../../lib/time-text.ts";
+import type { NodeWarning } from "../../../model/reasons/schemas.ts";
+import { nodeWarning } from "../../../model/reasons/warning.ts";
 import { compareText, nodeName } from "../../../model/state/index.ts";
 import type { NodeContext } from "../../../node/context.ts";
 import type { EventRecorder } from "../../events/io/event-recorder.ts";
@@ -29,9 +31,9 @@ export function startIntents(
   readonly change: SubmitOrQueue;
   readonly hasQueuedChanges: (namespace: string) => boolean;
   readonly views: QueuedChanges["views"];
-  readonly statusWarnings: () => readonly string[];
+  readonly statusWarnings: () => readonly NodeWarning[];
   /** Of these, what `views` does not show. */
-  readonly losses: () => readonly string[];
+  readonly losses: () => readonly NodeWarning[];
 } {
   const { self, state, paths, raft, submit, logger, onFatal, resources } = context;
   const log = logger.child({ part: "intents" });
@@ -63,10 +65,11 @@ export function startIntents(
     author: intent.author,
     takenAt: timeText(intent.takenAtMs),
     state: intent.refusal === undefined ? "waiting" : "refused",
+    ...(intent.refusal && { refusal: intent.refusal.message }),
     message: messageOf(intent, queue.blockerOf(intent), raft.status.get().hasQuorum),
   });
   const views = () => queue.intents.get().map(viewOf);
-  const losses = () => (damaged === undefined ? [] : [damaged]);
+  const losses = () => (damaged === undefined ? [] : [nodeWarning("queue_unreadable", damaged)]);
   return {
     losses,
     statusWarnings: () => [...losses(), ...desk.warnings()],

@@ -2,6 +2,8 @@ import { readdir, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { codeOf, messageOf, type NodeId } from "../../../lib/index.ts";
 import { createAtomic, createDirectorySync } from "../../../lib/io/atomic-file.ts";
+import type { NodeWarning } from "../../../model/reasons/schemas.ts";
+import { nodeWarning } from "../../../model/reasons/warning.ts";
 import { nextDueMs, parseCron, type VolumeCare } from "../../../model/spec/index.ts";
 import {
   homesOfVolume,
@@ -43,12 +45,16 @@ export class ScheduledExports {
   }
 
   /** For `skein status`: nobody looks at the events of a backup before he needs it. */
-  warnings(): readonly string[] {
+  warnings(): readonly NodeWarning[] {
     if (this.#failures.size === 0) return [];
     return [...this.#plans()].flatMap(([key, { volume }]) => {
-      const why = this.#failures.get(key)?.replace(/\.?$/, ".");
+      const why = this.#failures.get(key)?.replace(/\.$/, "");
       const what = `the last export of the volume ${volume} has failed.`;
-      return why === undefined ? [] : `${what} ${why} Mend that before the next one is due.`;
+      return why === undefined
+        ? []
+        : nodeWarning("export_failed", `${what} ${why}`, {
+            remedy: "Mend that before the next one is due.",
+          });
     });
   }
 

@@ -1,6 +1,7 @@
 import { bindHandlers, type RouteRequest } from "../../../api/server/handler.ts";
 import { abortOnDispose } from "../../../lib/index.ts";
-import { lazy } from "../../../lib/lazy.ts";
+import type { Audience } from "../../../model/reasons/redact.ts";
+import type { NodeWarning } from "../../../model/reasons/schemas.ts";
 import type { NodeContext } from "../../../node/context.ts";
 import type { LiveOptions } from "../live.ts";
 import { watchHandlers } from "../watch-handlers.ts";
@@ -11,7 +12,7 @@ export function startLive(
   parts: {
     readonly backend: LiveOptions["backend"];
     /** What a person has to look at on this machine. */
-    readonly warnings: () => readonly string[];
+    readonly warnings: () => readonly NodeWarning[];
   },
 ) {
   const log = raft.status;
@@ -24,21 +25,24 @@ export function startLive(
   resources.defer(log.subscribe(noteLeader));
   const signal = abortOnDispose(resources);
 
-  const live = lazy(async () => {
+  const create = async (audience: Audience | undefined) => {
     const { Live } = await import("../index.ts");
     return new Live({
       backend: parts.backend,
       cells: [state, observations, log],
-      own: () => ({ warnings: parts.warnings(), startedAtMs, leaderlessSinceMs }),
+      own: () => ({ warnings: parts.warnings(), startedAtMs, leaderlessSinceMs, audience }),
       clock,
       random,
       logger: logger.child({ part: "live" }),
       signal,
     });
-  });
+  };
+  // Alerts are worded from redacted failures, so each audience has its own rows.
+  const instances = new Map<Audience | undefined, ReturnType<typeof create>>();
+  const live = (audience: Audience | undefined) => instances.getOrInsertComputed(audience, create);
   return {
-    attention: async (asking: Pick<RouteRequest<"status">, "within" | "signal">) =>
-      (await live()).listAttention({ ...asking, query: {} }),
+    attention: async (asking: Pick<RouteRequest<"status">, "within" | "audience" | "signal">) =>
+      (await live(asking.audience)).listAttention({ ...asking, query: {} }),
     handlers: bindHandlers(watchHandlers, { live }),
   };
 }

@@ -1,5 +1,6 @@
 import type { FailureFields } from "../failure.ts";
 import type { FailureCode, TaskFailure } from "../schemas.ts";
+import { splitSentences } from "../sentences.ts";
 
 /**
  * This folder is the only code that reads Skein's own sentences. It derives reason codes for data
@@ -94,15 +95,6 @@ export function upgradeStatus<Some extends Status>(status: Some): Some {
   return { ...status, ...parse(status.message) };
 }
 
-/** The sentences of a message, without their full stops. */
-export function splitLegacySentences(message: string): readonly string[] {
-  return message
-    .replace(/[\s\p{Cc}]+/gu, " ")
-    .trim()
-    .split(/(?<=\S)\.(?: (?=[A-Z])|$)/)
-    .filter((each) => each !== "");
-}
-
 function containerEnd(reason: FailureCode, pattern: string): Rule {
   return [
     new RegExp(`${containerPrefix} ${pattern}`, "s"),
@@ -136,7 +128,7 @@ function hookState({ hook, number, program, summary }: Groups): Parsed {
 }
 
 function missingImage(_: Groups, message: string): Parsed {
-  const [first = "", ...others] = splitLegacySentences(message);
+  const [first = "", ...others] = splitSentences(message);
   const [cause = "", remedy = others.at(-1)] = first.split(/: (?=give )/);
   const summary = cause
     .replace(/(?<=(?:^The image |images, and )[^\s@]+)@\S+/, "")
@@ -163,7 +155,7 @@ const imageProblems = [
 
 function failedStart(message: string): Parsed {
   const text = message.replace(/^The container(?: \S+)? cannot be started: /, "");
-  const [first = "", ...others] = text.includes('"') ? [text] : splitLegacySentences(text);
+  const [first = "", ...others] = text.includes('"') ? [text] : splitSentences(text);
   // The remedy is in the last sentence, or follows a colon.
   const [cause = "", remedy = others.at(-1)] = first.split(/: (?=(?:free|leave|name|give|make) )/);
   const summary = [cause, ...others.slice(0, -1)]

@@ -47,7 +47,7 @@ export function fillTemplate(text: string, facts: TemplateFacts, more: Functions
     return filler.fill(parts, { values: new Map(Object.entries({ ".": facts, $: facts })) });
   } catch (error) {
     if (!(error instanceof TemplateError)) throw error;
-    throw new TemplateError(`in line ${filler.line} of the template, ${error.message}`);
+    throw new TemplateError(error.message, filler.line);
   }
 }
 

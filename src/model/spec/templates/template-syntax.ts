@@ -3,8 +3,14 @@ import { CodedError } from "../../../lib/index.ts";
 /** The syntax of Go's `text/template`, in which Swarm's templates are written. */
 
 export class TemplateError extends CodedError<"bad_template"> {
-  constructor(message: string) {
-    super("bad_template", message);
+  readonly line: number | undefined;
+
+  constructor(message: string, line?: number) {
+    super(
+      "bad_template",
+      line === undefined ? message : `in line ${line} of the template, ${message}`,
+    );
+    this.line = line;
   }
 }
 
@@ -160,7 +166,7 @@ class Parser {
   }
 
   #fail(what: string, line = this.#lineOfWords): never {
-    throw new TemplateError(`in line ${line} of the template, ${what}`);
+    throw new TemplateError(what, line);
   }
 }
 

@@ -1,3 +1,5 @@
+import type { NodeWarning } from "../../reasons/schemas.ts";
+import { nodeWarning } from "../../reasons/warning.ts";
 import type { ClusterState, Observations } from "../index.ts";
 
 const defaultIssuer = "https://acme-v02.api.letsencrypt.org/directory";
@@ -18,7 +20,7 @@ export function chosenIssuer({ state, observations }: Facts): string {
   return named[0] ?? (isAllHeard || agreed === "off" ? defaultIssuer : agreed);
 }
 
-export function issuerWarnings({ state, observations }: Facts): readonly string[] {
+export function issuerWarnings({ state, observations }: Facts): readonly NodeWarning[] {
   const named = [...state.nodes.values()].flatMap(({ id, name }) => {
     const issuer = observations.reports.get(id)?.issuer;
     return issuer === undefined ? [] : { name, issuer };
@@ -27,6 +29,10 @@ export function issuerWarnings({ state, observations }: Facts): readonly string[
   const others = named.filter(({ issuer }) => issuer !== chosen).map(({ name }) => name);
   if (chosen === "off" || others.length === 0) return [];
   return [
-    `The cluster's issuer is ${chosen}, not that of ${others.join(", ")}. Give all daemons the same --issuer.`,
+    nodeWarning(
+      "issuer_differs",
+      `The cluster's issuer is ${chosen}, not that of ${others.join(", ")}`,
+      { remedy: "Give all daemons the same --issuer." },
+    ),
   ];
 }

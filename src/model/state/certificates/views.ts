@@ -1,4 +1,6 @@
 import { counted } from "../../../lib/index.ts";
+import type { NodeWarning } from "../../reasons/schemas.ts";
+import { nodeWarning } from "../../reasons/warning.ts";
 import type { IngressRule } from "../../spec/index.ts";
 import { type ClusterState, compareText, storedHost } from "../index.ts";
 import { toStore } from "./own-secrets.ts";
@@ -62,7 +64,7 @@ function problemOf(state: ClusterState, wish: Wish, nowMs: number): CertificateV
 }
 
 /** For `skein status`. */
-export function certificateWarnings(state: ClusterState, nowMs: number): readonly string[] {
+export function certificateWarnings(state: ClusterState, nowMs: number): readonly NodeWarning[] {
   const all = [...certificateViews(state, nowMs).values()].flatMap((view) => {
     const { host, endsAt, problem } = view;
     const isOver = view.state === "expired";
@@ -73,9 +75,12 @@ export function certificateWarnings(state: ClusterState, nowMs: number): readonl
         : `The certificate of ${host} ${isOver ? "ended" : "ends"} on ${endsAt.slice(0, 10)}.`;
     return problem ? `${what} ${problem.cause} ${problem.remedy}` : what;
   });
-  if (all.length <= maxWarnings) return all;
+  const warning = (message: string) => nodeWarning("certificate_failed", message);
+  if (all.length <= maxWarnings) return all.map(warning);
   const more = counted(all.length - maxWarnings, "more name");
-  return [...all.slice(0, maxWarnings), `The like for ${more}. See: skein certificate ls`];
+  return [...all.slice(0, maxWarnings), `The like for ${more}. See: skein certificate ls`].map(
+    warning,
+  );
 }
 
 export function servesHttps(

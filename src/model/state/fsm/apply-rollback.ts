@@ -40,7 +40,9 @@ export function rollBackService(
     return rejected(state, "not_found", message);
   }
   if (sameValue(template, service.spec.template)) {
-    return rejected(state, "conflict", `Revision ${wanted} is what ${key} runs already.`);
+    return rejected(state, "conflict", `Revision ${wanted} is what ${key} runs already.`, {
+      reason: "revision_current",
+    });
   }
   const record = { index: state.index, atMs: nowMs, cause: "rollback", source: wanted } as const;
   const next: Service = {

@@ -42,8 +42,10 @@ export function putServices(
     if (changed !== undefined) return rejected(state, "conflict", changed);
     services.set(key, next);
   }
-  const conflict = noFreePort(settled) ?? findRouteConflict(services, new Set(specs.map(keyOf)));
-  if (conflict !== undefined) return rejected(state, "port_taken", conflict);
+  const exhausted = noFreePort(settled);
+  if (exhausted !== undefined) return rejected(state, "port_taken", exhausted);
+  const conflict = findRouteConflict(services, new Set(specs.map(keyOf)));
+  if (conflict !== undefined) return rejected(state, "port_taken", conflict.message, conflict);
   const refusal = quotaRefusal(state, services);
   if (refusal !== undefined) return rejected(state, "quota_exceeded", refusal);
   return accepted({ ...state, services });

@@ -1,4 +1,5 @@
 import type { NodeId, ServiceKey, TaskId } from "../../../lib/index.ts";
+import type { ErrorFields } from "../../reasons/codes.ts";
 import type { ServiceSpec } from "../../spec/index.ts";
 import type {
   ClusterNode,
@@ -215,7 +216,11 @@ export type ExpectedVersions = Readonly<Record<string, readonly number[]>>;
 /** What came of a command. A rejection changed nothing. */
 export type Outcome =
   | { readonly kind: "accepted"; readonly index: number }
-  | { readonly kind: "rejected"; readonly code: RejectionCode; readonly message: string };
+  | ({
+      readonly kind: "rejected";
+      readonly code: RejectionCode;
+      readonly message: string;
+    } & ErrorFields);
 
 export type RejectionCode =
   | "not_found"

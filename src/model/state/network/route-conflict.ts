@@ -1,4 +1,5 @@
 import type { ServiceKey } from "../../../lib/index.ts";
+import type { ErrorFields } from "../../reasons/codes.ts";
 import { claimText, mayShareRoute, PortClaims, type RouteClaim } from "../../spec/index.ts";
 import type { Service } from "../cluster-state.ts";
 import { compareText } from "../cluster-state.ts";
@@ -11,7 +12,7 @@ import { compareText } from "../cluster-state.ts";
 export function findRouteConflict(
   services: ReadonlyMap<ServiceKey, Service>,
   submitted: ReadonlySet<ServiceKey>,
-): string | undefined {
+): (ErrorFields & { readonly message: string }) | undefined {
   const ports = new PortClaims<ServiceKey>();
   const hosts = new Map<string, RouteClaim & { readonly key: ServiceKey }>();
   // Who was there already has its address; two that come together are told in any order.
@@ -19,8 +20,15 @@ export function findRouteConflict(
     ([a], [b]) => Number(submitted.has(a)) - Number(submitted.has(b)) || compareText(a, b),
   );
   for (const [key, { spec }] of ordered) {
-    const taken = (address: string, owner: ServiceKey, change: string) =>
-      `Service ${key} cannot have ${address}: service ${owner} has it. ${change}, or remove that service: skein rm ${owner}`;
+    const taken = (address: string, owner: ServiceKey, remedy: string) => {
+      const summary = `Service ${key} cannot have ${address}: service ${owner} has it`;
+      const message = `${summary}. ${remedy}, or remove that service: skein rm ${owner}`;
+      return {
+        reason: "address_taken",
+        message,
+        details: { service: key, owner, summary, remedy },
+      } as const;
+    };
     for (const port of spec.ports) {
       const [owner] = ports.rivalsOf(port);
       if (owner !== undefined)

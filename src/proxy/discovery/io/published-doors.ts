@@ -35,7 +35,10 @@ export class PublishedDoors implements Disposable {
       room -= wanted.get(key)?.count ?? 0;
       if (!wanted.has(key) && this.#open.delete(key)) open[Symbol.dispose]();
     }
-    const noRoom = `the proxy may open only ${this.#filesMax} files. Raise LimitNOFILE, or publish fewer ports.`;
+    const noRoom = {
+      cause: `the proxy may open only ${this.#filesMax} files`,
+      remedy: "Raise LimitNOFILE, or publish fewer ports.",
+    };
     const problems = new Map<string, PortProblem>();
     for (const [key, row] of wanted) {
       if (!this.#open.has(key) && row.count <= room) {

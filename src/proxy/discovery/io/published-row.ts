@@ -1,4 +1,5 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
+import { nodeWarning } from "../../../model/reasons/warning.ts";
 import { portsText } from "../../../model/spec/network/port-address.ts";
 import type { PortProblem } from "../../../model/state/index.ts";
 import type { Opening } from "../name-table.ts";
@@ -58,8 +59,8 @@ export class PublishedRow implements Disposable {
     this.#closed = failures.map(({ door }) => door);
     const [first, ...more] = failures;
     if (first === undefined) return undefined;
-    const others = more.length === 0 ? "" : ` Nor can ${more.length} more of its range.`;
-    const why = `${first.reason}.${others} Free it, or publish another.`;
+    const others = more.length === 0 ? "" : `. Nor can ${more.length} more of its range`;
+    const why = { cause: `${first.reason}${others}`, remedy: "Free it, or publish another." };
     return problemOf({ ...this.#row, port: first.door.port, count: 1 }, why);
   }
 
@@ -70,12 +71,16 @@ export class PublishedRow implements Disposable {
 
 export function problemOf(
   { protocol, address, host, port, count, service }: Row,
-  why: string,
+  { cause, remedy }: { readonly cause: string; readonly remedy: string },
 ): PortProblem {
   return {
     port,
     ...(protocol === "udp" && { protocol }),
     ...(address && { address }),
-    message: `Port ${portsText(port, count)}/${protocol} on ${host}, wanted by service ${service}, cannot be bound: ${why}`,
+    ...nodeWarning(
+      "port_closed",
+      `Port ${portsText(port, count)}/${protocol} on ${host}, wanted by service ${service}, cannot be bound: ${cause}`,
+      { remedy, service },
+    ),
   };
 }

@@ -8,6 +8,8 @@ import {
   whenCell,
 } from "../../../lib/index.ts";
 import type { LevelChange } from "../../../lib/io/log-level.ts";
+import type { NodeWarning } from "../../../model/reasons/schemas.ts";
+import { nodeWarning } from "../../../model/reasons/warning.ts";
 import { sameValue } from "../../../model/state/index.ts";
 import { type DemandFigures, proxyRevision } from "../../control-protocol.ts";
 import type { NamesStatus, Refusal } from "../../discovery/index.ts";
@@ -70,7 +72,7 @@ export class ProxyClient implements AsyncDisposable {
     const client = new ProxyClient(options);
     const attaching = client.#sessions.attachOrSpawn();
     const { signal } = client.#stopping;
-    const hanging = whenCell(client.trouble, (text) => text !== undefined, { signal });
+    const hanging = whenCell(client.trouble, (warning) => warning !== undefined, { signal });
     const session = await Promise.race([attaching, hanging.then(() => undefined)]);
     if (session === undefined) {
       client.#done = attaching
@@ -120,19 +122,21 @@ export class ProxyClient implements AsyncDisposable {
   }
 
   /** What a person has to look at: when connections may be cut is not for a daemon to choose. */
-  warnings(): readonly string[] {
+  warnings(): readonly NodeWarning[] {
     const revision = this.#session.get()?.revision ?? proxyRevision;
     if (revision >= proxyRevision) return [];
     const lack = revision < httpsRevision ? "serves no HTTPS" : "lacks what that has mended";
     const closed = [...hostsClosedAt(revision, this.#tables.newest)].join(", ");
+    const summary = `the proxy of this machine runs since before the upgrade, and ${lack}${closed && `. It answers 503 for ${closed}, whose rules it does not know`}`;
+    const remedy = "Have it replaced, which closes its ports for a moment";
     return [
-      `the proxy of this machine runs since before the upgrade, and ${lack}.${closed && ` It answers 503 for ${closed}, whose rules it does not know.`} Have it replaced, which closes its ports for a moment: ${toStopProxy(this.#options.socketPath)}`,
+      nodeWarning("proxy_old", summary, { remedy, command: toStopProxy(this.#options.socketPath) }),
     ];
   }
 
   /** For a person, while the process hangs or none can be started. */
-  get trouble(): ReadableCell<string | undefined> {
-    return this.#trouble.text;
+  get trouble(): ReadableCell<NodeWarning | undefined> {
+    return this.#trouble.warning;
   }
 
   /** Of the process that was attached to last. */

@@ -1,5 +1,7 @@
 import { existsSync, rmSync, writeFileSync } from "node:fs";
 import { Cell, messageOf, type ReadableCell } from "../../../lib/index.ts";
+import type { NodeWarning } from "../../../model/reasons/schemas.ts";
+import { nodeWarning } from "../../../model/reasons/warning.ts";
 import type { ProxyClientOptions, Session } from "./proxy-sessions.ts";
 import { ownerOfSocket } from "./socket-owner.ts";
 
@@ -9,8 +11,8 @@ const maxReasonLength = 300;
 /** Why no port of this machine answers, for a person. */
 export class ProxyTrouble {
   readonly #options: ProxyClientOptions;
-  readonly #text = new Cell<string | undefined>(undefined);
-  readonly text: ReadableCell<string | undefined> = this.#text;
+  readonly #warning = new Cell<NodeWarning | undefined>(undefined);
+  readonly warning: ReadableCell<NodeWarning | undefined> = this.#warning;
   /** Counts what was learnt, so that a search for the process does not undo later news. */
   #news = 0;
   /** There while the proxy hangs: people restart the daemon then, and the next must not wait. */
@@ -45,25 +47,30 @@ export class ProxyTrouble {
   failed(error: unknown): void {
     const reason = messageOf(error).slice(0, maxReasonLength).replace(/\.$/, "");
     this.#set(
-      `the proxy of this machine does not start, and its ports are closed. ${reason}. Mend that on this machine; the daemon keeps trying`,
+      nodeWarning(
+        "proxy_down",
+        `the proxy of this machine does not start, and its ports are closed. ${reason}`,
+        { remedy: "Mend that on this machine; the daemon keeps trying" },
+      ),
     );
   }
 
   #hangs(pid: number | undefined): void {
     const { socketPath, logger } = this.#options;
-    const remedy =
+    const advice =
       pid === undefined
-        ? `End the process that listens on ${socketPath}, and the daemon starts another`
-        : `End it, and the daemon starts another: sudo kill -9 ${pid}`;
-    logger.error({ remedy }, "proxy hangs");
-    this.#set(`the proxy of this machine hangs, and no port of it answers. ${remedy}`, {
+        ? { remedy: `End the process that listens on ${socketPath}, and the daemon starts another` }
+        : { remedy: "End it, and the daemon starts another", command: `sudo kill -9 ${pid}` };
+    logger.error(advice, "proxy hangs");
+    const summary = "the proxy of this machine hangs, and no port of it answers";
+    this.#set(nodeWarning("proxy_down", summary, advice), {
       hangs: true,
     });
   }
 
-  #set(text: string | undefined, { hangs = false } = {}): void {
+  #set(warning: NodeWarning | undefined, { hangs = false } = {}): void {
     this.#news += 1;
-    this.#text.set(text);
+    this.#warning.set(warning);
     try {
       if (hangs) writeFileSync(this.#markPath, "");
       else rmSync(this.#markPath, { force: true });

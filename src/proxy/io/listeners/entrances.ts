@@ -80,9 +80,11 @@ export class Entrances {
       ...(httpsPort === undefined ? [] : [secure(httpsPort, "the HTTPS routes")]),
       ...apart.map((port): WantedListener => {
         const protocol = port.readsHttp2 ? "h2c" : port.appProtocol;
-        const use = `service ${port.backend.service}${protocol === "auto" ? "" : ` (${protocol})`}`;
-        if (port.port === configuration.httpsPort && !port.address) return secure(port.port, use);
-        return { ...bindingOf(configuration, port), use, serve: this.#serverOf(port) };
+        const { service } = port.backend;
+        const use = `service ${service}${protocol === "auto" ? "" : ` (${protocol})`}`;
+        if (port.port === configuration.httpsPort && !port.address)
+          return { ...secure(port.port, use), service };
+        return { ...bindingOf(configuration, port), use, service, serve: this.#serverOf(port) };
       }),
     ];
     return all.map((each) => ({

@@ -1,6 +1,7 @@
 import { existsSync } from "node:fs";
 import { type Logger, messageOf } from "../../../lib/index.ts";
 import { writeFileInPlaceSync } from "../../../lib/io/atomic-file.ts";
+import type { NodeWarning } from "../../../model/reasons/schemas.ts";
 import type { PortProblem, ProxyConfiguration } from "../../control-protocol.ts";
 import type { RoutePlan } from "../../route-table.ts";
 import { wantedHttpsPort } from "./bindings.ts";
@@ -34,12 +35,10 @@ export class HttpsPort {
   goBy(configuration: ProxyConfiguration, plan: RoutePlan): void {
     const port = wantedHttpsPort(configuration, plan);
     this.#wasOfService ||= plan.httpsPortHolder !== undefined;
-    const obstacle = port === undefined ? undefined : obstacleOf(configuration, plan);
+    const obstacle = port === undefined ? undefined : obstacleOf(port, configuration, plan);
     this.#port = obstacle === undefined ? port : undefined;
     this.#problem =
-      port === undefined || obstacle === undefined
-        ? undefined
-        : { port, message: `Host names get no HTTPS here: port ${port} ${obstacle}.` };
+      port === undefined || obstacle === undefined ? undefined : { port, ...obstacle };
   }
 
   /** After a try to bind it: whether it was given up just now. */
@@ -65,11 +64,24 @@ export class HttpsPort {
 }
 
 function obstacleOf(
+  port: number,
   { httpsPort, httpsLeftPath }: ProxyConfiguration,
   { httpsPortHolder }: RoutePlan,
-): string | undefined {
-  if (httpsPortHolder !== undefined)
-    return `belongs to service ${httpsPortHolder}. To share it, publish it in mode ingress and apart from a range`;
+): NodeWarning | undefined {
+  const warning = (reason: NodeWarning["reason"], state: string, remedy: string) => ({
+    reason,
+    message: `Host names get no HTTPS here: port ${port} ${state}. ${remedy}.`,
+    details: {
+      summary: `Host names get no HTTPS: port ${port} ${state}`,
+      remedy,
+      service: httpsPortHolder,
+    },
+  });
+  if (httpsPortHolder !== undefined) {
+    const remedy = "To share it, publish it in mode ingress and apart from a range";
+    return warning("port_closed", `belongs to service ${httpsPortHolder}`, remedy);
+  }
   if (httpsLeftPath === undefined || !existsSync(httpsLeftPath)) return undefined;
-  return `was found taken by another process, and is left to it. Start the daemon with --https-port off, or once it is free with --https-port ${httpsPort}`;
+  const remedy = `Start the daemon with --https-port off, or once it is free with --https-port ${httpsPort}`;
+  return warning("port_taken", "was found taken by another process, and is left to it", remedy);
 }

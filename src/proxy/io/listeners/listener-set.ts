@@ -1,5 +1,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { codeOf, messageOf } from "../../../lib/index.ts";
+import type { NodeWarning } from "../../../model/reasons/schemas.ts";
+import { nodeWarning } from "../../../model/reasons/warning.ts";
 import { isAbsentAddress } from "../../discovery/index.ts";
 import type { PortProblem } from "../../index.ts";
 import { lastDrainTimeoutMs } from "../limits.ts";
@@ -12,6 +14,8 @@ import { type ServeSocket, TcpListener } from "./tcp-listener.ts";
 /** A port that should be open. `use` tells uses of one port apart and names it in problems. */
 export type WantedListener = Binding & {
   readonly use: string;
+  /** The service that publishes the port, if one does. */
+  readonly service?: string;
   /** `serve` finds for each connection who has the port then: it stays open when its use changes. */
   readonly isShared?: boolean;
   readonly serve: ServeSocket;
@@ -187,25 +191,36 @@ export class ListenerSet implements AsyncDisposable {
     } catch (error) {
       if (codeOf(error) === "EADDRINUSE") this.#taken.add(key);
       if (address === undefined || !isAbsentAddress(error))
-        return { port, ...(address && { address }), message: explain(wanted, error) };
+        return { port, ...(address && { address }), ...explain(wanted, error) };
       this.#absent.add(address);
       return undefined;
     }
   }
 }
 
-function takenTwice({ port, use }: WantedListener, other: WantedListener): PortProblem {
-  return { port, message: `Port ${port} is wanted by ${use}, but ${other.use} has it already.` };
+function takenTwice({ port, use, service }: WantedListener, other: WantedListener): PortProblem {
+  const message = `Port ${port} is wanted by ${use}, but ${other.use} has it already.`;
+  return { port, ...nodeWarning("port_closed", message, { service: service ?? other.service }) };
 }
 
-function explain({ host, port, use }: WantedListener, error: unknown): string {
+function explain({ host, port, use, service }: WantedListener, error: unknown): NodeWarning {
   const place = host === everyAddress ? `Port ${port}` : `Port ${port} on ${host}`;
   switch (codeOf(error)) {
     case "EADDRINUSE":
-      return `${place}, wanted by ${use}, is taken by another process. Stop that process or choose another port.`;
+      return nodeWarning("port_taken", `${place}, wanted by ${use}, is taken by another process`, {
+        service,
+        remedy: "Stop that process or choose another port.",
+      });
     case "EACCES":
-      return `${place}, wanted by ${use}, may only be bound by root. Choose a port above 1023 or give the proxy the right.`;
+      return nodeWarning("port_closed", `${place}, wanted by ${use}, may only be bound by root`, {
+        service,
+        remedy: "Choose a port above 1023 or give the proxy the right.",
+      });
     default:
-      return `${place}, wanted by ${use}, cannot be bound: ${messageOf(error)}.`;
+      return nodeWarning(
+        "port_closed",
+        `${place}, wanted by ${use}, cannot be bound: ${messageOf(error)}.`,
+        { service },
+      );
   }
 }

@@ -5,7 +5,7 @@ import {
   type TLSSocket,
   connect as tlsConnect,
 } from "node:tls";
-import type { NodeId } from "../../../lib/index.ts";
+import { CodedError, type NodeId } from "../../../lib/index.ts";
 import { namesNode } from "../../node-name.ts";
 import { encodePreamble, type Preamble, tunnelStatus } from "../../preamble.ts";
 import { tunnelTimeoutMs } from "../limits.ts";
@@ -103,7 +103,12 @@ export async function connectNode<T>(
   closeOnError(socket);
   socket.on("session", (next: Buffer) => sessions.set(node.nodeId, next));
   const timer = setTimeout(() => {
-    socket.destroy(new Error(`No answer from ${host}:${port} within ${tunnelTimeoutMs} ms.`));
+    socket.destroy(
+      new CodedError(
+        "tunnel_timeout",
+        `No answer from ${host}:${port} within ${tunnelTimeoutMs} ms.`,
+      ),
+    );
   }, tunnelTimeoutMs);
   try {
     await once(socket, "secureConnect");

@@ -1,6 +1,7 @@
 import type { ComponentChildren } from "preact";
 import { useState } from "preact/hooks";
 import { clockText } from "../../../lib/time-text.ts";
+import { parseChangeLine } from "../../../model/reasons/legacy/change-lines.ts";
 import { ageText, namesText, type Phrase, type Place, type Polled } from "../../model/index.ts";
 import { addressOf } from "../address.ts";
 import { useParts } from "../hooks.ts";
@@ -163,20 +164,20 @@ export function Silent({ nodes }: { readonly nodes: Iterable<string> }) {
 
 /** `image web:1 -> web:2`, with what goes and what comes set off. */
 export function Difference({ line }: { readonly line: string }) {
-  const [, name, before, after] = /^(.*) (\S+) -> (\S+)$/.exec(line) ?? [];
-  const [, fact, verb, rest] = /^(.*?) (added|removed)(: .*| \(was .*|)$/.exec(line) ?? [];
-  const Change = verb === "added" ? "ins" : "del";
-  if (verb !== undefined)
+  const change = parseChangeLine(line);
+  if (change === undefined) return <>{line}</>;
+  const Change = change.kind === "added" ? "ins" : "del";
+  if (change.kind !== "changed")
     return (
       <>
-        {fact} <Change>{verb}</Change>
-        {rest}
+        {change.fact} <Change>{change.kind}</Change>
+        {change.rest}
       </>
     );
-  if (name === undefined) return <>{line}</>;
+
   return (
     <>
-      {name} <del>{before}</del> → <ins>{after}</ins>
+      {change.fact} <del>{change.before}</del> → <ins>{change.after}</ins>
     </>
   );
 }

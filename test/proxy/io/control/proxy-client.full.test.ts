@@ -365,7 +365,7 @@ t.test("a daemon that starts beside a frozen proxy names it", async (t) => {
       const mark = `${given.socketPath}.hangs`;
       t.ok(existsSync(mark), "the next daemon need not find out again");
       const client = await startProxy(given);
-      t.match(client.trouble.get(), new RegExp(`hangs.*: sudo kill -9 ${pid}$`));
+      t.match(client.trouble.get()?.message, new RegExp(`hangs.*: sudo kill -9 ${pid}$`));
       const [backend, port] = [await startBackend(t, "back"), await freePort()];
       const routes = plan({ publishedPorts: [published(port, [local("a", backend.port)])] });
       const routed = client.setTable(routes, { signal });

@@ -1,4 +1,5 @@
 import type { z } from "zod";
+import { errorCodes } from "../../../../model/reasons/codes.ts";
 import { failureSchema, pendingReasonSchema } from "../../../../model/reasons/schemas.ts";
 import { serviceSpecSchema, taskTemplateSchema } from "../../../../model/spec/service-spec.ts";
 import { statusViewSchema } from "../../../contract/cluster/cluster.ts";
@@ -52,6 +53,8 @@ const problemSchema: Schema = {
     status: { type: "integer" },
     detail: { type: "string" },
     code: { type: "string", examples: Object.keys(problemStatus) },
+    reason: { type: "string", examples: Object.keys(errorCodes) },
+    details: { type: "object", additionalProperties: { type: "string" } },
   },
   required: ["type", "title", "status", "detail", "code"],
 };

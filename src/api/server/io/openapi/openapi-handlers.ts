@@ -1,5 +1,6 @@
 import { lazy } from "../../../../lib/lazy.ts";
 import type { RouteResponse } from "../../../contract/routes.ts";
+import { keepMessages } from "../../../views/redact.ts";
 import { bindHandlers, type Handlers } from "../../handler.ts";
 import { anyRequest, unfiltered } from "../../rbac/checks.ts";
 
@@ -7,7 +8,7 @@ type Deps = { readonly document: () => Promise<RouteResponse<"openApi">> };
 
 export const openApiHandlers: Handlers<"openapi", Deps> = {
   openApi: {
-    permission: { role: "viewer", authorize: anyRequest, filter: unfiltered },
+    permission: { role: "viewer", authorize: anyRequest, filter: unfiltered, redact: keepMessages },
     handle: (_, { document }) => document(),
   },
 };

@@ -1,7 +1,8 @@
 import type { BundleFile } from "../../../../api/contract/index.ts";
-import type { RouteName } from "../../../../api/contract/routes.ts";
+import type { RouteName, RouteResponse } from "../../../../api/contract/routes.ts";
 import { forStrangers, masked, specWithoutValues } from "../../../../api/server/for-strangers.ts";
-import type { Handlers, RouteRequest } from "../../../../api/server/handler.ts";
+import type { AnyHandler, Handlers, RouteRequest } from "../../../../api/server/handler.ts";
+import { redactResponse } from "../../../../api/server/rbac/redaction.ts";
 import { messageOf, type ReadableCell } from "../../../../lib/index.ts";
 import type { ClusterNode, ClusterState } from "../../../../model/state/index.ts";
 import type { MachineDesk } from "./machine-desk.ts";
@@ -44,22 +45,27 @@ function viewsOf(
   handlers: BundleSources,
   asked: RouteRequest<"debugBundle">,
 ): Readonly<Record<string, () => Promise<unknown>>> {
-  const request = { ...asked, params: {}, query: {} };
+  const audience = "external";
+  const ask = async <Name extends keyof BundleSources>(name: Name, query = {}) => {
+    const handler = handlers[name as keyof BundleSources] as AnyHandler;
+    const request = { ...asked, params: {}, query, audience };
+    return redactResponse(handler, await handler.handle(request), audience) as RouteResponse<Name>;
+  };
   const allEvents = { object: "", reason: "", limit: maxEvents };
   return {
-    status: () => handlers.status.handle(request),
-    attention: () => handlers.listAttention.handle(request),
-    nodes: () => handlers.listNodes.handle(request),
+    status: () => ask("status"),
+    attention: () => ask("listAttention"),
+    nodes: () => ask("listNodes"),
     services: async () =>
-      (await handlers.listServices.handle(request)).map((view) => ({
+      (await ask("listServices")).map((view) => ({
         ...view,
         spec: specWithoutValues(view.spec),
       })),
-    tasks: () => handlers.listTasks.handle(request),
-    queue: () => handlers.listIntents.handle(request),
-    certificates: () => handlers.listCertificates.handle(request),
+    tasks: () => ask("listTasks"),
+    queue: () => ask("listIntents"),
+    certificates: () => ask("listCertificates"),
     volumes: async () => {
-      const view = await handlers.listVolumes.handle(request);
+      const view = await ask("listVolumes");
       const volumes = view.volumes.map((each) => ({
         ...each,
         options: masked(each.options),
@@ -67,8 +73,8 @@ function viewsOf(
       }));
       return { ...view, volumes };
     },
-    events: () => handlers.listEvents.handle({ ...request, query: allEvents }),
-    doctor: () => handlers.doctor.handle(request),
+    events: () => ask("listEvents", allEvents),
+    doctor: () => ask("doctor"),
   };
 }
 

@@ -6,6 +6,7 @@ import type {
 } from "../../../../api/contract/index.ts";
 import { counted, type NodeId } from "../../../../lib/index.ts";
 import { formatDuration } from "../../../../lib/units.ts";
+import type { NodeWarning } from "../../../../model/reasons/schemas.ts";
 import type { ClusterNode } from "../../../../model/state/index.ts";
 import { clockProblemMs } from "../../../../node/report/clock-warning.ts";
 import type { Sight } from "../../network/io/on-site.ts";
@@ -24,6 +25,7 @@ export type Examination = {
   readonly portProblems: readonly string[];
   /** Sentences that say themselves what to do. */
   readonly warnings: readonly string[];
+  readonly warningReasons?: readonly NodeWarning["reason"][] | undefined;
   /** Containers that a former identity of the machine has left running. */
   readonly leftovers: readonly string[];
   readonly names?: Sight | undefined;
@@ -35,6 +37,7 @@ export type Examination = {
     readonly port: DoctorLink["port"];
     /** Why requests that arrive here would not get to tasks there. */
     readonly dataPathProblem?: string | undefined;
+    readonly isDataPathTimeout?: boolean | undefined;
   }[];
 };
 
@@ -188,10 +191,10 @@ function brokenLinks(examined: readonly Judged[], links: readonly DoctorLink[]):
 function brokenDataPaths(examined: readonly Judged[]): Finding[] {
   const broken = examined.flatMap((each) => {
     if (!("result" in each)) return [];
-    return each.result.links.flatMap(({ to, dataPathProblem }) => {
+    return each.result.links.flatMap(({ to, dataPathProblem, isDataPathTimeout }) => {
       const target = examined.find(({ node }) => node.id === to);
       if (dataPathProblem === undefined || target === undefined || !("result" in target)) return [];
-      return [{ from: each.name, to: target.name, why: dataPathProblem }];
+      return [{ from: each.name, to: target.name, why: dataPathProblem, isDataPathTimeout }];
     });
   });
   const groups = Map.groupBy(broken, ({ to, why }) => `${to} ${why}`);
@@ -202,7 +205,7 @@ function brokenDataPaths(examined: readonly Judged[]): Finding[] {
     return [
       problem(
         `Requests that reach ${from} do not get to tasks on ${first.to}: ${first.why}`,
-        first.why.startsWith("No answer from")
+        first.isDataPathTimeout
           ? `The proxy on ${first.to} hangs or is overloaded, or the network loses large packets.`
           : `Certificates are judged by each machine's clock: compare the clocks. If they agree, look at the log of the proxy on ${first.to}.`,
       ),

@@ -2,6 +2,12 @@ import { z } from "zod";
 import type { DoctorView } from "../../../../api/contract/index.ts";
 import { deadline } from "../../../../lib/async.ts";
 import { messageOf, type NodeId, nodeId } from "../../../../lib/index.ts";
+import {
+  isLegacyTunnelTimeout,
+  parseLegacyWarning,
+} from "../../../../model/reasons/legacy/warnings.ts";
+import { type Audience, redactWarning } from "../../../../model/reasons/redact.ts";
+import { type NodeWarning, nodeWarningSchema } from "../../../../model/reasons/schemas.ts";
 import { type ClusterNode, compareText } from "../../../../model/state/index.ts";
 import type { NodeContext } from "../../../../node/context.ts";
 import {
@@ -46,6 +52,8 @@ const examinationSchema = z.object({
   portProblems: z.array(z.string().max(maxTextLength)).max(maxPortProblems).default([]),
   /** Absent from a node of an earlier version. */
   warnings: z.array(z.string().max(maxTextLength)).max(maxWarnings).default([]),
+  /** One for each of `warnings`. Absent from a node of 0.2. */
+  warningReasons: z.array(nodeWarningSchema.shape.reason).max(maxWarnings).optional(),
   leftovers: z.array(z.string().max(256)).max(maxLeftovers).default([]),
   /** Absent from a node of an earlier version. */
   names: sightSchema.optional(),
@@ -58,6 +66,8 @@ const examinationSchema = z.object({
         port: portState,
         /** Absent from a node of an earlier version. */
         dataPathProblem: z.string().max(maxTextLength).optional(),
+        /** Absent from a node of 0.2. */
+        isDataPathTimeout: z.boolean().optional(),
       }),
     )
     .max(maxLinks),
@@ -83,7 +93,7 @@ type DoctorOptions = Pick<NodeContext, "self" | "state" | "network" | "clock" | 
   /** Why ports of this node do not answer. */
   readonly portProblems: () => readonly string[];
   /** What else a person has to look at on this node. */
-  readonly warnings: () => readonly string[];
+  readonly warnings: () => readonly NodeWarning[];
   readonly examineNames: (signal: AbortSignal) => Promise<Sight>;
   /** What this node's proxy shows to the others'. */
   readonly credentials: () => Credentials;
@@ -106,12 +116,22 @@ export class Doctor {
   }
 
   /** Asks every node to test itself and its links, and says what is wrong. */
-  async view({ signal }: { readonly signal: AbortSignal }): Promise<DoctorView> {
+  async view({
+    signal,
+    audience,
+  }: { readonly signal: AbortSignal } & {
+    readonly audience?: Audience | undefined;
+  }): Promise<DoctorView> {
     const { self, state } = this.#options;
     const nodes = [...state.get().nodes.values()].sort((a, b) => compareText(a.name, b.name));
     const examined = await Promise.all(nodes.map((node) => this.#ask(node, signal)));
     signal.throwIfAborted();
-    return diagnose(examined, self);
+    return diagnose(
+      examined.map((each) =>
+        "result" in each ? { ...each, result: readExamination(each.result, audience) } : each,
+      ),
+      self,
+    );
   }
 
   async #ask(node: ClusterNode, signal: AbortSignal): Promise<ExaminedNode> {
@@ -139,6 +159,7 @@ export class Doctor {
         this.#options.examineNames(signal),
         Promise.all(others.map((other) => this.#examineLink(other, signal))),
       ]);
+      const reported = warnings().slice(0, maxWarnings);
       return {
         version,
         ...engine,
@@ -150,9 +171,8 @@ export class Doctor {
         portProblems: portProblems()
           .slice(0, maxPortProblems)
           .map((text) => text.slice(0, maxTextLength)),
-        warnings: warnings()
-          .slice(0, maxWarnings)
-          .map((text) => text.slice(0, maxTextLength)),
+        warnings: reported.map(({ message }) => message.slice(0, maxTextLength)),
+        warningReasons: reported.map(({ reason }) => reason),
         names,
         links,
       };
@@ -182,23 +202,27 @@ export class Doctor {
     { id, address }: ClusterNode,
     signal: AbortSignal,
   ): Promise<Examination["links"][number]> {
-    const [{ port, dataPathProblem }, answer] = await Promise.all([
+    const [paths, answer] = await Promise.all([
       this.#tryPaths({ id, address }, signal),
       this.#ping(id, signal),
     ]);
-    const problem = dataPathProblem === undefined ? {} : { dataPathProblem };
-    return { to: id, port, ...answer, ...problem };
+    return { to: id, ...paths, ...answer };
   }
 
   async #tryPaths(
     node: Pick<ClusterNode, "id" | "address">,
     signal: AbortSignal,
-  ): Promise<Pick<Examination["links"][number], "port" | "dataPathProblem">> {
+  ): Promise<Pick<Examination["links"][number], "port" | "dataPathProblem" | "isDataPathTimeout">> {
     const port = await tryPort(node.address, signal).catch(() => "unreachable" as const);
     if (port !== "open") return { port };
     const identity = tlsIdentity(tlsFiles(this.#options.credentials()));
-    const dataPathProblem = await tryDataPath(node, identity);
-    return { port, dataPathProblem: dataPathProblem?.slice(0, maxTextLength) };
+    const problem = await tryDataPath(node, identity);
+    if (problem === undefined) return { port };
+    return {
+      port,
+      dataPathProblem: problem.message.slice(0, maxTextLength),
+      isDataPathTimeout: problem.isTimeout,
+    };
   }
 
   /** The second of two: the first may have had to connect. */
@@ -219,4 +243,17 @@ export class Doctor {
       return { roundTripMs: null, clockAheadMs: null };
     }
   }
+}
+
+/** Adds the codes that an older node does not send, and redacts the node's warnings. */
+function readExamination(result: Examination, audience: Audience | undefined): Examination {
+  const warnings = result.warnings.map((message, index) => {
+    const reason = result.warningReasons?.[index] ?? parseLegacyWarning(message).reason;
+    return audience ? redactWarning({ reason, message }).message : message;
+  });
+  const links = result.links.map((link) => ({
+    ...link,
+    isDataPathTimeout: link.isDataPathTimeout ?? isLegacyTunnelTimeout(link.dataPathProblem),
+  }));
+  return { ...result, warnings, links };
 }

@@ -64,7 +64,9 @@ export async function unenforcedNotices(
   );
   const notices = doubtful.map(async ({ nodeId: self, runtime }) => {
     const names = (await visit(self, { kind: "names" }, signal))?.names;
-    const texts = names ? unenforced({ self, state, names, runtime }, `${namespace}/`) : [];
+    const texts = names
+      ? unenforced({ self, state, names, runtime }, `${namespace}/`).map(({ message }) => message)
+      : [];
     return texts.map((text) => `${nodeName(state, self)}: ${text}`);
   });
   return (await Promise.all(notices)).flat();

@@ -1,5 +1,7 @@
 import { z } from "zod";
 import type { NodeId } from "../../../../lib/index.ts";
+import type { NodeWarning } from "../../../../model/reasons/schemas.ts";
+import { nodeWarning } from "../../../../model/reasons/warning.ts";
 import { type ClusterState, compareText } from "../../../../model/state/index.ts";
 import type { NodeContext } from "../../../../node/context.ts";
 import { type NamesStatus, namesStatusSchema } from "../../../../proxy/discovery/index.ts";
@@ -61,16 +63,23 @@ type Machine = {
 const proxyPatienceMs = 30_000;
 
 /** What a person has to know of names on this machine. That they are off is no news by itself. */
-export function namesWarnings(machine: Machine): readonly string[] {
+export function namesWarnings(machine: Machine): readonly NodeWarning[] {
   const { state, names, askedRange, unheardForMs = proxyPatienceMs } = machine;
   const range = state.addresses?.range;
   if (range === undefined) return [];
   const isUnknown = unheardForMs < proxyPatienceMs && !names.isChosen;
-  const warnings = [...names.problems, ...(isUnknown ? [] : unenforced(machine))];
+  const warnings = [
+    ...names.problems.map((message) => nodeWarning("discovery_degraded", message)),
+    ...(isUnknown ? [] : unenforced(machine)),
+  ];
   if (askedRange === undefined || askedRange === range) return warnings;
   return [
     ...warnings,
-    `--address-range ${askedRange} has no effect: the cluster has agreed on ${range}, and addresses never change. Leave it out.`,
+    nodeWarning(
+      "address_range_ignored",
+      `--address-range ${askedRange} has no effect: the cluster has agreed on ${range}, and addresses never change`,
+      { remedy: "Leave it out." },
+    ),
   ];
 }
 
@@ -82,7 +91,7 @@ export function hasFirewall({ way }: NamesStatus): boolean {
 export function unenforced(
   { self, state, names, runtime }: Omit<Machine, "askedRange">,
   prefix = "",
-): readonly string[] {
+): readonly NodeWarning[] {
   if (runtime !== "process" && hasFirewall(names)) return [];
   const apart = [...state.tasks.values()]
     .filter(({ nodeId }) => nodeId === self)
@@ -94,13 +103,14 @@ export function unenforced(
     });
   const services = [...new Set(apart)].filter((key) => key.startsWith(prefix)).sort(compareText);
   if (services.length === 0) return [];
-  const why =
-    runtime === "process"
-      ? "tasks are plain processes, which share its network. Run them with Docker."
-      : `names ${names.way === "off" ? "are off" : "work without a firewall"}. See: skein doctor`;
-  return [
-    `the separation of ${someOf(services)} (networks, internal, allow) is not enforced on this machine: ${why}`,
-  ];
+  const what = `the separation of ${someOf(services)} (networks, internal, allow) is not enforced on this machine`;
+  const reason = "isolation_unenforced";
+  if (runtime === "process") {
+    const summary = `${what}: tasks are plain processes, which share its network`;
+    return [nodeWarning(reason, summary, { remedy: "Run them with Docker." })];
+  }
+  const summary = `${what}: names ${names.way === "off" ? "are off" : "work without a firewall"}`;
+  return [{ reason, message: `${summary}. See: skein doctor`, details: { summary } }];
 }
 
 const maxListed = 5;

@@ -1,5 +1,5 @@
 import { existsSync } from "node:fs";
-import { messageOf } from "../../../../lib/index.ts";
+import { codeOf, messageOf } from "../../../../lib/index.ts";
 import { type NamesStatus, type NameWay, nameWays } from "../../names-status.ts";
 import { routeCommand } from "../local-range.ts";
 import type { Firewall } from "./firewall.ts";
@@ -72,7 +72,7 @@ function explain(
   const reason = messageOf(error);
   if (/not permitted|permission denied|only root/i.test(reason))
     return { reason, remedy: remedies.orElse };
-  return reason.endsWith("is not installed")
+  return codeOf(error) === "not_installed"
     ? { reason, remedy: installing(remedies.install) }
     : { reason };
 }

@@ -1,0 +1,66 @@
+import { mask } from "../../../model/reasons/mask.ts";
+import type { Audience } from "../../../model/reasons/redact.ts";
+import { ApiError } from "../../contract/problem.ts";
+import type { AnyHandler } from "../handler.ts";
+import type { Scope } from "./scope.ts";
+
+/** Fields that hold user data. A route's `filter` passes them on unchanged or not at all. */
+const verbatim = new Set(["spec", "template", "mount", "keys", "text", "data", "labels"]);
+
+const messageFields = new Set(["message", "output", "stopReason", "pending"]);
+
+/** `shop/web` or `shop/web.2`, where it is no part of a path or of an image's name. */
+const serviceKeys = /(?<![\w./:@-])([a-z0-9][\w-]*)\/[\w.-]*\w(?![\w/@-]|:\w)/g;
+
+/** Applies the route's `redact`. A route that declares none has all its messages hidden. */
+export function redactResponse(
+  { permission }: Pick<AnyHandler, "permission">,
+  response: unknown,
+  audience: Audience,
+): unknown {
+  if (permission.redact !== undefined) return permission.redact(response, audience);
+  return mapValues(response, (value, key) => {
+    if (key === "failure" || key === "pendingReasons") return undefined;
+    return messageFields.has(key) && typeof value === "string" && value !== "" ? mask : value;
+  });
+}
+
+/** Replaces the services of other namespaces in every text that has a space. Names and ids have none. */
+export function hideOtherNamespaces<Value>(scope: Scope, response: Value): Value {
+  if (scope.isWholeCluster) return response;
+  const hide = (key: string, namespace: string) =>
+    scope.has(namespace) || !scope.knownNamespaces.has(namespace) ? key : "(another namespace)";
+  return mapValues(response, (value) =>
+    typeof value === "string" && value.includes(" ") ? value.replace(serviceKeys, hide) : value,
+  ) as Value;
+}
+
+/** An error may say that a port is taken, but not by which service of another namespace. */
+export function redactError(scope: Scope, error: ApiError): ApiError {
+  const { service, owner, summary, remedy } = error.details ?? {};
+  const own = (key: string | undefined) =>
+    key !== undefined && scope.hasKey(key) ? key : undefined;
+  const details =
+    error.details &&
+    hideOtherNamespaces(scope, { service: own(service), owner: own(owner), summary, remedy });
+  return new ApiError(error.code, hideOtherNamespaces(scope, error.message), {
+    cause: error,
+    reason: error.reason,
+    details,
+  });
+}
+
+/** Maps every value of a document outside user data, parents before their children. */
+function mapValues(document: unknown, map: (value: unknown, key: string) => unknown): unknown {
+  const walk = (original: unknown, key: string): unknown => {
+    if (verbatim.has(key)) return original;
+    const value = map(original, key);
+    if (Array.isArray(value)) return value.map((item) => walk(item, key));
+    // With `template` it is a stored service spec, as in an export.
+    if (typeof value !== "object" || value === null || "template" in value) return value;
+    return Object.fromEntries(
+      Object.entries(value).map(([name, part]) => [name, walk(part, name)]),
+    );
+  };
+  return walk(document, "");
+}

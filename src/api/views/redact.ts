@@ -1,0 +1,53 @@
+import { decodeStoredFailure, stopPrefixes } from "../../model/reasons/legacy/state.ts";
+import { type Audience, redactFailure, redactPending } from "../../model/reasons/redact.ts";
+import type { TaskFailure } from "../../model/reasons/schemas.ts";
+import type { PendingView, ServiceView } from "../contract/index.ts";
+
+/** Building blocks for the `redact` of a route's permission. */
+
+type WithFailure = { readonly message: string; readonly failure?: TaskFailure | undefined };
+
+/** For a task, a run or a trouble. Their views have `failure` unless the message is known to quote nothing. */
+export function redactMessage<View extends WithFailure>(view: View, audience: Audience): View {
+  if (view.failure === undefined) return view;
+  const failure = redactFailure(view.failure, audience);
+  return { ...view, message: failure.message, failure };
+}
+
+export function redactStopReason(stopReason: string, audience: Audience): string {
+  const failure = decodeStoredFailure(stopReason);
+  return failure ? `${stopPrefixes.failed}${redactFailure(failure, audience).message}` : stopReason;
+}
+
+export function redactPendingList<View extends Pick<ServiceView, "pending" | "pendingReasons">>(
+  view: View,
+): View {
+  const pendingReasons = view.pendingReasons?.map(redactPending);
+  const pending = pendingReasons?.map(({ message }) => message) ?? [];
+  return { ...view, pending, ...(pendingReasons && { pendingReasons }) };
+}
+
+export function redactPendingView(view: PendingView): PendingView {
+  const { reason = "unknown", message, details = {} } = view;
+  return { ...view, ...redactPending({ reason, message, details }) };
+}
+
+export function redactService(view: ServiceView, audience: Audience): ServiceView {
+  const { troubles, job } = view;
+  return {
+    ...redactPendingList(view),
+    ...(troubles && { troubles: troubles.map((each) => redactMessage(each, audience)) }),
+    job: job && { ...job, runs: job.runs.map((run) => redactMessage(run, audience)) },
+  };
+}
+
+/** Turns the redaction of a view into that of a list of them. */
+export function redactEach<View>(redact: (view: View, audience: Audience) => View) {
+  return (views: readonly View[], audience: Audience) =>
+    views.map((view) => redact(view, audience));
+}
+
+/** For a response that quotes no task, or that its handler builds for `request.audience`. */
+export function keepMessages<View>(view: View): View {
+  return view;
+}

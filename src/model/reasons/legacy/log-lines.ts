@@ -1,0 +1,20 @@
+import { mask } from "../mask.ts";
+
+/** Where a sentence quotes a command or its output. The first group stays. */
+const quotations: readonly RegExp[] = [
+  /((?:The command|The (?:health )?check of the image) ended with exit code -?\d+[.;] ).+/is,
+  /(It ended with status -?\d+[.;] It printed last: ).+/is,
+  /(\bhook \d+ \()[^)]*/g,
+  // The engine may repeat the command, and a sentence may be cut off within it.
+  /(\bexec: )".*?(?=: (?:executable file not found|no such file|permission denied)|$)/gs,
+  /(\bThe command ).*(?= is not an executable)/gis,
+  // The same, where it was cut off before its verb.
+  /((?:^|: )The command )(?!ended |\S+ is missing|.* is not an executable).+/is,
+  /(\bGET [^\s?]*\?)\S+/g,
+  /(\bprinted last: |\bafter printing ).+/is,
+];
+
+/** Masks quotations in a daemon's log, whose lines any earlier version may have written. */
+export function maskLoggedQuotations(text: string): string {
+  return quotations.reduce((rest, quotation) => rest.replace(quotation, `$1${mask}`), text);
+}
