@@ -2,7 +2,7 @@ import { flushCompileCache } from "node:module";
 import { become } from "../features/upgrade/io/launch.ts";
 import { rootOf } from "../features/upgrade/io/launch-daemon.ts";
 import { programIn } from "../features/upgrade/io/package.ts";
-import { CodedError, codeOf, messageOf } from "../lib/index.ts";
+import { CodedError, codeOf, messageOf, onAbort } from "../lib/index.ts";
 import { returnFreedMemory } from "../lib/io/freed-memory.ts";
 import { outliveHabitualSignals } from "../lib/io/signals.ts";
 import { systemClock } from "../lib/io/system.ts";
@@ -100,8 +100,7 @@ function inWords(error: unknown, { dataDirectory }: Settings): unknown {
 }
 
 async function aborted(signal: AbortSignal): Promise<void> {
-  if (signal.aborted) return;
   const { promise, resolve } = Promise.withResolvers<void>();
-  signal.addEventListener("abort", () => resolve(), { once: true });
+  onAbort(signal, () => resolve());
   await promise;
 }

@@ -2,7 +2,9 @@
  * Cancellation, timeouts and backoff. Time comes from the injected clock, so all of this runs in
  * the simulator. Adapters without a clock use `timeoutSignal` of `io/system.ts`.
  */
+
 import type { Clock } from "./clock.ts";
+import { formatSeconds } from "./units.ts";
 
 /** The options of an operation that can be cancelled. */
 export type Abortable = { readonly signal: AbortSignal };
@@ -47,7 +49,7 @@ const disposed = new Error("The deadline was disposed.");
  * wake an idle process and wait for the garbage collector.
  */
 export function deadline(
-  clock: Clock,
+  clock: Pick<Clock, "sleep">,
   { timeoutMs, signal, reason }: TimeoutOptions,
 ): Abortable & Disposable {
   const controller = new AbortController();
@@ -71,7 +73,7 @@ export function deadline(
 
 /** Runs `work` under a {@link deadline}. The signal is valid only until `work` settles. */
 export async function withTimeout<T>(
-  clock: Clock,
+  clock: Pick<Clock, "sleep">,
   options: TimeoutOptions,
   work: (signal: AbortSignal) => Promise<T>,
 ): Promise<T> {
@@ -83,7 +85,7 @@ class TimeoutError extends Error {
   override readonly name = "TimeoutError";
 
   constructor(timeoutMs: number) {
-    super(`It took longer than ${timeoutMs / 1_000} s.`);
+    super(`It took longer than ${formatSeconds(timeoutMs)}.`);
   }
 }
 

@@ -1,6 +1,7 @@
 import {
   type Abortable,
   Cell,
+  deadline,
   filterChanges,
   type NodeId,
   type ReadableCell,
@@ -77,21 +78,14 @@ export function startFenceWatch(options: FenceWatchOptions): FenceWatch {
 
   async function ask(untilMs: number, signal: AbortSignal): Promise<void> {
     const before = clock.monotonic();
-    const limit = new AbortController();
-    const timer = clock.sleep(Math.max(1, untilMs - before), { signal: limit.signal }).then(
-      () => limit.abort(),
-      () => undefined,
-    );
+    using limit = deadline(clock, { timeoutMs: Math.max(1, untilMs - before), signal });
     try {
-      await barrier({ signal: AbortSignal.any([signal, limit.signal]) });
+      await barrier({ signal: limit.signal });
       for (const task of fencedTasks(state.get(), self)) {
         if (task.desired === "running") askedAtMs.set(task.id, before);
       }
     } catch {
       // No answer is an answer: the leases run on.
-    } finally {
-      limit.abort();
-      await timer;
     }
   }
 

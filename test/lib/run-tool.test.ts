@@ -40,7 +40,7 @@ t.test("a shell that was killed is replaced", async (t) => {
 
 t.test("a command that does not end is ended", async (t) => {
   for (const [command, timeoutMs, message] of [
-    ["sleep 600", 50, "it took more than 50 ms"],
+    ["sleep 600", 50, "it took more than 0.05 s"],
     ["yes", 60_000, "it printed too much"],
   ] as const) {
     using shell = new ToolShell(toolEnvironment());

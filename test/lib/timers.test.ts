@@ -34,7 +34,7 @@ t.test("every timer of Node has a fixed length, all others are the clock's", asy
     }
   }
   t.ok(timers > 0);
-  t.strictSame(unbounded, [], "use systemClock.sleep or timeoutSignal of kernel/io/system.ts");
+  t.strictSame(unbounded, [], "use systemClock.sleep or timeoutSignal of lib/io/system.ts");
 });
 
 type Timer = { readonly call: ts.CallExpression; readonly length: ts.Expression | undefined };
@@ -100,6 +100,16 @@ function boundOf(
   if (ts.isCallExpression(expression) && expression.expression.getText() === "Math.min") {
     const known = expression.arguments.map(of).filter((each) => each !== undefined);
     return known.length === 0 ? undefined : Math.min(...known);
+  }
+  if (ts.isCallExpression(expression) && expression.expression.getText() === "backoffMs") {
+    const [, policy] = expression.arguments;
+    return policy && of(policy);
+  }
+  if (ts.isObjectLiteralExpression(expression)) {
+    const cap = expression.properties
+      .filter(ts.isPropertyAssignment)
+      .find(({ name }) => name.getText() === "maxMs");
+    return cap && of(cap.initializer);
   }
   if (!ts.isBinaryExpression(expression)) return undefined;
   const [left, right] = [of(expression.left), of(expression.right)];

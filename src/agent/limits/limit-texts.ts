@@ -1,4 +1,4 @@
-import { formatCpus } from "../../lib/units.ts";
+import { formatBytes, formatCpus } from "../../lib/units.ts";
 import type { TaskTemplate } from "../../model/spec/index.ts";
 import { containerText } from "../task-record.ts";
 
@@ -18,8 +18,7 @@ export function killText(kill: {
   const { memoryBytes } = template.limits;
   if (memoryBytes === undefined)
     return `${what} It has no limit: its machine ran out. Set deploy.resources for what runs there.`;
-  const limit = Number((memoryBytes / 2 ** 20).toFixed(1));
-  return `${what} Its limit is ${limit} MiB; to raise it, set deploy.resources.limits.memory.`;
+  return `${what} Its limit is ${formatBytes(memoryBytes)}; to raise it, set deploy.resources.limits.memory.`;
 }
 
 export function throttlingText(template: TaskTemplate | undefined, percent: number): string {

@@ -5,6 +5,7 @@ import {
   consoleChunks,
 } from "../../api/contract/console/index.ts";
 import { ApiError } from "../../api/contract/index.ts";
+import type { Abortable } from "../../lib/index.ts";
 import { systemClock } from "../../lib/io/system.ts";
 import { parseLegacyError } from "../../model/reasons/legacy/errors.ts";
 import { refuseOldDaemon } from "../session/too-old.ts";
@@ -26,7 +27,7 @@ export class ByteConsole implements AsyncDisposable {
   static async open(
     client: ApiClient,
     request: ConsoleRequest,
-    { signal }: { readonly signal: AbortSignal },
+    { signal }: Abortable,
   ): Promise<ByteConsole> {
     const link = new ConsoleLink(await client.openConsole({ signal }), systemClock);
     const console = new ByteConsole(link, signal);

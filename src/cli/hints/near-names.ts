@@ -80,7 +80,7 @@ export async function withNearNames(
       (part) => part !== "" && said.has(part),
     );
   const blamed = typed.filter(isBlamed);
-  const signal = AbortSignal.any([session.signal, timeoutSignal(answerMs)]);
+  const signal = timeoutSignal(answerMs, session.signal);
   for (const { text } of blamed.filter(({ kind }) => listers[kind]?.includes(tasks))) {
     const asking = { ...session, signal };
     const better = await aboutTask(asking, command, { text, message }).catch(() => undefined);
@@ -125,7 +125,7 @@ function didYouMean(near: readonly string[]): string | undefined {
 }
 
 function otherName(session: Session): Promise<string | undefined> {
-  const signal = AbortSignal.any([session.signal, timeoutSignal(answerMs)]);
+  const signal = timeoutSignal(answerMs, session.signal);
   return otherNameText({ ...session, signal }).catch(() => undefined);
 }
 
@@ -159,7 +159,7 @@ function typedNames(command: Command): readonly Typed[] {
 
 /** Of the first one that does not exist and has neighbours. */
 async function nearTo(session: Session, typed: readonly Typed[]): Promise<readonly string[]> {
-  const signal = AbortSignal.any([session.signal, timeoutSignal(answerMs)]);
+  const signal = timeoutSignal(answerMs, session.signal);
   for (const { kind, text } of typed) {
     const lists = (listers[kind] ?? [])
       .filter((list) => list !== tasks || text.includes("."))

@@ -10,6 +10,7 @@ import type { Handlers } from "../../api/server/handler.ts";
 import { checkQueryNamespace } from "../../api/server/rbac/checks.ts";
 import type { Scope } from "../../api/server/rbac/scope.ts";
 import { redactEach } from "../../api/views/redact.ts";
+import type { Abortable } from "../../lib/index.ts";
 import type { Audience } from "../../model/reasons/redact.ts";
 import { redactEvent, redactEvents } from "./redact-event.ts";
 
@@ -26,13 +27,11 @@ export type EventQuery = {
   readonly limit: number;
 };
 
-type Waiting = { readonly signal: AbortSignal };
-
 /** What the handlers of the history need of the daemon. */
 export interface EventsBackend {
-  events(query: EventQuery, options: Waiting): Promise<EventsView>;
+  events(query: EventQuery, options: Abortable): Promise<EventsView>;
   /** What there is, then what comes. */
-  followEvents(query: EventQuery, options: Waiting): AsyncIterable<EventsView>;
+  followEvents(query: EventQuery, options: Abortable): AsyncIterable<EventsView>;
   /** @throws ApiError `not_found` */
   whyThen(
     asked: {
@@ -41,7 +40,7 @@ export interface EventsBackend {
       readonly object: string;
       readonly atMs: number;
     },
-    options: Waiting,
+    options: Abortable,
   ): Promise<PastView>;
 }
 

@@ -2,6 +2,7 @@ import {
   type Abortable,
   Cell,
   type Clock,
+  deadline,
   type Logger,
   messageOf,
   type ReadableCell,
@@ -36,20 +37,13 @@ export function watchSettled(options: {
         settled.set(true);
         return;
       }
-      const late = new AbortController();
-      const done = new AbortController();
-      clock.sleep(leftMs, { signal: AbortSignal.any([signal, done.signal]) }).then(
-        () => late.abort(),
-        () => undefined,
-      );
       try {
-        await barrier({ signal: AbortSignal.any([signal, late.signal]) });
+        using limit = deadline(clock, { timeoutMs: leftMs, signal });
+        await barrier({ signal: limit.signal });
         settled.set(true);
       } catch (error) {
         logger.debug({ error: messageOf(error) }, "not caught up yet");
         await clock.sleep(retryMs, { signal }).catch(() => undefined);
-      } finally {
-        done.abort();
       }
     }
   }

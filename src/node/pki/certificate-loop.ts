@@ -1,10 +1,12 @@
 import {
+  type Abortable,
   type Cell,
   type Clock,
   type Logger,
   type ReadableCell,
   startController,
 } from "../../lib/index.ts";
+import { timeoutSignal } from "../../lib/io/system.ts";
 import type { NodeWarning } from "../../model/reasons/schemas.ts";
 import { nodeWarning } from "../../model/reasons/warning.ts";
 import type { AdmissionDesk } from "../../transport/io/join/admission.ts";
@@ -37,10 +39,7 @@ type CertificateLoopOptions = {
   /** Durable before it returns. */
   readonly save: (credentials: Credentials) => void;
   /** Hands new certificates to the proxy, which keeps its connections. */
-  readonly configureProxy: (
-    credentials: Credentials,
-    options: { readonly signal: AbortSignal },
-  ) => Promise<void>;
+  readonly configureProxy: (credentials: Credentials, options: Abortable) => Promise<void>;
   readonly clock: Clock;
   readonly logger: Logger;
 };
@@ -74,10 +73,10 @@ export function startCertificateLoop(options: CertificateLoopOptions): Certifica
     return Math.abs(clockSetTo(clock) - renewed.clockSetTo) > clockSetMs;
   }
 
-  async function reconcile({ signal }: { readonly signal: AbortSignal }): Promise<void> {
+  async function reconcile({ signal }: Abortable): Promise<void> {
     if (isDue()) {
       const { privateKeyPem, publicKeyPem } = newTlsKey();
-      const inTime = AbortSignal.any([signal, AbortSignal.timeout(attemptMs)]);
+      const inTime = timeoutSignal(attemptMs, signal);
       const issued = await desk.renew(publicKeyPem, { signal: inTime });
       const latest = { ...credentials.get(), ...issued, tlsKeyPem: privateKeyPem };
       options.save(latest);

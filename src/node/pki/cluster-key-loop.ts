@@ -1,4 +1,5 @@
 import {
+  type Abortable,
   type Cell,
   type Clock,
   type Logger,
@@ -45,7 +46,7 @@ export function startClusterKeyLoop(options: ClusterKeyLoopOptions): ClusterKeyL
   /** Since when things are not as they should be. */
   let sinceMs: number | undefined;
 
-  async function reconcile({ signal }: { readonly signal: AbortSignal }): Promise<void> {
+  async function reconcile({ signal }: Abortable): Promise<void> {
     const { voters, learners } = status.get();
     const holdsKey = clusterKey.get() !== undefined;
     const shouldHold = voters.includes(self) || learners.includes(self);

@@ -2,7 +2,8 @@ import { randomUUID } from "node:crypto";
 import { open, readFile, rm, statfs } from "node:fs/promises";
 import { connect } from "node:net";
 import { join } from "node:path";
-import { codeOf, messageOf, type NodeId, taskId } from "../../lib/index.ts";
+import { codeOf, messageOf, type NodeId, onAbort, taskId } from "../../lib/index.ts";
+import { timeoutSignal } from "../../lib/io/system.ts";
 import {
   openTunnel,
   type TlsIdentity,
@@ -25,9 +26,7 @@ export async function tryPort(address: string, signal: AbortSignal): Promise<Por
   const { promise, resolve } = Promise.withResolvers<PortState>();
   const { host, port } = splitAddress(address);
   const socket = connect({ host, port });
-  const timer = setTimeout(() => resolve("timed_out"), connectMs);
-  const abort = () => resolve("timed_out");
-  signal.addEventListener("abort", abort, { once: true });
+  using _limit = onAbort(timeoutSignal(connectMs, signal), () => resolve("timed_out"));
   socket.once("connect", () => resolve("open"));
   socket.on("error", (error) => {
     const code = codeOf(error);
@@ -35,11 +34,7 @@ export async function tryPort(address: string, signal: AbortSignal): Promise<Por
       code === "ECONNREFUSED" ? "refused" : code === "ETIMEDOUT" ? "timed_out" : "unreachable",
     );
   });
-  return await promise.finally(() => {
-    clearTimeout(timer);
-    signal.removeEventListener("abort", abort);
-    socket.destroy();
-  });
+  return await promise.finally(() => socket.destroy());
 }
 
 /** No task has this name, so that no application is troubled. */

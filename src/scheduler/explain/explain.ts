@@ -1,5 +1,5 @@
 import type { NodeId, ServiceKey } from "../../lib/index.ts";
-import { formatBytes, formatCpus } from "../../lib/units.ts";
+import { formatBytes, formatCpus, formatCpusCompact } from "../../lib/units.ts";
 import { pendingCauses } from "../../model/reasons/codes.ts";
 import type { PendingReason } from "../../model/reasons/schemas.ts";
 import { compareText } from "../../model/state/index.ts";
@@ -191,7 +191,7 @@ function largerMachine(refusals: readonly Refusal[]): string | undefined {
   const wantedMemory = `${formatBytes(needs.memoryBytes)} of memory`;
   const short = [
     ...(needs.cpuMillis > cpuMillis
-      ? [{ wanted: wantedCpu, most: String(cpuMillis / 1_000) }]
+      ? [{ wanted: wantedCpu, most: formatCpusCompact(cpuMillis) }]
       : []),
     ...(needs.memoryBytes > memoryBytes
       ? [{ wanted: wantedMemory, most: formatBytes(memoryBytes) }]

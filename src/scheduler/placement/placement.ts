@@ -1,5 +1,5 @@
 import { counted, type NodeId } from "../../lib/index.ts";
-import { formatBytes, formatCpus } from "../../lib/units.ts";
+import { formatBytes, formatCpus, formatCpusCompact } from "../../lib/units.ts";
 import { containersOf, cpuLimitOn } from "../../model/spec/index.ts";
 import { attributeOf } from "../../model/state/index.ts";
 import type { Refusal } from "../explain/explain.ts";
@@ -81,7 +81,7 @@ function changedLimits(template: PlacementRequest["template"], capacityMillis: n
       const given = cpuLimitOn(capacityMillis, wanted);
       return given === wanted
         ? ""
-        : `, and sets a limit of ${formatCpus(given)} for ${wanted / 1_000}`;
+        : `, and sets a limit of ${formatCpus(given)} for ${formatCpusCompact(wanted)}`;
     })
     .join("");
 }

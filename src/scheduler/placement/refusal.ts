@@ -1,5 +1,5 @@
 import { counted, type NodeId } from "../../lib/index.ts";
-import { formatBytes, formatCpus } from "../../lib/units.ts";
+import { formatBytes, formatCpus, formatCpusCompact } from "../../lib/units.ts";
 import { claimText, isLoopback, reservationOf } from "../../model/spec/index.ts";
 import {
   describeUnmet,
@@ -139,7 +139,7 @@ function shortageOf(
   const needs = reservationOf(template);
   const freeCpu = capacity.cpuMillis - usage.cpuMillis;
   if (needs.cpuMillis !== undefined && needs.cpuMillis > freeCpu) {
-    const numbers = `${formatCpus(needs.cpuMillis)} needed, ${freeCpu / 1_000} of ${capacity.cpuMillis / 1_000} free`;
+    const numbers = `${formatCpus(needs.cpuMillis)} needed, ${formatCpusCompact(freeCpu)} of ${formatCpusCompact(capacity.cpuMillis)} free`;
     const missing = { cpuMillis: needs.cpuMillis - freeCpu };
     return { code: "insufficient_cpu", message: numbers, missing, ...tooSmall(needs, capacity) };
   }

@@ -33,7 +33,7 @@ await t.test("pieces go up and down, larger than any other request", async (t) =
   await t.rejects(client.upload(other, [large], { signal }), { code: "invalid" });
   await t.rejects(
     client.upload({ ...other, size: 2 ** 52 }, [large, large], { signal }),
-    /MiB free/,
+    /iB free/,
   );
   function* failing() {
     yield Buffer.from("ot");

@@ -1,6 +1,6 @@
 import type { Duplex } from "node:stream";
 import { encodeFrame, type FrameFormat, FrameReader } from "../../../lib/frames.ts";
-import { type Abortable, messageOf } from "../../../lib/index.ts";
+import { type Abortable, messageOf, raceAbort } from "../../../lib/index.ts";
 import type { ConsoleStream } from "../../contract/console/link.ts";
 import { maxConsoleFrameBytes } from "../../contract/http.ts";
 import { ApiError } from "../../contract/problem.ts";
@@ -39,14 +39,11 @@ export class FrameSocket implements ConsoleStream {
     const { promise, resolve, reject } = Promise.withResolvers<void>();
     const drained = () => resolve();
     const closed = () => reject(this.#broken("it was closed"));
-    const abort = () => reject(signal.reason);
     socket.once("drain", drained);
     socket.once("close", closed);
-    signal.addEventListener("abort", abort, { once: true });
-    await promise.finally(() => {
+    await raceAbort(promise, signal).finally(() => {
       socket.off("drain", drained);
       socket.off("close", closed);
-      signal.removeEventListener("abort", abort);
     });
   }
 

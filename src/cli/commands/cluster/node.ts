@@ -1,6 +1,11 @@
 import type { NodeDetail } from "../../../api/contract/index.ts";
 import { counted } from "../../../lib/index.ts";
-import { formatBytes, formatCpusCompact, formatCpuUsage } from "../../../lib/units.ts";
+import {
+  formatBytes,
+  formatCpusCompact,
+  formatCpuUsage,
+  formatElapsed,
+} from "../../../lib/units.ts";
 import { age, type Facts, factsText, table } from "../../output/table.ts";
 import { CliError } from "../../session/cli-error.ts";
 import { parseDurationFlag } from "../../session/duration.ts";
@@ -158,8 +163,8 @@ async function followDrain(
     if (node.taskList.length === 0) return node;
     const text = progressOf(node);
     if (text !== shown) {
-      const seconds = ((session.now() - startedAt) / 1_000).toFixed(1);
-      session.note(`${seconds.padStart(6)}s  ${text}\n`);
+      const elapsed = formatElapsed(session.now() - startedAt);
+      session.note(`${elapsed}  ${text}\n`);
       shown = text;
       progressedAt = session.now();
     }

@@ -3,7 +3,7 @@ import type { Handlers } from "../../../api/server/handler.ts";
 import { checkQueryNamespace } from "../../../api/server/rbac/checks.ts";
 import { isOwnRecord } from "../../../api/server/rbac/filters.ts";
 import type { Scope } from "../../../api/server/rbac/scope.ts";
-import type { Clock } from "../../../lib/index.ts";
+import { type Clock, deadline, raceAbort } from "../../../lib/index.ts";
 import type { AuditGaps } from "./audit-gaps.ts";
 import { auditView } from "./audit-view.ts";
 import type { AuditWitness } from "./audit-witness.ts";
@@ -17,12 +17,9 @@ export const auditHandlers: Handlers<"audit", Deps> = {
   listAudit: {
     permission: { role: "viewer", authorize: checkQueryNamespace, filter: filterAudit },
     handle: async (request, { journal, gaps, clock }) => {
-      const waited = new AbortController();
-      const signal = AbortSignal.any([request.signal, waited.signal]);
+      using limit = deadline(clock, { timeoutMs: patienceMs, signal: request.signal });
       // The answer says whether it is whole.
-      await Promise.race([gaps.fill(), clock.sleep(patienceMs, { signal })])
-        .catch(() => undefined)
-        .finally(() => waited.abort());
+      await raceAbort(gaps.fill(), limit.signal).catch(() => undefined);
       return await auditView(journal, request);
     },
   },

@@ -1,9 +1,9 @@
 import { hash } from "node:crypto";
 import { lookup, Resolver } from "node:dns/promises";
-import { addAbortListener, once } from "node:events";
+import { once } from "node:events";
 import { get, type IncomingMessage } from "node:http";
 import { connect } from "node:tls";
-import { type Abortable, codeOf, messageOf } from "../../../lib/index.ts";
+import { type Abortable, codeOf, messageOf, onAbort, raceAbort } from "../../../lib/index.ts";
 import { timeoutSignal } from "../../../lib/io/system.ts";
 import { CertificateError } from "../../../model/state/certificates/errors.ts";
 import type { Challenge } from "../parts.ts";
@@ -23,17 +23,14 @@ export async function addressesOf(
 ): Promise<readonly string[]> {
   const resolver = new Resolver({ timeout: knockMs, tries: 2 });
   if (server !== undefined) resolver.setServers([server]);
-  const aborted = Promise.withResolvers<never>();
-  using _ending = addAbortListener(signal, () => {
-    aborted.reject(signal.reason);
-    resolver.cancel();
-  });
+  signal.throwIfAborted();
+  using _cancel = onAbort(signal, () => resolver.cancel());
   const questions =
     server === undefined
       ? [lookup(name, { all: true }).then((all) => all.map(({ address }) => address))]
       : [resolver.resolve4(name), resolver.resolve6(name)];
   const answers = Promise.all(questions.map((question) => question.catch(unlessUnknown)));
-  const all = await Promise.race([aborted.promise, answers]);
+  const all = await raceAbort(answers, signal);
   return [...new Set(all.flat())].slice(0, maxAddresses);
 }
 

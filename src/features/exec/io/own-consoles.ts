@@ -5,7 +5,7 @@ import {
 } from "../../../agent/runtime/index.ts";
 import type { ConsoleRequest } from "../../../api/contract/console/index.ts";
 import { ApiError } from "../../../api/contract/index.ts";
-import { codeOf, messageOf, splitServiceKey } from "../../../lib/index.ts";
+import { codeOf, messageOf, raceAbort, splitServiceKey } from "../../../lib/index.ts";
 import {
   type ClusterState,
   nodeName,
@@ -103,10 +103,8 @@ async function attach(
   try {
     look();
     // The console lives longer than this wait: only the wait may end by what is agreed.
-    const { promise, reject } = Promise.withResolvers<never>();
-    failed.signal.addEventListener("abort", () => reject(failed.signal.reason), { once: true });
     failed.signal.throwIfAborted();
-    return await Promise.race([runtime.attach(task.id, { signal }), promise]);
+    return await raceAbort(runtime.attach(task.id, { signal }), failed.signal);
   } catch (error) {
     throw codeOf(error) === "invalid_request" ? startFailure(messageOf(error)) : error;
   } finally {

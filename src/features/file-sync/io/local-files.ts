@@ -61,7 +61,7 @@ export function listLocalFiles(
     if (hidden.has(path) && entry.kind === "directory") return;
     entries.set(path, hidden.has(path) && entry.kind === "file" ? emptyFile(path) : entry);
     bytes += hidden.has(path) ? 0 : entry.size;
-    if (bytes > maxDeliveryBytes) throw tooMuch(`${formatBytes(maxDeliveryBytes)}`, real);
+    if (bytes > maxDeliveryBytes) throw tooMuch(formatBytes(maxDeliveryBytes), real);
     if (entries.size > maxDeliveryEntries) throw tooMuch(`${maxDeliveryEntries} files`, real);
     if (entry.kind === "directory") for (const name of namesIn(real)) visit(below(path, name));
   };

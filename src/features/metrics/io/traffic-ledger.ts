@@ -1,4 +1,4 @@
-import type { Abortable, Clock } from "../../../lib/index.ts";
+import { type Abortable, type Clock, deadline, raceAbort } from "../../../lib/index.ts";
 import { type Entry, type Subject, sumOfTraffic, type Traffic } from "../../../lib/stats/index.ts";
 import type { ProxyClient } from "../../../proxy/io/control/proxy-client.ts";
 
@@ -61,12 +61,8 @@ export class TrafficLedger {
       .finally(() => {
         this.#taking = undefined;
       });
-    const over = new AbortController();
-    const waited = this.#options.clock.sleep(patienceMs, {
-      signal: AbortSignal.any([signal, over.signal]),
-    });
-    await Promise.race([this.#taking, waited.catch(() => undefined)]);
-    over.abort(null);
+    using limit = deadline(this.#options.clock, { timeoutMs: patienceMs, signal });
+    await raceAbort(this.#taking, limit.signal).catch(() => undefined);
   }
 }
 

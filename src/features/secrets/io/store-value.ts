@@ -97,7 +97,7 @@ function checkedBytes({ params: { kind, name }, body }: Request): Uint8Array {
   }
   const bytes = Buffer.from(body.data, "base64");
   if (bytes.length <= maxValueBytes[kind]) return bytes;
-  const limit = `${formatBytes(maxValueBytes[kind])}`;
+  const limit = formatBytes(maxValueBytes[kind]);
   throw new ApiError("too_large", `The ${kind} ${name} is larger than ${limit}. Split it.`);
 }
 

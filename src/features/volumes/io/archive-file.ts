@@ -3,8 +3,9 @@ import { stat } from "node:fs/promises";
 import { dirname } from "node:path";
 import { pipeline } from "node:stream/promises";
 import { createGzip } from "node:zlib";
+import type { Abortable } from "../../../lib/index.ts";
 import { lookForRoomEveryBytes, requireRoom } from "../../../transport/blobs/io/disk-room.ts";
-import type { VolumeParts, Wanted } from "./volume-parts.ts";
+import type { VolumeParts } from "./volume-parts.ts";
 
 /** Tasks may stand still for an export, and a file server that is away holds a write for ever. */
 const stallMs = 600_000;
@@ -12,8 +13,8 @@ const stallMs = 600_000;
 /** Packs an archive into a new file, with nobody there to see it hang or fill the disk. */
 export async function writeArchiveFile(
   path: string,
-  read: (wanted: Wanted) => AsyncIterable<Uint8Array>,
-  { dataDirectory, clock, signal: asked }: Pick<VolumeParts, "dataDirectory" | "clock"> & Wanted,
+  read: (wanted: Abortable) => AsyncIterable<Uint8Array>,
+  { dataDirectory, clock, signal: asked }: Pick<VolumeParts, "dataDirectory" | "clock"> & Abortable,
 ): Promise<void> {
   const over = new AbortController();
   const signal = AbortSignal.any([asked, over.signal]);

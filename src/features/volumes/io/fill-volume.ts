@@ -1,10 +1,10 @@
 import type { VolumeDefinition } from "../../../agent/runtime/index.ts";
 import { movedInto, tarEntries } from "../../../agent/runtime/io/docker/volumes/tar-entries.ts";
 import { ApiError } from "../../../api/contract/index.ts";
-import { messageOf } from "../../../lib/index.ts";
+import { type Abortable, messageOf } from "../../../lib/index.ts";
 import { storageKind } from "../../../model/spec/index.ts";
 import type { OwnVolumes } from "./own-volumes.ts";
-import type { VolumeParts, Wanted } from "./volume-parts.ts";
+import type { VolumeParts } from "./volume-parts.ts";
 
 type Filling = {
   readonly definition: VolumeDefinition;
@@ -12,7 +12,7 @@ type Filling = {
   /** Files that are there may be deleted. */
   readonly replace: boolean;
   /** Until it resolves, the volume counts as incomplete. */
-  readonly check: (wanted: Wanted) => Promise<void>;
+  readonly check: (wanted: Abortable) => Promise<void>;
 };
 
 /** Gives a volume of this machine the files of an archive, and no others. */
@@ -20,7 +20,7 @@ export async function fillVolume(
   parts: VolumeParts,
   own: OwnVolumes,
   filling: Filling,
-  wanted: Wanted,
+  wanted: Abortable,
 ): Promise<void> {
   const { definition, archive, check } = filling;
   const { name } = definition;
@@ -82,7 +82,7 @@ async function fillNew(
   parts: VolumeParts,
   own: OwnVolumes,
   { definition: { name }, archive, check }: Filling,
-  wanted: Wanted,
+  wanted: Abortable,
 ): Promise<void> {
   await own.markIncomplete(name);
   try {

@@ -1,5 +1,5 @@
 import { ApiError, type VolumeList, type VolumeView } from "../../../api/contract/index.ts";
-import { messageOf } from "../../../lib/index.ts";
+import { type Abortable, messageOf } from "../../../lib/index.ts";
 import { timeoutSignal } from "../../../lib/io/system.ts";
 import {
   type ClusterNode,
@@ -9,7 +9,7 @@ import {
 } from "../../../model/state/index.ts";
 import { fanOut } from "../../../transport/index.ts";
 import type { VolumeLocks } from "./volume-locks.ts";
-import type { VolumeParts, Wanted } from "./volume-parts.ts";
+import type { VolumeParts } from "./volume-parts.ts";
 import type { VolumePeers } from "./volume-peers.ts";
 
 /** What a command about volumes is carried out with. */
@@ -23,7 +23,7 @@ export async function volumesOn(
   { peers }: VolumeDesk,
   node: ClusterNode,
   query: Query,
-  wanted: Wanted,
+  wanted: Abortable,
 ): Promise<VolumeView[]> {
   const late = timeoutSignal(answerTimeoutMs);
   try {
@@ -37,7 +37,7 @@ export async function volumesOn(
 export async function gatherVolumes(
   desk: VolumeDesk,
   query: Query,
-  wanted: Wanted,
+  wanted: Abortable,
 ): Promise<VolumeList> {
   const { results, failures } = await fanOut(
     desk.state.get().nodes.values(),
@@ -59,7 +59,7 @@ export async function nodeWith(
   desk: VolumeDesk,
   name: string,
   flag: string,
-  { isReplaced = false, ...wanted }: Wanted & { readonly isReplaced?: boolean },
+  { isReplaced = false, ...wanted }: Abortable & { readonly isReplaced?: boolean },
 ): Promise<ClusterNode | undefined> {
   const state = desk.state.get();
   // Before what is found: while its home is away, an old copy must not be taken for it.
@@ -91,7 +91,7 @@ export async function findSource(
     on,
     flag,
   }: { readonly name: string; readonly on: string | undefined; readonly flag: string },
-  wanted: Wanted,
+  wanted: Abortable,
 ): Promise<{ readonly node: ClusterNode; readonly view: VolumeView }> {
   const node = on === undefined ? await nodeWith(desk, name, flag, wanted) : findNode(desk, on);
   const [view] =

@@ -7,7 +7,7 @@ import {
   type VolumeUser,
 } from "../../../agent/runtime/index.ts";
 import { ApiError, type VolumeView } from "../../../api/contract/index.ts";
-import { Cell } from "../../../lib/index.ts";
+import { type Abortable, Cell } from "../../../lib/index.ts";
 import {
   createDirectorySync,
   removeFileSync,
@@ -27,7 +27,7 @@ import {
   tasksWithVolumes,
   usesOfVolume,
 } from "../../../model/state/index.ts";
-import type { VolumeParts, Wanted } from "./volume-parts.ts";
+import type { VolumeParts } from "./volume-parts.ts";
 
 const maxOfferedPaths = 50;
 
@@ -54,7 +54,7 @@ export class OwnVolumes {
   }
 
   /** All of them, or that of one name. */
-  async views(name: string | undefined, wanted: Wanted): Promise<VolumeView[]> {
+  async views(name: string | undefined, wanted: Abortable): Promise<VolumeView[]> {
     if (this.#parts.runtime.volumes === undefined) return [];
     const found =
       name === undefined ? await this.store.list(wanted) : [await this.store.find(name, wanted)];
@@ -69,7 +69,7 @@ export class OwnVolumes {
   }
 
   /** @throws ApiError `conflict` where anybody needs it. */
-  async remove(name: string, wanted: Wanted): Promise<void> {
+  async remove(name: string, wanted: Abortable): Promise<void> {
     const { state, self, catchUp, submit, tell } = this.#parts;
     await catchUp(wanted);
     const [view] = await this.views(name, wanted);
@@ -92,7 +92,7 @@ export class OwnVolumes {
   }
 
   /** With the ended containers of this node's tasks, which would keep the engine from it. */
-  async erase(name: string, wanted: Wanted): Promise<void> {
+  async erase(name: string, wanted: Abortable): Promise<void> {
     const users = (await this.store.users(wanted)).filter(({ volume }) => volume === name);
     const user = users.find(({ isOwn, isRunning }) => isRunning || !isOwn);
     if (user !== undefined) {
@@ -108,7 +108,7 @@ export class OwnVolumes {
   }
 
   /** Whether this machine has a path. Its reports then say so, which leads the task here. */
-  async offerPath(path: string, wanted: Wanted): Promise<boolean> {
+  async offerPath(path: string, wanted: Abortable): Promise<boolean> {
     const { runtime, clock } = this.#parts;
     if (!(await runtime.volumes?.hasPath(path, wanted))) return false;
     const earlier = [...this.offeredPaths.get()].slice(1 - maxOfferedPaths);

@@ -1,6 +1,6 @@
 import { access } from "node:fs/promises";
 import type { RuntimeErrorCode } from "../../../agent/runtime/index.ts";
-import { CodedError, messageOf } from "../../../lib/index.ts";
+import { type Abortable, CodedError, messageOf } from "../../../lib/index.ts";
 import {
   driverText,
   type MountSpec,
@@ -18,7 +18,6 @@ import {
 import type { PrestartHook } from "../../../node/feature.ts";
 import type { VolumeDesk } from "./find-volumes.ts";
 import type { OwnVolumes } from "./own-volumes.ts";
-import type { Wanted } from "./volume-parts.ts";
 
 type Use = { readonly source: string; readonly mount: MountSpec; readonly spec: ServiceSpec };
 
@@ -54,7 +53,7 @@ async function prepareVolume(
   { tell }: VolumeDesk,
   own: OwnVolumes,
   { source: name, mount, spec }: Use,
-  wanted: Wanted,
+  wanted: Abortable,
 ): Promise<void> {
   const { driver = { name: "local", options: {} }, volumeLabels } = mount;
   const labels = { ...volumeLabels, "skein.namespace": spec.namespace };
@@ -104,7 +103,7 @@ async function preparePath(
   desk: VolumeDesk,
   own: OwnVolumes,
   { source: path, mount, spec }: Use,
-  wanted: Wanted,
+  wanted: Abortable,
 ): Promise<void> {
   // Under older rules `requiredPaths` is not stored.
   if (rulesOf(desk.state.get()) < namesRules) return;
@@ -131,7 +130,7 @@ async function preparePath(
 async function whereElse(
   { state, observations, self, peers }: VolumeDesk,
   { path, spec }: { readonly path: string; readonly spec: ServiceSpec },
-  wanted: Wanted,
+  wanted: Abortable,
 ): Promise<string | undefined> {
   const { reports } = observations.get();
   const others = [...state.get().nodes.values()].filter(

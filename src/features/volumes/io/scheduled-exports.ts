@@ -1,6 +1,6 @@
 import { readdir, rm } from "node:fs/promises";
 import { join } from "node:path";
-import { codeOf, messageOf, type NodeId } from "../../../lib/index.ts";
+import { type Abortable, codeOf, messageOf, type NodeId } from "../../../lib/index.ts";
 import { createAtomic, createDirectorySync } from "../../../lib/io/atomic-file.ts";
 import type { NodeWarning } from "../../../model/reasons/schemas.ts";
 import { nodeWarning } from "../../../model/reasons/warning.ts";
@@ -18,7 +18,6 @@ import { isAway } from "./errands.ts";
 import type { VolumeDesk } from "./find-volumes.ts";
 import type { OwnVolumes } from "./own-volumes.ts";
 import { nodesSharing } from "./volume-locks.ts";
-import type { Wanted } from "./volume-parts.ts";
 
 type Plan = NonNullable<VolumeCare["export"]> & {
   readonly volume: string;
@@ -59,7 +58,7 @@ export class ScheduledExports {
   }
 
   /** However many times were missed, one export makes up for them. */
-  async runDue(wanted: Wanted): Promise<void> {
+  async runDue(wanted: Abortable): Promise<void> {
     const { clock, isSettled } = this.#desk;
     if (!isSettled.get()) return;
     const doneUntilMs = new Map<string, number>();
@@ -110,7 +109,7 @@ export class ScheduledExports {
     );
   }
 
-  async #attempt(key: string, plan: Plan, wanted: Wanted): Promise<void> {
+  async #attempt(key: string, plan: Plan, wanted: Abortable): Promise<void> {
     const { self, state, isLeader, tell } = this.#desk;
     const { volume, node } = plan;
     const what = `${volume} on ${nodeName(state.get(), node)}`;
@@ -135,7 +134,7 @@ export class ScheduledExports {
     }
   }
 
-  async #export(plan: Plan, wanted: Wanted): Promise<string> {
+  async #export(plan: Plan, wanted: Abortable): Promise<string> {
     if (this.#own.isIncomplete(plan.volume)) throw new Error("It is an incomplete copy.");
     if (plan.stops && (await this.#own.views(plan.volume, wanted))[0]?.kind === "memory") {
       throw new Error("It is in memory, and would be empty after a stop: leave `stop` out.");
@@ -152,7 +151,7 @@ export class ScheduledExports {
     return pathOf(`${time}.tar.gz`);
   }
 
-  async #write({ volume, node, stops }: Plan, path: string, wanted: Wanted): Promise<void> {
+  async #write({ volume, node, stops }: Plan, path: string, wanted: Abortable): Promise<void> {
     const what = {
       volumes: [volume],
       nodes: nodesSharing(this.#desk, volume, node),
@@ -161,7 +160,7 @@ export class ScheduledExports {
     await using lock = stops ? await this.#desk.locks.take(what, wanted) : undefined;
     await lock?.untilStopped();
     const { signal } = lock ?? wanted;
-    const read = (reading: Wanted) => this.#desk.peers.read(node, volume, reading);
+    const read = (reading: Abortable) => this.#desk.peers.read(node, volume, reading);
     await writeArchiveFile(path, read, { ...this.#desk, signal });
   }
 

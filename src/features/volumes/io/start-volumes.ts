@@ -1,5 +1,5 @@
 import { bindHandlers } from "../../../api/server/handler.ts";
-import { Cell, filterChanges, startController } from "../../../lib/index.ts";
+import { type Abortable, Cell, filterChanges, startController } from "../../../lib/index.ts";
 import {
   maxSoughtVolumes,
   nodeName,
@@ -15,7 +15,7 @@ import { prepareMounts } from "./prepare-mounts.ts";
 import { ScheduledExports } from "./scheduled-exports.ts";
 import { volumeHandlers } from "./volume-handlers.ts";
 import { VolumeLocks } from "./volume-locks.ts";
-import type { VolumeParts, Wanted } from "./volume-parts.ts";
+import type { VolumeParts } from "./volume-parts.ts";
 import { serveVolumes } from "./volume-peers.ts";
 
 /** So late an export may begin, or a volume be noticed that somebody has made by hand. */
@@ -63,7 +63,7 @@ export function runVolumes(given: Omit<VolumeParts, "signal">) {
   const exports = new ScheduledExports(desk, own);
   const sought = new Cell<readonly SoughtVolume[]>([]);
 
-  async function seek(wanted: Wanted): Promise<void> {
+  async function seek(wanted: Abortable): Promise<void> {
     const names = soughtVolumes(state.get());
     const all = names.length === 0 ? [] : ((await runtime.volumes?.list(wanted)) ?? []);
     const found = names.map((name) => ({

@@ -1,7 +1,7 @@
 import { randomUUID } from "node:crypto";
 import { ApiError } from "../../../api/contract/index.ts";
 import { rejectionError } from "../../../api/contract/problem.ts";
-import { Cell, type NodeId, Wakeup, whenCell } from "../../../lib/index.ts";
+import { type Abortable, Cell, type NodeId, Wakeup, whenCell } from "../../../lib/index.ts";
 import { timeoutSignal } from "../../../lib/io/system.ts";
 import { isSharedVolume, stopTimeMs } from "../../../model/spec/index.ts";
 import {
@@ -16,7 +16,7 @@ import {
   type VolumeLock,
 } from "../../../model/state/index.ts";
 import { isAway } from "./errands.ts";
-import type { VolumeParts, Wanted } from "./volume-parts.ts";
+import type { VolumeParts } from "./volume-parts.ts";
 
 /** Beyond what a task may take by its manifest. */
 const stopPatienceMs = 120_000;
@@ -46,7 +46,7 @@ export class VolumeLocks {
 
   async take(
     what: Omit<VolumeLock, "id" | "holder">,
-    asking: Wanted & { readonly author?: string },
+    asking: Abortable & { readonly author?: string },
   ): Promise<HeldLock> {
     const { state, self } = this.#parts;
     const tasks = activeTasks(this.#parts, what);
@@ -90,7 +90,7 @@ export class VolumeLocks {
   }
 
   /** Those of an earlier daemon of this node and, as the leader, those of nodes that are away. */
-  async releaseAbandoned(wanted: Wanted): Promise<void> {
+  async releaseAbandoned(wanted: Abortable): Promise<void> {
     const { state, self, isLeader, isSettled, submit, tell } = this.#parts;
     if (!isSettled.get()) return;
     for (const {
@@ -113,7 +113,7 @@ export class VolumeLocks {
 
   async #untilStopped(
     what: Pick<VolumeLock, "volumes" | "nodes">,
-    { signal }: Wanted,
+    { signal }: Abortable,
   ): Promise<void> {
     const { state, observations, clock } = this.#parts;
     const left = () => tasksWithVolumes(state.get(), what).filter((task) => !this.#hasEnded(task));
@@ -150,7 +150,7 @@ export class VolumeLocks {
     );
   }
 
-  async #submit(command: Command, asking: Wanted): Promise<void> {
+  async #submit(command: Command, asking: Abortable): Promise<void> {
     const outcome = await this.#parts.submit(command, asking);
     if (outcome.kind === "rejected") throw rejectionError(outcome);
     await whenCell(this.#parts.state, ({ index }) => index >= outcome.index, asking);

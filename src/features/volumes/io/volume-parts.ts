@@ -3,8 +3,6 @@ import type { Abortable } from "../../../lib/index.ts";
 import type { NodeContext } from "../../../node/context.ts";
 import type { EventDraft } from "../../events/index.ts";
 
-export type Wanted = Abortable;
-
 /** What the care of volumes needs of the daemon. */
 export type VolumeParts = Pick<
   NodeContext,
@@ -21,11 +19,11 @@ export type VolumeParts = Pick<
 > & {
   readonly runtime: Pick<ContainerRuntime, "volumes" | "remove">;
   /** Resolves once this node knows all that is agreed. */
-  readonly catchUp: (wanted: Wanted) => Promise<unknown>;
+  readonly catchUp: (wanted: Abortable) => Promise<unknown>;
   /** Records an event about a volume, or a directory. */
   readonly tell: (reason: EventDraft["reason"], volume: string, message: string) => void;
   /** Before a volume gets the files of a copy or an import. */
-  readonly beforeFilling: (volume: string, wanted: Wanted) => Promise<void>;
+  readonly beforeFilling: (volume: string, wanted: Abortable) => Promise<void>;
   readonly dataDirectory: string;
   /** Aborts when the daemon ends. */
   readonly signal: AbortSignal;

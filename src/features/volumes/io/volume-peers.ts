@@ -2,13 +2,13 @@ import { z } from "zod";
 import { fingerprintOf, whole } from "../../../agent/runtime/io/docker/volumes/tar-entries.ts";
 import { ApiError } from "../../../api/contract/index.ts";
 import { volumeViewSchema } from "../../../api/contract/storage/volumes.ts";
-import { type NodeId, nodeId } from "../../../lib/index.ts";
+import { type Abortable, type NodeId, nodeId } from "../../../lib/index.ts";
 import { type Piece, pieceSchema } from "../../../lib/piece.ts";
 import { oneAhead, portions } from "../../../lib/portions.ts";
 import { serveVolumeRpc } from "./errands.ts";
 import { fillVolume } from "./fill-volume.ts";
 import type { OwnVolumes } from "./own-volumes.ts";
-import type { VolumeParts, Wanted } from "./volume-parts.ts";
+import type { VolumeParts } from "./volume-parts.ts";
 
 /** One at a time lies on each disk, so that a copy needs no room beside the volume. */
 const pieceBytes = 16 * 2 ** 20;
@@ -87,7 +87,7 @@ function serveFiles(parts: VolumeParts, own: OwnVolumes) {
   );
 
   /** The archive of a volume of any node. */
-  function read(node: NodeId, name: string, wanted: Wanted): AsyncIterable<Uint8Array> {
+  function read(node: NodeId, name: string, wanted: Abortable): AsyncIterable<Uint8Array> {
     if (node === self) return whole(own.store.read(name, wanted));
     return fetched(node, send(node, { name }, wanted), wanted);
   }
@@ -95,7 +95,7 @@ function serveFiles(parts: VolumeParts, own: OwnVolumes) {
   async function* fetched(
     node: NodeId,
     pieces: AsyncIterable<Piece> | Piece[],
-    { signal }: Wanted,
+    { signal }: Abortable,
   ) {
     for await (const piece of pieces) {
       await using _lent = lent(piece);
@@ -112,7 +112,7 @@ function serveFiles(parts: VolumeParts, own: OwnVolumes) {
   }
 
   /** Both are read anew, which shows a change of the original too. */
-  async function compare(from: NodeId, name: string, wanted: Wanted): Promise<void> {
+  async function compare(from: NodeId, name: string, wanted: Abortable): Promise<void> {
     const both = await Promise.all(
       [from, self].map((node) => Array.fromAsync(fingerprint(node, { name }, wanted))),
     );
@@ -140,7 +140,7 @@ function serveFiles(parts: VolumeParts, own: OwnVolumes) {
           yield bytes;
         }
       }
-      const check = async (checking: Wanted) => {
+      const check = async (checking: Abortable) => {
         if (pieces !== undefined) return;
         progress.step = "checking";
         await compare(from, name, checking);

@@ -1,3 +1,4 @@
+import { formatBytes } from "../../../lib/units.ts";
 import {
   builtInFunctions,
   cannotFill,
@@ -118,7 +119,7 @@ class Filler {
   #counted<Counted extends Value>(value: Counted): Counted {
     this.#characters += printed(value).length;
     if (++this.#steps <= maxSteps && this.#characters <= maxCharacters) return value;
-    return cannotFill(`it takes more than ${maxSteps} steps or ${maxCharacters / 2 ** 20} MiB`);
+    return cannotFill(`it takes more than ${maxSteps} steps or ${formatBytes(maxCharacters)}`);
   }
 }
 

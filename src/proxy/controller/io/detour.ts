@@ -1,6 +1,6 @@
 import { rm } from "node:fs/promises";
 import { connect, createServer, type Socket } from "node:net";
-import { type Logger, messageOf, type NodeId, nodeId } from "../../../lib/index.ts";
+import { type Logger, messageOf, type NodeId, nodeId, raceAbort } from "../../../lib/index.ts";
 import { listenPrivately } from "../../../lib/io/private-socket.ts";
 import { systemClock as clock } from "../../../lib/io/system.ts";
 import {
@@ -142,12 +142,7 @@ async function toSocket(stream: PeerStream, socket: Socket, signal: AbortSignal)
 }
 
 async function drained(socket: Socket, signal: AbortSignal): Promise<void> {
-  const { promise, resolve, reject } = Promise.withResolvers<void>();
-  const abort = () => reject(signal.reason);
+  const { promise, resolve } = Promise.withResolvers<void>();
   socket.once("drain", resolve);
-  signal.addEventListener("abort", abort, { once: true });
-  await promise.finally(() => {
-    socket.off("drain", resolve);
-    signal.removeEventListener("abort", abort);
-  });
+  await raceAbort(promise, signal).finally(() => socket.off("drain", resolve));
 }

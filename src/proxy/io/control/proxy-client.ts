@@ -1,4 +1,5 @@
 import {
+  type Abortable,
   backoffMs,
   Cell,
   messageOf,
@@ -153,7 +154,7 @@ export class ProxyClient implements AsyncDisposable {
    * Resolves when the proxy acts by this table or by a newer one. Tables that were overtaken
    * by a newer one are never sent. Waits through a restart of the proxy.
    */
-  async setTable(plan: RoutePlan, { signal }: { readonly signal: AbortSignal }): Promise<TableAck> {
+  async setTable(plan: RoutePlan, { signal }: Abortable): Promise<TableAck> {
     return await this.#tables.set(plan, signal);
   }
 
@@ -161,7 +162,7 @@ export class ProxyClient implements AsyncDisposable {
    * Resolves when the proxy serves with these keys or newer ones, as each later process will; with
    * false where it is older than HTTPS. Waits through a restart of the proxy.
    */
-  async setKeys(keys: ServingKeys, options: { readonly signal: AbortSignal }): Promise<boolean> {
+  async setKeys(keys: ServingKeys, options: Abortable): Promise<boolean> {
     this.#keys = keys;
     const signal = AbortSignal.any([options.signal, this.#stopping.signal]);
     for (let tried: Session | undefined; ; ) {
@@ -180,10 +181,7 @@ export class ProxyClient implements AsyncDisposable {
   }
 
   /** Replaces certificates or ports in place. */
-  async configure(
-    configuration: ProxyConfiguration,
-    { signal }: { readonly signal: AbortSignal },
-  ): Promise<void> {
+  async configure(configuration: ProxyConfiguration, { signal }: Abortable): Promise<void> {
     this.#configuration = configuration;
     const { connection } = this.#attached();
     await connection.request({ kind: "configure", configuration }, { signal });
@@ -192,7 +190,7 @@ export class ProxyClient implements AsyncDisposable {
   /** How many requests, relays and tunnels are under way at each of these local tasks. */
   async inUse(
     taskIds: readonly TaskId[],
-    { signal }: { readonly signal: AbortSignal },
+    { signal }: Abortable,
   ): Promise<ReadonlyMap<TaskId, number>> {
     const { connection } = this.#attached();
     const request = { kind: "inUse" as const, taskIds };
@@ -200,21 +198,21 @@ export class ProxyClient implements AsyncDisposable {
     return new Map(taskIds.map((task) => [task, counts[task] ?? 0]));
   }
 
-  async takeDemand(options: { readonly signal: AbortSignal }): Promise<DemandFigures> {
+  async takeDemand(options: Abortable): Promise<DemandFigures> {
     return (await this.#attached().connection.request({ kind: "demand" }, options)).services;
   }
 
-  async takeTraffic(options: { readonly signal: AbortSignal }): Promise<CountedTraffic> {
+  async takeTraffic(options: Abortable): Promise<CountedTraffic> {
     return await this.#attached().connection.request({ kind: "traffic" }, options);
   }
 
   /** Waits some seconds for anything to be held for one of these, and says for which. */
-  async wanted(services: readonly ServiceKey[], options: { readonly signal: AbortSignal }) {
+  async wanted(services: readonly ServiceKey[], options: Abortable) {
     const { connection } = this.#attached();
     return (await connection.request({ kind: "wanted", services }, options)).services;
   }
 
-  async stats({ signal }: { readonly signal: AbortSignal }): Promise<ProxyStats> {
+  async stats({ signal }: Abortable): Promise<ProxyStats> {
     const { kind: _, ...stats } = await this.#attached().connection.request(
       { kind: "stats" },
       { signal },
@@ -223,12 +221,12 @@ export class ProxyClient implements AsyncDisposable {
   }
 
   /** How much the process logs, after the change if there is one. */
-  async logLevel(change: LevelChange | undefined, options: { readonly signal: AbortSignal }) {
+  async logLevel(change: LevelChange | undefined, options: Abortable) {
     return await this.#attached().connection.request({ kind: "logLevel", change }, options);
   }
 
   /** Ports that cannot be served at the moment; the proxy tries them again by itself. */
-  async problems(options: { readonly signal: AbortSignal }): Promise<readonly PortProblem[]> {
+  async problems(options: Abortable): Promise<readonly PortProblem[]> {
     return this.#withUnknown(this.#attached(), (await this.stats(options)).problems ?? []);
   }
 
@@ -242,7 +240,7 @@ export class ProxyClient implements AsyncDisposable {
   }
 
   /** Calls between services that were refused since this was last asked. Renews {@link names}. */
-  async takeRefusals(options: { readonly signal: AbortSignal }): Promise<readonly Refusal[]> {
+  async takeRefusals(options: Abortable): Promise<readonly Refusal[]> {
     if (this.#names.get() === undefined) return [];
     const { connection } = this.#attached();
     const { status, refusals } = await connection.request({ kind: "names" }, options);

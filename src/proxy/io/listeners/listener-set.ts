@@ -1,5 +1,6 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { codeOf, messageOf } from "../../../lib/index.ts";
+import { timeoutSignal } from "../../../lib/io/system.ts";
 import type { NodeWarning } from "../../../model/reasons/schemas.ts";
 import { nodeWarning } from "../../../model/reasons/warning.ts";
 import { isAbsentAddress } from "../../discovery/index.ts";
@@ -123,7 +124,7 @@ export class ListenerSet implements AsyncDisposable {
     await this.apply([]);
     this.dropInherited();
     for (const listener of this.#draining) listener.drainSoon();
-    return { ended: this.#ended(AbortSignal.timeout(lastDrainTimeoutMs)) };
+    return { ended: this.#ended(timeoutSignal(lastDrainTimeoutMs)) };
   }
 
   /** The same where another process has the ports: nothing is cut until `patience` ends. */

@@ -6,6 +6,7 @@ import {
   connect as tlsConnect,
 } from "node:tls";
 import { CodedError, type NodeId } from "../../../lib/index.ts";
+import { formatSeconds } from "../../../lib/units.ts";
 import { namesNode } from "../../node-name.ts";
 import { encodePreamble, type Preamble, tunnelStatus } from "../../preamble.ts";
 import { tunnelTimeoutMs } from "../limits.ts";
@@ -106,7 +107,7 @@ export async function connectNode<T>(
     socket.destroy(
       new CodedError(
         "tunnel_timeout",
-        `No answer from ${host}:${port} within ${tunnelTimeoutMs} ms.`,
+        `No answer from ${host}:${port} within ${formatSeconds(tunnelTimeoutMs)}.`,
       ),
     );
   }, tunnelTimeoutMs);

@@ -1,4 +1,5 @@
 import type { TLSSocket } from "node:tls";
+import { backoffMs } from "../../../lib/index.ts";
 import type { CallFailure, NodeRoute } from "../../discovery/index.ts";
 import {
   connectTimeoutMs,
@@ -139,17 +140,20 @@ export class Peer {
 
   #noteFailure(): void {
     if (this.#isDisposed || this.#current !== undefined) return;
-    if (this.#probeTimer === undefined) this.#probeAfter(probePauseMs);
+    if (this.#probeTimer === undefined) this.#scheduleProbe(0);
     this.#wake();
   }
 
   /** Probes overlap: one whose first packet was lost would not send another for a second. */
-  #probeAfter(pauseMs: number): void {
+  #scheduleProbe(retry: number): void {
     const probe = () => {
-      this.#probeAfter(2 * pauseMs);
+      this.#scheduleProbe(retry + 1);
       if (this.#dials < probesMax) void this.#connect();
     };
-    this.#probeTimer = setTimeout(probe, Math.min(pauseMs, probePauseMaxMs));
+    this.#probeTimer = setTimeout(
+      probe,
+      backoffMs(retry, { initialMs: probePauseMs, maxMs: probePauseMaxMs }),
+    );
   }
 
   #stopProbing(): void {

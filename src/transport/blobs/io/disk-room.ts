@@ -1,4 +1,5 @@
 import { statfs } from "node:fs/promises";
+import { formatBytes } from "../../../lib/units.ts";
 import { ContentError } from "../errors.ts";
 
 /** The log lies on the same disk, and a daemon that cannot write it ends. */
@@ -9,7 +10,7 @@ export const lookForRoomEveryBytes = spareBytes / 8;
 export async function requireRoom(directory: string, bytes = 0): Promise<void> {
   const { bavail, bsize } = await statfs(directory);
   if (bavail * bsize >= bytes + spareBytes) return;
-  const [free, needed] = [bavail * bsize, bytes + spareBytes].map((n) => Math.ceil(n / 2 ** 20));
-  const what = `The disk of ${directory} has ${free} MiB free, and at least ${needed} MiB are needed. Free some space.`;
+  const [free, needed] = [bavail * bsize, bytes + spareBytes].map(formatBytes);
+  const what = `The disk of ${directory} has ${free} free, and at least ${needed} are needed. Free some space.`;
   throw new ContentError("too_large", what);
 }

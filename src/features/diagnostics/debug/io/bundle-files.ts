@@ -3,7 +3,7 @@ import type { RouteName, RouteResponse } from "../../../../api/contract/routes.t
 import { forStrangers, masked, specWithoutValues } from "../../../../api/server/for-strangers.ts";
 import type { AnyHandler, Handlers, RouteRequest } from "../../../../api/server/handler.ts";
 import { redactResponse } from "../../../../api/server/rbac/redaction.ts";
-import { messageOf, type ReadableCell } from "../../../../lib/index.ts";
+import { type Abortable, messageOf, type ReadableCell } from "../../../../lib/index.ts";
 import type { ClusterNode, ClusterState } from "../../../../model/state/index.ts";
 import type { MachineDesk } from "./machine-desk.ts";
 
@@ -81,7 +81,7 @@ function viewsOf(
 async function filesOf(
   node: ClusterNode,
   { desk, clean }: { readonly desk: MachineDesk; readonly clean: Clean },
-  wanted: { readonly signal: AbortSignal },
+  wanted: Abortable,
 ): Promise<readonly BundleFile[]> {
   const folder = `machines/${node.name}`;
   const logFile = (name: string, lines: readonly string[]): BundleFile => {

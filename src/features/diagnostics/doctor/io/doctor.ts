@@ -1,7 +1,7 @@
 import { z } from "zod";
 import type { DoctorView } from "../../../../api/contract/index.ts";
 import { deadline } from "../../../../lib/async.ts";
-import { messageOf, type NodeId, nodeId } from "../../../../lib/index.ts";
+import { type Abortable, messageOf, type NodeId, nodeId } from "../../../../lib/index.ts";
 import {
   isLegacyTunnelTimeout,
   parseLegacyWarning,
@@ -119,7 +119,7 @@ export class Doctor {
   async view({
     signal,
     audience,
-  }: { readonly signal: AbortSignal } & {
+  }: Abortable & {
     readonly audience?: Audience | undefined;
   }): Promise<DoctorView> {
     const { self, state } = this.#options;

@@ -6,6 +6,7 @@ import {
   rolloutVerdict,
   type Verdict,
 } from "../../../../api/views/rollout/verdict.ts";
+import { formatElapsed } from "../../../../lib/units.ts";
 import type { PendingReason } from "../../../../model/reasons/schemas.ts";
 import type { RolloutContext } from "./context.ts";
 import { OthersWatch, type Scaled } from "./others-watch.ts";
@@ -117,8 +118,8 @@ export class RolloutWatch {
   note(name: string, text: string): void {
     const now = this.#context.now();
     this.#silentUntil = now + silentForMs;
-    const seconds = ((now - this.#startedAt) / 1_000).toFixed(1);
-    this.#context.note(`${seconds.padStart(6)}s  ${name}: ${text}\n`);
+    const elapsed = formatElapsed(now - this.#startedAt);
+    this.#context.note(`${elapsed}  ${name}: ${text}\n`);
   }
 
   #showProgress(service: ServiceView): void {

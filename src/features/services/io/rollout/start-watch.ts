@@ -1,5 +1,6 @@
 import type { ServiceView, TaskView } from "../../../../api/contract/index.ts";
 import { isUnready } from "../../../../api/views/rollout/verdict.ts";
+import { formatSeconds } from "../../../../lib/units.ts";
 import type { RolloutContext } from "./context.ts";
 
 const unnamedVolumes =
@@ -92,7 +93,7 @@ export class StartWatch {
       const isRestarted = this.#untouched.has(name) && tasks.every(({ restarts }) => restarts > 0);
       this.#options.note(
         name,
-        `${isRestarted ? "has had restarts" : "started"}; watching for ${watchedMs / 1_000} s whether it stays up …`,
+        `${isRestarted ? "has had restarts" : "started"}; watching for ${formatSeconds(watchedMs)} whether it stays up …`,
       );
     }
     return started;
