@@ -1,10 +1,9 @@
 import { maxRecordBytes } from "../../gossip/index.ts";
 import { onChange } from "../../lib/coalesce.ts";
-import type { Clock, NodeId, ReadableCell, ServiceKey, TaskId } from "../../lib/index.ts";
+import type { NodeId, ReadableCell, ServiceKey, TaskId } from "../../lib/index.ts";
 import { truncateTexts } from "../../model/reasons/failure.ts";
 import type { NodeWarning, PendingReason } from "../../model/reasons/schemas.ts";
 import {
-  type ClusterState,
   encodeReport,
   type ImageAhead,
   maxImagesAhead,
@@ -19,6 +18,7 @@ import {
   type PortProblem,
   type TaskStatus,
 } from "../../model/state/index.ts";
+import type { NodeContext } from "../context.ts";
 import { hasProgressed, hasWoken, isDue, isUrgent, warnsAlike } from "./urgency.ts";
 
 /** Changes within this time travel as one report. */
@@ -32,8 +32,7 @@ const quietIntervalMs = 5_000;
 
 export type UpgradeNews = Pick<NodeReport, "isUpgrading" | "proxyPid" | "isDialOutOnly">;
 
-type ReportOptions = {
-  readonly self: NodeId;
+type ReportOptions = Pick<NodeContext, "self" | "state" | "clock"> & {
   readonly fixed: Pick<
     NodeReport,
     | "skeinVersion"
@@ -47,7 +46,6 @@ type ReportOptions = {
     | "httpsPort"
     | "issuer"
   >;
-  readonly state: ReadableCell<ClusterState>;
   readonly statuses: ReadableCell<readonly TaskStatus[]>;
   /**
    * Whether this node has seen its containers. Until then it says nothing, and what it said
@@ -83,7 +81,6 @@ type ReportOptions = {
   /** Empty on others than the leader. */
   readonly pending: ReadableCell<ReadonlyMap<ServiceKey, readonly PendingReason[]>>;
   readonly publish: (body: Uint8Array) => void;
-  readonly clock: Clock;
 };
 
 /**

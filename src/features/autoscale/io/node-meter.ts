@@ -1,7 +1,6 @@
 import { type Abortable, codeOf, type ReadableCell, type ServiceKey } from "../../../lib/index.ts";
 import {
   autoscaleOf,
-  type ClusterState,
   isInRange,
   isMetered,
   isServing,
@@ -11,13 +10,13 @@ import {
   taskAddress,
   tasksOf,
 } from "../../../model/state/index.ts";
+import type { NodeContext } from "../../../node/context.ts";
 import type { ReadCallers } from "../../../proxy/controller/open-calls.ts";
 import type { ProxyClient } from "../../../proxy/io/control/proxy-client.ts";
 import type { CpuMeter } from "../cpu-meter.ts";
 import type { NodeFigures, ServiceFigures } from "../index.ts";
 
-type Sources = {
-  readonly state: ReadableCell<ClusterState>;
+type Sources = Pick<NodeContext, "state"> & {
   readonly statuses: ReadableCell<readonly TaskStatus[]>;
   readonly proxy: Pick<ProxyClient, "takeDemand">;
   readonly cpu: CpuMeter;

@@ -3,7 +3,7 @@ import type { DeliveryCheck } from "../../../api/contract/storage/file-sync.ts";
 import type { Abortable } from "../../../lib/index.ts";
 import type { Piece } from "../../../lib/piece.ts";
 import { Slots } from "../../../lib/slots.ts";
-import type { Content } from "../../../transport/blobs/index.ts";
+import type { NodeContext } from "../../../node/context.ts";
 import {
   ancestorsOf,
   baseAfter,
@@ -32,10 +32,9 @@ export type Undelivered = {
   readonly stuck: readonly string[];
 };
 
-type DepotOptions = {
+type DepotOptions = Pick<NodeContext, "content"> & {
   readonly volumes: VolumeStore;
   readonly openFolder: (volume: Volume) => Promise<Folder>;
-  readonly content: Content;
   readonly receipts: Receipts;
   readonly inherit: Inherit;
   /** How far this node has applied the log. */

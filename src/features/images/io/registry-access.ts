@@ -1,28 +1,14 @@
 import { RuntimeError } from "../../../agent/runtime/errors.ts";
 import type { ContainerRuntime } from "../../../agent/runtime/index.ts";
-import {
-  type Abortable,
-  CodedError,
-  codeOf,
-  messageOf,
-  type NodeId,
-  type ReadableCell,
-} from "../../../lib/index.ts";
+import { type Abortable, CodedError, codeOf, messageOf } from "../../../lib/index.ts";
 import { loginSchema } from "../../../model/spec/images/login-schema.ts";
 import type { RegistryLogin } from "../../../model/spec/images/registry-login.ts";
 import { containersOf, imagesOfContainer } from "../../../model/spec/index.ts";
-import {
-  type ClusterState,
-  findValue,
-  loginsOf,
-  templateOf,
-  type ValueName,
-} from "../../../model/state/index.ts";
+import { findValue, loginsOf, templateOf, type ValueName } from "../../../model/state/index.ts";
+import type { NodeContext } from "../../../node/context.ts";
 import type { Registries } from "./image-parts.ts";
 
-export type RegistryAccessOptions = {
-  readonly self: NodeId;
-  readonly state: ReadableCell<ClusterState>;
+export type RegistryAccessOptions = Pick<NodeContext, "self" | "state"> & {
   readonly runtime: Pick<ContainerRuntime, "ensureImage" | "pinImage">;
   readonly open: (value: ValueName, options: Abortable) => Promise<Uint8Array>;
 };

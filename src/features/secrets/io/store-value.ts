@@ -4,7 +4,6 @@ import { rejectionError } from "../../../api/contract/problem.ts";
 import type { RouteResponse } from "../../../api/contract/routes.ts";
 import type { RouteRequest } from "../../../api/server/handler.ts";
 import { changeOf, withRevision } from "../../../api/views/changes.ts";
-import type { ReadableCell } from "../../../lib/index.ts";
 import { formatBytes } from "../../../lib/units.ts";
 import {
   isValueName,
@@ -24,13 +23,11 @@ import {
   type ValueName,
   valueKey,
 } from "../../../model/state/index.ts";
-import type { Submit } from "../../../node/context.ts";
+import type { NodeContext } from "../../../node/context.ts";
 import type { Content } from "../../../transport/blobs/index.ts";
 import type { KeyDesk } from "./key-desk.ts";
 
-export type ValueParts = {
-  readonly state: ReadableCell<ClusterState>;
-  readonly submit: Submit;
+export type ValueParts = Pick<NodeContext, "state" | "submit"> & {
   readonly desk: KeyDesk;
   readonly content: Pick<Content, "put" | "spread">;
   readonly now: () => number;

@@ -3,8 +3,9 @@ import type { RouteName, RouteResponse } from "../../../../api/contract/routes.t
 import { forStrangers, masked, specWithoutValues } from "../../../../api/server/for-strangers.ts";
 import type { AnyHandler, Handlers, RouteRequest } from "../../../../api/server/handler.ts";
 import { redactResponse } from "../../../../api/server/rbac/redaction.ts";
-import { type Abortable, messageOf, type ReadableCell } from "../../../../lib/index.ts";
-import type { ClusterNode, ClusterState } from "../../../../model/state/index.ts";
+import { type Abortable, messageOf } from "../../../../lib/index.ts";
+import type { ClusterNode } from "../../../../model/state/index.ts";
+import type { NodeContext } from "../../../../node/context.ts";
 import type { MachineDesk } from "./machine-desk.ts";
 
 const maxEvents = 5_000;
@@ -14,10 +15,9 @@ const machinesAtOnce = 8;
 /** The handlers whose responses make up a bundle. */
 export type BundleSources = Omit<Handlers, RouteName<"debug" | "openapi">>;
 
-type Parts = {
+type Parts = Pick<NodeContext, "state"> & {
   readonly handlers: BundleSources;
   readonly desk: MachineDesk;
-  readonly state: ReadableCell<ClusterState>;
 };
 
 type Clean = ReturnType<typeof forStrangers>;
