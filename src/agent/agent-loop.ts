@@ -1,10 +1,11 @@
 import {
   Cell,
-  messageOf,
+  type Controller,
+  filterChanges,
   type ReadableCell,
-  runReconcileLoop,
+  startController,
   type TaskId,
-  Wakeup,
+  type Watchable,
 } from "../lib/index.ts";
 import { sameValue, type TaskStatus } from "../model/state/index.ts";
 import { type ActionOutcome, ActionRunner } from "./action-runner.ts";
@@ -25,9 +26,7 @@ const engineSilenceMs = 15_000;
 
 /** Makes this node run what was agreed, for as long as it is not disposed. */
 export async function startAgent(options: AgentOptions): Promise<Agent> {
-  const agent = new RunningAgent(options);
-  agent.start();
-  return agent;
+  return new RunningAgent(options);
 }
 
 /** What the engine told last. */
@@ -43,8 +42,7 @@ class RunningAgent implements Agent {
   readonly #hasLooked = new Cell(false);
   readonly #isEngineAway = new Cell(false);
   readonly #isEngineSilent = new Cell(false);
-  readonly #wakeup = new Wakeup();
-  readonly #stopping = new AbortController();
+  readonly #controller: Controller;
   readonly #own: OwnTasks;
   readonly #watch: ContainerWatch;
   readonly #actions: ActionRunner;
@@ -52,9 +50,6 @@ class RunningAgent implements Agent {
   #seen: Look = { containers: [], changing: new Set() };
   /** When it was found not to answer, monotonic, ms. */
   #silentSinceMs: number | undefined;
-  #running: Promise<void> = Promise.resolve();
-  #undo: readonly (() => void)[] = [];
-  #timer: AbortController | undefined;
 
   constructor(options: AgentOptions) {
     this.#options = options;
@@ -72,10 +67,11 @@ class RunningAgent implements Agent {
       onHealth: () => {
         // Not only in the next pass: that one waits for the engine, which may not answer.
         this.#publish();
-        this.#wakeup.wake();
+        this.#controller.wake();
       },
       onDetail: () => this.#publish(),
     });
+    this.#controller = this.#startController();
     this.#actions = new ActionRunner({
       runtime,
       run: withMachineShare(runtime, (request, wanted) => {
@@ -91,7 +87,7 @@ class RunningAgent implements Agent {
       saveState,
       onProgress: () => this.#publish(),
       onDone: (outcome) => this.#note(outcome),
-      signal: this.#stopping.signal,
+      signal: this.#controller.signal,
     });
   }
 
@@ -115,59 +111,47 @@ class RunningAgent implements Agent {
     return this.#isEngineSilent;
   }
 
-  start(): void {
+  #startController(): Controller {
     const { state, saveState, runtime, isSettled, drainChanged, fencedOff, clock, logger } =
       this.#options;
-    const wake = () => this.#wakeup.wake();
-    const mended = new Wakeup();
-    this.#undo = [
-      // The state changes with every entry of the log, this node's tasks seldom.
-      state.subscribe(() => {
-        const tasks = this.#own.changed();
-        if (tasks === undefined) return;
-        // Not only in the next pass: that one may have to wait for the engine first.
-        this.#actions.keep(tasks);
-        // Each action waits for it: it is done by then if it begins now.
-        saveState().catch(() => undefined);
-        wake();
-      }),
-      runtime.subscribe((alarm) => {
-        if (alarm !== undefined) this.#watch.limits.alarm(alarm);
-        // An engine that is back must not lose its tasks for the length of a pause.
-        if (this.#isEngineAway.get()) mended.wake();
-        wake();
-      }),
-      isSettled.subscribe(wake),
-      drainChanged.subscribe(wake),
-      ...(fencedOff === undefined ? [] : [fencedOff.subscribe(wake)]),
-    ];
-    this.#running = runReconcileLoop(
-      this.#wakeup,
-      {
-        reconcile: ({ signal }) => this.#reconcile(signal),
-        onError: (error, retryInMs) =>
-          logger.warn({ error: messageOf(error), retryInMs }, "agent pass failed"),
-        clock,
-        resyncMs,
-        retryMaxMs,
-        mended,
-      },
-      this.#stopping.signal,
-    );
+    // The state changes with every entry of the log, this node's tasks seldom.
+    const ownTasks = filterChanges([state], () => {
+      const tasks = this.#own.changed();
+      if (tasks === undefined) return false;
+      // Not only in the next pass: that one may have to wait for the engine first.
+      this.#actions.keep(tasks);
+      // Each action waits for it: it is done by then if it begins now.
+      saveState().catch(() => undefined);
+      return true;
+    });
+    const containers: Watchable = {
+      subscribe: (wake) =>
+        runtime.subscribe((alarm) => {
+          if (alarm !== undefined) this.#watch.limits.alarm(alarm);
+          // An engine that is back must not lose its tasks for the length of a pause.
+          if (this.#isEngineAway.get()) this.#controller.retryNow();
+          wake();
+        }),
+    };
+    return startController({
+      watch: [ownTasks, containers, isSettled, drainChanged, ...(fencedOff ? [fencedOff] : [])],
+      reconcile: ({ signal }) => this.#reconcile(signal),
+      resyncMs,
+      retryMaxMs,
+      failureMessage: "agent pass failed",
+      clock,
+      logger,
+    });
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    for (const undo of this.#undo) undo();
-    this.#stopping.abort();
-    this.#timer?.abort();
-    await this.#running;
+    await this.#controller[Symbol.asyncDispose]();
     await Promise.all([this.#watch[Symbol.asyncDispose](), this.#actions.finished()]);
   }
 
   /** One pass: look, plan, report, act. Actions go on after the pass; each wakes the next. */
   async #reconcile(signal: AbortSignal): Promise<void> {
-    const { isSettled } = this.#options;
-    this.#timer?.abort();
+    const { isSettled, clock } = this.#options;
     // Before the look: what was under way then may have changed anything since.
     const changing = this.#actions.busy();
     const containers = await this.#watch.examine(await this.#list(signal), signal);
@@ -183,7 +167,8 @@ class RunningAgent implements Agent {
     this.#isEngineSilent.set(false);
     this.#isEngineAway.set(false);
     this.#hasLooked.set(true);
-    if (plan.nextWakeMs !== undefined) this.#wakeAt(plan.nextWakeMs);
+    if (plan.nextWakeMs !== undefined)
+      this.#controller.wakeAfter(plan.nextWakeMs - clock.monotonic());
   }
 
   async #list(signal: AbortSignal): Promise<readonly Container[]> {
@@ -260,17 +245,6 @@ class RunningAgent implements Agent {
         break;
     }
     this.#records = records;
-    this.#wakeup.wake();
-  }
-
-  /** Wakes the loop once at that monotonic time; the next pass undoes it. */
-  #wakeAt(timeMs: number): void {
-    const { clock } = this.#options;
-    this.#timer = new AbortController();
-    const ms = Math.max(1, timeMs - clock.monotonic());
-    clock.sleep(ms, { signal: this.#timer.signal }).then(
-      () => this.#wakeup.wake(),
-      () => undefined,
-    );
+    this.#controller.wake();
   }
 }

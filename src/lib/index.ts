@@ -35,6 +35,5 @@ export {
 } from "./ids.ts";
 export { type Logger, type LogLevel, logLevels, silentLogger } from "./logger.ts";
 export { type Random, randomBelow, randomName, seededRandom } from "./random.ts";
-export { type ReconcileLoopOptions, runReconcileLoop } from "./reconcile-loop.ts";
 export { quoted, shellWord } from "./shell-word.ts";
 export { Wakeup } from "./wakeup.ts";
