@@ -9,6 +9,7 @@ import {
   type TaskId,
   taskId,
 } from "../../src/lib/index.ts";
+import { decodeStoredFailure, stopPrefixes } from "../../src/model/reasons/legacy/state.ts";
 import type { ServiceSpec } from "../../src/model/spec/index.ts";
 import {
   apply,
@@ -68,6 +69,12 @@ type Body = {
   endsAtMs: number | undefined;
   status: TaskStatus;
 };
+
+/** A stop reason that the codec does not know would be shown as a failure, and hidden from viewers. */
+function checkStopReason(reason: string): void {
+  if (reason.startsWith(stopPrefixes.failed) || decodeStoredFailure(reason) === undefined) return;
+  throw new Error(`Add this stop reason to model/reasons/legacy/state.ts: ${reason}`);
+}
 
 /** A model of a cluster: applies what is planned, and lets its nodes do as they are told. */
 export class World {
@@ -192,6 +199,7 @@ export class World {
     const { command } = this.lastPlan;
     if (command === undefined) return false;
     this.commands.push(command);
+    for (const { reason } of command.stop) checkStopReason(reason);
     this.submit(command);
     return true;
   }

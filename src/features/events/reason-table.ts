@@ -17,6 +17,7 @@ export function reasonPage(): string {
 | \`object\` | \`task/NAMESPACE/NAME\`, \`service/NAMESPACE/NAME\`, \`volume/[NAMESPACE/]NAME\`, \`node/NAME\` or \`cluster\` |
 | \`node\` | the machine where it happened |
 | \`message\` | a sentence with names and numbers |
+| \`failure\`, \`pending\` | the [reason code and fields](reasons.md) of the failure or the wait that the message quotes |
 | \`revision\` | of the service |
 | \`index\` | the log index of the decision; of what a node saw, how far it had applied the log |
 | \`isAgreed\` | whether it is a decision of the cluster, which every node knows, or was seen by one node |

@@ -1,6 +1,7 @@
 import { existsSync } from "node:fs";
 import { hostname } from "node:os";
 import type { Clock, ReadableCell } from "../../lib/index.ts";
+import { parseCopyLocation } from "../../model/reasons/legacy/warnings.ts";
 import type { NodeWarning } from "../../model/reasons/schemas.ts";
 import { nodeWarning } from "../../model/reasons/warning.ts";
 import type { ClusterState } from "../../model/state/index.ts";
@@ -24,7 +25,7 @@ export class TwinWatch {
 
   /** `where`: `DIRECTORY on HOST`. Of another machine's disk nothing shows here but its joining. */
   readonly met = (where: string): void => {
-    const [, directory = "", host = ""] = /^(.*) on (\S+)$/s.exec(where) ?? [];
+    const { directory, host } = parseCopyLocation(where);
     const isHere = host === hostname() && existsSync(directory);
     const before = this.#state.get().nodes;
     const hasJoined = () =>

@@ -60,7 +60,7 @@ export function placeLine(visit: Visit, count: Sheet["count"], width: number): L
     count && count.shown < count.all && quiet(`${count.shown} of ${count.all}`),
     filter !== "" && span(`/${filter}`, "warning"),
     isTroubleOnly && span("only trouble", "warning"),
-    order !== "byName" && quiet(bindings[order].label.replace("sort ", "")),
+    order !== "byName" && quiet(order === "byCpu" ? "by CPU" : "by memory"),
     chosen.size > 0 && span(`${chosen.size} chosen`),
     stop.kind === "logs" && (visit.pane.isFollowing ? quiet("following") : span("held", "warning")),
   ];

@@ -1,5 +1,6 @@
 import { join } from "node:path";
 import t from "tap";
+import { pendingFields } from "../../../src/api/views/views-of-state.ts";
 import { wayOut } from "../../../src/cli/commands/cluster/drain-way-out.ts";
 import { removeNamespace, showRemoved } from "../../../src/cli/commands/cluster/namespace.ts";
 import { remove, removeNodes } from "../../../src/cli/commands/deploy/change.ts";
@@ -21,7 +22,8 @@ import { otherNameText } from "../../../src/cli/project/other-name.ts";
 import { noteHaltedUpdates } from "../../../src/cli/rollout/halted-updates.ts";
 import { confirm } from "../../../src/cli/session/confirm.ts";
 import type { Session } from "../../../src/cli/session/session.ts";
-import { CodedError, messageOf } from "../../../src/lib/index.ts";
+import { messageOf } from "../../../src/lib/index.ts";
+import { uncodedProblem } from "../../model/reasons/uncoded.ts";
 import { nodeDetail, quietSession, serviceView, statusWith, taskView } from "../views.ts";
 
 const project = (image: string) => ({
@@ -108,6 +110,10 @@ for (const [name, [loss, run]] of Object.entries(harms)) {
   });
 }
 
+const heldByVolume = pendingFields([
+  { reason: "unplaceable", message: "It waits.", details: { volume: "shop_data" } },
+]);
+
 t.test("volume prune deletes what a person agrees to", async (t) => {
   await t.rejects(pruneVolumes(sessionWith({ ask: no }), {}), { code: "interrupted" });
   await t.rejects(pruneVolumes(sessionWith({ ask: async () => "y" }), {}), /^changed/);
@@ -151,7 +157,7 @@ t.test("a file that meets its own service under another name is told that name",
     const message = `Service shop/web cannot have the published port 80/tcp: service ${holder} has it. Publish another port, or remove that service: skein rm ${holder}`;
     const call = async (route: string) => {
       if (route !== "whatIf") return readings[route as "status"];
-      throw new CodedError("port_taken", message);
+      throw uncodedProblem("port_taken", message);
     };
     const session = sessionWith({
       namespace,
@@ -306,7 +312,7 @@ t.test("a stuck drain offers a machine only where the volume and its service can
       {},
       { listNodes, listServices: [{ ...service, spec }], listVolumes: { volumes } },
     );
-    return wayOut(session, nodeDetail({ pending: ["the data of volume shop_data is on n1"] }));
+    return wayOut(session, nodeDetail(heldByVolume));
   };
   t.match(await told([]), /copy shop_data --to alpha2 --from n1\n$/, "not one that has a copy");
   t.match(
@@ -319,7 +325,7 @@ t.test("a stuck drain offers a machine only where the volume and its service can
 });
 
 t.test("a stuck drain offers no machine where it cannot see the volumes", async (t) => {
-  const drained = nodeDetail({ pending: ["the data of volume shop_data is on n1"] });
+  const drained = nodeDetail(heldByVolume);
   t.match(
     await wayOut(sessionWith({}, { listVolumes: undefined }), drained),
     /is\. See: skein volume ls\n$/,

@@ -1,4 +1,5 @@
 import t from "tap";
+import { pendingFields } from "../../../src/api/views/views-of-state.ts";
 import { drainNode, StuckDrain } from "../../../src/cli/commands/cluster/node.ts";
 import { remove, scale, steer } from "../../../src/cli/commands/deploy/change.ts";
 import { promote } from "../../../src/cli/commands/deploy/promote.ts";
@@ -18,9 +19,10 @@ import { commandAt } from "../../../src/cli/session/command-tree.ts";
 import { findNamed, findTask } from "../../../src/cli/session/find-task.ts";
 import type { Session } from "../../../src/cli/session/session.ts";
 import { withRestarts } from "../../../src/features/services/io/deploy/deploy.ts";
-import { CodedError } from "../../../src/lib/index.ts";
+import { parseLegacyPending } from "../../../src/model/reasons/legacy/pending.ts";
 import type { ServiceSpec } from "../../../src/model/spec/index.ts";
 import { serviceSpec, template } from "../../builders.ts";
+import { uncodedProblem } from "../../model/reasons/uncoded.ts";
 import { nodeDetail, quietSession, serviceView, statusWith, taskView } from "../views.ts";
 
 /** A cluster with these answers; what is said and sent is in `told`. */
@@ -95,7 +97,7 @@ t.test("stop says that it is done only where that is known", async (t) => {
 
 t.test("a promotion whose port is taken does not advise removing its source", async (t) => {
   const message = "Service prod/web cannot have a.example/: service shop/web has it. Or: skein rm";
-  const promoteService = Object.assign(new Error(message), { code: "port_taken" });
+  const promoteService = uncodedProblem("port_taken", message);
   await t.rejects(promote(sessionWith({ promoteService }), "web", { to: "prod" }), {
     code: "conflict",
     message: /has it\. Deploy it in "prod" once .*: skein up -n prod$/,
@@ -137,7 +139,10 @@ t.test("numbers apart from their services are joined only where that makes sense
 
 t.test("a drain that a volume holds up names the copy", async (t) => {
   const pending = ["shop/db.1 is pending: m3: the data of volume shop_data is on n1."];
-  const node = nodeDetail({ taskList: [taskView()], pending });
+  const node = nodeDetail({
+    taskList: [taskView()],
+    ...pendingFields(pending.map(parseLegacyPending)),
+  });
   const listNodes = [node, nodeDetail({ name: "m3", eligibility: "active" })];
   let nowMs = 0;
   const now = () => {
@@ -161,7 +166,10 @@ t.test("a drain that a volume holds up names the copy", async (t) => {
 
 t.test("a stuck drain does not count the tasks that are on their way", async (t) => {
   const taskList = [taskView({ name: "db.1" }), taskView({ name: "web.1" })];
-  const node = nodeDetail({ taskList, pending: ["shop/db.1 is pending: no room."] });
+  const node = nodeDetail({
+    taskList,
+    ...pendingFields([parseLegacyPending("shop/db.1 is pending: no room.")]),
+  });
   t.match(new StuckDrain(node, "").message, "but 1 task cannot run elsewhere");
 });
 
@@ -219,7 +227,7 @@ t.test("the tasks of two runs of a job are told apart", async (t) => {
 
 t.test("an undo to the revision that runs is no failure, as with kubectl", async (t) => {
   const refusing = (message: string) =>
-    sessionWith({ serviceHistory: [], rollBackService: new CodedError("conflict", message) });
+    sessionWith({ serviceHistory: [], rollBackService: uncodedProblem("conflict", message) });
   const session = refusing("Revision 2 is what shop/web runs already.");
   await rollBack(session, "web", { unlessUndone: true, to: "2" });
   t.match(session.told.join(""), "runs already. Nothing is changed.");

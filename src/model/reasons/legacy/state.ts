@@ -43,11 +43,11 @@ export function hasLeftVolumes({ desired, stopReason = "" }: Stopped): boolean {
 /** The text to store for a failure: its message, unless that would decode to another reason. */
 export function encodeStoredFailure(failure: TaskFailure | undefined): string {
   if (failure === undefined) return "";
-  const { reason, message } = failure;
-  const isGeneric = reason === "start_failed" || reason === "unknown";
-  return isGeneric || parseLegacyFailure(message).reason === reason
-    ? message
-    : formatFailure(failure);
+  const { reason, message, details } = failure;
+  // These have no wording of their own: their messages are those of any error.
+  const isFreeText = reason === "start_failed" || reason === "probe_failed" || reason === "unknown";
+  if (isFreeText || parseLegacyFailure(message).reason === reason) return message;
+  return formatFailure({ ...failure, details: { summary: message, ...details } });
 }
 
 /** The message of a run that failed. `slot` is absent in a global job. */

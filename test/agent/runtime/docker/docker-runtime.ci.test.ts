@@ -288,6 +288,8 @@ t.test("the Docker runtime", { skip, timeout: 150_000 }, async (t) => {
       t.strictSame(found?.imageHealth, {
         status: "unhealthy",
         message: "The health check of the image ended with exit code 1. no answer",
+        details: { exitCode: 1 },
+        output: "no answer",
       });
 
       const test = { kind: "tcp", port: 80 } as const;

@@ -1,0 +1,245 @@
+import { Packr } from "msgpackr";
+import t from "tap";
+import { ApiError } from "../../../src/api/contract/problem.ts";
+import type { RouteName } from "../../../src/api/contract/routes.ts";
+import { type AnyHandler, bindHandlers } from "../../../src/api/server/handler.ts";
+import { Guard } from "../../../src/api/server/rbac/guard.ts";
+import { redactError, redactResponse } from "../../../src/api/server/rbac/redaction.ts";
+import { Scope } from "../../../src/api/server/rbac/scope.ts";
+import type { Facts } from "../../../src/api/views/views-of-state.ts";
+import { readEvent } from "../../../src/features/events/index.ts";
+import { eventsBackend } from "../../../src/features/events/io/events-backend.ts";
+import { startLive } from "../../../src/features/watch/io/start-live.ts";
+import { Cell, nodeId, seededRandom, silentLogger } from "../../../src/lib/index.ts";
+import type { FailureFields } from "../../../src/model/reasons/failure.ts";
+import { mask } from "../../../src/model/reasons/mask.ts";
+import { redactFailure } from "../../../src/model/reasons/redact.ts";
+import { decodeReport, type Grant } from "../../../src/model/state/index.ts";
+import type { NodeContext } from "../../../src/node/context.ts";
+import { VirtualClock } from "../../agent/virtual-clock.ts";
+import { leading } from "../../features/alerts/looking.ts";
+import { World, web } from "../../scheduler/world.ts";
+import { declaredHandlers } from "../handlers.ts";
+
+const secret = "hunter2";
+const declared = await declaredHandlers();
+
+/**
+ * A cluster in which `text` is every task's failure, a stop reason, a run's message, a warning, a port
+ * problem and a pending reason. Without `fields` its nodes report as those of 0.2 do.
+ */
+function failingCluster(text: string, fields: FailureFields): Facts {
+  const world = new World(["n1", "n2", "n3"]);
+  world.put();
+  world.put({
+    name: "job",
+    mode: { kind: "replicated-job", completions: 1, parallelism: 1, retries: 0 },
+  });
+  world.run(5_000);
+  for (const { id, slot } of world.state.tasks.values()) {
+    world.setStatus(id, {
+      message: text,
+      ...fields,
+      phase: "preparing",
+      restarts: 3,
+      startFailures: slot - 1,
+    });
+    if (slot === 1) world.fail(id, text);
+  }
+  world.run(500);
+  world.drain("n3");
+  const extra = {
+    warnings: [text],
+    portProblems: [{ port: 80, message: text }],
+    pending: [
+      {
+        service: web,
+        reasons: [text, `shop/web.1 waits for job to complete: its run 1 failed (${text}).`],
+      },
+    ],
+  };
+  const { members, reports } = world.observations;
+  const decoded = [...reports].flatMap(
+    ([id, report]) =>
+      decodeReport(new Packr({ useRecords: false }).pack({ ...report, ...extra }), id) ?? [],
+  );
+  return {
+    self: nodeId("n1"),
+    version: "1",
+    state: world.state,
+    log: leading,
+    nowMs: world.now,
+    observations: { members, reports: new Map(decoded.map((report) => [report.nodeId, report])) },
+    pending: new Map([[web, decoded[0]?.pending?.[0]?.reasons ?? []]]),
+  };
+}
+
+function storedEvents(message: string) {
+  const reasons = [
+    "Restarted",
+    "StartFailed",
+    "Unhealthy",
+    "HookFailed",
+    "RunFailed",
+    "RolledBack",
+    "RolloutPaused",
+    "Pending",
+    "BackingOff",
+    "Stopping",
+    "Failed",
+    "VolumeExportFailed",
+    "OfALaterVersion",
+  ];
+  const object = { kind: "service", namespace: "shop", name: "web" };
+  return reasons.flatMap(
+    (reason, sequence) =>
+      readEvent({
+        by: "n2",
+        sequence,
+        index: 1,
+        timeMs: 1,
+        type: "Warning",
+        reason,
+        object,
+        message,
+      }) ?? [],
+  );
+}
+
+/** The response of a real handler behind the guard; of a stream, the first document. */
+async function ask(
+  grant: Grant,
+  name: RouteName,
+  text: string,
+  fields: FailureFields = {},
+): Promise<string> {
+  await using resources = new AsyncDisposableStack();
+  const cluster = failingCluster(text, fields);
+  const facts = () => cluster;
+  const found = { events: storedEvents(text), unreachable: [], isCut: false };
+  const history = eventsBackend({
+    state: new Cell(cluster.state),
+    events: {
+      list: async () => found,
+      follow: async function* () {
+        yield found;
+      },
+    },
+  });
+  const clock = new VirtualClock(cluster.nowMs);
+  const context = {
+    state: new Cell(cluster.state),
+    observations: new Cell(cluster.observations),
+    raft: { status: new Cell(leading) },
+    clock,
+    random: seededRandom(1),
+    logger: silentLogger,
+    resources,
+  };
+  const live = startLive(context as unknown as NodeContext, {
+    backend: { ...history, facts, intents: { views: () => [] } },
+    warnings: () => [],
+  });
+  const { signal } = resources.adopt(new AbortController(), (controller) => controller.abort());
+  const recentEvents = () =>
+    history.events({ objects: [], reasons: [], types: [], sinceMs: 0, limit: 100 }, { signal });
+  const deps = {
+    ...context,
+    ...history,
+    facts,
+    attention: live.attention,
+    recentEvents,
+    explainScaling: async () => ({}),
+  };
+  const handler = { ...bindHandlers(declared, deps as never), ...live.handlers }[
+    name
+  ] as AnyHandler;
+  const request = {
+    author: "token t1",
+    signal,
+    params: { namespace: "shop", name: "web", node: "n3" },
+    query: { object: "web", reason: "", at: new Date(2).toISOString() },
+  };
+  const guard = new Guard(grant, facts);
+  if (!name.startsWith("watch")) return JSON.stringify(await guard.call(handler, request));
+  for await (const document of guard.stream(handler, request)) return JSON.stringify(document);
+  throw new Error(`${name} sent nothing.`);
+}
+
+const routes = [
+  "status",
+  "listAttention",
+  "watch",
+  "listServices",
+  "getService",
+  "listTasks",
+  "getNode",
+  "why",
+  "listEvents",
+  "watchEvents",
+  "whyThen",
+] as const;
+const probeText = `Health check exited with code 1: pw=${secret}`;
+const probeFields = {
+  reason: "unhealthy",
+  details: { exitCode: 1, summary: probeText, remedy: secret },
+  output: secret,
+} as const;
+
+for (const [what, text, fields] of [
+  ["a reworded failure", probeText, probeFields],
+  ["an unknown sentence of an older node", probeText, {}],
+  ["a single word of an older node", secret, {}],
+  [
+    "a probe's output that imitates a container's",
+    `The command ended with exit code 1. The container exited (exit code 1). It printed last: "${secret}".`,
+    {},
+  ],
+] as const) {
+  t.test(`${what} reaches a deploy token, and no viewer`, async (t) => {
+    for (const name of routes) {
+      t.ok((await ask({ role: "deploy" }, name, text, fields)).includes(secret), `${name} has it`);
+      t.notMatch(await ask({ role: "viewer" }, name, text, fields), secret, `${name} hides it`);
+    }
+  });
+}
+
+t.test("a viewer still gets the reason and the exit code", async (t) => {
+  t.match(
+    await ask({ role: "viewer" }, "listAttention", probeText, probeFields),
+    "the health check: the command ended with exit code 1",
+  );
+});
+
+t.test(
+  "a container's last log lines are shown to a viewer, but not put in a debug bundle",
+  async (t) => {
+    const failure = {
+      reason: "exited",
+      message: "",
+      details: { exitCode: 1 },
+      output: "Bye",
+    } as const;
+    t.equal(redactFailure(failure, "viewer").output, "Bye");
+    t.notMatch(JSON.stringify(redactFailure(failure, "external")), "Bye");
+  },
+);
+
+t.test("a route that declares no redaction has its messages hidden", async (t) => {
+  const response = [{ name: "web.1", message: probeText, failure: probeFields }];
+  t.strictSame(redactResponse({ permission: { role: "viewer" } }, response, "viewer"), [
+    { name: "web.1", message: mask, failure: undefined },
+  ]);
+});
+
+t.test("the fields of a reason name no service of another namespace", async (t) => {
+  const grant = { role: "deploy", namespaces: ["blog"] } as const;
+  t.notMatch(await ask(grant, "getNode", probeText), /shop|hunter2/);
+  const details = { service: "blog/web", owner: "shop/web", summary: "shop/web has it" };
+  const error = new ApiError("port_taken", "Taken.", { reason: "address_taken", details });
+  const redacted = redactError(new Scope(grant, failingCluster(probeText, {})), error);
+  t.equal(
+    JSON.stringify(redacted.details),
+    '{"service":"blog/web","summary":"(another namespace) has it"}',
+  );
+});

@@ -1,0 +1,110 @@
+import { globSync, readFileSync } from "node:fs";
+import { join } from "node:path";
+import t from "tap";
+import ts from "typescript";
+
+const root = join(import.meta.dirname, "../../..");
+const legacyParser = "src/model/reasons/legacy/**";
+
+/** Files with patterns that look like matches of Skein's messages: their number, and why they stay. */
+const exceptions: Readonly<Record<string, readonly [patterns: number, reason: string]>> = {
+  // The text of other programs and formats.
+  "src/agent/runtime/io/docker/docker-engine.ts": [2, "runc"],
+  "src/agent/runtime/io/docker/docker-failures.ts": [2, "Docker and the kernel"],
+  "src/agent/runtime/io/docker/volumes/docker-volume-store.ts": [1, "Docker"],
+  "src/cli/parse.ts": [2, "commander, and a command line"],
+  "src/compose/load/syntax-problems.ts": [3, "the YAML parser"],
+  "src/features/certificates/io/key-pair.ts": [1, "PEM"],
+  "src/features/diagnostics/network/missing-rule.ts": [1, "nft"],
+  "src/features/firewall/io/machine-firewall.ts": [1, "nft"],
+  "src/model/spec/diff/compare.ts": [2, "the keys of a flattened spec"],
+  "src/proxy/discovery/io/netfilter/choose-way.ts": [1, "ip, nft and iptables"],
+  "src/proxy/http/proxy-header.ts": [1, "the PROXY protocol"],
+  "src/raft/io/directory-lock.ts": [1, "SQLite"],
+  // Skein's text, adapted for display. No failure is classified or redacted by these.
+  "src/api/contract/validation-text.ts": [1, "omits the path before a quoted input"],
+  "src/cli/session/typed-here.ts": [1, "adds no --host to a command for another node"],
+  "src/features/alerts/words.ts": [1, 'replaces "this machine" with its name'],
+  "src/ui/dashboard/places/why.tsx": [1, "does not show the same text twice"],
+};
+
+const searchMethod =
+  /^(?:includes|startsWith|endsWith|indexOf|lastIndexOf|split|replace|replaceAll|match)$/;
+const messageSearch =
+  /(?:[mM]essage|stopReason|messageOf\(\w+\))\??\.(?:includes|startsWith|endsWith)$/;
+
+/** Whether a string is searched for or compared with, rather than shown. */
+function isSearchOperand(node: ts.Node): boolean {
+  const { parent } = node;
+  if (ts.isTemplateSpan(parent) || ts.isTemplateExpression(parent)) return isSearchOperand(parent);
+  if (ts.isBinaryExpression(parent)) return /^[!=]==$/.test(parent.operatorToken.getText());
+  if (ts.isNewExpression(parent)) return parent.expression.getText() === "RegExp";
+  if (!ts.isCallExpression(parent)) return ts.isCaseClause(parent);
+  const {
+    expression,
+    arguments: [first],
+  } = parent;
+  return (
+    first === node &&
+    ts.isPropertyAccessExpression(expression) &&
+    searchMethod.test(expression.name.text)
+  );
+}
+
+/**
+ * Counts, by file, the substring searches in a message, and the patterns with a phrase of two or more
+ * words that also occurs in a string of the sources.
+ */
+function countMatches(sources: Readonly<Record<string, string>>): Record<string, number> {
+  const strings: string[] = [];
+  const patterns: { path: string; text: string }[] = [];
+  const found: string[] = [];
+  const visit = (node: ts.Node): void => {
+    if (ts.isCallExpression(node) && messageSearch.test(node.expression.getText())) {
+      found.push(node.getSourceFile().fileName);
+    } else if (ts.isLiteralExpression(node) || ts.isTemplateLiteralToken(node)) {
+      const isPattern = ts.isRegularExpressionLiteral(node) || isSearchOperand(node);
+      if (isPattern) patterns.push({ path: node.getSourceFile().fileName, text: node.text });
+      else strings.push(node.text);
+    } else ts.forEachChild(node, visit);
+  };
+  for (const [path, text] of Object.entries(sources))
+    visit(ts.createSourceFile(path, text, ts.ScriptTarget.Latest, true));
+  const ownText = strings.join("\n");
+  for (const { path, text } of patterns) {
+    const phrases = text
+      .replace(/\\\w/g, "|")
+      .replaceAll("(?:", "")
+      .match(/[a-z]{2,}(?: [a-z]{2,})+/gi);
+    if (phrases?.some((phrase) => ownText.includes(phrase))) found.push(path);
+  }
+  return Object.fromEntries(
+    [...Map.groupBy(found, (path) => path)].map(([path, all]) => [path, all.length]),
+  );
+}
+
+t.test("only the legacy parser matches the text of Skein's messages", async (t) => {
+  const paths = globSync("src/**/*.{ts,tsx}", { cwd: root, exclude: [legacyParser] });
+  const sources = paths.map((path) => [path, readFileSync(join(root, path), "utf8")]);
+  const listed = Object.entries(exceptions).map(([path, [count]]) => [path, count]);
+  t.strictSame(
+    countMatches(Object.fromEntries(sources)),
+    Object.fromEntries(listed),
+    "Add a reason code or a field instead: docs/reference/reasons.md",
+  );
+});
+
+t.test(
+  "the search finds patterns, comparisons and prefixes, but not another program's text",
+  async (t) => {
+    t.strictSame(
+      countMatches({
+        "producer.ts": 'throw new Error("The disk is full.");',
+        "consumer.ts":
+          '/disk is (\\w+)/.test(a); a === "The disk is full."; a.split(" is full"); error.message.startsWith(prefix);',
+        "adapter.ts": "/no such image/.test(a);",
+      }),
+      { "consumer.ts": 4 },
+    );
+  },
+);

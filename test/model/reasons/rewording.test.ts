@@ -1,0 +1,200 @@
+import t from "tap";
+import { startingHealth } from "../../../src/agent/health/health.ts";
+import { hookDetails, hookFailure } from "../../../src/agent/hooks.ts";
+import { notFound } from "../../../src/agent/runtime/io/docker/images/docker-images.ts";
+import { resolveArgv } from "../../../src/agent/runtime/io/process/process-command.ts";
+import { startFailureOf } from "../../../src/agent/start-failure.ts";
+import {
+  endOfExited,
+  endOfMissing,
+  endOfUnhealthy,
+  newTaskRecord,
+} from "../../../src/agent/task-record.ts";
+import { problemFrom, problemOf, rejectionError } from "../../../src/api/contract/problem.ts";
+import { nodeId } from "../../../src/lib/index.ts";
+import { failureCodes } from "../../../src/model/reasons/codes.ts";
+import { parseLegacyFailure } from "../../../src/model/reasons/legacy/failures.ts";
+import {
+  decodeStoredFailure,
+  encodeRunFailure,
+  encodeStoredFailure,
+} from "../../../src/model/reasons/legacy/state.ts";
+import type { FailureCode, TaskFailure } from "../../../src/model/reasons/schemas.ts";
+import { nodeWarning } from "../../../src/model/reasons/warning.ts";
+import {
+  apply,
+  decodeReport,
+  encodeReport,
+  type TaskStatus,
+} from "../../../src/model/state/index.ts";
+import { clockWarnings } from "../../../src/node/report/clock-warning.ts";
+import { linkWarnings } from "../../../src/node/report/link-warning.ts";
+import { template } from "../../builders.ts";
+import { Looking } from "../../features/alerts/looking.ts";
+import { World, web } from "../../scheduler/world.ts";
+import { reportOf } from "../state/reports.ts";
+
+function exited(state: object): TaskFailure {
+  const usual = {
+    kind: "exited",
+    exitCode: 1,
+    isOomKilled: false,
+    error: "",
+    finishedAtMs: 0,
+    lastOutput: "Bye",
+  } as const;
+  return endOfExited(newTaskRecord, { name: "", role: "main" }, { ...usual, ...state }).failure;
+}
+
+const hook = hookDetails("post_start", 0, { command: ["migrate"], environment: {} });
+
+/** Failures as the agent and the runtimes produce them, each with the alert that it raises. */
+const cases: readonly (readonly [TaskFailure, alert: string])[] = [
+  [exited({}), "crash_loop"],
+  [exited({ exitCode: 137 }), "crash_loop"],
+  [exited({ exitCode: 137, isOomKilled: true }), "out_of_memory"],
+  [endOfMissing(newTaskRecord, "", 0).failure, "crash_loop"],
+  [endOfUnhealthy("", { ...startingHealth, message: "No answer." }).failure, "unhealthy"],
+  [hookFailure(hook, new Error("No."), "Its post_start hook 1 (migrate) failed: No."), "unhealthy"],
+  [startFailureOf(notFound("web:1", "manifest unknown", undefined)), "image_unavailable"],
+  [startFailureOf(new Error("mkdir /a: no space left on device")), "start_failed"],
+  [
+    startFailureOf(
+      await resolveArgv(template({ image: "/usr/bin", command: ["no-such"] }), {}).catch(
+        (error: unknown) => error,
+      ),
+    ),
+    "start_failed",
+  ],
+];
+
+/** The second is a released sentence with another meaning. */
+const rewordings = ["Something else happened.", "Stopped here: for no reason."];
+
+function running() {
+  const world = new World(["n1"]);
+  const looking = new Looking(world);
+  world.put({ mode: { kind: "replicated", replicas: 1 } });
+  looking.run(10_000);
+  return { world, looking };
+}
+
+/** The alerts while the node retries, and after the scheduler has stored the failure. */
+function alertsFor(status: Partial<TaskStatus>): readonly string[] {
+  const { world, looking } = running();
+  const alerts = () =>
+    looking
+      .concerns()
+      .map(({ reason }) => reason)
+      .join();
+  const tasks = world.running();
+  for (const { id } of tasks)
+    world.setStatus(id, {
+      phase: "preparing",
+      restarts: 3,
+      startFailures: 1,
+      sinceMs: world.now,
+      ...status,
+    });
+  const retrying = alerts();
+  for (const { id } of tasks) world.fail(id, status.message);
+  world.run(500);
+  return [retrying, alerts()];
+}
+
+t.test("rewording a task's failure does not change its alert", async (t) => {
+  for (const [failure, alert] of cases) {
+    for (const message of [failure.message, ...rewordings]) {
+      t.strictSame(
+        alertsFor({ ...failure, message }),
+        [alert, alert],
+        `${failure.reason}: ${message}`,
+      );
+    }
+  }
+});
+
+t.test("the legacy parser derives the codes that the agent sets", async (t) => {
+  for (const [failure] of cases) {
+    t.equal(parseLegacyFailure(failure.message).reason, failure.reason);
+    t.equal(encodeStoredFailure(failure), failure.message, "the released sentence is stored");
+  }
+});
+
+t.test("a reworded failure keeps its code in the replicated state", async (t) => {
+  const details = {
+    exitCode: 1,
+    ports: [80],
+    hook: "post_start",
+    hookNumber: 1,
+    engineName: "web",
+  };
+  for (const reason of Object.keys(failureCodes) as FailureCode[]) {
+    const stored = encodeStoredFailure({ reason, message: "Reworded.", details });
+    const isFreeText = reason === "start_failed" || reason === "probe_failed";
+    t.equal(
+      decodeStoredFailure(encodeRunFailure(1, 2, stored))?.reason,
+      isFreeText ? "unknown" : reason,
+    );
+  }
+});
+
+t.test("rewording a warning does not change its alert", async (t) => {
+  const { world, looking } = running();
+  const warnings = [...clockWarnings(60_000), ...linkWarnings(world.state, [nodeId("n1")])];
+  looking.own = { warnings: warnings.map((warning) => ({ ...warning, message: "Reworded." })) };
+  t.strictSame(
+    looking.concerns().map(({ reason, severity }) => `${reason} ${severity}`),
+    ["link_broken broken", "clock_wrong warning"],
+  );
+});
+
+t.test("a reworded API error reaches the client with its reason", async (t) => {
+  const { state } = running().world;
+  const { outcome } = apply(state, state.index + 1, {
+    kind: "roll_back_service",
+    service: web,
+    revision: 1,
+    nowMs: 0,
+  });
+  if (outcome.kind !== "rejected") throw new Error("The rollback was accepted.");
+  const error = rejectionError(outcome);
+  t.equal(
+    problemFrom(409, JSON.stringify(problemOf(error.code, "Reworded.", error))).reason,
+    "revision_current",
+  );
+});
+
+function reportWith(failure: TaskFailure) {
+  const [, report] = reportOf("n1", {
+    tasks: [...running().world.observations.reports.values()]
+      .flatMap(({ tasks }) => tasks)
+      .map((status) => ({ ...status, ...failure })),
+    warnings: [nodeWarning("proxy_down", "Reworded.")],
+    pending: [
+      {
+        service: web,
+        reasons: [{ reason: "dependency", message: "Reworded.", details: { dependency: "db" } }],
+      },
+    ],
+  });
+  return report;
+}
+
+t.test("a report carries codes whatever its messages say", async (t) => {
+  const report = reportWith({ ...exited({}), message: "Reworded." });
+  t.strictSame(decodeReport(encodeReport(report), "n1"), report);
+});
+
+t.test("a code of a later version decodes as unknown", async (t) => {
+  const report = reportWith({ ...exited({}), reason: "evicted" as FailureCode });
+  t.equal(decodeReport(encodeReport(report), "n1")?.tasks[0]?.reason, "unknown");
+});
+
+t.test("a report over the size limit drops the reason fields, and decodes the same", async (t) => {
+  const report = reportWith(exited({}));
+  const limit = encodeReport(report).length - 1;
+  const bytes = encodeReport(report, limit);
+  t.ok(bytes.length <= limit);
+  t.strictSame(decodeReport(bytes, "n1"), report);
+});
