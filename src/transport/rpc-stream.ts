@@ -102,7 +102,10 @@ export function serveStream<Request, Response>(
     await stream.close();
   });
   return async function* (node, request, options) {
-    using limit = optionalDeadline(host.clock, { ...options, timeoutMs: protocol.timeoutMs });
+    using limit = optionalDeadline(host.clock, {
+      signal: options.signal,
+      timeoutMs: protocol.timeoutMs,
+    });
     const { signal } = limit;
     if (node === host.network.self) return yield* handler(request, { from: node, signal });
     const stream = await openDuplex(host, protocol, node, { signal });

@@ -197,7 +197,7 @@ t.test("leaving the loop, an abort and the deadline each cancel a stream's handl
   );
   const stop = new AbortController();
   for await (const _ of call(n2, 1, options)) break;
-  await t.rejects(Array.fromAsync(call(n2, 1, { signal: stop.signal }), () => stop.abort()));
+  await t.rejects(Array.fromAsync(call(n2, 1, stop), () => stop.abort()));
   const late = t.rejects(Array.fromAsync(call(n2, 1, options)));
   await clock.advance(99);
   t.strictSame(

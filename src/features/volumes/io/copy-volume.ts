@@ -12,7 +12,6 @@ import {
   usesOfVolume,
   volumesTiedTo,
 } from "../../../model/state/index.ts";
-import { asApiError } from "./errands.ts";
 import {
   findNode,
   findSource,
@@ -21,6 +20,7 @@ import {
   volumesOn,
 } from "./find-volumes.ts";
 import { activeTasks } from "./volume-locks.ts";
+import { asApiError } from "./volume-rpc.ts";
 
 type Request = RouteRequest<"copyVolume">;
 

@@ -14,10 +14,10 @@ import {
   volumesOfTask,
 } from "../../../model/state/index.ts";
 import { writeArchiveFile } from "./archive-file.ts";
-import { isAway } from "./errands.ts";
 import type { VolumeDesk } from "./find-volumes.ts";
 import type { OwnVolumes } from "./own-volumes.ts";
 import { nodesSharing } from "./volume-locks.ts";
+import { isAway } from "./volume-rpc.ts";
 
 type Plan = NonNullable<VolumeCare["export"]> & {
   readonly volume: string;

@@ -11,7 +11,6 @@ import { messageOf } from "../../../lib/index.ts";
 import { portions } from "../../../lib/portions.ts";
 import { usesOfVolume } from "../../../model/state/index.ts";
 import { copyVolume } from "./copy-volume.ts";
-import { asApiError } from "./errands.ts";
 import {
   findNode,
   findSource,
@@ -23,6 +22,7 @@ import {
   volumesOn,
 } from "./find-volumes.ts";
 import { activeTasks, nodesSharing } from "./volume-locks.ts";
+import { asApiError } from "./volume-rpc.ts";
 
 const lineBytes = 256 * 1024;
 

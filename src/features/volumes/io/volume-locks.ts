@@ -15,8 +15,8 @@ import {
   usesOfVolume,
   type VolumeLock,
 } from "../../../model/state/index.ts";
-import { isAway } from "./errands.ts";
 import type { VolumeParts } from "./volume-parts.ts";
+import { isAway } from "./volume-rpc.ts";
 
 /** Beyond what a task may take by its manifest. */
 const stopPatienceMs = 120_000;

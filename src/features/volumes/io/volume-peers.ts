@@ -5,10 +5,10 @@ import { volumeViewSchema } from "../../../api/contract/storage/volumes.ts";
 import { type Abortable, type NodeId, nodeId } from "../../../lib/index.ts";
 import { type Piece, pieceSchema } from "../../../lib/piece.ts";
 import { oneAhead, portions } from "../../../lib/portions.ts";
-import { serveVolumeRpc } from "./errands.ts";
 import { fillVolume } from "./fill-volume.ts";
 import type { OwnVolumes } from "./own-volumes.ts";
 import type { VolumeParts } from "./volume-parts.ts";
+import { serveVolumeRpc } from "./volume-rpc.ts";
 
 /** One at a time lies on each disk, so that a copy needs no room beside the volume. */
 const pieceBytes = 16 * 2 ** 20;

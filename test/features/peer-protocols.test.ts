@@ -1,0 +1,86 @@
+import { readFileSync } from "node:fs";
+import t from "tap";
+import { z } from "zod";
+import { auditProtocol } from "../../src/features/audit/io/audit-exchange.ts";
+import { loadProtocol, scalingProtocol } from "../../src/features/autoscale/io/start-scaling.ts";
+import { challengeProtocol } from "../../src/features/certificates/io/challenge-board.ts";
+import { debugProtocol } from "../../src/features/diagnostics/debug/io/debug-protocol.ts";
+import { examineProtocol, pingProtocol } from "../../src/features/diagnostics/doctor/io/doctor.ts";
+import { visitProtocol } from "../../src/features/diagnostics/network/io/visits.ts";
+import { eventsProtocol } from "../../src/features/events/io/event-exchange.ts";
+import { consoleProtocols } from "../../src/features/exec/io/consoles.ts";
+import { deliveryCheckProtocol } from "../../src/features/file-sync/io/checks.ts";
+import { receiptProtocol } from "../../src/features/file-sync/io/inheritance.ts";
+import { imagesProtocol } from "../../src/features/images/io/image-peers.ts";
+import { registryPinProtocol } from "../../src/features/images/io/start-registries.ts";
+import { logSearchProtocol, logsProtocol } from "../../src/features/logs/task-logs.ts";
+import { readPresent } from "../../src/features/metrics/io/shares.ts";
+import { usageProtocol } from "../../src/features/metrics/io/usage-protocol.ts";
+import { valueKeyProtocol } from "../../src/features/secrets/io/key-desk.ts";
+import { upgradeProtocol } from "../../src/features/upgrade/io/start-upgrades.ts";
+import { volumeProtocols } from "../../src/features/volumes/io/volume-peers.ts";
+import { dialBackProtocol } from "../../src/node/report/reachability.ts";
+import { detourProtocol } from "../../src/proxy/controller/io/detour.ts";
+import { takeProtocol } from "../../src/transport/blobs/content.ts";
+import { checkProtocol } from "../../src/transport/blobs/damage.ts";
+import { transferProtocol } from "../../src/transport/blobs/transfer.ts";
+import { decodeMessage, encodeMessage } from "../../src/transport/rpc.ts";
+
+const messages = z.array(z.string().transform((hex) => Buffer.from(hex, "hex"))).min(1);
+/** Messages as release 0.2 encodes them, by protocol id. `rpc.test.ts` pins the frames around them. */
+const released = z
+  .record(z.string(), z.object({ request: messages, response: messages }))
+  .parse(JSON.parse(readFileSync(new URL("peer-messages-0.2.json", import.meta.url), "utf8")));
+
+const protocols = [
+  auditProtocol,
+  challengeProtocol,
+  checkProtocol,
+  debugProtocol,
+  deliveryCheckProtocol,
+  dialBackProtocol,
+  eventsProtocol,
+  examineProtocol,
+  imagesProtocol,
+  loadProtocol,
+  logSearchProtocol,
+  logsProtocol,
+  pingProtocol,
+  receiptProtocol,
+  registryPinProtocol,
+  scalingProtocol,
+  takeProtocol,
+  transferProtocol,
+  upgradeProtocol,
+  usageProtocol,
+  valueKeyProtocol,
+  visitProtocol,
+  ...Object.values(volumeProtocols),
+];
+
+for (const [id, samples] of Object.entries(released)) {
+  t.test(`${id} reads and writes the messages of release 0.2`, async (t) => {
+    const protocol = protocols.find((each) => each.id === id);
+    if (protocol === undefined) throw new Error(`${id} is no longer defined`);
+    for (const direction of ["request", "response"] as const) {
+      for (const bytes of samples[direction]) {
+        const sent = decodeMessage(z.unknown(), bytes);
+        t.strictSame(decodeMessage<unknown>(protocol[direction], bytes), sent, "no field is lost");
+        if (bytes.length > 0) t.ok(bytes.equals(encodeMessage(sent)), "the encoding is the same");
+      }
+    }
+  });
+}
+
+t.test("the usage rows of release 0.2 are decoded", async (t) => {
+  const responses = released[usageProtocol.id]?.response ?? [];
+  const tasks = responses.map((bytes) => readPresent(decodeMessage(z.unknown(), bytes)).tasks.size);
+  t.strictSame(tasks, [1]);
+});
+
+t.test("the duplex protocols keep the ids of release 0.2", async (t) => {
+  const { exec, attach, stat, download, upload, connect } = consoleProtocols;
+  for (const { id } of [exec, attach]) t.equal(id, "/skein/console/1");
+  for (const { id } of [stat, download, upload, connect]) t.equal(id, "/skein/console/2");
+  t.equal(detourProtocol.id, "/skein/detour/1");
+});
