@@ -38,12 +38,14 @@ export function summarize(
     ),
     ...(tier === "ci" ? unavailable.map((skip) => `cannot run: ${skip}`) : []),
   ];
+  const deferred = results.skips.length - unavailable.length;
   const needsSetup = tier !== "fast" && unavailable.length > 0;
   return {
     isOk: failures.length === 0,
     lines: [
       ...formatSlowFiles(results.times, tier),
-      ...skips.map((skip) => `skipped: ${skip}`),
+      ...skips.filter((skip) => !isDeferred(skip)).map((skip) => `skipped: ${skip}`),
+      ...(deferred > 0 ? [`skipped: ${deferred} of higher tiers`] : []),
       ...failures.map((failure) => `failed: ${failure}`),
       ...(needsSetup ? ["To list missing tools: npm run setup:test"] : []),
       `${results.passed} passed, ${failures.length} failed, ${skips.length} skipped`,

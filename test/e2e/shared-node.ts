@@ -1,4 +1,5 @@
 import t from "tap";
+import type { NamespaceView } from "../../src/api/contract/index.ts";
 import { shortDirectory } from "./directory.ts";
 import { OneNode } from "./one-node.ts";
 
@@ -21,9 +22,9 @@ export async function useSharedNode(): Promise<Pick<OneNode, keyof OneNode>> {
     up: one.up.bind(one),
     until: one.until.bind(one),
     async [Symbol.asyncDispose]() {
-      for (const { name } of await one.node.json<{ name: string }[]>("ns", "ls")) {
-        const { status, stderr } = await one.node.skein("ns", "rm", name);
-        if (status !== 0) throw new Error(`cannot remove namespace ${name}: ${stderr}`);
+      for (const { namespace } of await one.node.json<NamespaceView[]>("ns", "ls")) {
+        const { status, stderr } = await one.node.skein("ns", "rm", namespace);
+        if (status !== 0) throw new Error(`cannot remove namespace ${namespace}: ${stderr}`);
       }
     },
   };

@@ -53,9 +53,10 @@ async function append(storage: LogStorage): Promise<void> {
 t.test(
   "what a second process saves survives the loss of power, wherever the first died",
   async (t) => {
+    const seeds = perTier({ gate: 1, full: 4 });
     let kills = 0;
     for (let killAt = 1; killAt <= 40; killAt += 1) {
-      for (let seed = 1; seed <= perTier({ gate: 1, full: 4 }); seed += 1) {
+      for (let seed = 1; seed <= seeds; seed += 1) {
         const killable = new KillableDisk(seed);
         let saved = 0;
         const outcome = await killable.run(killAt, async () => {
@@ -79,7 +80,7 @@ t.test(
         });
       }
     }
-    t.ok(kills > 60, `${kills} kills`);
+    t.ok(kills > 15 * seeds, `${kills} kills`);
   },
 );
 

@@ -1,6 +1,6 @@
-import { setTimeout as sleep } from "node:timers/promises";
 import type { TaskView } from "../../../api/contract/index.ts";
 import { type Abortable, backoffMs, codeOf, taskId } from "../../../lib/index.ts";
+import { systemClock } from "../../../lib/io/system.ts";
 import { findTask } from "../../session/find-task.ts";
 import type { Session } from "../../session/session.ts";
 import { ByteConsole } from "../byte-console.ts";
@@ -44,7 +44,7 @@ export class Target {
         if (found !== undefined && found.id !== id) continue;
         // It runs, and it is its port that does not answer.
         if (found !== undefined && code === "unreachable") throw error;
-        await sleep(backoffMs(retry, retryBackoff), undefined, { signal });
+        await systemClock.sleep(backoffMs(retry, retryBackoff), { signal });
       }
     }
   }
