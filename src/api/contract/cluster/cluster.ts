@@ -81,6 +81,7 @@ export const statusViewSchema = z.object({
   asleep: z.number().optional(),
   tasks: z.object({ desired: z.number(), running: z.number() }),
 });
+
 export type StatusView = z.infer<typeof statusViewSchema>;
 
 export const routes = {

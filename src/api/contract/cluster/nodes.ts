@@ -2,8 +2,6 @@ import { z } from "zod";
 import { failureSchema, pendingReasonSchema } from "../../../model/reasons/schemas.ts";
 import type { RouteContracts } from "../route-contract.ts";
 
-/** What the API shows of machines beyond the list, and what the doctor found. */
-
 const time = z.string();
 
 export const nodeViewSchema = z.object({
@@ -118,8 +116,7 @@ export const routes = {
     method: "DELETE",
     path: "/v1/nodes/:node",
     summary: "Remove a node from the cluster",
-    /** A node's name or its whole id. */
-    params: z.object({ node: z.string() }),
+    params: nodeParams,
     query: z.object({
       force: z.enum(["true", "false"]).default("false"),
       /** It may be the node that is asked, which may end before it has answered. */

@@ -30,6 +30,7 @@ export const whatIfViewSchema = z.object({
   /** Why nothing could be decided any more; empty where a majority of voters is left. */
   undecided: z.string().default(""),
 });
+
 export type WhatIfView = z.infer<typeof whatIfViewSchema>;
 
 export const routes = {
