@@ -216,7 +216,7 @@ const mayImport = {
     "api/server",
     "node",
   ],
-  "features/alerts": ["lib", "model/spec", "model/state", "scheduler"],
+  "features/alerts": ["lib", "model/spec", "model/state", "scheduler", "api/views"],
   "features/exec": [
     "lib",
     "transport",

@@ -1,8 +1,9 @@
+import { isWanted } from "../../api/views/rollout/replica-failures.ts";
 import { counted, type NodeId } from "../../lib/index.ts";
 import { compareText, memberStatus, nodeName } from "../../model/state/index.ts";
 import { doctor, startDaemon, typed } from "./actions.ts";
 import { type Finding, ofCluster, ofNode } from "./concern.ts";
-import { isWanted, type Scene, silentSinceMs } from "./scene.ts";
+import { type Scene, silentSinceMs } from "./scene.ts";
 import { byCount, clause, listed } from "./words.ts";
 
 /** An election is over sooner, and a daemon that starts has found its cluster. */

@@ -55,11 +55,6 @@ export function describeFailure(reported: TaskFailure, context: TaskContext): Fa
   }
 }
 
-/** Whether the engine, the host or the network ended the task. */
-export function isInterruption({ reason }: TaskFailure): boolean {
-  return reason === "interrupted" || reason === "fenced";
-}
-
 function outOfMemory(
   { template, node, isRepeated }: TaskContext,
   { container: name }: FailureDetails,

@@ -1,3 +1,4 @@
+import { isWanted } from "../../api/views/rollout/replica-failures.ts";
 import { counted } from "../../lib/index.ts";
 import { truncateTexts } from "../../model/reasons/failure.ts";
 import { redactWarning } from "../../model/reasons/redact.ts";
@@ -15,7 +16,7 @@ import {
 import { doctor, findHolder, removeNode, startDaemon, typed, typedOn } from "./actions.ts";
 import { type Finding, ofNode } from "./concern.ts";
 import { isToldOfByQuorum } from "./decisions.ts";
-import { isWanted, onsetOf, type Scene, silentSinceMs } from "./scene.ts";
+import { onsetOf, type Scene, silentSinceMs } from "./scene.ts";
 import { warningFinding } from "./warnings.ts";
 import { byCount, clause, naming, sentence } from "./words.ts";
 

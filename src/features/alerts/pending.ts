@@ -1,3 +1,4 @@
+import { isWanted } from "../../api/views/rollout/replica-failures.ts";
 import { counted, type ServiceKey, serviceKey } from "../../lib/index.ts";
 import { conditionTexts } from "../../model/reasons/codes.ts";
 import { isJobMode } from "../../model/spec/index.ts";
@@ -7,7 +8,7 @@ import { resumeNode, scale, start, why } from "./actions.ts";
 import { type Finding, ofNode, ofService } from "./concern.ts";
 import { isQuorumLost } from "./decisions.ts";
 import { type Obstacle, obstacleOf } from "./obstacle.ts";
-import { type Case, isUpdating, isWanted, onsetOf, type Scene } from "./scene.ts";
+import { type Case, isUpdating, onsetOf, type Scene } from "./scene.ts";
 import type { Sighting } from "./survey.ts";
 import { rolloutName, wayBack } from "./ways-back.ts";
 import { byCount, sentence, tasksText } from "./words.ts";

@@ -1,7 +1,7 @@
+import { isWanted } from "../../api/views/rollout/replica-failures.ts";
 import type { NodeId, ServiceKey } from "../../lib/index.ts";
 import type { Audience } from "../../model/reasons/redact.ts";
 import type { NodeWarning, TaskFailure } from "../../model/reasons/schemas.ts";
-import { runsPerNode } from "../../model/spec/index.ts";
 import {
   type ClusterNode,
   type ClusterState,
@@ -11,7 +11,6 @@ import {
   type Onset,
   replicasOf,
   type Service,
-  type Task,
   unknownAfterMs,
   unmetConstraint,
 } from "../../model/state/index.ts";
@@ -78,16 +77,6 @@ function placesOf({ state, observations }: Scene, service: Service): number {
     }
   }
   return count;
-}
-
-/** Equal for tasks of which one does the work of the other. */
-export function placeOf({ spec }: Service, { slot, nodeId }: Task): number | NodeId {
-  return runsPerNode(spec.mode) ? nodeId : slot;
-}
-
-/** Whether it should be running now; a job's task that has ended should not. */
-export function isWanted({ desired, run, result }: Task): boolean {
-  return desired === "running" && (run === undefined || result === undefined);
 }
 
 /** Whether tasks that should run are still to be replaced by the newest revision. */

@@ -1,3 +1,4 @@
+import { isWanted } from "../../api/views/rollout/replica-failures.ts";
 import { counted } from "../../lib/index.ts";
 import { decodeStoredFailure } from "../../model/reasons/legacy/state.ts";
 import type { TaskFailure } from "../../model/reasons/schemas.ts";
@@ -8,7 +9,7 @@ import { type Action, logs, restart, resumeRollout, rollBack, typed, why } from 
 import { type Finding, ofService, type Reason } from "./concern.ts";
 import { type FailingPlace, failingPlaces } from "./failing-places.ts";
 import { describeFailure, type Failure } from "./failure.ts";
-import { type Case, isUpdating, isWanted, type Scene } from "./scene.ts";
+import { type Case, isUpdating, type Scene } from "./scene.ts";
 import { isRestarted, rolloutName, sourceOf, wayBack } from "./ways-back.ts";
 import { byCount, clause, sentence, tasksText } from "./words.ts";
 

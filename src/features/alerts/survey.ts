@@ -1,7 +1,7 @@
+import { type ObservedTask, runsCleanly } from "../../api/views/rollout/replica-failures.ts";
 import type { NodeId, ServiceKey, TaskId } from "../../lib/index.ts";
 import {
   type ClusterState,
-  isServing,
   isWithinReach,
   memberStatus,
   type Observations,
@@ -11,12 +11,7 @@ import {
 } from "../../model/state/index.ts";
 
 /** A task with what is known of it. The very same object for as long as none of that changes. */
-export type Sighting = {
-  readonly task: Task;
-  /** As its node said last. */
-  readonly status: TaskStatus | undefined;
-  /** Whether that is still worth telling. */
-  readonly isHeard: boolean;
+export type Sighting = ObservedTask & {
   /** It should run, it serves, nothing went wrong with it, and it may stay where it is. */
   readonly isWell: boolean;
 };
@@ -96,8 +91,7 @@ export class Survey {
     if (known?.sighting.task === task && known.sighting.status === status) {
       if (known.standing === standing) return known.sighting;
     }
-    const isCalm = status !== undefined && isServing(status) && status.message === "";
-    const isWell = isCalm && isHeard && isActive && task.desired === "running";
+    const isWell = isActive && runsCleanly({ task, status, isHeard });
     const sighting = { task, status, isHeard, isWell };
     this.#known.set(task.id, { sighting, standing });
     return sighting;

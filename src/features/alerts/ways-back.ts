@@ -1,7 +1,8 @@
+import { isWanted } from "../../api/views/rollout/replica-failures.ts";
 import { apply, isAlike, type Service } from "../../model/state/index.ts";
 import { wouldFindPlace } from "../../scheduler/index.ts";
 import { type Action, rollBack } from "./actions.ts";
-import { type Case, type Circumstances, isWanted, type Scene } from "./scene.ts";
+import type { Case, Circumstances, Scene } from "./scene.ts";
 
 /** The planner is asked again after this, or when the service changes, or a machine comes or goes. */
 const askAgainMs = 5_000;

@@ -38,7 +38,11 @@ t.test("deploying to a real daemon", { timeout: 500_000 }, async (t) => {
   await new DemoNode({ ...settings, program }).start(undefined);
   // The same node, with a CLI whose modules are not logged.
   const node = new DemoNode(settings);
-  const client = createApiClient(socketTransport(node.socketPath));
+  const transport = socketTransport(node.socketPath);
+  const client = createApiClient(transport);
+  const viewer = createApiClient({
+    send: (request) => transport.send({ ...request, isAsViewer: true }),
+  });
   const { signal } = new AbortController();
   const context = {
     client,
@@ -122,7 +126,9 @@ t.test("deploying to a real daemon", { timeout: 500_000 }, async (t) => {
     ]);
     t.match(crashed, { status: 1, stderr: /do not stay up.*hunter2/s });
     t.match(await reasons("crash"), { Progressing: "TasksFailing", ReplicaFailure: "CrashLoop" });
-    t.notMatch(JSON.stringify((await list("crash"))[0]?.conditions), "hunter2");
+    const shown = JSON.stringify(await viewer.call("listServices", { signal }));
+    t.match(shown, "CrashLoop");
+    t.notMatch(shown, "hunter2");
     t.match(unplaced, { status: 3 });
     t.match(await reasons("nowhere"), {
       Available: "NoReplicasReady",

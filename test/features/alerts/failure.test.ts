@@ -3,7 +3,8 @@ import { notFound } from "../../../src/agent/runtime/io/docker/images/docker-ima
 import { resolveArgv } from "../../../src/agent/runtime/io/process/process-command.ts";
 import { endOfExited, newTaskRecord } from "../../../src/agent/task-record.ts";
 import { redactStopReason } from "../../../src/api/views/redact.ts";
-import { describeFailure, isInterruption } from "../../../src/features/alerts/failure.ts";
+import { isInterruption } from "../../../src/api/views/rollout/replica-failures.ts";
+import { describeFailure } from "../../../src/features/alerts/failure.ts";
 import { parseLegacyFailure } from "../../../src/model/reasons/legacy/failures.ts";
 import type { Audience } from "../../../src/model/reasons/redact.ts";
 import { notStartedReason } from "../../../src/scheduler/reasons.ts";

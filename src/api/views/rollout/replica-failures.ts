@@ -34,6 +34,7 @@ const reasonByCode = {
   killed: "crash_loop",
   oom_killed: "out_of_memory",
   paused: "task_paused",
+  probe_failed: "unhealthy",
   unhealthy: "unhealthy",
   hook_failed: "unhealthy",
   not_listening: "not_listening",
@@ -88,6 +89,8 @@ export type ReplicaFailure = Diagnosis & {
   readonly isNew: boolean;
   /** Whether the slot serves anyway, for example with the task from before an update. */
   readonly isServed: boolean;
+  /** The last task of the current revision that the scheduler stopped as failed in this slot. */
+  readonly predecessor: Task | undefined;
 };
 
 /** The failing slots of a service, in order. Conditions and alerts are both derived from them. */
@@ -168,7 +171,14 @@ function diagnoseSlot(
   const diagnosis =
     diagnoses.find((each) => each !== undefined) ??
     (hasSuccessor ? undefined : diagnosePredecessors(cluster, failed));
-  return diagnosis && { ...diagnosis, isNew: isCurrent(diagnosis.task), isServed };
+  return (
+    diagnosis && {
+      ...diagnosis,
+      isNew: isCurrent(diagnosis.task),
+      isServed,
+      predecessor: failed[0]?.task,
+    }
+  );
 }
 
 /** A task inherits the failure of its predecessors until it has got past the point where they failed. */
@@ -216,7 +226,8 @@ function diagnoseStatus(
   const base = { task, status, failure, sinceMs: onset?.sinceMs ?? status.sinceMs };
   if (phase === "failed" && task.result !== undefined) return { ...base, reason: "task_failed" };
   if (health === "unhealthy") return { ...base, reason: "unhealthy" };
-  if (failure === undefined || isInterruption(failure))
+  // A probe may fail while the container is still starting.
+  if (failure === undefined || failure.reason === "probe_failed" || isInterruption(failure))
     return diagnoseSlowStart(cluster, task, status);
   const { exits, intervalMs } = countExits(status, onset);
   const isRepeated = hasFailedBefore || exits > (intervalMs > crashLoopIntervalMs ? 2 : 1);
@@ -243,7 +254,7 @@ function diagnoseStatus(
     case "crash_loop":
       return isLooping ? diagnosis : diagnoseSlowStart(cluster, task, status);
     default:
-      // The result of a probe or hook is no failure while the container is still starting.
+      // A running hook also sets a message, and is no failure.
       return startFailures > 0 ? diagnosis : diagnoseSlowStart(cluster, task, status);
   }
 }

@@ -1,5 +1,6 @@
 import { pendingCauses } from "../../../model/reasons/codes.ts";
 import { reportedFailure } from "../../../model/reasons/failure.ts";
+import { stopCodeOf } from "../../../model/reasons/legacy/state.ts";
 import type { PendingReason } from "../../../model/reasons/schemas.ts";
 import {
   isAlike,
@@ -61,9 +62,7 @@ export function serviceStatus(
   const times = measureStall(cluster, service, wanted);
   const isStalled = view.updated < view.desired && wanted.every(hasKnownState);
   const verdict = rolloutVerdict(view, {
-    unstable: failures
-      .filter((each) => affectsRollout(each, nowMs))
-      .map(({ task }) => viewTask(task)),
+    unstable: failures.flatMap((each) => unstableTasks(each, nowMs)).map(viewTask),
     failedJobs: new Set(
       pendingReasons.flatMap(({ details }) => (details.failedRun && details.dependency) || []),
     ),
@@ -77,9 +76,15 @@ export function serviceStatus(
   };
 }
 
-/** A task that was replaced counts only after a while: its successor may succeed on another node. */
-function affectsRollout({ task, isNew, isMild, sinceMs }: ReplicaFailure, nowMs: number): boolean {
-  return isNew && !isMild && (isWanted(task) || nowMs - sinceMs >= failureGraceMs);
+/** Includes the predecessor, so that the verdict does not start over with each replacement. */
+function unstableTasks(failure: ReplicaFailure, nowMs: number): readonly Task[] {
+  const { task, predecessor, isNew, isMild, sinceMs } = failure;
+  if (!isNew || isMild) return [];
+  const own = isWanted(task) ? [task] : [];
+  if (predecessor === undefined) return own;
+  // A start that failed on one node may well succeed on the next.
+  const isExcused = stopCodeOf(predecessor) === "not_started" && nowMs - sinceMs < failureGraceMs;
+  return isExcused ? own : [...own, predecessor];
 }
 
 /** False on a silent node, and until a restarted daemon has probed its containers again. */
