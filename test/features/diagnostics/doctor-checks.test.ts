@@ -12,10 +12,17 @@ t.test("the way of a user's request to another machine is tried, and why it is s
   const there = { id: nodeId("n2"), address: `127.0.0.1:${rig.configuration.edgePort}` };
   const ours = tlsIdentity(await authority.issue(self));
   t.equal(await tryDataPath(there, ours), undefined, "also while nothing is published");
-  t.match(await tryDataPath({ ...there, id: nodeId("n3") }, ours), /not issued for node n3/);
+  t.match(await tryDataPath({ ...there, id: nodeId("n3") }, ours), {
+    message: /not issued for node n3/,
+    isTimeout: false,
+  });
   const stranger = await makeAuthority();
   const foreign = tlsIdentity({ ...(await stranger.issue(self)), ca: authority.pem });
-  t.match(await tryDataPath(there, foreign), /closed/, "it refuses our certificate");
+  t.match(
+    await tryDataPath(there, foreign),
+    { message: /closed/, isTimeout: false },
+    "it refuses our certificate",
+  );
   const nobody = { ...there, address: `127.0.0.1:${await freePort()}` };
-  t.match(await tryDataPath(nobody, ours), /ECONNREFUSED/);
+  t.match(await tryDataPath(nobody, ours), { message: /ECONNREFUSED/, isTimeout: false });
 });

@@ -1,7 +1,8 @@
 import t from "tap";
 import type { PullOptions } from "../../../src/agent/runtime/container-runtime.ts";
+import { notFound } from "../../../src/agent/runtime/io/docker/images/docker-images.ts";
 import { RegistryAccess } from "../../../src/features/images/io/registry-access.ts";
-import { Cell, CodedError, nodeId } from "../../../src/lib/index.ts";
+import { Cell, nodeId } from "../../../src/lib/index.ts";
 import { type StoredValue, valueKey } from "../../../src/model/state/index.ts";
 import { applyAll, clusterOf, serviceSpec, task, template } from "../../builders.ts";
 
@@ -29,7 +30,7 @@ function accessWhere(accepted: string, refusal = "denied") {
     open: async ({ name }) => Buffer.from(JSON.stringify({ identitytoken: name })),
     runtime: {
       ensureImage: async (_, options) => {
-        if (!ask(options)) throw new CodedError("image_not_found", `${refusal}: ${tried.at(-1)}`);
+        if (!ask(options)) throw notFound(image, `${refusal}: ${tried.at(-1)}`, undefined);
       },
       pinImage: async (_, options) => (ask(options) ? "pinned" : undefined),
     },
@@ -43,7 +44,7 @@ t.test("a pull tries the namespace's login, the stored one, none, and no other",
   t.strictSame(tried, ["shop@a.test", "a.test", "none"]);
   await t.rejects(accessWhere("blog@a.test").access.pull(image, wanted), {
     code: "image_not_found",
-    message: "denied: shop@a.test",
+    message: /denied: shop@a\.test/,
   });
 });
 

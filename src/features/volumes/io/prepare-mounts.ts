@@ -1,6 +1,7 @@
 import { access } from "node:fs/promises";
 import type { RuntimeErrorCode } from "../../../agent/runtime/index.ts";
 import { type Abortable, CodedError, messageOf } from "../../../lib/index.ts";
+import type { FailureDetails } from "../../../model/reasons/schemas.ts";
 import {
   driverText,
   type MountSpec,
@@ -43,9 +44,9 @@ export function prepareMounts(desk: VolumeDesk, own: OwnVolumes): PrestartHook {
 
 function refuseIncomplete(own: OwnVolumes, name: string): void {
   if (!own.isIncomplete(name)) return;
-  throw refusal(
-    `The volume ${name} on ${own.node} is incomplete: a copy or an import has not ended. Repeat that, or start empty after: skein volume rm ${name} --node ${own.node}`,
-  );
+  const summary = `The volume ${name} on ${own.node} is incomplete: a copy or an import has not ended`;
+  const remedy = `Repeat that, or start empty after: skein volume rm ${name} --node ${own.node}`;
+  throw refusal(`${summary}. ${remedy}`, { summary, remedy });
 }
 
 /** An engine mounts whatever has the name, and says nothing of the options that it passes over. */
@@ -84,9 +85,9 @@ async function prepareVolume(
   const asked = driverText(driver) === is ? "another password" : driverText(driver);
   const difference = `It is ${is}, and ${spec.name} asks for ${asked}.`;
   if (mount.driver !== undefined || (own.isOwn(volume) && !isExternal)) {
-    throw refusal(
-      `The volume ${name} on ${own.node} was made with other options, which cannot be changed: give the volume another \`name\`, or remove the old one. ${difference}`,
-    );
+    const summary = `The volume ${name} on ${own.node} was made with other options, which cannot be changed`;
+    const remedy = "give the volume another `name`, or remove the old one";
+    throw refusal(`${summary}: ${remedy}. ${difference}`, { summary, remedy });
   }
   // Made by hand for this service, as one had to before manifests could say so.
   if (!isExternal) {
@@ -116,9 +117,9 @@ async function preparePath(
   if (!mount.createsSource && !runsPerNode(spec.mode)) {
     const doubt = await whereElse(desk, { path, spec }, wanted);
     if (doubt !== undefined) {
-      throw refusal(
-        `The path ${path} does not exist on ${own.node}, and ${doubt} To start empty here, make it.`,
-      );
+      const summary = `The path ${path} does not exist on ${own.node}, and ${doubt}`;
+      const remedy = "To start empty here, make it.";
+      throw refusal(`${summary} ${remedy}`, { summary, remedy });
     }
   }
   // The engine says that these are missing.
@@ -145,6 +146,6 @@ async function whereElse(
   return (await Promise.all(answers)).find(Boolean);
 }
 
-function refusal(message: string): Error {
-  return new CodedError<RuntimeErrorCode>("invalid_request", message);
+function refusal(message: string, details: FailureDetails): Error {
+  return new CodedError<RuntimeErrorCode>("invalid_request", message, { details });
 }

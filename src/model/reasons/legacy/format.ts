@@ -7,7 +7,7 @@ import type { TaskFailure } from "../schemas.ts";
  * parse. Text whose field is missing is shown as hidden.
  */
 export function formatFailure({ reason, details, output }: Omit<TaskFailure, "message">): string {
-  const { container, exitCode, summary = mask, ports = [], otherPorts } = details;
+  const { container, engineName: name, exitCode, summary = mask, ports = [], otherPorts } = details;
   const subject = container === undefined ? "The container" : `The container ${container}`;
   const code = exitCode === undefined ? "" : ` (exit code ${exitCode})`;
   const printed =
@@ -25,7 +25,7 @@ export function formatFailure({ reason, details, output }: Omit<TaskFailure, "me
     case "fenced":
       return "Stopped here: this node had lost the majority of the voters, so that another one could run it.";
     case "paused":
-      return `paused by somebody, and left alone; it serves again after: docker unpause ${details.engineName}`;
+      return `paused by somebody, and left alone; it serves again after: docker unpause ${name}`;
     case "probe_failed":
       return formatCheckResult({ details, output });
     case "unhealthy":

@@ -58,7 +58,7 @@ export function encodeRunFailure(slot: number | undefined, attempts: number, las
 
 /** The stop reasons and run messages that quote nothing from a task. */
 const routine = [
-  /^Its (?:node|container engine) (?:was lost|was removed|is draining|(?:is draining or )?does not meet the constraints any more)$/,
+  /^Its node(?:'s container engine)? (?:was lost|was removed|is draining|(?:is draining or )?does not meet the constraints any more)$/,
   /^(?:Updated to|Replaced by|Stopped first, to be updated to) revision \d+(?: before it got traffic)?$/,
   /^[Tt]he service (?:was removed|was stopped|became a job|is no job any more)$/,
   /^(?:A|Stopped, to start anew after a) service that it depends on was updated$/,
