@@ -1,4 +1,4 @@
-import { ipv6Network } from "../model/spec/index.ts";
+import { ipv6Network } from "./ip-address.ts";
 
 /**
  * Counts connections that have not shown yet what they are: few per source and not many in

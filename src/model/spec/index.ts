@@ -37,10 +37,7 @@ export {
 export { neverPulls, refreshAfterMs } from "./images/pull-policy.ts";
 export { cpuLimitOn } from "./limits.ts";
 export {
-  AddressRanges,
-  ipv6Network,
   isAddressRange,
-  parseIp,
   rangeShapes,
 } from "./network/address-ranges.ts";
 export { networkName, usualAttachment } from "./network/network-names.ts";

@@ -1,5 +1,5 @@
-import { parseIp } from "../../model/spec/index.ts";
 import { readAddress } from "../../model/spec/network/port-address.ts";
+import { parseIp } from "../ip-address.ts";
 
 /** The header of HAProxy's PROXY protocol, by which a relay says whose connection it passes on. */
 

@@ -1,5 +1,5 @@
-import { ipv6Network } from "../../model/spec/index.ts";
 import type { RouteOptions } from "../../model/spec/network/ingress-spec.ts";
+import { ipv6Network } from "../ip-address.ts";
 
 /** A client is remembered until at least so many others have come since its last request. */
 export const rememberedClients = 32_768;

@@ -1,6 +1,6 @@
-import { AddressRanges } from "../../model/spec/index.ts";
 import type { RouteOptions } from "../../model/spec/network/ingress-spec.ts";
 import { isPrefix, pathOf, rebased, withoutLastSlash } from "../http/url-path.ts";
+import { AddressRanges } from "../ip-address.ts";
 import { fieldWriter } from "./field-lines.ts";
 import { type Caller, forwardingLines } from "./forwarded.ts";
 import { RateLimiter } from "./rate-limiter.ts";

@@ -1,9 +1,10 @@
 import { once } from "node:events";
 import { connect } from "node:net";
 import t from "tap";
-import { AddressRanges, isAddressRange } from "../../../src/model/spec/index.ts";
+import { isAddressRange } from "../../../src/model/spec/index.ts";
 import { readSettings } from "../../../src/node/settings.ts";
 import { readProxyHeader, writeProxyHeader } from "../../../src/proxy/http/proxy-header.ts";
+import { AddressRanges } from "../../../src/proxy/ip-address.ts";
 import { callerBehind } from "../../../src/proxy/rules/forwarded.ts";
 import {
   exchangeRaw,

@@ -1,5 +1,5 @@
-import { AddressRanges } from "../../../model/spec/index.ts";
 import type { ProxyConfiguration } from "../../control-protocol.ts";
+import { AddressRanges } from "../../ip-address.ts";
 import type { Buckets } from "../../rules/rate-limiter.ts";
 import { Quota } from "../quota.ts";
 import { Passwords } from "./passwords.ts";
