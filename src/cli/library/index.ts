@@ -1,6 +1,6 @@
 /** What `import … from "skein"` gives: the command line's own way to a daemon, for programs. */
 
-import { type RouteName } from "../../api/contract/index.ts";
+import type { RouteName } from "../../api/contract/index.ts";
 import { routeNames } from "../../api/contract/io/route-index.ts";
 import { CodedError } from "../../lib/index.ts";
 import { CliError } from "../session/cli-error.ts";

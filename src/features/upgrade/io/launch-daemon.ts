@@ -1,7 +1,7 @@
 import { realpathSync } from "node:fs";
 import { dirname } from "node:path";
 import { parseArgs } from "node:util";
-import { type Trial } from "../../../api/contract/cluster/upgrade.ts";
+import type { Trial } from "../../../api/contract/cluster/upgrade.ts";
 import { codeOf, messageOf } from "../../../lib/index.ts";
 import { systemClock as clock } from "../../../lib/io/system.ts";
 import { ownDirectory } from "../../../node/identity/own-directory.ts";
