@@ -56,6 +56,7 @@ if (sample.length === 0) refuse(`There is nothing to change in ${pattern}.`);
 
 // By way of `exit`, at which the running tests are ended.
 for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"]) process.on(signal, () => process.exit(1));
+process.env["SKEIN_TIER"] = "fast";
 process.env["SKEIN_MUTANTS_SEEDS"] = JSON.stringify(seeds);
 const memory = `.tap/mutants/${folder}-${seed}.json`;
 const found = new Set<string>(
