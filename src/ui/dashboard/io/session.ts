@@ -59,7 +59,7 @@ async function ask<Answer>(method: string, headers: Record<string, string>): Pro
   return (await response.json()) as Answer;
 }
 
-/** As `network/token.ts` writes it. */
+/** As `transport/token.ts` writes it. */
 function read(text: string): { readonly tokenId: string; readonly secret: string } {
   try {
     const [, encoded = ""] = /^skein1_([\w-]+)$/.exec(text) ?? [];
