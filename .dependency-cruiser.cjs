@@ -282,6 +282,7 @@ const mayImport = {
     "raft",
     "model/state",
     "api/contract",
+    "api/views",
     "api/server",
     "node",
     "features/events",
