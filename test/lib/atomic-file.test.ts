@@ -8,6 +8,8 @@ import {
   createAtomic,
   createDirectorySync,
   removeFileSync,
+  syncDirectory,
+  syncEntries,
   writeFileAtomic,
   writeFileAtomicSync,
   writeFileInPlaceSync,
@@ -153,4 +155,18 @@ t.test("a file system that cannot sync directories is still usable", async (t) =
   const { at, contents } = await trace(t, { syncError: "EINVAL" });
   removeFileSync(at("file"));
   t.strictSame(contents(), {});
+});
+
+for (const syncError of ["ENOTSUP", "ENOSYS", "EBADF"]) {
+  t.test(`a directory sync that a mount refuses with ${syncError} is skipped`, async (t) => {
+    const { at } = await trace(t, { syncError });
+    t.doesNotThrow(() => createDirectorySync(at("a")));
+    await t.resolves(syncDirectory(at("a")));
+  });
+}
+
+t.test("syncEntries skips a file that another program has moved away", async (t) => {
+  const { at, calls } = await trace(t);
+  await t.resolves(syncEntries([at("moved"), at("file")]));
+  t.strictSame(calls, ["sync file"]);
 });

@@ -172,9 +172,19 @@ async function syncPath(path: string, flags: number): Promise<void> {
   }
 }
 
-/** No read permission, a symlink, or a file system that cannot sync directories. */
+const unsyncableCodes = new Set([
+  "EACCES", // No read permission.
+  "ELOOP", // A symlink.
+  "ENOENT", // Another program has moved or removed it since it was written.
+  // Network and FUSE file systems differ in how they refuse to sync a directory.
+  "EBADF",
+  "EINVAL",
+  "ENOSYS",
+  "ENOTSUP",
+]);
+
 function isUnsyncable(error: unknown): boolean {
-  return ["EACCES", "ELOOP", "EINVAL"].includes(codeOf(error) ?? "");
+  return unsyncableCodes.has(codeOf(error) ?? "");
 }
 
 async function buildAndRename(
