@@ -10,6 +10,7 @@ import { reachView } from "../../../src/features/diagnostics/network/io/reach-vi
 import { serveVisits } from "../../../src/features/diagnostics/network/io/visits.ts";
 import type { NamesBackend } from "../../../src/features/diagnostics/network/network-handlers.ts";
 import { nodeId } from "../../../src/lib/index.ts";
+import { systemClock } from "../../../src/lib/io/system.ts";
 import type { MemberStatus } from "../../../src/model/state/index.ts";
 import { createMemoryNetwork } from "../../../src/transport/index.ts";
 import { declaredHandlers } from "../../api/handlers.ts";
@@ -40,6 +41,7 @@ async function run(
   const hub = createMemoryNetwork();
   const serve = (node: string, names: MachineNames = namesOn) =>
     serveVisits({
+      clock: systemClock,
       network: hub.join(nodeId(node)),
       onSite: { call: async () => ({ names, untried: "no root", ...sight }) },
       names: () => names,

@@ -8,6 +8,7 @@ import type { ImageParts } from "../../../src/features/images/io/image-parts.ts"
 import { ImagePeers } from "../../../src/features/images/io/image-peers.ts";
 import { serveImages } from "../../../src/features/images/io/serve-images.ts";
 import { Cell, nodeId, taskId } from "../../../src/lib/index.ts";
+import { systemClock } from "../../../src/lib/io/system.ts";
 import { noObservations } from "../../../src/model/state/index.ts";
 import { createMemoryNetwork } from "../../../src/transport/index.ts";
 import { applyAll, clusterOf, serviceSpec, task } from "../../builders.ts";
@@ -27,7 +28,12 @@ t.test("the pulls of every machine are told with their size, whichever is asked"
   const hub = createMemoryNetwork();
   const { signal } = new AbortController();
   const machines = names.map((node, index) => {
-    const peers = new ImagePeers({ network: hub.join(nodeId(node)), state, observations });
+    const peers = new ImagePeers({
+      clock: systemClock,
+      network: hub.join(nodeId(node)),
+      state,
+      observations,
+    });
     const parts = { state, peers, signal } as unknown as ImageParts;
     const bringer = new Bringer(parts);
     const progress = { bytes: (index + 1) * 2 ** 20, totalBytes: 8 * 2 ** 20 };

@@ -67,7 +67,12 @@ async function cluster(t: Test) {
     const parts = { self, journal, state, observations, logger, signal };
     return {
       journal,
-      gaps: new AuditGaps({ ...parts, network: hub.join(self), voters: () => [] }),
+      gaps: new AuditGaps({
+        ...parts,
+        clock: systemClock,
+        network: hub.join(self),
+        voters: () => [],
+      }),
     };
   };
   await Promise.all([start("n1", 0, 30), start("n2", 20, 60)]);

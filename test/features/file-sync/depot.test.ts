@@ -32,6 +32,7 @@ import { findPlace, listLocalFiles } from "../../../src/features/file-sync/io/lo
 import { makeParcel } from "../../../src/features/file-sync/io/parcel.ts";
 import { Receipts } from "../../../src/features/file-sync/io/receipts.ts";
 import { assert, randomBelow, seededRandom } from "../../../src/lib/index.ts";
+import { systemClock } from "../../../src/lib/io/system.ts";
 import { contractOwner } from "../../agent/runtime/container-runtime.contract.ts";
 import { docker, testImage, whyNoDocker } from "../../agent/runtime/docker-fixture.ts";
 import { notFull } from "../../tier.ts";
@@ -67,7 +68,7 @@ async function setUp(t: Test, engine?: VolumeStore) {
       openFolder: async (each) => (await openDiskFolder(path)) ?? new EngineFolder(volumes, each),
       content: member.content,
       receipts,
-      inherit: shareReceipts(receipts, member, () => [a.id, b.id]),
+      inherit: shareReceipts(receipts, { ...member, clock: systemClock }, () => [a.id, b.id]),
       index: () => ++index,
     });
     const deliver = async (files: Files, within = "") =>

@@ -50,7 +50,12 @@ async function machine(t: Test, rules = 3) {
   const parts: ImageParts = {
     ...{ self: a.id, state, ledger, content, logger, signal },
     own: new OwnImages({ store: storeOf(names), content, ledger, signal }),
-    peers: new ImagePeers({ network, state, observations: new Cell(noObservations) }),
+    peers: new ImagePeers({
+      clock: systemClock,
+      network,
+      state,
+      observations: new Cell(noObservations),
+    }),
     registries: {
       pin: async () => world.latest || undefined,
       pull: async (image) => void names.set(image, image.slice(-1)),
@@ -83,6 +88,7 @@ t.test("a list of images names the machines that are down", async (t) => {
   const members = new Map([[id, { status: "failed" as const, sinceMs: 0, incarnation: 0 }]]);
   const observations = new Cell({ ...noObservations, members });
   const peers = new ImagePeers({
+    clock: systemClock,
     network: { self: id } as never,
     state: parts.state,
     observations,

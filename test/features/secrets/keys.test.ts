@@ -5,6 +5,7 @@ import { closeEnvelope, openEnvelope } from "../../../src/features/secrets/io/en
 import { GrantedKeys } from "../../../src/features/secrets/io/granted-keys.ts";
 import { KeyDesk } from "../../../src/features/secrets/io/key-desk.ts";
 import { Cell, nodeId, silentLogger, taskId } from "../../../src/lib/index.ts";
+import { systemClock } from "../../../src/lib/io/system.ts";
 import type { ClusterState, Task } from "../../../src/model/state/index.ts";
 import { createMemoryNetwork } from "../../../src/transport/index.ts";
 import { template } from "../../builders.ts";
@@ -41,6 +42,7 @@ function members(t: Test, directory = shortDirectory(t)) {
     const state = new Cell(agreed("running"));
     const grants = new GrantedKeys(join(directory, name), silentLogger);
     const desk = new KeyDesk({
+      clock: systemClock,
       network: hub.join(nodeId(name)),
       state,
       voters: () => ["gone", "n1"].map(nodeId),

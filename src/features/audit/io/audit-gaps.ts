@@ -1,5 +1,4 @@
 import { messageOf, type NodeId } from "../../../lib/index.ts";
-import { systemClock as clock } from "../../../lib/io/system.ts";
 import { memberStatus, nodeName } from "../../../model/state/index.ts";
 import type { NodeContext } from "../../../node/context.ts";
 import type { ClusterEvent } from "../../events/index.ts";
@@ -12,7 +11,7 @@ const elders = 5;
 
 export type AuditGapsOptions = Pick<
   NodeContext,
-  "self" | "state" | "observations" | "network" | "logger"
+  "self" | "state" | "observations" | "network" | "clock" | "logger"
 > & {
   readonly journal: EventJournal;
   readonly voters: () => readonly NodeId[];
@@ -31,8 +30,8 @@ export class AuditGaps {
 
   constructor(options: AuditGapsOptions) {
     this.#options = options;
-    const { network, journal, state } = options;
-    this.#fetch = serveAudit({ network, clock }, journal, () => state.get().index);
+    const { journal, state } = options;
+    this.#fetch = serveAudit(options, journal, () => state.get().index);
   }
 
   /** One at a time, whoever asks. Rejects where somebody who may have the rest does not answer. */

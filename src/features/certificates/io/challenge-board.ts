@@ -1,6 +1,5 @@
 import { z } from "zod";
 import { type Abortable, CodedError, messageOf, type NodeId } from "../../../lib/index.ts";
-import { systemClock as clock } from "../../../lib/io/system.ts";
 import type { NodeContext } from "../../../node/context.ts";
 import type { ServingKeys } from "../../../proxy/index.ts";
 import { serveUnary, type UnaryClient, unaryProtocol } from "../../../transport/index.ts";
@@ -28,7 +27,7 @@ export const challengeProtocol = unaryProtocol({
 type Notice = z.infer<typeof noticeSchema>;
 type Answers = ServingKeys["challenges"];
 
-type Options = Pick<NodeContext, "network" | "logger"> & {
+type Options = Pick<NodeContext, "network" | "clock" | "logger"> & {
   /** The other machines that are not known to be gone. */
   readonly others: () => readonly NodeId[];
   readonly voters: () => readonly NodeId[];
@@ -46,8 +45,7 @@ export class ChallengeBoard {
 
   constructor(options: Options) {
     this.#options = options;
-    const { network } = options;
-    this.#notify = serveUnary({ network, clock }, challengeProtocol, async (notice, context) => {
+    this.#notify = serveUnary(options, challengeProtocol, async (notice, context) => {
       if (!options.voters().includes(context.from)) {
         throw new CodedError("forbidden", "Only a voter orders certificates.");
       }

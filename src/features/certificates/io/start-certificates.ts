@@ -24,6 +24,7 @@ export function startCertificates(context: NodeContext, desk: KeyDesk) {
   );
   const board = new ChallengeBoard({
     network,
+    clock,
     others: () =>
       [...observations.get().members]
         .filter(([node, { status }]) => node !== self && status !== "failed" && status !== "left")

@@ -3,7 +3,6 @@ import type { DeliveryCheck } from "../../../api/contract/storage/file-sync.ts";
 import { deliveryCheckSchema, obstaclesSchema } from "../../../api/contract/storage/file-sync.ts";
 import type { Abortable } from "../../../lib/async.ts";
 import type { NodeId } from "../../../lib/index.ts";
-import { systemClock as clock } from "../../../lib/io/system.ts";
 import type { NodeContext } from "../../../node/context.ts";
 import { serveUnary, unaryProtocol } from "../../../transport/index.ts";
 import { type Depot, nothingUndelivered } from "./depot.ts";
@@ -26,13 +25,13 @@ export type CheckOnNode = (
 
 /** What `up` asks before it submits. Without a depot this node has no volumes, and asks others. */
 export function serveChecks(
-  parts: Pick<NodeContext, "network"> & {
+  parts: Pick<NodeContext, "network" | "clock"> & {
     readonly depot: Depot | undefined;
     readonly living: () => readonly NodeId[];
   },
 ): CheckOnNode {
   const { depot, network, living } = parts;
-  const checkOn = serveUnary({ network, clock }, deliveryCheckProtocol, async (check, wanted) => {
+  const checkOn = serveUnary(parts, deliveryCheckProtocol, async (check, wanted) => {
     const { conflicts, stuck } = (await depot?.check(check, wanted)) ?? nothingUndelivered;
     return { conflicts: someOf(conflicts), stuck: someOf(stuck) };
   });

@@ -1,7 +1,6 @@
 import { z } from "zod";
 import type { Abortable } from "../../../lib/async.ts";
 import type { NodeId } from "../../../lib/index.ts";
-import { systemClock as clock } from "../../../lib/io/system.ts";
 import { pieceSchema } from "../../../lib/piece.ts";
 import type { NodeContext } from "../../../node/context.ts";
 import { serveUnary, unaryProtocol } from "../../../transport/index.ts";
@@ -22,7 +21,7 @@ export type Inherit = (volume: string, wanted: Abortable) => Promise<readonly En
 /** A volume that was copied or imported comes without its receipt: the nodes tell each other. */
 export function shareReceipts(
   receipts: Receipts,
-  { network, content }: Pick<NodeContext, "network" | "content">,
+  { network, clock, content }: Pick<NodeContext, "network" | "clock" | "content">,
   members: () => Iterable<NodeId>,
 ): Inherit {
   async function answer({ volume }: { readonly volume: string }, wanted: Abortable) {

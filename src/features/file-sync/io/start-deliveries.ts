@@ -51,7 +51,7 @@ export function startDeliveries(context: NodeContext, events: EventRecorder) {
     : async (request) => request;
   const beforeFilling: Depot["beforeFilling"] = async (volume, wanted) =>
     await depot?.beforeFilling(volume, wanted);
-  const checkOn = serveChecks({ depot, network, living });
+  const checkOn = serveChecks({ depot, network, clock: context.clock, living });
   const handlers = bindHandlers(deliveryHandlers, { ...context, living, checkOn });
   return { prestart, beforeFilling, handlers };
 }

@@ -2,7 +2,6 @@ import { z } from "zod";
 import { imageCopySchema, imageTransferSchema } from "../../../api/contract/storage/images.ts";
 import type { Abortable } from "../../../lib/async.ts";
 import { CodedError, messageOf, type NodeId } from "../../../lib/index.ts";
-import { systemClock as clock } from "../../../lib/io/system.ts";
 import { fingerprintIn } from "../../../model/spec/index.ts";
 import { parcelSchema } from "../../../model/spec/parcel.ts";
 import type { NodeContext } from "../../../node/context.ts";
@@ -68,7 +67,7 @@ type Answerers = { readonly [K in Kind]: (image: string, wanted: Abortable) => P
 export type Machine = { readonly id: NodeId; readonly name: string; readonly platform: string };
 export type Holder = z.infer<typeof copySchema> & { readonly machine: Machine };
 
-type Options = Pick<NodeContext, "state" | "observations" | "network">;
+type Options = Pick<NodeContext, "state" | "observations" | "network" | "clock">;
 
 /** The machines that have images, this one among them. */
 export class ImagePeers {
@@ -77,12 +76,12 @@ export class ImagePeers {
 
   constructor(options: Options) {
     this.#options = options;
-    this.#call = unaryClient({ network: options.network, clock }, imagesProtocol);
+    this.#call = unaryClient(options, imagesProtocol);
   }
 
   serve(answerers: Answerers): void {
     const { network } = this.#options;
-    this.#call = serveUnary({ network, clock }, imagesProtocol, async (request, context) => {
+    this.#call = serveUnary(this.#options, imagesProtocol, async (request, context) => {
       const { kind, image = "" } = request;
       const { from, signal } = context;
       try {
@@ -144,7 +143,7 @@ export class ImagePeers {
     readonly failures: { node: string; message: string }[];
   }> {
     const { results, failures } = await fanOut(machines, work, {
-      clock,
+      clock: this.#options.clock,
       signal,
       timeoutMs: withinMs,
       concurrency: asksAtOnce,

@@ -51,7 +51,7 @@ export function startImages(context: NodeContext, registries: Registries) {
 }
 
 function partsOf(context: NodeContext, registries: Registries): ImageParts {
-  const { paths, state, network, observations, runtime, content, raft, resources } = context;
+  const { paths, runtime, content, raft, resources } = context;
   const signal = abortOnDispose(resources);
   const logger = context.logger.child({ part: "images" });
   const ledger = new Ledger(paths.images, logger);
@@ -63,7 +63,7 @@ function partsOf(context: NodeContext, registries: Registries): ImageParts {
     logger,
     signal,
     own: new OwnImages({ store: runtime.images, content, ledger, signal }),
-    peers: new ImagePeers({ network, state, observations }),
+    peers: new ImagePeers(context),
     platform: async (wanted) => {
       if (platform !== undefined) return platform;
       const { os, arch } = await runtime.info(wanted);

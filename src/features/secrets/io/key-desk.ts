@@ -2,7 +2,6 @@ import { hash, timingSafeEqual } from "node:crypto";
 import { z } from "zod";
 import type { Abortable } from "../../../lib/async.ts";
 import { messageOf, type NodeId, whenCell } from "../../../lib/index.ts";
-import { systemClock as clock } from "../../../lib/io/system.ts";
 import { type Envelope, nodeName, valueKey } from "../../../model/state/index.ts";
 import type { NodeContext } from "../../../node/context.ts";
 import { serveUnary, type UnaryClient, unaryProtocol } from "../../../transport/index.ts";
@@ -31,7 +30,7 @@ export const valueKeyProtocol = unaryProtocol({
 
 type Question = z.infer<typeof questionSchema>;
 
-type KeyDeskOptions = Pick<NodeContext, "state" | "network"> & {
+type KeyDeskOptions = Pick<NodeContext, "state" | "network" | "clock"> & {
   readonly voters: () => readonly NodeId[];
   readonly grants: GrantedKeys;
   readonly ownSeed: Uint8Array;
@@ -51,8 +50,8 @@ export class KeyDesk {
 
   constructor(options: KeyDeskOptions) {
     this.#options = options;
-    const { network, state } = options;
-    this.#call = serveUnary({ network, clock }, valueKeyProtocol, async (question, context) => {
+    const { state } = options;
+    this.#call = serveUnary(options, valueKeyProtocol, async (question, context) => {
       await whenCell(state, ({ index }) => index >= question.index, context);
       return this.#answer(context.from, question);
     });

@@ -85,6 +85,7 @@ function startKeyDesk(context: NodeContext, grants: GrantedKeys) {
   const { network, raft, trust } = context;
   return new KeyDesk({
     network,
+    clock: context.clock,
     state: context.state,
     voters: () => raft.status.get().voters,
     grants,

@@ -21,7 +21,7 @@ export function startInquiries(
     statuses: () => observations.get().reports.get(self)?.tasks ?? [],
   };
   const onSite = new OnSite({ ...here, range: () => state.get().addresses?.range });
-  const visit = serveVisits({ ...here, network, onSite });
+  const visit = serveVisits({ ...here, network, clock, onSite });
   const inquiry = (signal: AbortSignal) => ({
     self,
     state: state.get(),

@@ -1,7 +1,6 @@
 import { z } from "zod";
 import { targetSchema } from "../../../../api/contract/network/connectivity.ts";
 import type { NodeId } from "../../../../lib/index.ts";
-import { systemClock as clock } from "../../../../lib/io/system.ts";
 import type { TaskStatus } from "../../../../model/state/index.ts";
 import type { NodeContext } from "../../../../node/context.ts";
 import { serveUnary, unaryProtocol } from "../../../../transport/index.ts";
@@ -40,14 +39,14 @@ export type Visit = (
 
 /** Answers the visits of other nodes from now on. */
 export function serveVisits(
-  options: Pick<NodeContext, "network"> & {
+  options: Pick<NodeContext, "network" | "clock"> & {
     readonly onSite: Pick<OnSite, "call">;
     readonly names: () => MachineNames;
     readonly statuses: () => readonly TaskStatus[];
   },
 ): Visit {
   const { network, onSite, names, statuses } = options;
-  const call = serveUnary({ network, clock }, visitProtocol, async (errand, { signal }) => {
+  const call = serveUnary(options, visitProtocol, async (errand, { signal }) => {
     if (errand.kind === "names") return { names: names() };
     const { task, target } = errand;
     if (errand.kind === "call") {
