@@ -1,7 +1,6 @@
 import { mkdir } from "node:fs/promises";
 import { ApiError } from "../api/contract/index.ts";
 import { startApiServer } from "../api/server/io/server.ts";
-import { withoutAdminRemedy } from "../model/state/index.ts";
 import type { NodeContext } from "./context.ts";
 import { shareSocket } from "./operators.ts";
 import { pathsOf, systemDataDirectory } from "./paths.ts";
@@ -10,7 +9,9 @@ import { TokenAccess } from "./pki/token-access.ts";
 type ServerOptions = Parameters<typeof startApiServer>[0];
 type Api = Omit<ServerOptions, "socketPath" | "content" | "ending" | "logger">;
 /** Creates the dashboard's front end from the function that checks a browser's token. */
-type CreateFront = (refusalOf: TokenAccess["refusalOf"]) => NonNullable<ServerOptions["front"]>;
+type CreateFront = (
+  refusalOf: (bearer: string | undefined) => string | undefined,
+) => NonNullable<ServerOptions["front"]>;
 
 /** Serves the API on the local socket and, for clients with a token, on the cluster port. */
 export async function serveApi(
@@ -22,10 +23,7 @@ export async function serveApi(
   const logger = context.logger.child({ part: "api" });
   const serving = { ...api, content, ending: endOfMembership(context), logger };
   const access = new TokenAccess({ self, state, now: (tokenId) => tokenTime.now(tokenId), clock });
-  const front = createFront((bearer) => {
-    const refusal = access.refusalOf(bearer);
-    return refusal && withoutAdminRemedy(refusal);
-  });
+  const front = createFront((bearer) => access.refusalOf(bearer)?.summary);
   resources.use(
     await startApiServer({
       ...serving,

@@ -2,7 +2,7 @@ import { isIP } from "node:net";
 import { hostname } from "node:os";
 import { join } from "node:path";
 import { z } from "zod";
-import { validationText } from "../api/contract/validation-text.ts";
+import { quotesInput, validationText } from "../api/contract/validation-text.ts";
 import { CodedError, logLevels } from "../lib/index.ts";
 import { invalidDuration, parseDuration } from "../lib/units.ts";
 import { isAddressRange, rangeShapes } from "../model/spec/index.ts";
@@ -47,7 +47,8 @@ const settingsSchema = z.strictObject({
   /** Absent: by the cores, and by the traffic. */
   proxyWorkers: z.number().optional(),
   /** Whether the proxy may use private socket fields of the pinned Node. */
-  proxyDirectIo: z.enum(["on", "off"], {
+  proxyDirectIo: z.custom<"on" | "off">((value) => value === "on" || value === "off", {
+    ...quotesInput,
     error: ({ input }) => `"${input}" is not valid. Write --proxy-direct-io on or off`,
   }),
   runtime: z.enum(["docker", "process", "auto"]),

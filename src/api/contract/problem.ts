@@ -30,6 +30,11 @@ export function hasReason(error: unknown, reason: ErrorReason): error is ApiErro
   return error instanceof ApiError && error.reason === reason;
 }
 
+export function errorFieldsOf(error: unknown): ErrorFields {
+  const { reason, details } = error instanceof ApiError ? error : {};
+  return { ...(reason && { reason }), ...(details && { details }) };
+}
+
 /** `application/problem+json` (RFC 9457) with our code beside the standard members. */
 type Problem = ErrorFields & {
   readonly type: string;
@@ -66,11 +71,10 @@ export function problemFrom(status: number, text: string): ApiError {
     >;
     if (typeof code !== "string" || typeof detail !== "string") return unknown;
     if (!isProblemCode(code)) return unknown;
-    const fields =
-      typeof reason === "string"
-        ? ({ reason, details } as ErrorFields)
-        : parseLegacyError(code, detail);
-    return new ApiError(code, detail, fields);
+    if (typeof reason === "string")
+      return new ApiError(code, detail, { reason, details } as ErrorFields);
+    const { message, ...fields } = parseLegacyError(code, detail);
+    return new ApiError(code, message, fields);
   } catch {
     return unknown;
   }

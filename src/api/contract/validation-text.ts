@@ -1,12 +1,25 @@
 import { z } from "zod";
+import type { ErrorFields } from "../../model/reasons/codes.ts";
+
+/** Options of a custom issue whose message quotes the input, and so needs no path before it. */
+export const quotesInput = { params: { quotesInput: true } } as const;
 
 /** What is wrong with a document, a line for each thing. */
 export function validationText({ issues }: z.ZodError): string {
   return issues
-    .map(({ path, message }) => {
-      // What quotes the text that is wrong needs no place to find it by.
-      const isPlain = path.length === 0 || message.startsWith('"');
+    .map((issue) => {
+      const { path, message } = issue;
+      const isPlain =
+        path.length === 0 || (issue.code === "custom" && issue.params?.["quotesInput"]);
       return isPlain ? message : `${z.core.toDotPath(path)}: ${message}`;
     })
     .join("\n");
+}
+
+/** An unknown key, kind or role suggests that the client is newer than this daemon. */
+export function validationFields({ issues }: z.ZodError): ErrorFields {
+  const isUnknown = issues.some(
+    ({ code, path }) => code === "unrecognized_keys" || path[0] === "kind" || path[0] === "role",
+  );
+  return isUnknown ? { reason: "unknown_field" } : {};
 }

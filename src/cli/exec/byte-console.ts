@@ -7,7 +7,6 @@ import {
 import { ApiError } from "../../api/contract/index.ts";
 import type { Abortable } from "../../lib/index.ts";
 import { systemClock } from "../../lib/io/system.ts";
-import { parseLegacyError } from "../../model/reasons/legacy/errors.ts";
 import { refuseOldDaemon } from "../session/too-old.ts";
 
 /** A console that carries files or a connection: no terminal, and no exit code. */
@@ -81,8 +80,7 @@ export class ByteConsole implements AsyncDisposable {
     if (frame === undefined)
       throw new ApiError("unreachable", "The daemon went away before the end.");
     this.#hasEnded = frame.kind === "error" || frame.kind === "exited";
-    if (frame.kind === "error")
-      throw new ApiError(frame.code, frame.message, parseLegacyError(frame.code, frame.message));
+    if (frame.kind === "error") throw new ApiError(frame.code, frame.message, frame);
     return frame;
   }
 }

@@ -103,7 +103,7 @@ export async function install(
     );
     if (isJoining && loadCredentials(paths.data) !== undefined) {
       session.note(
-        `But ${settings.name} has joined by now: the same command goes on from here. To give it up, type on another machine: skein node rm --force ${settings.name}\n`,
+        `But ${settings.name} has joined by now: the same command goes on from here. To give it up, type on another machine: \`skein node rm --force ${settings.name}\`\n`,
       );
     }
     throw error;

@@ -15,7 +15,8 @@ export async function afterAccepted<T>(signal: AbortSignal, wait: () => Promise<
       throw new CliError("interrupted", message, { cause: error });
     }
     if (codeOf(error) !== "unreachable") throw error;
-    const rest = "The change was accepted and goes on. To follow it, run on another node: skein ls";
+    const rest =
+      "The change was accepted and goes on. To follow it, run on another node: `skein ls`";
     throw new CliError("unreachable", `${messageOf(error)} ${rest}`, { cause: error });
   }
 }

@@ -76,7 +76,7 @@ function wayTo(host: string, token: () => string | undefined): () => HttpTranspo
   if (text === undefined || text === "") {
     throw new CliError(
       "usage",
-      `To talk to ${host}, set SKEIN_TOKEN to a token (or --token-file to a file that holds it) made on a cluster node with: skein token create --role admin`,
+      `To talk to ${host}, set SKEIN_TOKEN to a token (or --token-file to a file that holds it) made on a cluster node with: \`skein token create --role admin\``,
     );
   }
   const address = hostAndPort(host);

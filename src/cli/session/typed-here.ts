@@ -9,10 +9,11 @@ export type Asked = {
   readonly project?: readonly string[];
 };
 
-/** A command that a message gives: it stands behind a colon, a comma or a bracket. */
+/**
+ * A command that a message suggests follows a colon, a comma or a bracket. A command to run on another
+ * node is written between backticks instead, so that it gets no `--host`.
+ */
 const given = /(?<=[:;,] |\()skein (?=[a-z])/g;
-/** What is meant for another machine than the one that was asked. */
-const elsewhere = /\b(?:on (?:another|a member|a cluster node)|Recover there)\b[^.]*$/;
 
 /**
  * One that reads a Compose file, and names none itself, nor a namespace. Behind a place in that
@@ -67,9 +68,7 @@ export function projectWords(
 function withOptions(text: string, commands: RegExp, words: readonly string[]): string {
   if (words.length === 0) return text;
   return text.replace(commands, (start, offset: number) =>
-    isCited(text, offset) ||
-    elsewhere.test(text.slice(0, offset)) ||
-    /^(?:daemon|ctx)\b/.test(text.slice(offset + start.length))
+    isCited(text, offset) || /^(?:daemon|ctx)\b/.test(text.slice(offset + start.length))
       ? start
       : `${start}${words.map(quoted).join(" ")} `,
   );

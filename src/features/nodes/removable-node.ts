@@ -54,7 +54,7 @@ function voteRefusal(
 /** It ends as soon as it learns of its removal: nobody would hear from it how that went. */
 function selfRefusal({ self }: Facts, { id, name }: ClusterNode): string | undefined {
   if (id !== self) return undefined;
-  return `${name} is the machine that you are asking, and ends once it is removed. Log in on another one, and run: skein node rm ${name}`;
+  return `${name} is the machine that you are asking, and ends once it is removed. Log in on another one, and run: \`skein node rm ${name}\``;
 }
 
 /** Before all else that keeps it: a task whose data is there can neither be moved nor waited for. */

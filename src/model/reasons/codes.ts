@@ -66,6 +66,7 @@ export const errorCodes = {
   unknown_field:
     "The daemon does not know a field of the request. It may be older than the client.",
   address_taken: "Another service has the published port, or the host name and path.",
+  token_refused: "The token is missing, unknown, revoked, expired or of the wrong kind.",
   revision_current: "The service already runs the revision to roll back to.",
 } as const;
 
@@ -76,7 +77,7 @@ export type ErrorDetails = {
   readonly service?: string | undefined;
   /** The service that has the address. */
   readonly owner?: string | undefined;
-  /** The cause alone, and the remedy that leaves the owner in place. */
+  /** The cause alone, and the remedy. For a taken address, the remedy leaves the owner in place. */
   readonly summary?: string | undefined;
   readonly remedy?: string | undefined;
 };

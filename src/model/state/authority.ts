@@ -59,22 +59,20 @@ export function askerOf(state: ClusterState, asked: Asked & { readonly self: Nod
   };
 }
 
-/** The end of a refusal, for one who may be an admin. */
-export const adminRemedy =
-  "Set SKEIN_TOKEN to one of the least ROLE that you need (viewer, deploy or admin), made on a member with: skein token create --role ROLE";
+/** Why a token does not allow API requests. */
+export type TokenRefusal = {
+  readonly summary: string;
+  /** Whether the holder may be able to create a new token. */
+  readonly mayBeAdmin?: boolean;
+};
 
-/** For who does not go by SKEIN_TOKEN, and has advice of their own: a context, the page. */
-export function withoutAdminRemedy(refusal: string): string {
-  return refusal.replace(` ${adminRemedy}`, "");
-}
-
-/** Why whoever had a good token for clients may do nothing with it now; undefined while he may. */
-export function endOfAccess(token: Token | undefined, nowMs: number): string | undefined {
-  const remedy =
-    token?.role === "viewer" || token?.role === "deploy"
-      ? "Ask an admin for a new one."
-      : adminRemedy;
-  if (token === undefined) return `The token was revoked. ${remedy}`;
-  if (token.role === "node") return `This token only lets machines join. ${remedy}`;
-  return token.expiresAtMs > nowMs ? undefined : `The token has expired. ${remedy}`;
+/** Why a client token that was valid is not any more; undefined while it is. */
+export function endOfAccess(token: Token | undefined, nowMs: number): TokenRefusal | undefined {
+  if (token === undefined) return { summary: "The token was revoked.", mayBeAdmin: true };
+  if (token.role === "node")
+    return { summary: "This token only lets machines join.", mayBeAdmin: true };
+  if (token.expiresAtMs > nowMs) return undefined;
+  return token.role === "viewer" || token.role === "deploy"
+    ? { summary: "The token has expired. Ask an admin for a new one." }
+    : { summary: "The token has expired.", mayBeAdmin: true };
 }

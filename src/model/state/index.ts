@@ -3,15 +3,14 @@
 export { isAlike } from "./alike.ts";
 export {
   type Asked,
-  adminRemedy,
   askerOf,
   authorOf,
   endOfAccess,
   type Grant,
   grantOf,
   roles,
+  type TokenRefusal,
   tokenIdOf,
-  withoutAdminRemedy,
 } from "./authority.ts";
 export {
   type ClusterNode,

@@ -95,7 +95,7 @@ export class Recovery {
     const own = raft.position();
     const best = [...positions].reduce((a, b) => (isAhead(b[1], a[1]) ? b : a), [self, own]);
     if (!isAhead(best[1], own)) return undefined;
-    return `${name(best[0])} holds more of the log than this node. Recover there, so that less is lost: skein recover, on ${name(best[0])}`;
+    return `${name(best[0])} holds more of the log than this node. Recover there, so that less is lost: \`skein recover\`, on ${name(best[0])}`;
   }
 }
 

@@ -160,7 +160,7 @@ export function joinToken(settings: Settings, preface = ""): string {
   if (token === undefined || token === "") {
     throw new SettingsError(
       "usage",
-      `${preface}To join, a token is needed: --token, --token-file or SKEIN_TOKEN. Make one on a member with: skein token create`,
+      `${preface}To join, a token is needed: --token, --token-file or SKEIN_TOKEN. Make one on a member with: \`skein token create\``,
     );
   }
   return token;

@@ -1,5 +1,5 @@
 import type { ApiAccess, TokenUse } from "../../api/server/access.ts";
-import { endOfAccess, type Grant, grantOf } from "../../model/state/index.ts";
+import { endOfAccess, type Grant, grantOf, type TokenRefusal } from "../../model/state/index.ts";
 import type { NodeContext } from "../context.ts";
 import { apiRefusal } from "./tokens.ts";
 
@@ -19,7 +19,7 @@ export class TokenAccess implements ApiAccess {
     this.#options = options;
   }
 
-  refusalOf(bearer: string | undefined, use?: TokenUse): string | undefined {
+  refusalOf(bearer: string | undefined, use?: TokenUse): TokenRefusal | undefined {
     const { self, state, now } = this.#options;
     const [tokenId = ""] = bearer?.split(".") ?? [];
     return apiRefusal(state.get(), bearer, { self, nowMs: now(tokenId), ...use });
@@ -29,7 +29,7 @@ export class TokenAccess implements ApiAccess {
     return grantOf(this.#options.state.get().tokens.get(tokenId));
   }
 
-  watch(tokenId: string, onEnd: (reason: string) => void): () => void {
+  watch(tokenId: string, onEnd: (reason: TokenRefusal) => void): () => void {
     const { state, now } = this.#options;
     const over = new AbortController();
     const look = () => {

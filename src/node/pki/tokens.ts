@@ -3,11 +3,11 @@ import { forMetrics, isProved, publicKeyOf } from "../../api/client/io/token-pro
 import type { TokenUse } from "../../api/server/access.ts";
 import type { NodeId } from "../../lib/index.ts";
 import {
-  adminRemedy,
   type ClusterState,
   endOfAccess,
   refusalOf,
   type Token,
+  type TokenRefusal,
 } from "../../model/state/index.ts";
 
 /** What the agreed state keeps of a secret. */
@@ -68,8 +68,9 @@ export function apiRefusal(
     nowMs,
     isForMetrics,
   }: { readonly self: NodeId; readonly nowMs: number } & Partial<TokenUse>,
-): string | undefined {
-  if (bearer === undefined) return `The API of another machine takes a token. ${adminRemedy}`;
+): TokenRefusal | undefined {
+  if (bearer === undefined)
+    return { summary: "The API of another machine takes a token.", mayBeAdmin: true };
   const [id = "", secret = ""] = bearer.split(".");
   const token = state.tokens.get(id);
   // Nothing is told of a token to who does not have its secret.
@@ -78,9 +79,9 @@ export function apiRefusal(
     (isForMetrics && isProof(of, secret, forMetrics)) ||
     isProof(of, secret, self);
   if (token !== undefined && !isForMetrics && isProof(token, secret, forMetrics))
-    return `The token is good for /metrics only. ${adminRemedy}`;
+    return { summary: "The token is good for /metrics only.", mayBeAdmin: true };
   if (token === undefined || !isHolder(token)) {
-    return `The token is not known to this cluster, or was revoked. ${adminRemedy}`;
+    return { summary: "The token is not known to this cluster, or was revoked.", mayBeAdmin: true };
   }
   return endOfAccess(token, nowMs);
 }

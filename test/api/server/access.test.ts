@@ -10,6 +10,7 @@ import type { ApiAccess } from "../../../src/api/server/access.ts";
 import { startApiServer } from "../../../src/api/server/io/server.ts";
 import { silentLogger, taskId } from "../../../src/lib/index.ts";
 import { systemClock as clock } from "../../../src/lib/io/system.ts";
+import type { TokenRefusal } from "../../../src/model/state/index.ts";
 import { credentialsOf, startEdge } from "../edge.ts";
 import { fakeHandlers } from "../handlers.ts";
 
@@ -25,7 +26,7 @@ async function ended(life: AbortSignal): Promise<never> {
 async function start(t: Test) {
   const directory = mkdtempSync(join(tmpdir(), "skein-access-"));
   const socketPath = join(directory, "api.sock");
-  const watching = new Map<(reason: string) => void, string>();
+  const watching = new Map<(reason: TokenRefusal) => void, string>();
   const access: ApiAccess = {
     refusalOf: () => undefined,
     grantOf: () => ({ role: "admin" }),
@@ -87,7 +88,7 @@ t.test("what a token has opened ends with its access, and says why", async (t) =
   const started = await start(t);
   const { question, stream, console, close } = await openAll(started);
   t.strictSame([...started.watching.values()], ["a1", "a1", "a1"]);
-  for (const onEnd of started.watching.keys()) onEnd("The token was revoked.");
+  for (const onEnd of started.watching.keys()) onEnd({ summary: "The token was revoked." });
   const reason = { code: "unauthorized", message: "The token was revoked." };
   await t.rejects(question, reason);
   await t.rejects(stream, reason);

@@ -189,7 +189,7 @@ async function startApi(t: Test, options: { hasQuorum?: boolean; bearer?: string
     socketPath,
     logger: silentLogger,
     access: {
-      refusalOf: (bearer) => (bearer === options.bearer ? undefined : "Give a token."),
+      refusalOf: (bearer) => (bearer === options.bearer ? undefined : { summary: "Give a token." }),
       grantOf: () => ({ role: "admin" }),
       watch: () => () => undefined,
     },

@@ -31,7 +31,7 @@ async function start(t: Test, refusal?: string) {
     handlers: {},
     socketPath,
     access: {
-      refusalOf: () => refusal,
+      refusalOf: () => (refusal === undefined ? undefined : { summary: refusal }),
       grantOf: () => ({ role: "admin" }),
       watch: () => () => undefined,
     },

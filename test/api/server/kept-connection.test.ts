@@ -23,7 +23,8 @@ async function start(t: Test) {
   const server = await startApiServer({
     ...{ handlers, socketPath, logger: silentLogger },
     access: {
-      refusalOf: (bearer) => (bearer?.endsWith(".secret") ? undefined : "Give a token."),
+      refusalOf: (bearer) =>
+        bearer?.endsWith(".secret") ? undefined : { summary: "Give a token." },
       grantOf: () => ({ role: "admin" }),
       watch: (_, onEnd) => {
         watched.add(onEnd);

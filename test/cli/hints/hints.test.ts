@@ -117,8 +117,8 @@ t.test("Whoever has named a node gets commands that name it, too", async (t) => 
   );
   t.equal(here("web waits (skein why a/web)"), "web waits (skein --host n2:7946 why a/web)");
   t.equal(
-    here("Run this on another one: skein node rm n2"),
-    "Run this on another one: skein node rm n2",
+    here("Run this on another one: `skein node rm n2`"),
+    "Run this on another one: `skein node rm n2`",
   );
   t.match(here("Publish another port, or remove that: skein rm a/b"), "skein --host n2:7946 rm");
   t.match(here("To move it there: skein volume copy v --to n3"), "skein --host n2:7946 volume");

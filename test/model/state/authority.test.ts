@@ -38,9 +38,9 @@ t.test("a token is good for its own role only, until the moment at which it expi
   const node = { ...admin, role: "node" } as const;
   const first = { isRepeated: false };
   t.strictSame([endOfAccess(admin, 9), refusalOf(node, 9, first)], [undefined, undefined]);
-  t.match(endOfAccess(admin, 10), /has expired/);
+  t.match(endOfAccess(admin, 10)?.summary, /has expired/);
   t.match(refusalOf(node, 10, first), /has expired/);
-  t.match(endOfAccess(node, 9), /only lets machines join/);
+  t.match(endOfAccess(node, 9)?.summary, /only lets machines join/);
   t.match(refusalOf(admin, 9, first), /for clients/);
 });
 

@@ -1,4 +1,5 @@
 import t, { type Test } from "tap";
+import { tokenError } from "../../../src/api/server/access.ts";
 import { typedHere } from "../../../src/cli/session/typed-here.ts";
 import { type Clock, nodeId } from "../../../src/lib/index.ts";
 import { ClusterStore, encodeCommand, type Token } from "../../../src/model/state/index.ts";
@@ -47,7 +48,7 @@ t.test("a token that has ended is refused by a machine whose clock is behind", a
   await right.advance(59_000);
   t.equal(access.refusalOf("a1.secret"), undefined);
   await right.advance(2_000);
-  t.match(access.refusalOf("a1.secret"), /has expired/);
+  t.match(access.refusalOf("a1.secret")?.summary, /has expired/);
 
   const restarted = new ClusterStore();
   restarted.restore(store.snapshot(), store.state.get().index);
@@ -65,7 +66,7 @@ t.test("an entry of after a token's end has ended it, whatever later ones say", 
   put(60_000);
   apply({ kind: "set_max_voters", maxVoters: 3 }, right.now() + 60_000);
   apply({ kind: "set_max_voters", maxVoters: 5 }, clock.now());
-  t.match(access.refusalOf("a1.secret"), /has expired/);
+  t.match(access.refusalOf("a1.secret")?.summary, /has expired/);
 });
 
 t.test("a clock that was ahead once is nothing to the tokens of afterwards", async (t) => {
@@ -75,7 +76,7 @@ t.test("a clock that was ahead once is nothing to the tokens of afterwards", asy
   put(60_000);
   t.equal(access.refusalOf("a1.secret"), undefined);
   await right.advance(60_000);
-  t.match(access.refusalOf("a1.secret"), /has expired/);
+  t.match(access.refusalOf("a1.secret")?.summary, /has expired/);
 });
 
 t.test("nor does it let a machine join with one", async (t) => {
@@ -126,8 +127,8 @@ t.test("what a token has opened ends with the token, and not before", async (t) 
     node.put(120_000);
     const reasons: string[] = [];
     const unwatched: string[] = [];
-    node.access.watch("a1", (reason) => reasons.push(reason));
-    const stop = node.access.watch("a1", (reason) => unwatched.push(reason));
+    node.access.watch("a1", (reason) => reasons.push(reason.summary));
+    const stop = node.access.watch("a1", (reason) => unwatched.push(reason.summary));
     await node.right.advance(60_000);
     node.apply({ kind: "set_max_voters", maxVoters: 3 });
     t.strictSame(reasons, []);
@@ -142,7 +143,7 @@ t.test("what a token has opened ends with the token, and not before", async (t) 
 t.test("a token that went while its request was read opens nothing for long", async (t) => {
   const { right, access } = startNode(t);
   const reasons: string[] = [];
-  access.watch("gone", (reason) => reasons.push(reason));
+  access.watch("gone", (reason) => reasons.push(reason.summary));
   await right.advance(10);
   t.equal(reasons.length, 1);
 });
@@ -151,7 +152,8 @@ t.test("nobody is told to ask for a new token with the one that was refused", as
   const { access, put } = startNode(t);
   put(0);
   for (const bearer of [undefined, "a1.wrong", "a1.secret"]) {
-    const shown = typedHere(access.refusalOf(bearer) ?? "", { host: "n1" });
-    t.match(shown, /on a member with: skein token create/);
+    const refusal = access.refusalOf(bearer);
+    const shown = refusal && typedHere(tokenError(refusal).message, { host: "n1" });
+    t.match(shown, /on a member with: `skein token create/);
   }
 });

@@ -1,7 +1,12 @@
 import t from "tap";
 import { prove } from "../../../src/api/client/io/token-proof.ts";
+import { tokenError } from "../../../src/api/server/access.ts";
 import { type NodeId, nodeId } from "../../../src/lib/index.ts";
-import { emptyClusterState, type Token } from "../../../src/model/state/index.ts";
+import {
+  emptyClusterState,
+  type Token,
+  type TokenRefusal,
+} from "../../../src/model/state/index.ts";
 import { apiRefusal, hashSecret, newSecret } from "../../../src/node/pki/tokens.ts";
 
 const admin: Token = {
@@ -18,7 +23,9 @@ const tokens = new Map([
 
 t.test("a client is told what is wrong with its token", async (t) => {
   const refusal = (bearer: string | undefined, nowMs = 0) =>
-    apiRefusal({ ...emptyClusterState, tokens }, bearer, { self: nodeId("n1"), nowMs });
+    refusalText(
+      apiRefusal({ ...emptyClusterState, tokens }, bearer, { self: nodeId("n1"), nowMs }),
+    );
   t.equal(refusal("a1.secret"), undefined);
   t.match(refusal("a1.secret", 1_000), /has expired/);
   t.match(refusal("n1.secret"), /only lets machines join.*skein token create --role ROLE/);
@@ -36,7 +43,7 @@ t.test(
     const state = { ...emptyClusterState, tokens: new Map([[known.id, token]]) };
     const [n1, n2] = [nodeId("n1"), nodeId("n2")];
     const at = (self: NodeId, proof: string) =>
-      apiRefusal(state, `${known.id}.${proof}`, { self, nowMs: 0 });
+      refusalText(apiRefusal(state, `${known.id}.${proof}`, { self, nowMs: 0 }));
     const proof = prove(secret, { tokenId: known.id, nodeId: n1 });
     t.notOk(proof.includes(secret));
     t.equal(at(n1, proof), undefined);
@@ -52,3 +59,7 @@ t.test(
     t.equal(older.known.publicKey, undefined);
   },
 );
+
+function refusalText(refusal: TokenRefusal | undefined): string | undefined {
+  return refusal && tokenError(refusal).message;
+}

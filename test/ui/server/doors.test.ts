@@ -25,7 +25,8 @@ async function startApi(t: Test, { hasDoor }: { readonly hasDoor: boolean }) {
   const directory = mkdtempSync(join(tmpdir(), "skein-web-"));
   const socketPath = join(directory, "api.sock");
   const good = new Set(["a1.proof"]);
-  const refusalOf = (bearer = "") => (good.has(bearer) ? undefined : "The token is not known.");
+  const refusalOf = (bearer = "") =>
+    good.has(bearer) ? undefined : { summary: "The token is not known." };
   const handlers = fakeHandlers({
     listTokens: async ({ author }: { readonly author: string }) => [author],
     backup: async () => ({}),
@@ -40,7 +41,10 @@ async function startApi(t: Test, { hasDoor }: { readonly hasDoor: boolean }) {
     facts: () => ({}) as Facts,
     ...(hasDoor && {
       access: { refusalOf, grantOf: () => ({ role: "admin" }), watch: () => () => undefined },
-      front: new BrowserDoor({ door: { takes: "token", nodeId: "n1" }, refusalOf }),
+      front: new BrowserDoor({
+        door: { takes: "token", nodeId: "n1" },
+        refusalOf: (bearer) => refusalOf(bearer)?.summary,
+      }),
     }),
     consoles: {
       clock,

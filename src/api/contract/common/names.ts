@@ -1,5 +1,6 @@
 import { z } from "zod";
 import { namespaceProblem, serviceNameProblem } from "../../../model/state/names.ts";
+import { quotesInput } from "../validation-text.ts";
 
 /** The names that requests may hold: the same in every route. */
 
@@ -19,6 +20,6 @@ function checkedBy(
 ): (text: string, context: z.RefinementCtx<string>) => void {
   return (text, context) => {
     const message = problemOf(text);
-    if (message !== undefined) context.addIssue({ code: "custom", message });
+    if (message !== undefined) context.addIssue({ code: "custom", message, ...quotesInput });
   };
 }

@@ -1,7 +1,9 @@
 import { z } from "zod";
+import type { ErrorReason } from "../../../model/reasons/codes.ts";
+import { parseLegacyError } from "../../../model/reasons/legacy/errors.ts";
 import { maxConsoleFrameBytes } from "../http.ts";
 import { ApiError, isProblemCode } from "../problem.ts";
-import { validationText } from "../validation-text.ts";
+import { validationFields, validationText } from "../validation-text.ts";
 import { type ConsoleFrame, maxConsoleChunkBytes, maxMessageLength, octetOf } from "./octets.ts";
 import { type ConsoleSize, requestSchema, sizeSchema } from "./request.ts";
 
@@ -9,6 +11,11 @@ const errorSchema = z.object({
   code: z.string(),
   message: z.string().max(maxMessageLength),
   exitCode: z.number().int().min(1).max(255).optional(),
+  reason: z
+    .string()
+    .transform((text) => text as ErrorReason)
+    .optional(),
+  details: z.record(z.string(), z.string()).optional().catch(undefined),
 });
 
 const signalName = /^SIG[A-Z0-9]{2,8}$/;
@@ -35,12 +42,14 @@ export function decodeConsoleFrame(frame: Uint8Array): ConsoleFrame {
       if (body.byteLength !== 4) throw invalid("with a damaged exit code");
       return { kind: "exited", exitCode: body.readInt32BE() };
     case octetOf.error: {
-      const { code, message, exitCode } = parsed(errorSchema, body);
+      const { code, message, exitCode, reason, details } = parsed(errorSchema, body);
       const known = isProblemCode(code) ? code : "internal";
       return {
         kind: "error",
         code: known,
-        message,
+        ...(reason
+          ? { message, reason, ...(details && { details }) }
+          : parseLegacyError(code, message)),
         ...(exitCode === undefined ? {} : { exitCode }),
       };
     }
@@ -87,7 +96,11 @@ function parsed<Schema extends z.ZodType>(schema: Schema, body: Buffer): z.infer
   }
   const result = schema.safeParse(value);
   if (result.success) return result.data;
-  throw new ApiError("invalid", validationText(result.error).slice(0, maxMessageLength));
+  throw new ApiError(
+    "invalid",
+    validationText(result.error).slice(0, maxMessageLength),
+    validationFields(result.error),
+  );
 }
 
 function invalid(what: string, cause?: unknown): ApiError {

@@ -1,3 +1,4 @@
+import type { ErrorFields } from "../../../model/reasons/codes.ts";
 import type { ProblemCode } from "../problem.ts";
 import type { ConsoleRequest, ConsoleSize } from "./request.ts";
 
@@ -34,13 +35,13 @@ export type ConsoleEnd =
   /** The process goes on, without this console. */
   | { readonly kind: "detached" }
   /** It never ran, or nobody knows what became of it. */
-  | {
+  | (ErrorFields & {
       readonly kind: "error";
       readonly code: ProblemCode;
       readonly message: string;
       /** As shells say it: 126 for a command that cannot be run, 127 for one that is not there. */
       readonly exitCode?: number;
-    };
+    });
 
 export const octetOf = {
   request: 0x01,
@@ -81,8 +82,8 @@ export function encodeConsoleFrame(frame: ConsoleFrame): Uint8Array<ArrayBuffer>
       return bytes;
     }
     case "error": {
-      const { code, message, exitCode } = frame;
-      const body = { code, message: message.slice(0, maxMessageLength), exitCode };
+      const { code, message, exitCode, reason, details } = frame;
+      const body = { code, message: message.slice(0, maxMessageLength), exitCode, reason, details };
       return withOctet(octetOf.error, utf8.encode(JSON.stringify(body)));
     }
     default:

@@ -6,6 +6,7 @@ import { seenVersions } from "../common/expecting.ts";
 import { serviceParams } from "../common/names.ts";
 import { namespaceQuery, queueQuery } from "../common/queries.ts";
 import type { RouteContracts } from "../route-contract.ts";
+import { quotesInput } from "../validation-text.ts";
 
 /** What should run, and how far it is. */
 
@@ -117,7 +118,7 @@ export const describedService: typeof submittedServiceSchema = submittedServiceS
   ({ namespace, name }, context) => {
     const { error } = serviceParams.safeParse({ namespace, name });
     for (const { path, message } of error?.issues ?? []) {
-      context.addIssue({ code: "custom", path: [...path], message });
+      context.addIssue({ code: "custom", path: [...path], message, ...quotesInput });
     }
   },
 );

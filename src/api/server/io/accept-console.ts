@@ -1,5 +1,6 @@
 import type { IncomingMessage } from "node:http";
 import type { Duplex } from "node:stream";
+import type { ErrorFields } from "../../../model/reasons/codes.ts";
 import { FrameSocket } from "../../client/io/frame-socket.ts";
 import type { ConsoleStream } from "../../contract/console/link.ts";
 import { consolePath, consoleProtocol } from "../../contract/http.ts";
@@ -28,8 +29,13 @@ export async function acceptConsole(
   return new FrameSocket(socket);
 }
 
-export function refuseUpgrade(socket: Duplex, code: ProblemCode, detail: string): void {
-  const body = JSON.stringify(problemOf(code, detail));
+export function refuseUpgrade(
+  socket: Duplex,
+  code: ProblemCode,
+  detail: string,
+  fields?: ErrorFields,
+): void {
+  const body = JSON.stringify(problemOf(code, detail, fields));
   socket.end(
     `HTTP/1.1 ${problemStatus[code]} Refused\r\nContent-Type: application/problem+json\r\nContent-Length: ${Buffer.byteLength(body)}\r\nConnection: close\r\n\r\n${body}`,
   );

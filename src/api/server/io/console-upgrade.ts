@@ -4,7 +4,7 @@ import type { Duplex } from "node:stream";
 import { type Clock, codeOf, messageOf } from "../../../lib/index.ts";
 import { ConsoleLink, type ConsolePort, type ConsoleStream } from "../../contract/console/link.ts";
 import type { ConsoleRequest } from "../../contract/console/request.ts";
-import { ApiError, isProblemCode, type ProblemCode } from "../../contract/problem.ts";
+import { ApiError, errorFieldsOf, isProblemCode } from "../../contract/problem.ts";
 import type { Asking } from "../handler.ts";
 import { acceptConsole, isConsoleUpgrade, refuseUpgrade } from "./accept-console.ts";
 import type { Gate } from "./gate.ts";
@@ -42,7 +42,7 @@ export function serveConsoles(server: Server, options: UpgradeOptions): void {
     socket.on("error", () => undefined);
     const refusal = refusalOf(request, options, count);
     if (refusal !== undefined) {
-      refuseUpgrade(socket, ...refusal);
+      refuseUpgrade(socket, refusal.code, refusal.message, refusal);
       return;
     }
     count += 1;
@@ -60,13 +60,15 @@ function refusalOf(
   request: IncomingMessage,
   { gate }: UpgradeOptions,
   count: number,
-): readonly [ProblemCode, string] | undefined {
+): ApiError | undefined {
   const unauthorized = gate.whyUnauthorized(request);
-  if (unauthorized !== undefined) return ["unauthorized", unauthorized];
+  if (unauthorized !== undefined) return unauthorized;
   if (!isConsoleUpgrade(request)) {
-    return ["not_found", `Nothing is upgraded at ${request.url} in this API.`];
+    return new ApiError("not_found", `Nothing is upgraded at ${request.url} in this API.`);
   }
-  return count < maxConsoles ? undefined : ["busy", `This node serves ${count} consoles already.`];
+  return count < maxConsoles
+    ? undefined
+    : new ApiError("busy", `This node serves ${count} consoles already.`);
 }
 
 async function serve(
@@ -93,7 +95,10 @@ async function serve(
     const code = codeOf(error);
     const problem = isProblemCode(code) ? code : "internal";
     await link
-      .send({ kind: "error", code: problem, message: messageOf(error) }, { signal })
+      .send(
+        { kind: "error", code: problem, message: messageOf(error), ...errorFieldsOf(error) },
+        { signal },
+      )
       .catch(() => undefined);
   } finally {
     await link.close();

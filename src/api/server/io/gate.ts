@@ -4,7 +4,7 @@ import { type Asked, authorOf, type Grant } from "../../../model/state/index.ts"
 import { roleHeader } from "../../contract/http.ts";
 import { ApiError } from "../../contract/problem.ts";
 import type { Facts } from "../../views/views-of-state.ts";
-import type { ApiAccess, TokenUse } from "../access.ts";
+import { type ApiAccess, type TokenUse, tokenError } from "../access.ts";
 import type { Guard } from "../rbac/guard.ts";
 
 /** Tells of each request of one server who asks, and what he is held to. */
@@ -24,8 +24,12 @@ export class Gate {
     if (from !== undefined) this.#addresses.set(socket, from);
   }
 
-  whyUnauthorized({ headers }: IncomingMessage, use?: TokenUse): string | undefined {
-    return this.#access?.refusalOf(/^Bearer (\S+)$/.exec(headers.authorization ?? "")?.[1], use);
+  whyUnauthorized({ headers }: IncomingMessage, use?: TokenUse): ApiError | undefined {
+    const refusal = this.#access?.refusalOf(
+      /^Bearer (\S+)$/.exec(headers.authorization ?? "")?.[1],
+      use,
+    );
+    return refusal && tokenError(refusal);
   }
 
   /** Only of one that was checked. */

@@ -19,9 +19,9 @@ import {
   problemStatus,
 } from "../../contract/problem.ts";
 import type { RouteName } from "../../contract/routes.ts";
-import { validationText } from "../../contract/validation-text.ts";
+import { validationFields, validationText } from "../../contract/validation-text.ts";
 import type { Facts } from "../../views/views-of-state.ts";
-import type { ApiAccess } from "../access.ts";
+import { type ApiAccess, tokenError } from "../access.ts";
 import { type NoteDeed, withAuditLog } from "../audit.ts";
 import { type AnyHandler, type Handlers, handlerEntries, mapResponses } from "../handler.ts";
 import { type EndpointAccess, rawEndpoints } from "../rbac/checks.ts";
@@ -96,7 +96,7 @@ export async function startApiServer(options: ServerOptions): Promise<AsyncDispo
     const stop =
       tokenId === undefined
         ? undefined
-        : access?.watch(tokenId, (reason) => over.abort(new ApiError("unauthorized", reason)));
+        : access?.watch(tokenId, (reason) => over.abort(tokenError(reason)));
     connection.once("close", () => {
       stop?.();
       over.abort();
@@ -165,7 +165,7 @@ async function checkCaller(gate: Gate, request: FastifyRequest): Promise<void> {
   const refusal = gate.whyUnauthorized(request.raw, {
     isForMetrics: access === rawEndpoints.metrics,
   });
-  if (refusal !== undefined) throw new ApiError("unauthorized", refusal);
+  if (refusal !== undefined) throw refusal;
   if (!request.is404) (await gate.guardOf(request.raw))?.checkAccess(access);
 }
 
@@ -281,9 +281,7 @@ function problemCodeOf(error: unknown): ProblemCode {
 
 function reasonOf(error: unknown): ErrorFields {
   if (error instanceof ApiError) return error;
-  const isUnknown =
-    error instanceof z.ZodError && error.issues.some(({ code }) => code === "unrecognized_keys");
-  return isUnknown ? { reason: "unknown_field" } : {};
+  return error instanceof z.ZodError ? validationFields(error) : {};
 }
 
 async function fail(

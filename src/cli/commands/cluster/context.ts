@@ -104,7 +104,7 @@ export function addContext(
 }
 
 function clientToken({ environment }: Session, { tokenFile }: Shared): string {
-  const remedy = "made on a member with: skein token create --role admin";
+  const remedy = "made on a member with: `skein token create --role admin`";
   const text = readToken(tokenFile, environment)?.trim();
   if (!text) {
     throw new CliError("usage", `Set SKEIN_TOKEN, or --token-file, to a token ${remedy}`);

@@ -1,4 +1,5 @@
 import type { RecoveryView } from "../../../api/contract/index.ts";
+import { markRemoteCommands } from "../../../model/reasons/legacy/errors.ts";
 import { CliError } from "../../session/cli-error.ts";
 import { confirm } from "../../session/confirm.ts";
 import type { Session } from "../../session/session.ts";
@@ -20,7 +21,7 @@ export async function recover(session: Session, { yes }: RecoverOptions): Promis
     session.print(`${JSON.stringify(view, undefined, 2)}\n`);
     return;
   }
-  if (view.refusal !== null) throw new CliError("conflict", view.refusal);
+  if (view.refusal !== null) throw new CliError("conflict", markRemoteCommands(view.refusal));
   if (!isJson) session.print(describe(view));
   const refusal = "To go on without being asked, say: skein recover --yes";
   await confirm(session, { yes, question: "\nGo on?", word: "recover", refusal });

@@ -1,10 +1,10 @@
+import { errorFieldsOf } from "../../../api/contract/problem.ts";
 import { CodedError, messageOf, quoted } from "../../../lib/index.ts";
-import { withoutAdminRemedy } from "../../../model/state/index.ts";
 import type { ChosenContext } from "./chosen-context.ts";
 
 /** A daemon sends people to SKEIN_TOKEN, by which a context does not go. */
 export function refusedToken({ name, hosts, namespace }: ChosenContext, error: unknown): Error {
-  const cause = withoutAdminRemedy(messageOf(error));
+  const cause = errorFieldsOf(error).details?.summary ?? messageOf(error);
   const where = [...hosts.map(quoted), ...(namespace === undefined ? [] : ["-n", namespace])];
   const lines = [
     `The context ${name} is refused. ${cause}`,

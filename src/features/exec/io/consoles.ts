@@ -10,6 +10,7 @@ import {
   consoleTiming,
 } from "../../../api/contract/console/index.ts";
 import { ApiError } from "../../../api/contract/index.ts";
+import { errorFieldsOf } from "../../../api/contract/problem.ts";
 import { deadline, onAbort, withTimeout } from "../../../lib/async.ts";
 import { type Abortable, codeOf, messageOf } from "../../../lib/index.ts";
 import { timeoutSignal } from "../../../lib/io/system.ts";
@@ -261,7 +262,13 @@ function isEnd(frame: ConsoleFrame | undefined): frame is ConsoleEnd {
 function endOfFailure(error: unknown): ConsoleEnd {
   const exitCode = error instanceof StartError ? error.exitCode : undefined;
   const said = exitCode === undefined ? {} : { exitCode };
-  return { kind: "error", code: problemCodeOf(error), message: messageOf(error), ...said };
+  return {
+    kind: "error",
+    code: problemCodeOf(error),
+    message: messageOf(error),
+    ...errorFieldsOf(error),
+    ...said,
+  };
 }
 
 function problemCodeOf(error: unknown): Extract<ConsoleEnd, { kind: "error" }>["code"] {

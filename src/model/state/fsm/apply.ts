@@ -1,4 +1,5 @@
 import { assertNever } from "../../../lib/index.ts";
+import { legacyAdminRemedy } from "../../reasons/legacy/errors.ts";
 import { type Applied, accepted, rejected } from "../applied.ts";
 import { type Authority, endOfAccess } from "../authority.ts";
 import type { ClusterState } from "../cluster-state.ts";
@@ -126,7 +127,9 @@ export function applyFor(
       ? undefined
       : endOfAccess(before.tokens.get(authority.tokenId), authority.nowMs);
   if (refusal === undefined) return apply(before, index, command);
-  return rejected({ ...before, index }, "token_invalid", refusal);
+  const { summary, mayBeAdmin } = refusal;
+  const message = mayBeAdmin ? `${summary} ${legacyAdminRemedy}` : summary;
+  return rejected({ ...before, index }, "token_invalid", message);
 }
 
 /** What becomes of an entry that no command can be read from: the same on every node. */
