@@ -28,7 +28,8 @@ const maxGreeted = 8;
 /** A request holds 1 MiB; the rest of a large difference follows with the next exchange. */
 const maxSyncBytes = 768 * 1024;
 
-const twinProblem = "something was said in this node's name that it does not know of";
+const twinProblem = (node = "this node") =>
+  `something was said in ${node}'s name that it does not know of`;
 /** Two that run go above each other with every exchange of records. */
 const twinSilentMs = 300_000;
 const twinRemedy =
@@ -345,7 +346,7 @@ class RunningGossip implements Gossip {
     const [record] = newestOf(records.filter(({ owner }) => owner === self));
     if (record === undefined || !isNewer(record, own)) return;
     if (!signer.verify(self, signedBytes(record), record.signature)) return;
-    if (!this.#hasTwin()) logger.error({ remedy: twinRemedy }, twinProblem);
+    if (!this.#hasTwin()) logger.error({ remedy: twinRemedy }, twinProblem());
     this.#twinHeardMs = clock.monotonic();
   }
 

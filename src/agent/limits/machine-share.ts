@@ -1,3 +1,4 @@
+import { CodedError } from "../../lib/index.ts";
 import { Slots } from "../../lib/slots.ts";
 import { cpuLimitOn, type Equipment } from "../../model/spec/index.ts";
 import {
@@ -52,8 +53,10 @@ function withResources(
       .sort((a, b) => Number(missed.has(claim(a))) - Number(missed.has(claim(b))))
       .slice(0, count);
     if (names !== undefined && names.length < count) {
-      throw new Error(
+      throw new CodedError(
+        "resources_taken",
         `It needs ${count} ${kind}, and other containers of this machine leave ${names.length}.`,
+        { details: { isNodeSpecific: true } },
       );
     }
     claims.push(...(names ?? []).map(claim));

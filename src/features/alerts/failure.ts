@@ -7,7 +7,7 @@ import { containersOf, type TaskTemplate } from "../../model/spec/index.ts";
 import { type Action, findHolder, typed, typedOn } from "./actions.ts";
 import type { Reason } from "./concern.ts";
 import type { Scene } from "./scene.ts";
-import { byCount, clause, naming, sentence } from "./words.ts";
+import { byCount, clause, sentence } from "./words.ts";
 
 /** What is wrong with a task, in words that fit any number of them. */
 export type Failure = {
@@ -49,7 +49,7 @@ export function describeFailure(reported: TaskFailure, context: TaskContext): Fa
     case "not_listening":
       return notListening(failure.details);
     case "image_unavailable":
-      return { ...notStarted(context, failure), ...noImage(context, failure.details) };
+      return { ...notStarted(context, failure), ...noImage(failure.details) };
     default:
       return notStarted(context, failure);
   }
@@ -139,10 +139,12 @@ function notListening(details: FailureDetails): Failure {
   };
 }
 
-function noImage(
-  { node }: TaskContext,
-  { image, imageProblem, registry, remedy }: FailureDetails,
-): Pick<Failure, "reason" | "remedy" | "actions"> {
+function noImage({
+  image,
+  imageProblem,
+  registry,
+  remedy,
+}: FailureDetails): Pick<Failure, "reason" | "remedy" | "actions"> {
   const reason = "image_unavailable";
   switch (imageProblem) {
     case "denied":
@@ -168,13 +170,19 @@ function noImage(
     case undefined:
       return {
         reason,
-        remedy: naming(node, sentence(remedy ?? "correct the image's name and deploy again")),
+        remedy: sentence(remedy ?? "correct the image's name and deploy again"),
       };
   }
 }
 
 function notStarted({ node }: TaskContext, { reason, message, details }: TaskFailure): Failure {
-  const startError = naming(node, clause(details.summary ?? message));
+  const ports = reason === "port_in_use" ? (details.ports ?? []) : [];
+  const startError =
+    ports.length > 0
+      ? `the port ${ports.join(", ")} of ${node} is taken`
+      : clause(details.summary ?? message);
+  const needsNode = reason === "port_in_use" ? ports.length === 0 : details.isNodeSpecific;
+  const where = needsNode ? ` on ${node}` : "";
   const remedies: Partial<Record<FailureCode, string>> = {
     command_not_found:
       "correct command or entrypoint in the service's file, or the image, and deploy again: the first item has to be a program that can be run",
@@ -184,13 +192,12 @@ function notStarted({ node }: TaskContext, { reason, message, details }: TaskFai
     remedies[reason] ??
     details.remedy ??
     `mend that in the service's file and deploy again; if the machine is at fault, mend ${node}`;
-  const ports = reason === "port_in_use" ? (details.ports ?? []) : [];
   return {
     reason: "start_failed",
     startError,
-    predicate: () => `cannot start: ${startError}`,
-    pastPredicate: `could not start: ${startError}`,
-    remedy: naming(node, sentence(remedy)),
+    predicate: () => `cannot start${where}: ${startError}`,
+    pastPredicate: `could not start${where}: ${startError}`,
+    remedy: sentence(remedy),
     actions: ports.map((port) => findHolder(node, port)),
   };
 }

@@ -18,7 +18,7 @@ import { type Finding, ofNode } from "./concern.ts";
 import { isToldOfByQuorum } from "./decisions.ts";
 import { onsetOf, type Scene, silentSinceMs } from "./scene.ts";
 import { warningFinding } from "./warnings.ts";
-import { byCount, clause, naming, sentence } from "./words.ts";
+import { byCount, clause, sentence } from "./words.ts";
 
 /** What is wrong with a machine. What one said that is silent since may be true no more. */
 export function machineFindings(scene: Scene, node: ClusterNode): readonly Finding[] {
@@ -133,7 +133,7 @@ function closedPort(scene: Scene, { id, name }: ClusterNode, problem: PortProble
     severity: "broken",
     tasks: 0,
     sinceMs: onsetOf(scene, id, key)?.sinceMs,
-    cause: `On ${name}, ${naming(name, clause(summary))}.`,
+    cause: `On ${name}, ${clause(summary)}.`,
     remedy: sentence(remedy ?? `free the port on ${name}, or publish another`),
     actions: [...(reason === "port_taken" ? [holder] : []), doctor(name)],
   };

@@ -1,10 +1,11 @@
 import { redactWarning } from "../../model/reasons/redact.ts";
 import type { NodeWarning } from "../../model/reasons/schemas.ts";
+import { nodePlaceholder } from "../../model/reasons/warning.ts";
 import { type ClusterNode, onsetKeys } from "../../model/state/index.ts";
 import { doctor, typedOn } from "./actions.ts";
 import { type Finding, ofNode, type Reason } from "./concern.ts";
 import { onsetOf, type Scene } from "./scene.ts";
-import { clause, naming, sentence } from "./words.ts";
+import { clause, sentence } from "./words.ts";
 
 /** The warnings that have an alert reason of their own. */
 const alertReasons = [
@@ -30,8 +31,8 @@ export function warningFinding(
     severity: breaking.has(reason) ? "broken" : "warning",
     tasks: 0,
     sinceMs: onsetOf(scene, id, onsetKeys.warning(reported))?.sinceMs,
-    cause: naming(name, sentence(clause(summary))),
-    remedy: naming(name, sentence(remedy)),
+    cause: sentence(clause(summary)).replaceAll(nodePlaceholder, name),
+    remedy: sentence(remedy).replaceAll(nodePlaceholder, name),
     actions: [command ? typedOn(name, "Mend", command) : doctor(name)],
   };
 }

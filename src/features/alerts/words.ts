@@ -25,11 +25,6 @@ export function sentence(text: string): string {
   return `${text.charAt(0).toUpperCase()}${text.slice(1)}${text.endsWith(".") ? "" : "."}`;
 }
 
-/** What a machine has said of itself, for a reader who may be anywhere. */
-export function naming(node: string, text: string): string {
-  return text.replace(/\bthis (?:machine|node)\b/gi, () => node);
-}
-
 /** A message as a part of another sentence. */
 export function clause(message: string): string {
   return splitSentences(message)

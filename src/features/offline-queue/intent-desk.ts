@@ -108,9 +108,10 @@ export class IntentDesk implements AsyncDisposable {
     const intents = this.#options.queue.intents.get();
     const refused = intents.filter(({ refusal }) => refusal !== undefined).length;
     if (intents.length === 0) return [];
-    const waiting = `${counted(intents.length, "change")} queued on this node, not agreed yet`;
     const decide = refused === 0 ? "" : `; to be decided by you: ${refused}`;
-    return [nodeWarning("changes_queued", `${waiting}${decide}. See: skein queue ls`)];
+    const summary = (node = "this node") =>
+      `${counted(intents.length, "change")} queued on ${node}, not agreed yet${decide}. See: skein queue ls`;
+    return [nodeWarning("changes_queued", summary)];
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

@@ -36,6 +36,8 @@ export const failureSchema = z.object({
       .optional()
       .catch(undefined),
     registry: text,
+    /** The text is about the node that reports it, but does not name it. */
+    isNodeSpecific: z.boolean().optional(),
     /** The cause alone, if `message` also holds context or a remedy. */
     summary: text,
     remedy: text,
@@ -66,7 +68,7 @@ export const nodeWarningSchema = z.object({
   reason: codeSchema(warningCodes),
   message: z.string(),
   details: z.object({
-    /** The cause alone, if `message` also holds a remedy. */
+    /** The cause alone, if it differs from `message`. It and `remedy` may hold `nodePlaceholder`. */
     summary: text,
     remedy: text,
     /** The command that applies the remedy, to be run on the node. */

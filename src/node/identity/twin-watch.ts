@@ -48,7 +48,8 @@ export class TwinWatch {
     return [
       nodeWarning(
         "node_copied",
-        `a copy of this node's data directory was started in the last ten minutes: ${where}. It refused to run`,
+        (node = "this node") =>
+          `a copy of ${node}'s data directory was started in the last ten minutes: ${where}. It refused to run`,
         { remedy: "Delete the copy; that machine can join with a directory of its own" },
       ),
     ];

@@ -127,9 +127,9 @@ function warningsOf(
   if (untilMs - nowMs > (untilMs - fromMs) * warnBelow) return [];
   const when = new Date(untilMs).toISOString();
   const why = problem === undefined ? "" : ` The last attempt failed: ${problem}`;
-  const message =
+  const message = (node = "This node") =>
     nowMs < untilMs
-      ? `This node's certificates end at ${when} and have not been renewed.${why}`
-      : `This node's certificates ended at ${when}.${why}`;
+      ? `${node}'s certificates end at ${when} and have not been renewed.${why}`
+      : `${node}'s certificates ended at ${when}.${why}`;
   return [nodeWarning("node_certificate_expiring", message)];
 }

@@ -91,7 +91,8 @@ export function startClusterKeyLoop(options: ClusterKeyLoopOptions): ClusterKeyL
       return [
         nodeWarning(
           "cluster_key_missing",
-          "This node votes, but no other voter gives it the cluster key: it can admit no machine and renew no certificate",
+          (node = "This node") =>
+            `${node} votes, but no other voter gives it the cluster key: it can admit no machine and renew no certificate`,
           { remedy: "Start a machine that voted before." },
         ),
       ];

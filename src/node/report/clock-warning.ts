@@ -11,7 +11,8 @@ export function clockWarnings(aheadMs: number): readonly NodeWarning[] {
   return [
     nodeWarning(
       "clock_wrong",
-      `the clock of this machine is ${formatDuration(aheadMs)} ${aheadMs > 0 ? "ahead of" : "behind"} that of the others: tokens, certificates, schedules and the times of events go by it`,
+      (node = "this machine") =>
+        `the clock of ${node} is ${formatDuration(aheadMs)} ${aheadMs > 0 ? "ahead of" : "behind"} that of the others: tokens, certificates, schedules and the times of events go by it`,
       { remedy: "Set it by NTP" },
     ),
   ];

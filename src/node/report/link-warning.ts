@@ -15,9 +15,11 @@ export function linkWarnings(
   return [
     nodeWarning(
       "link_broken",
-      `this machine does not reach ${names}, though others do: requests and calls that have to go that way fail`,
+      (node = "this machine") =>
+        `${node} does not reach ${names}, though others do: requests and calls that have to go that way fail`,
       {
-        remedy: `Mend the firewalls or the network in between, so that this machine can connect to ${addresses}`,
+        remedy: (node = "this machine") =>
+          `Mend the firewalls or the network in between, so that ${node} can connect to ${addresses}`,
       },
     ),
   ];

@@ -32,7 +32,7 @@ type ReportSources = Pick<Scheduling, "pending"> & {
 /** Reported from the engine's first failure on; `isEngineSilent` follows if it lasts. */
 const engineAwayWarning = nodeWarning(
   "engine_away",
-  "the container engine of this machine does not answer",
+  (node = "this machine") => `the container engine of ${node} does not answer`,
 );
 
 export type NodeWarnings = {

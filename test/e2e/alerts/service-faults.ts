@@ -135,7 +135,7 @@ export const serviceFaults: readonly Fault[] = [
       const item = await scene.tells(t, {
         object: "service/typo/web",
         reason: "image_unavailable",
-        cause: /^Its task cannot start: .*\/bin\/shh is neither a folder nor a program/,
+        cause: /^Its task cannot start on \S+: .*\/bin\/shh is neither a folder nor a program/,
       });
       await scene.up("typo", { web: program(rests) });
       await scene.isOver(t, item);

@@ -91,23 +91,23 @@ t.test("what a node says of a task becomes a cause and a remedy", async (t) => {
     [
       `The process runtime has no container images, and web:1@sha256:${"a".repeat(64)} is neither a folder nor a program of this machine: give a path.`,
       "image_unavailable",
-      "cannot start: the process runtime has no container images, and web:1 is neither a folder nor a program of n2",
+      "cannot start on n2: the process runtime has no container images, and web:1 is neither a folder nor a program of this machine",
     ],
     [
       "The command serve is not an executable file of this machine.",
       "start_failed",
-      "cannot start: the command serve is not an executable file of n2",
+      "cannot start on n2: the command serve is not an executable file of this machine",
     ],
     [
       "This machine's engine has no driver nfs for the volume a. Install it on this machine.",
       "start_failed",
-      "cannot start: n2's engine has no driver nfs for the volume a",
-      "Install it on n2.",
+      "cannot start on n2: this machine's engine has no driver nfs for the volume a",
+      "Install it on this machine.",
     ],
     [
       "The image web:1 is for linux/arm64, and this machine is linux/amd64. Build it anew.",
       "image_unavailable",
-      "cannot start: the image web:1 is for linux/arm64, and n2 is linux/amd64",
+      "cannot start on n2: the image web:1 is for linux/arm64, and this machine is linux/amd64",
     ],
     [
       ended({ lastOutput: "No GPU in this machine" }),

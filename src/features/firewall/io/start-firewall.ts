@@ -17,7 +17,8 @@ const unusedMs = 86_400_000;
 
 const strayWarning = nodeWarning(
   "firewall_stale",
-  "this machine still has the firewall rules of a former data directory, which open no port for new services",
+  (node = "this machine") =>
+    `${node} still has the firewall rules of a former data directory, which open no port for new services`,
   { remedy: "Enable the firewall anew, or remove them", command: "skein firewall disable" },
 );
 

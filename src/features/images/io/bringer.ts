@@ -146,7 +146,7 @@ export class Bringer {
 function otherPlatform(image: string, its: string, own: string): Error {
   const summary = `The image ${withoutPin(image)} is for ${its}, and this machine is ${own}`;
   const remedy = "Say in `platform` what the service is built for and runs on";
-  return unavailable(image, `${summary}. ${remedy}.`, { summary, remedy });
+  return unavailable(image, `${summary}. ${remedy}.`, { summary, remedy, isNodeSpecific: true });
 }
 
 function unavailable(image: string, message: string, details: FailureDetails = {}): Error {

@@ -4,7 +4,7 @@ import type { SubmitOrQueue } from "../../../api/server/commit.ts";
 import { bindHandlers, type Handlers } from "../../../api/server/handler.ts";
 import { timeText } from "../../../lib/time-text.ts";
 import type { NodeWarning } from "../../../model/reasons/schemas.ts";
-import { nodeWarning } from "../../../model/reasons/warning.ts";
+import { nodeWarning, type WarningText } from "../../../model/reasons/warning.ts";
 import { compareText, nodeName } from "../../../model/state/index.ts";
 import type { NodeContext } from "../../../node/context.ts";
 import type { EventRecorder } from "../../events/io/event-recorder.ts";
@@ -37,12 +37,13 @@ export function startIntents(
 } {
   const { self, state, paths, raft, submit, logger, onFatal, resources } = context;
   const log = logger.child({ part: "intents" });
-  let damaged: string | undefined;
+  let damaged: WarningText | undefined;
   const queue = openIntentQueue({
     file: paths.intents,
     onFatal,
     onDamaged: (movedTo) => {
-      damaged = `The changes that were queued on this node could not be read; the file is ${movedTo}.`;
+      damaged = (node = "this node") =>
+        `The changes that were queued on ${node} could not be read; the file is ${movedTo}.`;
       log.error({ movedTo }, "queued changes unreadable");
     },
   });

@@ -154,7 +154,9 @@ export class KeyDesk {
     const answer = await Promise.any(answers).catch(() => signal.throwIfAborted());
     if (answer !== undefined) return answer;
     const what = `No voter opens the ${valueKey(question.value)} for this machine.`;
-    throw new SecretsError("no_quorum", [what, ...failures.sort(), "See: skein status"].join(" "));
+    throw new SecretsError("no_quorum", [what, ...failures.sort(), "See: skein status"].join(" "), {
+      details: { isNodeSpecific: true },
+    });
   }
 }
 

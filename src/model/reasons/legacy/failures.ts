@@ -74,9 +74,23 @@ const rules: readonly Rule[] = [
 export function parseLegacyFailure(message: string): TaskFailure {
   for (const [pattern, parse] of rules) {
     const match = pattern.exec(message);
-    if (match !== null) return { ...parse(match.groups ?? {}, message), message };
+    if (match !== null) return markNodeSpecific({ ...parse(match.groups ?? {}, message), message });
   }
-  return { ...failedStart(message), message };
+  return markNodeSpecific({ ...failedStart(message), message });
+}
+
+const startFailures: readonly FailureCode[] = [
+  "image_unavailable",
+  "command_not_found",
+  "start_failed",
+  "unknown",
+];
+
+function markNodeSpecific(failure: TaskFailure): TaskFailure {
+  const { reason, message, details } = failure;
+  const isNodeSpecific =
+    startFailures.includes(reason) && /\bthis (?:machine|node)\b/i.test(details.summary ?? message);
+  return isNodeSpecific ? { ...failure, details: { ...details, isNodeSpecific } } : failure;
 }
 
 /** Parses the message of an unhealthy container: it comes from a hook, or else from a probe. */

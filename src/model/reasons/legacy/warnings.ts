@@ -1,6 +1,6 @@
 import type { NodeWarning } from "../schemas.ts";
 import { splitSentences } from "../sentences.ts";
-import type { WarningFields } from "../warning.ts";
+import { nodePlaceholder, type WarningFields } from "../warning.ts";
 
 const rules: readonly (readonly [NodeWarning["reason"], RegExp])[] = [
   ["engine_away", /^the container engine of this machine does not answer$/],
@@ -21,9 +21,13 @@ const rules: readonly (readonly [NodeWarning["reason"], RegExp])[] = [
 /** Parses a node's warning, whose last sentence is usually the remedy. */
 export function parseLegacyWarning(message: string): NodeWarning {
   const reason = rules.find(([, pattern]) => pattern.test(message))?.[0] ?? "unknown";
-  const sentences = splitSentences(message.replace(/: use /, ". Use "));
+  const mark = (text: string) => text.replace(/\bthis (?:machine|node)\b/gi, nodePlaceholder);
+  const sentences = splitSentences(message.replace(/: use /, ". Use ")).map(mark);
   const last = sentences.at(-1) ?? "";
-  if (sentences.length < 2 || last.startsWith("The ")) return { reason, message, details: {} };
+  if (sentences.length < 2 || last.startsWith("The ")) {
+    const summary = mark(message);
+    return { reason, message, details: summary === message ? {} : { summary } };
+  }
   const summary = sentences.slice(0, -1).join(". ");
   const [remedy, command] = last.split(/: (?=sudo |skein )/);
   const advice = remedy !== "See" && { remedy, ...(command && { command }) };

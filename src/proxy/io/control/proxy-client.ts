@@ -128,7 +128,8 @@ export class ProxyClient implements AsyncDisposable {
     if (revision >= proxyRevision) return [];
     const lack = revision < httpsRevision ? "serves no HTTPS" : "lacks what that has mended";
     const closed = [...hostsClosedAt(revision, this.#tables.newest)].join(", ");
-    const summary = `the proxy of this machine runs since before the upgrade, and ${lack}${closed && `. It answers 503 for ${closed}, whose rules it does not know`}`;
+    const summary = (node = "this machine") =>
+      `the proxy of ${node} runs since before the upgrade, and ${lack}${closed && `. It answers 503 for ${closed}, whose rules it does not know`}`;
     const remedy = "Have it replaced, which closes its ports for a moment";
     return [
       nodeWarning("proxy_old", summary, { remedy, command: toStopProxy(this.#options.socketPath) }),

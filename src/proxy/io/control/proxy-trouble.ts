@@ -49,8 +49,9 @@ export class ProxyTrouble {
     this.#set(
       nodeWarning(
         "proxy_down",
-        `the proxy of this machine does not start, and its ports are closed. ${reason}`,
-        { remedy: "Mend that on this machine; the daemon keeps trying" },
+        (node = "this machine") =>
+          `the proxy of ${node} does not start, and its ports are closed. ${reason}`,
+        { remedy: (node = "this machine") => `Mend that on ${node}; the daemon keeps trying` },
       ),
     );
   }
@@ -62,7 +63,8 @@ export class ProxyTrouble {
         ? { remedy: `End the process that listens on ${socketPath}, and the daemon starts another` }
         : { remedy: "End it, and the daemon starts another", command: `sudo kill -9 ${pid}` };
     logger.error(advice, "proxy hangs");
-    const summary = "the proxy of this machine hangs, and no port of it answers";
+    const summary = (node = "this machine") =>
+      `the proxy of ${node} hangs, and no port of it answers`;
     this.#set(nodeWarning("proxy_down", summary, advice), {
       hangs: true,
     });

@@ -27,7 +27,7 @@ export function explainRunFailure({ template, name }: ContainerRequest, error: u
     return new RuntimeError(
       "invalid_request",
       `The container ${name} cannot be started: ${remedy}${reason}`,
-      { details: { summary: `${remedy}${reason}` } },
+      { details: { summary: `${remedy}${reason}`, isNodeSpecific: true } },
     );
   }
   if (isOfEngineItself(reason)) {

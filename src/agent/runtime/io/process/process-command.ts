@@ -36,7 +36,7 @@ export async function resolveImage(image: string): Promise<ProcessImage> {
   const unpinned = withoutPin(image);
   throw new RuntimeError("image_not_found", `${cause(image)}: ${remedy}.`, {
     reason: "image_unavailable",
-    details: { image: unpinned, summary: cause(unpinned), remedy },
+    details: { image: unpinned, summary: cause(unpinned), remedy, isNodeSpecific: true },
   });
 }
 
@@ -144,7 +144,7 @@ export async function resolveArgv(
     throw new RuntimeError(
       "invalid_request",
       `The command ${name.replace(/\s.*/s, " …")} is not an executable file of this machine.`,
-      { reason: "command_not_found" },
+      { reason: "command_not_found", details: { isNodeSpecific: true } },
     );
   }
   return { argv: [path, ...rest], imageFolder };

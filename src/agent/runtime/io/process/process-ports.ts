@@ -108,6 +108,7 @@ export class PortBook {
     throw new RuntimeError(
       "port_in_use",
       `No free port was found from ${firstPort} to ${firstPort + portCount - 1} of this machine.`,
+      { details: { isNodeSpecific: true } },
     );
   }
 

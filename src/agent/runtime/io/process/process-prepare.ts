@@ -93,5 +93,6 @@ async function workingDirectoryOf(
   throw new RuntimeError(
     "invalid_request",
     `The working directory ${path} of the container ${name} does not exist on this machine.`,
+    { details: { isNodeSpecific: true } },
   );
 }

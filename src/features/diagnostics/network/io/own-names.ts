@@ -69,7 +69,9 @@ export function namesWarnings(machine: Machine): readonly NodeWarning[] {
   if (range === undefined) return [];
   const isUnknown = unheardForMs < proxyPatienceMs && !names.isChosen;
   const warnings = [
-    ...names.problems.map((message) => nodeWarning("discovery_degraded", message)),
+    ...names.problems.map((message) =>
+      nodeWarning("discovery_degraded", (node) => (node ? `On ${node}: ${message}` : message)),
+    ),
     ...(isUnknown ? [] : unenforced(machine)),
   ];
   if (askedRange === undefined || askedRange === range) return warnings;
@@ -103,14 +105,17 @@ export function unenforced(
     });
   const services = [...new Set(apart)].filter((key) => key.startsWith(prefix)).sort(compareText);
   if (services.length === 0) return [];
-  const what = `the separation of ${someOf(services)} (networks, internal, allow) is not enforced on this machine`;
+  const what = (node = "this machine") =>
+    `the separation of ${someOf(services)} (networks, internal, allow) is not enforced on ${node}`;
   const reason = "isolation_unenforced";
   if (runtime === "process") {
-    const summary = `${what}: tasks are plain processes, which share its network`;
+    const summary = (node?: string) =>
+      `${what(node)}: tasks are plain processes, which share its network`;
     return [nodeWarning(reason, summary, { remedy: "Run them with Docker." })];
   }
-  const summary = `${what}: names ${names.way === "off" ? "are off" : "work without a firewall"}`;
-  return [{ reason, message: `${summary}. See: skein doctor`, details: { summary } }];
+  const summary = (node?: string) =>
+    `${what(node)}: names ${names.way === "off" ? "are off" : "work without a firewall"}`;
+  return [{ ...nodeWarning(reason, summary), message: `${summary()}. See: skein doctor` }];
 }
 
 const maxListed = 5;

@@ -42,6 +42,7 @@ export async function refuseTooNewMounts(
   throw new RuntimeError(
     "invalid_request",
     `The mount at ${mounts.find(needed.isIn)?.target} has \`${needed.what}\`, which needs Docker ${needed.docker} (API 1.${needed.api}); this machine has ${Version} (API ${ApiVersion}). Upgrade its engine.`,
+    { details: { isNodeSpecific: true } },
   );
 }
 

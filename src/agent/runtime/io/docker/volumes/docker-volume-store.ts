@@ -115,7 +115,7 @@ export class DockerVolumeStore implements VolumeStore {
         const summary = `This machine's engine has no driver ${driver} for the volume ${name}`;
         const remedy = "Install it with `docker plugin install`";
         throw new RuntimeError("invalid_request", `${summary}. ${remedy}.`, {
-          details: { summary, remedy },
+          details: { summary, remedy, isNodeSpecific: true },
         });
       });
     return await this.#require(name, wanted);
