@@ -1,7 +1,8 @@
 import { type ServiceKey, serviceKey } from "../../lib/index.ts";
+import { formatFieldChange } from "../../model/reasons/field-change.ts";
 import {
+  compareSpecs,
   type DifferenceOptions,
-  describeDifference,
   isJobMode,
   type ServiceSpec,
 } from "../../model/spec/index.ts";
@@ -21,8 +22,8 @@ export function changeOf(
     return { namespace, name, action: "create", details: [`image ${after.template.image}`] };
   }
   if (sameValue(before.spec, after)) return { namespace, name, action: "none", details: [] };
-  const details = [...describeDifference(before.spec, after, options)];
-  return { namespace, name, action: "update", details };
+  const fields = compareSpecs(before.spec, after, options);
+  return { namespace, name, action: "update", details: fields.map(formatFieldChange), fields };
 }
 
 /** Of the roll-back at that index of the log: it says which revision came back. */

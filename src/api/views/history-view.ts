@@ -1,5 +1,6 @@
 import { timeText } from "../../lib/time-text.ts";
-import { type DifferenceOptions, describeDifference } from "../../model/spec/index.ts";
+import { formatFieldChange } from "../../model/reasons/field-change.ts";
+import { compareSpecs, type DifferenceOptions } from "../../model/spec/index.ts";
 import type { Service } from "../../model/state/index.ts";
 import type { RevisionView } from "../contract/workloads/rollouts.ts";
 
@@ -20,7 +21,11 @@ export function historyView(
     const before = known.get(record.revision - 1);
     const isKept = templates.has(record.revision);
     const isCurrent = record.revision === revision;
-    const back = template && describeDifference(spec, { ...spec, template }, options);
+    const back = template && compareSpecs(spec, { ...spec, template }, options);
+    const fields =
+      template && before
+        ? compareSpecs({ ...spec, template: before }, { ...spec, template }, options)
+        : [];
     return {
       revision: record.revision,
       createdAt: "atMs" in record && record.atMs !== undefined ? timeText(record.atMs) : null,
@@ -28,11 +33,11 @@ export function historyView(
       by: "cause" in record ? record.cause : "submitted",
       ...("source" in record && { source: record.source }),
       image: template?.image ?? "",
-      changes:
-        template === undefined || before === undefined
-          ? []
-          : [...describeDifference({ ...spec, template: before }, { ...spec, template }, options)],
-      ...(isKept && back?.length ? { changesBack: [...back] } : {}),
+      changes: fields.map(formatFieldChange),
+      fields,
+      ...(isKept && back?.length
+        ? { changesBack: back.map(formatFieldChange), fieldsBack: back }
+        : {}),
       status: isCurrent ? "current" : isKept ? "kept" : "forgotten",
       hasFailed: "hasFailed" in record,
       ...("hasNotRun" in record && { hasNotRun: true }),

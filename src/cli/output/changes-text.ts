@@ -1,25 +1,24 @@
 import type { AppliedChanges } from "../../api/contract/index.ts";
-import { parseChangeLine } from "../../model/reasons/legacy/change-lines.ts";
+import { type ChangeLine, pairChangeLines } from "../../model/reasons/legacy/change-lines.ts";
 import { shortImage } from "./table.ts";
 
 /** What an accepted change does to each service, a line for each. */
 export function describeChanges({ changes }: AppliedChanges, isDryRun: boolean): string {
   if (changes.every((change) => change.action === "none")) return "no changes\n";
   const marks = { create: "+", update: "~", none: "=" };
-  const lines = changes.map(({ action, namespace, name, details, source }) => {
+  const lines = changes.map(({ action, namespace, name, details, fields, source }) => {
     const back = source === undefined ? "" : ` (back to revision ${source})`;
     const detail =
       details.length === 0
         ? ""
-        : `  ${(action === "create" ? details.map(shortImage) : details.map(spoken)).join(", ")}`;
+        : `  ${(action === "create" ? details.map(shortImage) : pairChangeLines(details, fields).map(spoken)).join(", ")}`;
     return `${marks[action]} ${namespace}/${name}${action === "none" ? "  unchanged" : detail}${back}\n`;
   });
   return lines.join("") + (isDryRun ? "nothing was changed (dry run)\n" : "");
 }
 
 /** In a difference, being stopped is a fact like any other. */
-function spoken(detail: string): string {
-  const change = parseChangeLine(detail);
-  if (change?.fact !== "stopped" || change.kind === "changed") return detail;
+function spoken({ text, change }: ChangeLine): string {
+  if (change?.field !== "stopped" || change.kind === "changed") return text;
   return change.kind === "added" ? "stopping" : "starting again";
 }

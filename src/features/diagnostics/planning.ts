@@ -9,6 +9,7 @@ import { rolloutText } from "../../api/views/status-view.ts";
 import { type Facts, taskViews } from "../../api/views/views-of-state.ts";
 import { type NodeId, type ServiceKey, splitServiceKey } from "../../lib/index.ts";
 import { formatDuration } from "../../lib/units.ts";
+import { wasStoppedAsFailed } from "../../model/reasons/legacy/state.ts";
 import {
   apply,
   type ClusterState,
@@ -43,7 +44,11 @@ export function whyView(
   const { namespace, name } = splitServiceKey(key);
   const tasks = taskViews(facts, { namespace, service: name }).map((task) => {
     const known = [...state.tasks.values()].find(({ id }) => id === task.id);
-    return { ...task, stopReason: known?.stopReason ?? "" };
+    return {
+      ...task,
+      stopReason: known?.stopReason ?? "",
+      ...(known && wasStoppedAsFailed(known) && { wasStoppedAsFailed: true as const }),
+    };
   });
   return {
     service: key,

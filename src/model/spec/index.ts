@@ -9,6 +9,7 @@ export { reachOf } from "./confinement.ts";
 export { parseCron } from "./cron.ts";
 export { lastDueMs, nextDueMs } from "./cron-time.ts";
 export {
+  compareSpecs,
   type DifferenceOptions,
   describeDifference,
   sameTemplate,

@@ -1,6 +1,7 @@
 import type { ApiClient } from "../../api/client/client.ts";
 import type { LiveService, WhatIfView } from "../../api/contract/index.ts";
 import { CodedError, codeOf, counted, messageOf } from "../../lib/index.ts";
+import { type ChangeLine, pairChangeLines } from "../../model/reasons/legacy/change-lines.ts";
 import { type Change, changeKinds, mostReplicas } from "./changes.ts";
 import { effectOf, ownPart, plain, some, warning } from "./effects.ts";
 import type { Mirror } from "./mirror.ts";
@@ -13,7 +14,7 @@ export type Question = {
   readonly title: string;
   /** On the button that does it. */
   readonly label: string;
-  readonly effect: readonly Phrase[];
+  readonly effect: readonly (Phrase & ChangeLine)[];
   /** Does the same, in any folder. */
   readonly command: string;
   /** Of what cannot be taken back: the name that has to be typed first. */
@@ -131,7 +132,7 @@ async function goingBack(
         : "";
     throw new CodedError("not_found", `${id} has no ${which} to go back to${why}.`);
   }
-  const { revision, hasFailed, changesBack = [] } = target;
+  const { revision, hasFailed, changesBack = [], fieldsBack } = target;
   if (changesBack.length === 0) {
     throw new CodedError("conflict", `Revision ${revision} is what ${id} runs already.`);
   }
@@ -139,7 +140,7 @@ async function goingBack(
     title: `Roll ${id} back from revision ${current} to ${revision}?`,
     effect: [
       ...(hasFailed ? [warning(`Revision ${revision} has failed before.`)] : []),
-      ...changesBack.map(plain),
+      ...pairChangeLines(changesBack, fieldsBack).map((line) => ({ ...line, ...plain(line.text) })),
     ],
     command: `skein rollback ${id} --to ${revision}`,
     done: `Rolling ${id} back to revision ${revision}.`,

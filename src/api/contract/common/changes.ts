@@ -1,11 +1,20 @@
 import { z } from "zod";
 
+export const fieldChangeSchema = z.object({
+  field: z.string(),
+  kind: z.enum(["added", "removed", "changed"]),
+  before: z.string().optional(),
+  after: z.string().optional(),
+});
+
 /** What one service becomes when a file is applied. */
 export const changeSchema = z.object({
   namespace: z.string(),
   name: z.string(),
   action: z.enum(["create", "update", "none"]),
   details: z.array(z.string()),
+  /** Of an update: `details` as data, in the same order. */
+  fields: z.array(fieldChangeSchema).optional(),
   /** The revision that it is then; absent where nothing was submitted. */
   revision: z.number().optional(),
   /** Of a roll-back: the revision that came back. */

@@ -34,7 +34,12 @@ export const whyViewSchema = z.object({
   scaling: z
     .object({ replicas: z.number(), rule: z.string(), because: z.string(), now: z.string() })
     .optional(),
-  tasks: z.array(taskViewSchema.extend({ stopReason: z.string() })),
+  tasks: z.array(
+    taskViewSchema.extend({
+      stopReason: z.string(),
+      wasStoppedAsFailed: z.literal(true).optional(),
+    }),
+  ),
   pending: z.array(pendingViewSchema),
   /** What each node would say to one more task. */
   nodes: z.array(nodeVerdictSchema),

@@ -1,5 +1,5 @@
 import { z } from "zod";
-import { appliedSchema, decidedSchema } from "../common/changes.ts";
+import { appliedSchema, decidedSchema, fieldChangeSchema } from "../common/changes.ts";
 import { seenVersion } from "../common/expecting.ts";
 import { namespaceName, serviceParams } from "../common/names.ts";
 import { queueQuery, valuesQuery } from "../common/queries.ts";
@@ -19,6 +19,9 @@ export const revisionViewSchema = z.object({
   changes: z.array(z.string()),
   /** What going back to it would change now; absent where that is nothing, or cannot be done. */
   changesBack: z.array(z.string()).optional(),
+  /** `changes` and `changesBack` as data, in the same order. */
+  fields: z.array(fieldChangeSchema).optional(),
+  fieldsBack: z.array(fieldChangeSchema).optional(),
   status: z.enum(["current", "kept", "forgotten"]),
   /** Its roll-out was given up: the cluster does not go back to it by itself. */
   hasFailed: z.boolean().default(false),

@@ -1,17 +1,28 @@
-type ChangeLine =
-  | { readonly kind: "added" | "removed"; readonly fact: string; readonly rest: string }
-  | {
-      readonly kind: "changed";
-      readonly fact: string;
-      readonly before: string;
-      readonly after: string;
-    };
+import type { FieldChange } from "../field-change.ts";
 
-/** Parses a line of a spec's difference, for display. The API and the audit log hold only the text. */
-export function parseChangeLine(line: string): ChangeLine | undefined {
-  const [, fact = "", kind, rest = ""] =
-    /^(.*?) (added|removed)(: .*| \(was .*|)$/.exec(line) ?? [];
-  if (kind === "added" || kind === "removed") return { kind, fact, rest };
-  const [, name, before = "", after = ""] = /^(.*) (\S+) -> (\S+)$/.exec(line) ?? [];
-  return name === undefined ? undefined : { kind: "changed", fact: name, before, after };
+const patterns = [
+  ["added", /^(?<field>.*?) added(?:: (?<after>.*))?$/],
+  ["removed", /^(?<field>.*?) removed(?: \(was (?<before>.*)\))?$/],
+  ["changed", /^(?<field>.*) (?<before>\S+) -> (?<after>\S+)$/],
+] as const;
+
+export type ChangeLine = { readonly text: string; readonly change?: FieldChange | undefined };
+
+/** Pairs the lines of a difference with their fields. An older daemon sends only the lines. */
+export function pairChangeLines(
+  lines: readonly string[],
+  fields: readonly FieldChange[] | undefined,
+): readonly ChangeLine[] {
+  return lines.map((text, index) => ({
+    text,
+    change: fields ? fields[index] : parseChangeLine(text),
+  }));
+}
+
+function parseChangeLine(line: string): FieldChange | undefined {
+  for (const [kind, pattern] of patterns) {
+    const { field, before, after } = pattern.exec(line)?.groups ?? {};
+    if (field !== undefined) return { field, kind, before, after };
+  }
+  return undefined;
 }

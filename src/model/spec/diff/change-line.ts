@@ -1,11 +1,13 @@
+import type { FieldChange } from "../../reasons/field-change.ts";
+
 const maxShownLength = 60;
 /** Of longer values: so much before the first difference, and at least so much from there on. */
 const shownBefore = 20;
 const shownAfter = 20;
 
-/** What has become of one fact, in one line; undefined where nothing has. */
-export function describeChange(
-  name: string,
+/** What has become of one fact; undefined where nothing has. */
+export function compareField(
+  field: string,
   {
     before,
     after,
@@ -15,15 +17,13 @@ export function describeChange(
     readonly after: string | undefined;
     readonly isPrivate: boolean;
   },
-): string | undefined {
+): FieldChange | undefined {
   if (before === after) return undefined;
-  const isBare = isPrivate || name.startsWith("constraint ");
-  if (before === undefined)
-    return `${name} added${isBare ? "" : `: ${shown(withShortDigests(oneLine(after)))}`}`;
-  if (after === undefined) {
-    return `${name} removed${isBare ? "" : ` (was ${shown(withShortDigests(oneLine(before)))})`}`;
-  }
-  if (isPrivate) return `${name} changed`;
+  const isBare = isPrivate || field.startsWith("constraint ");
+  const value = shown(withShortDigests(oneLine(before ?? after)));
+  if (before === undefined) return { field, kind: "added", ...(!isBare && { after: value }) };
+  if (after === undefined) return { field, kind: "removed", ...(!isBare && { before: value }) };
+  if (isPrivate) return { field, kind: "changed" };
   // Values that differ in their white space only would look alike on one line.
   const isSpace = oneLine(before) === oneLine(after);
   const lineOf = isSpace ? (text: string) => JSON.stringify(text) : oneLine;
@@ -32,7 +32,7 @@ export function describeChange(
     lineOf(isAlike ? text : withShortDigests(text)),
   );
   const from = firstShown(left, right);
-  return `${name} ${shown(left, from)} -> ${shown(right, from)}`;
+  return { field, kind: "changed", before: shown(left, from), after: shown(right, from) };
 }
 
 /** From where on two values are shown, so that it is seen where they differ. */

@@ -1,9 +1,10 @@
 import { durationLiteral } from "../../../lib/units.ts";
+import { type FieldChange, formatFieldChange } from "../../reasons/field-change.ts";
 import { networkName, usualAttachment } from "../network/network-names.ts";
 import { portText } from "../network/port-claims.ts";
 import type { MountSpec, ServiceSpec, TaskTemplate } from "../service-spec.ts";
 import { shownOption } from "../storage/volume-drivers.ts";
-import { describeChange } from "./change-line.ts";
+import { compareField } from "./change-line.ts";
 import { renderStrategy } from "./render-rollout.ts";
 import { renderHttps, renderRouteOptions } from "./route-keys.ts";
 
@@ -46,25 +47,33 @@ export type DifferenceOptions = { readonly hasValues?: boolean };
 export function describeDifference(
   before: ServiceSpec | undefined,
   after: ServiceSpec | undefined,
-  { hasValues = false }: DifferenceOptions = {},
+  options: DifferenceOptions = {},
 ): readonly string[] {
   if (before === undefined) return after === undefined ? [] : [`new service ${after.name}`];
   if (after === undefined) return [`remove service ${before.name}`];
+  return compareSpecs(before, after, options).map(formatFieldChange);
+}
+
+export function compareSpecs(
+  before: ServiceSpec,
+  after: ServiceSpec,
+  { hasValues = false }: DifferenceOptions = {},
+): FieldChange[] {
   const old = facts(before);
-  const lines: string[] = [];
+  const changes: FieldChange[] = [];
   const current = facts(after);
   for (const name of new Set([...old.keys(), ...current.keys()])) {
     const isPrivate = hasValues
       ? [old, current].some((side) => holdsPassword(name, side.get(name)))
       : privateFacts.test(name);
-    const line = describeChange(name, {
+    const change = compareField(name, {
       isPrivate,
       before: old.get(name),
       after: current.get(name),
     });
-    if (line !== undefined) lines.push(line);
+    if (change !== undefined) changes.push(change);
   }
-  return lines;
+  return changes;
 }
 
 /** That of a file server is not shown even on request: no `secrets` entry can take its place. */

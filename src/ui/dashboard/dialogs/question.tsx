@@ -113,9 +113,9 @@ function Effect({ question }: { readonly question: Question }) {
     <>
       <h3>What will happen</h3>
       <ul class="effect">
-        {question.effect.map(({ text, tone }) => (
+        {question.effect.map(({ text, tone, change }) => (
           <li key={text} class={tone}>
-            <Difference line={text} />
+            <Difference text={text} change={change} />
           </li>
         ))}
       </ul>

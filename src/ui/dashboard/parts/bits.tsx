@@ -1,7 +1,7 @@
 import type { ComponentChildren } from "preact";
 import { useState } from "preact/hooks";
 import { clockText } from "../../../lib/time-text.ts";
-import { parseChangeLine } from "../../../model/reasons/legacy/change-lines.ts";
+import type { ChangeLine } from "../../../model/reasons/legacy/change-lines.ts";
 import { ageText, namesText, type Phrase, type Place, type Polled } from "../../model/index.ts";
 import { addressOf } from "../address.ts";
 import { useParts } from "../hooks.ts";
@@ -163,21 +163,30 @@ export function Silent({ nodes }: { readonly nodes: Iterable<string> }) {
 }
 
 /** `image web:1 -> web:2`, with what goes and what comes set off. */
-export function Difference({ line }: { readonly line: string }) {
-  const change = parseChangeLine(line);
-  if (change === undefined) return <>{line}</>;
-  const Change = change.kind === "added" ? "ins" : "del";
-  if (change.kind !== "changed")
-    return (
-      <>
-        {change.fact} <Change>{change.kind}</Change>
-        {change.rest}
-      </>
-    );
-
-  return (
-    <>
-      {change.fact} <del>{change.before}</del> → <ins>{change.after}</ins>
-    </>
-  );
+export function Difference({ text, change }: ChangeLine) {
+  if (change === undefined) return <>{text}</>;
+  const { field, kind, before, after } = change;
+  switch (kind) {
+    case "added":
+      return (
+        <>
+          {field} <ins>added</ins>
+          {after && `: ${after}`}
+        </>
+      );
+    case "removed":
+      return (
+        <>
+          {field} <del>removed</del>
+          {before && ` (was ${before})`}
+        </>
+      );
+    case "changed":
+      if (before === undefined) return <>{text}</>;
+      return (
+        <>
+          {field} <del>{before}</del> → <ins>{after}</ins>
+        </>
+      );
+  }
 }

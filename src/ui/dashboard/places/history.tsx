@@ -1,5 +1,6 @@
 import { useState } from "preact/hooks";
 import type { LiveService, RevisionView } from "../../../api/contract/index.ts";
+import { pairChangeLines } from "../../../model/reasons/legacy/change-lines.ts";
 import { imageText, paramsOf } from "../../model/index.ts";
 import { useAnswer } from "../hooks.ts";
 import { usePage } from "../page.ts";
@@ -49,9 +50,9 @@ export function History({ service }: { readonly service: LiveService }) {
                   </p>
                 </div>
                 <ul class="changes">
-                  {lines.changes.map((line) => (
-                    <li key={line}>
-                      <Difference line={line} />
+                  {pairChangeLines(lines.changes, lines.fields).map((line) => (
+                    <li key={line.text}>
+                      <Difference {...line} />
                     </li>
                   ))}
                   {lines.changes.length === 0 && (

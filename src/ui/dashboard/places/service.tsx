@@ -1,5 +1,6 @@
 import type { ComponentChildren } from "preact";
 import type { LiveService, RevisionView } from "../../../api/contract/index.ts";
+import { type ChangeLine, pairChangeLines } from "../../../model/reasons/legacy/change-lines.ts";
 import { imageText, msOf, needsOf, type Place } from "../../model/index.ts";
 import { useLive } from "../hooks.ts";
 import { update, usePage } from "../page.ts";
@@ -95,7 +96,7 @@ export function ServiceNow({ service }: { readonly service: LiveService }) {
   const moments = revisions.flatMap(({ revision, createdAt }) =>
     createdAt && revision > 1 ? [{ atMs: msOf(createdAt), label: `revision ${revision}` }] : [],
   );
-  const changes = revisions[0]?.changes ?? [];
+  const changes = pairChangeLines(revisions[0]?.changes ?? [], revisions[0]?.fields);
   const needs = needsOf(id, mirror);
   const isToBlame = needs[0]?.actions.some(({ kind }) => kind === "rollback");
   const tasks = mirror.tasksOf(id);
@@ -155,12 +156,12 @@ export function ServiceNow({ service }: { readonly service: LiveService }) {
   );
 }
 
-function Changes({ lines }: { readonly lines: readonly string[] }) {
+function Changes({ lines }: { readonly lines: readonly ChangeLine[] }) {
   return (
     <ul class="changes">
       {lines.slice(0, 4).map((line) => (
-        <li key={line}>
-          <Difference line={line} />
+        <li key={line.text}>
+          <Difference {...line} />
         </li>
       ))}
       {lines.length > 4 && <li>and {lines.length - 4} more</li>}
@@ -169,7 +170,7 @@ function Changes({ lines }: { readonly lines: readonly string[] }) {
 }
 
 function Revision({ of }: { readonly of: RevisionView }) {
-  const { image, createdAt, status, hasFailed, changes } = of;
+  const { image, createdAt, status, hasFailed, changes, fields } = of;
   return (
     <>
       <span class="spread">
@@ -185,7 +186,7 @@ function Revision({ of }: { readonly of: RevisionView }) {
       </span>
       {status === "current" && (
         <div class="quiet">
-          <Changes lines={changes} />
+          <Changes lines={pairChangeLines(changes, fields)} />
         </div>
       )}
     </>

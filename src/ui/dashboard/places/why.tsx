@@ -152,7 +152,7 @@ export function reasonsOf(task: WhyTask): readonly (readonly [string, string])[]
     ["Started", reason],
     ["Placed", placement],
     ["Throttled", held === undefined ? "" : `${held}% of the time, by its CPU limit`],
-    ["Stopped", message !== "" && stopReason.endsWith(message) ? "" : stopReason],
+    ["Stopped", task.wasStoppedAsFailed || stopReason === message ? "" : stopReason],
   ];
 }
 

@@ -1,0 +1,14 @@
+/** One changed field of a spec. Values are shortened for display, and absent if they may be secret. */
+export type FieldChange = {
+  readonly field: string;
+  readonly kind: "added" | "removed" | "changed";
+  readonly before?: string | undefined;
+  readonly after?: string | undefined;
+};
+
+/** `image web:1 -> web:2`. */
+export function formatFieldChange({ field, kind, before, after }: FieldChange): string {
+  if (before !== undefined && after !== undefined) return `${field} ${before} -> ${after}`;
+  if (before !== undefined) return `${field} ${kind} (was ${before})`;
+  return after === undefined ? `${field} ${kind}` : `${field} ${kind}: ${after}`;
+}
