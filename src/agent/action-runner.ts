@@ -244,7 +244,9 @@ export class ActionRunner {
     const { taskId } = action;
     const message = messageOf(error);
     const code = codeOf(error);
-    logger.warn({ task: taskId, action: action.kind, code, message }, "action failed");
+    // A failed start may quote the command. With these fields, a debug bundle redacts the line.
+    const failure = action.kind === "start" ? startFailureOf(error) : { message };
+    logger.warn({ task: taskId, action: action.kind, code, ...failure }, "action failed");
     if (action.kind === "start" && !this.#isPassing(taskId, code)) {
       this.#troubledSinceMs.delete(taskId);
       return {

@@ -6,7 +6,7 @@ import { Cell, type NodeId, seededRandom, silentLogger } from "../../src/lib/ind
 import { systemClock } from "../../src/lib/io/system.ts";
 import { refuseTwin, refuseTwinAt } from "../../src/node/identity/twin.ts";
 import { lockDirectory } from "../../src/raft/io/directory-lock.ts";
-import { meetsTwin } from "../../src/transport/io/join/twin.ts";
+import { type CopyLocation, meetsTwin } from "../../src/transport/io/join/twin.ts";
 import { startLibp2pNetwork } from "../../src/transport/io/libp2p-network.ts";
 import { createCluster } from "../../src/transport/io/pki/credentials.ts";
 import { shortDirectory } from "../e2e/directory.ts";
@@ -27,7 +27,7 @@ t.test("a copy of a node finds the one that runs, which is told where the copy i
     logger: silentLogger,
   });
   t.teardown(() => network[Symbol.asyncDispose]());
-  const met: string[] = [];
+  const met: CopyLocation[] = [];
   openDesk(network, {
     identity,
     holds: credentials,
@@ -35,12 +35,12 @@ t.test("a copy of a node finds the one that runs, which is told where the copy i
     onTwin: (where) => met.push(where),
   });
   const address = `127.0.0.1:${network.listenPort}`;
-  const where = `/copy on ${hostname()}`;
+  const where = { directory: "/copy on disk", host: hostname() };
   const { signal } = new AbortController();
   t.equal(await meetsTwin(identity, { address, where, signal }), true);
   t.strictSame(met, [where]);
   const stranger = await newIdentity(t);
-  t.equal(await meetsTwin(stranger, { address, where: "a lie", signal }), false);
+  t.equal(await meetsTwin(stranger, { address, where, signal }), false);
   t.strictSame(met, [where], "another node is no copy");
   await t.rejects(refuseTwinAt(address, { dataDirectory: "/copy", identity, signal }), {
     code: "forbidden",
@@ -56,7 +56,7 @@ t.test("a copy of a node finds the one that runs, which is told where the copy i
     t.strictSame(met, [], "the directory of the one that runs is no copy");
   }
   await t.rejects(refuseTwin(data, { identity, signal }), { message: /was copied/ });
-  t.strictSame(met, [`${data} on ${hostname()}`]);
+  t.strictSame(met, [{ directory: data, host: hostname() }]);
 
   await network[Symbol.asyncDispose]();
   t.equal(await meetsTwin(identity, { address, where, signal }), false, "it may take its place");

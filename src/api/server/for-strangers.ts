@@ -1,5 +1,7 @@
 import { maskLoggedQuotations } from "../../model/reasons/legacy/log-lines.ts";
 import { mask } from "../../model/reasons/mask.ts";
+import { redactFailure } from "../../model/reasons/redact.ts";
+import { failureSchema } from "../../model/reasons/schemas.ts";
 import type { ServiceSpec } from "../../model/spec/index.ts";
 import type { ClusterState } from "../../model/state/index.ts";
 import { shownText, shownValue } from "../views/secret-looks.ts";
@@ -32,6 +34,12 @@ export function forStrangers(state: ClusterState): (document: unknown) => unknow
     return Object.fromEntries(Object.entries(value).map(([key, part]) => [key, walk(part)]));
   };
   return walk;
+}
+
+/** Redacts a log record that has the fields of a task failure. */
+export function redactLogRecord(record: object): object {
+  const failure = failureSchema.safeParse(record).data;
+  return failure ? { ...record, ...redactFailure(failure, "external") } : record;
 }
 
 /** Without those whose names sound like secrets. */

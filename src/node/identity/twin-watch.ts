@@ -1,16 +1,20 @@
 import { existsSync } from "node:fs";
 import { hostname } from "node:os";
 import type { Clock, ReadableCell } from "../../lib/index.ts";
-import { parseCopyLocation } from "../../model/reasons/legacy/warnings.ts";
 import type { NodeWarning } from "../../model/reasons/schemas.ts";
 import { nodeWarning } from "../../model/reasons/warning.ts";
 import type { ClusterState } from "../../model/state/index.ts";
+import type { CopyLocation } from "../../transport/io/join/twin.ts";
 import { defaultName } from "../settings.ts";
 
 /** A supervisor starts a copy again and again; after so long without one nobody does any more. */
 const toldMs = 600_000;
 
-type Copy = { readonly where: string; readonly atMs: number; readonly isSeenTo: () => boolean };
+type Copy = {
+  readonly where: CopyLocation;
+  readonly atMs: number;
+  readonly isSeenTo: () => boolean;
+};
 
 /** Remembers that a copy of this node was started, until that is seen to, or for a while. */
 export class TwinWatch {
@@ -23,9 +27,9 @@ export class TwinWatch {
     this.#state = state;
   }
 
-  /** `where`: `DIRECTORY on HOST`. Of another machine's disk nothing shows here but its joining. */
-  readonly met = (where: string): void => {
-    const { directory, host } = parseCopyLocation(where);
+  /** Of another machine's disk nothing shows here but its joining. */
+  readonly met = (where: CopyLocation): void => {
+    const { directory, host } = where;
     const isHere = host === hostname() && existsSync(directory);
     const before = this.#state.get().nodes;
     const hasJoined = () =>
@@ -49,7 +53,7 @@ export class TwinWatch {
       nodeWarning(
         "node_copied",
         (node = "this node") =>
-          `a copy of ${node}'s data directory was started in the last ten minutes: ${where}. It refused to run`,
+          `a copy of ${node}'s data directory was started in the last ten minutes: ${where.directory} on ${where.host}. It refused to run`,
         { remedy: "Delete the copy; that machine can join with a directory of its own" },
       ),
     ];

@@ -65,7 +65,7 @@ export async function refuseTwinAt(
     readonly signal: AbortSignal;
   },
 ): Promise<void> {
-  const where = `${dataDirectory} on ${hostname()}`;
+  const where = { directory: dataDirectory, host: hostname() };
   if (!(await meetsTwin(identity, { address, where, signal }))) return;
   throw new CodedError(
     "forbidden",

@@ -146,7 +146,7 @@ t.test("a copy of a machine is told of until none has been started for a while",
   const { looking } = cluster();
   const clock = new VirtualClock();
   const twins = new TwinWatch(clock, new Cell(looking.circumstances.state));
-  twins.met("/var/lib/skein on spare");
+  twins.met({ directory: "/var/lib/skein", host: "spare" });
   looking.said.set("n2", { warnings: twins.warnings() });
   t.equal(looking.concerns()[0]?.reason, "node_copied");
   t.strictSame(looking.words(), [

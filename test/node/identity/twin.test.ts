@@ -12,9 +12,9 @@ t.test("a copy that was started is told of until nobody starts it any more", asy
   const clock = new VirtualClock();
   const watch = new TwinWatch(clock, new Cell(emptyClusterState));
   t.strictSame(watch.warnings(), []);
-  watch.met("/copy on n2");
+  watch.met({ directory: "/copy", host: "n2" });
   await clock.advance(300_000);
-  watch.met("/copy on n2");
+  watch.met({ directory: "/copy", host: "n2" });
   await clock.advance(500_000);
   t.match(watch.warnings()[0]?.message, /copy of this node's data.*\/copy on n2/);
   t.equal(watch.warnings().length, 1);
@@ -25,11 +25,11 @@ t.test("a copy that was started is told of until nobody starts it any more", asy
 t.test("one on this machine is told of until it is deleted", async (t) => {
   const copy = join(t.testdir({ "put on hold": {} }), "put on hold");
   const watch = new TwinWatch(new VirtualClock(), new Cell(emptyClusterState));
-  watch.met(`${copy} on ${hostname()}`);
+  watch.met({ directory: copy, host: hostname() });
   t.equal(watch.warnings().length, 1);
   rmSync(copy, { recursive: true });
   t.strictSame(watch.warnings(), []);
-  watch.met(`${copy} on ${hostname()}`);
+  watch.met({ directory: copy, host: hostname() });
   t.equal(watch.warnings().length, 1, "what was never here is on a machine of the same name");
 });
 
@@ -40,11 +40,11 @@ t.test("one on another machine, until that joins as itself", async (t) => {
     state.set({ ...state.get(), nodes: new Map(state.get().nodes).set(node.id, node) });
   };
   const watch = new TwinWatch(new VirtualClock(), state);
-  watch.met("/var/lib/skein on Spare.example");
+  watch.met({ directory: "/var/lib/skein", host: "Spare.example" });
   admit("n2");
   t.equal(watch.warnings().length, 1);
   admit("spare");
   t.strictSame(watch.warnings(), []);
-  watch.met("/copy on spare");
+  watch.met({ directory: "/copy", host: "spare" });
   t.equal(watch.warnings().length, 1, "a member can start one, too");
 });

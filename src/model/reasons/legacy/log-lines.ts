@@ -14,7 +14,7 @@ const quotations: readonly RegExp[] = [
   /(\bprinted last: |\bafter printing ).+/is,
 ];
 
-/** Masks quotations in a daemon's log, whose lines any earlier version may have written. */
+/** Masks quotations in the log of an older daemon, whose records have no reason fields. */
 export function maskLoggedQuotations(text: string): string {
   return quotations.reduce((rest, quotation) => rest.replace(quotation, `$1${mask}`), text);
 }

@@ -62,9 +62,3 @@ export function warningOnsetKey({ message }: NodeWarning): string {
 export function isLegacyTunnelTimeout(problem = ""): boolean {
   return problem.startsWith("No answer from");
 }
-
-/** Parses `DIRECTORY on HOST`, by which a copy of a node names itself in the join protocol. */
-export function parseCopyLocation(text: string): { directory: string; host: string } {
-  const [, directory = "", host = ""] = /^(.*) on (\S+)$/s.exec(text) ?? [];
-  return { directory, host };
-}

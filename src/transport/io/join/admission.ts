@@ -35,7 +35,7 @@ import {
   joinRequestSchema,
   sealedJoinSchema,
 } from "./join-messages.ts";
-import { isTwin } from "./twin.ts";
+import { type CopyLocation, decodeLocation, isTwin } from "./twin.ts";
 
 /** A member that does not vote hands a machine's request on to one that does. */
 const admitProtocol = "/skein/admit/1";
@@ -80,7 +80,7 @@ export type AdmissionOptions = {
    */
   readonly admit: (admission: Admission, options: Abortable) => Promise<readonly Member[]>;
   /** Told of a daemon that holds a copy of this node's own key, and where it was started. */
-  readonly onTwin?: (where: string) => void;
+  readonly onTwin?: (where: CopyLocation) => void;
   readonly now: () => number;
   readonly lifetimeMs: number;
 };
@@ -178,7 +178,7 @@ export class AdmissionDesk {
     }
     if (request.kind === "twin") {
       if (isTwin(this.#signer, network.self, { speaker: stranger, ...request })) {
-        this.#options.onTwin?.(request.where);
+        this.#options.onTwin?.(decodeLocation(request.where));
       }
       return packr.pack({});
     }

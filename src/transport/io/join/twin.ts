@@ -21,6 +21,19 @@ const meetingMs = 8_000;
 const packr = new PeerCodec();
 const multistream = "/multistream/1.0.0\n";
 
+/** Where a copy of a node's data directory was started. */
+export type CopyLocation = { readonly directory: string; readonly host: string };
+
+/** The wire format of a request's signed `where` field. It is not shown to users. */
+function encodeLocation({ directory, host }: CopyLocation): string {
+  return `${directory} on ${host}`;
+}
+
+export function decodeLocation(where: string): CopyLocation {
+  const [, directory = where, host = ""] = /^(.*) on (\S+)$/s.exec(where) ?? [];
+  return { directory, host };
+}
+
 /** What a twin signs of itself, for the one connection over which it speaks. */
 function twinWords(speaker: NodeId, where: string): Uint8Array {
   return Buffer.from(`skein-twin 1\n${speaker}\n${where}`);
@@ -55,7 +68,7 @@ export async function meetsTwin(
     signal,
   }: {
     readonly address: string;
-    readonly where: string | undefined;
+    readonly where: CopyLocation | undefined;
     readonly signal: AbortSignal;
   },
 ): Promise<boolean> {
@@ -73,8 +86,9 @@ export async function meetsTwin(
     const connection = await host.dial(peerAddress(address), { signal: bounded });
     if (connection.remotePeer.toString() !== identity.nodeId) return false;
     if (where === undefined) return true;
-    const signature = nodeSigner(identity).sign(twinWords(speaker, where));
-    const request: JoinRequest = { kind: "twin", where, signature };
+    const encoded = encodeLocation(where);
+    const signature = nodeSigner(identity).sign(twinWords(speaker, encoded));
+    const request: JoinRequest = { kind: "twin", where: encoded, signature };
     // A daemon of an earlier version does not understand it; that it is there is what counts.
     await ask(connection, joinProtocol, packr.pack(request), bounded).catch(() => undefined);
     return true;

@@ -1,6 +1,11 @@
 import type { BundleFile } from "../../../../api/contract/index.ts";
 import type { RouteName, RouteResponse } from "../../../../api/contract/routes.ts";
-import { forStrangers, masked, specWithoutValues } from "../../../../api/server/for-strangers.ts";
+import {
+  forStrangers,
+  masked,
+  redactLogRecord,
+  specWithoutValues,
+} from "../../../../api/server/for-strangers.ts";
 import type { AnyHandler, Handlers, RouteRequest } from "../../../../api/server/handler.ts";
 import { redactResponse } from "../../../../api/server/rbac/redaction.ts";
 import { type Abortable, messageOf } from "../../../../lib/index.ts";
@@ -103,7 +108,7 @@ async function filesOf(
 /** Field by field, where it has any: escapes would hide what is looked for. */
 function cleanLine(line: string, clean: Clean): string {
   try {
-    return JSON.stringify(clean(JSON.parse(line)));
+    return JSON.stringify(clean(redactLogRecord(JSON.parse(line))));
   } catch {
     return String(clean(line));
   }
