@@ -28,20 +28,20 @@ const mayImport = {
   "model/reasons": ["lib"],
   transport: ["lib"],
   "transport/blobs": ["lib", "transport"],
-  gossip: ["lib", "transport"],
+  gossip: ["lib", "transport", "model/reasons"],
   raft: ["lib", "transport"],
-  "model/spec": ["lib"],
-  "model/state": ["lib", "model/spec"],
+  "model/spec": ["lib", "model/reasons"],
+  "model/state": ["lib", "model/reasons", "model/spec"],
   "compose/schema": ["lib", "model/spec"],
   "compose/load": ["lib", "model/spec", "compose/schema"],
   "compose/compile": ["lib", "model/spec", "compose/schema", "compose/load"],
   "compose/render": ["lib", "model/spec", "compose/schema", "compose/load", "compose/compile"],
   compose: ["model/spec", "compose/schema", "compose/load", "compose/compile"],
-  scheduler: ["lib", "model/spec", "model/state"],
-  "agent/runtime": ["lib", "model/spec"],
-  agent: ["lib", "model/spec", "model/state", "agent/runtime"],
-  "proxy/discovery": ["lib", "model/spec", "model/state"],
-  proxy: ["lib", "model/spec", "model/state", "proxy/discovery"],
+  scheduler: ["lib", "model/reasons", "model/spec", "model/state"],
+  "agent/runtime": ["lib", "model/reasons", "model/spec"],
+  agent: ["lib", "model/reasons", "model/spec", "model/state", "agent/runtime"],
+  "proxy/discovery": ["lib", "model/reasons", "model/spec", "model/state"],
+  proxy: ["lib", "model/reasons", "model/spec", "model/state", "proxy/discovery"],
   "proxy/controller": [
     "lib",
     "transport",
@@ -51,12 +51,13 @@ const mayImport = {
     "proxy/discovery",
     "proxy",
   ],
-  "api/contract": ["lib", "model/spec", "model/state"],
-  "api/client": ["lib", "api/contract"],
-  "api/views": ["lib", "model/spec", "model/state", "proxy", "api/contract"],
+  "api/contract": ["lib", "model/reasons", "model/spec", "model/state"],
+  "api/client": ["lib", "model/reasons", "api/contract"],
+  "api/views": ["lib", "model/reasons", "model/spec", "model/state", "proxy", "api/contract"],
   "api/server": [
     "lib",
     "transport/blobs",
+    "model/reasons",
     "model/spec",
     "model/state",
     "proxy",
@@ -70,6 +71,7 @@ const mayImport = {
     "transport/blobs",
     "gossip",
     "raft",
+    "model/reasons",
     "model/spec",
     "model/state",
     "scheduler",
@@ -86,6 +88,7 @@ const mayImport = {
   "features/events": [
     "lib",
     "transport",
+    "model/reasons",
     "model/spec",
     "model/state",
     "scheduler",
@@ -102,6 +105,7 @@ const mayImport = {
     "lib",
     "transport",
     "transport/blobs",
+    "model/reasons",
     "model/spec",
     "model/state",
     "compose",
@@ -127,6 +131,7 @@ const mayImport = {
     "lib",
     "transport",
     "transport/blobs",
+    "model/reasons",
     "model/spec",
     "model/state",
     "compose",
@@ -140,6 +145,7 @@ const mayImport = {
     "lib",
     "transport",
     "transport/blobs",
+    "model/reasons",
     "model/spec",
     "model/state",
     "agent/runtime",
@@ -164,6 +170,7 @@ const mayImport = {
   ],
   "features/nodes": [
     "lib",
+    "model/reasons",
     "model/spec",
     "model/state",
     "api/contract",
@@ -209,6 +216,7 @@ const mayImport = {
   "features/firewall": [
     "lib",
     "transport",
+    "model/reasons",
     "model/spec",
     "model/state",
     "proxy/discovery",
@@ -216,7 +224,14 @@ const mayImport = {
     "api/server",
     "node",
   ],
-  "features/alerts": ["lib", "model/spec", "model/state", "scheduler", "api/views"],
+  "features/alerts": [
+    "lib",
+    "model/reasons",
+    "model/spec",
+    "model/state",
+    "scheduler",
+    "api/views",
+  ],
   "features/exec": [
     "lib",
     "transport",
@@ -231,6 +246,7 @@ const mayImport = {
   "features/diagnostics": [
     "lib",
     "transport",
+    "model/reasons",
     "model/state",
     "scheduler",
     "agent/runtime",
@@ -259,6 +275,7 @@ const mayImport = {
   ],
   "features/services": [
     "lib",
+    "model/reasons",
     "model/spec",
     "model/state",
     "compose",
@@ -280,6 +297,7 @@ const mayImport = {
   "features/offline-queue": [
     "lib",
     "raft",
+    "model/reasons",
     "model/state",
     "api/contract",
     "api/views",
@@ -289,6 +307,7 @@ const mayImport = {
   ],
   "features/watch": [
     "lib",
+    "model/reasons",
     "model/state",
     "api/contract",
     "api/views",
@@ -309,9 +328,9 @@ const mayImport = {
     "node",
     "features/events",
   ],
-  "ui/model": ["lib", "api/contract", "api/client"],
+  "ui/model": ["lib", "model/reasons", "api/contract", "api/client"],
   "ui/tui": ["lib", "api/contract", "api/client", "ui/model"],
-  "ui/dashboard": ["lib", "api/contract", "api/client", "ui/model"],
+  "ui/dashboard": ["lib", "model/reasons", "api/contract", "api/client", "ui/model"],
   "ui/server": ["lib", "api/contract", "api/client", "api/server"],
   daemon: [
     "lib",
@@ -359,7 +378,15 @@ const mayImport = {
     "api/contract",
     "api/client",
   ],
-  "cli/output": ["lib", "model/spec", "compose/render", "api/contract", "ui/tui", "cli/session"],
+  "cli/output": [
+    "lib",
+    "model/reasons",
+    "model/spec",
+    "compose/render",
+    "api/contract",
+    "ui/tui",
+    "cli/session",
+  ],
   "cli/project": [
     "lib",
     "model/spec",
@@ -400,6 +427,7 @@ const mayImport = {
   "cli/commands": [
     "lib",
     "transport",
+    "model/reasons",
     "model/spec",
     "model/state",
     "compose/schema",
@@ -455,9 +483,6 @@ const mayImport = {
   ],
 };
 
-/** Modules that any module may import, as far as the layers allow. */
-const shared = ["model/reasons"];
-
 const modules = Object.keys(mayImport);
 
 // A module may list only modules above it in the table, which rules out cycles between modules.
@@ -488,7 +513,7 @@ const rules = [
   ...modules.map((name) => ({
     name: `module-${name}`,
     from: { path: modulePattern(name) },
-    to: { path: "^src/", pathNot: [name, ...shared, ...mayImport[name]].map(modulePattern) },
+    to: { path: "^src/", pathNot: [name, ...mayImport[name]].map(modulePattern) },
   })),
   {
     name: "unlisted-module",
