@@ -6,9 +6,8 @@ import ts from "typescript";
 const root = join(import.meta.dirname, "../../..");
 const legacyParser = "src/model/reasons/legacy/**";
 
-/** Files with patterns that look like matches of Skein's messages: their number, and why they stay. */
-const exceptions: Readonly<Record<string, readonly [patterns: number, reason: string]>> = {
-  // The text of other programs and formats.
+/** Files that match the text of other programs and formats: the number of patterns, and whose text. */
+const foreignText: Readonly<Record<string, readonly [patterns: number, source: string]>> = {
   "src/agent/runtime/io/docker/docker-engine.ts": [2, "runc"],
   "src/agent/runtime/io/docker/docker-failures.ts": [2, "Docker and the kernel"],
   "src/agent/runtime/io/docker/volumes/docker-volume-store.ts": [1, "Docker"],
@@ -21,11 +20,6 @@ const exceptions: Readonly<Record<string, readonly [patterns: number, reason: st
   "src/proxy/discovery/io/netfilter/choose-way.ts": [1, "ip, nft and iptables"],
   "src/proxy/http/proxy-header.ts": [1, "the PROXY protocol"],
   "src/raft/io/directory-lock.ts": [1, "SQLite"],
-  // Skein's text, adapted for display. No failure is classified or redacted by these.
-  "src/api/contract/validation-text.ts": [1, "omits the path before a quoted input"],
-  "src/cli/session/typed-here.ts": [1, "adds no --host to a command for another node"],
-  "src/features/alerts/words.ts": [1, 'replaces "this machine" with its name'],
-  "src/ui/dashboard/places/why.tsx": [1, "does not show the same text twice"],
 };
 
 const searchMethod =
@@ -86,7 +80,7 @@ function countMatches(sources: Readonly<Record<string, string>>): Record<string,
 t.test("only the legacy parser matches the text of Skein's messages", async (t) => {
   const paths = globSync("src/**/*.{ts,tsx}", { cwd: root, exclude: [legacyParser] });
   const sources = paths.map((path) => [path, readFileSync(join(root, path), "utf8")]);
-  const listed = Object.entries(exceptions).map(([path, [count]]) => [path, count]);
+  const listed = Object.entries(foreignText).map(([path, [count]]) => [path, count]);
   t.strictSame(
     countMatches(Object.fromEntries(sources)),
     Object.fromEntries(listed),

@@ -1,6 +1,8 @@
 import t from "tap";
+import { z } from "zod";
 import { startingHealth } from "../../../src/agent/health/health.ts";
 import { hookDetails, hookFailure } from "../../../src/agent/hooks.ts";
+import { RuntimeError } from "../../../src/agent/runtime/errors.ts";
 import { notFound } from "../../../src/agent/runtime/io/docker/images/docker-images.ts";
 import { resolveArgv } from "../../../src/agent/runtime/io/process/process-command.ts";
 import { startFailureOf } from "../../../src/agent/start-failure.ts";
@@ -10,15 +12,24 @@ import {
   endOfUnhealthy,
   newTaskRecord,
 } from "../../../src/agent/task-record.ts";
+import { decodeConsoleFrame, encodeConsoleFrame } from "../../../src/api/contract/console/index.ts";
 import { problemFrom, problemOf, rejectionError } from "../../../src/api/contract/problem.ts";
+import { quotesInput, validationText } from "../../../src/api/contract/validation-text.ts";
+import { tokenError } from "../../../src/api/server/access.ts";
+import { redactLogRecord } from "../../../src/api/server/for-strangers.ts";
+import { changeOf } from "../../../src/api/views/changes.ts";
+import { describeChanges } from "../../../src/cli/output/changes-text.ts";
+import { typedHere } from "../../../src/cli/session/typed-here.ts";
 import { nodeId } from "../../../src/lib/index.ts";
 import { failureCodes } from "../../../src/model/reasons/codes.ts";
+import { legacyAdminRemedy } from "../../../src/model/reasons/legacy/errors.ts";
 import { parseLegacyFailure } from "../../../src/model/reasons/legacy/failures.ts";
 import {
   decodeStoredFailure,
   encodeRunFailure,
   encodeStoredFailure,
 } from "../../../src/model/reasons/legacy/state.ts";
+import { parseLegacyWarning } from "../../../src/model/reasons/legacy/warnings.ts";
 import type { FailureCode, TaskFailure } from "../../../src/model/reasons/schemas.ts";
 import { nodeWarning } from "../../../src/model/reasons/warning.ts";
 import {
@@ -33,6 +44,7 @@ import { template } from "../../builders.ts";
 import { Looking } from "../../features/alerts/looking.ts";
 import { World, web } from "../../scheduler/world.ts";
 import { reportOf } from "../state/reports.ts";
+import { uncodedProblem } from "./uncoded.ts";
 
 function exited(state: object): TaskFailure {
   const usual = {
@@ -197,4 +209,74 @@ t.test("a report over the size limit drops the reason fields, and decodes the sa
   const bytes = encodeReport(report, limit);
   t.ok(bytes.length <= limit);
   t.strictSame(decodeReport(bytes, "n1"), report);
+});
+
+t.test("an alert names the node of a reworded warning, and of one from 0.2", async (t) => {
+  const { looking } = running();
+  const reworded = nodeWarning("clock_wrong", (node = "the local host") => `${node} is late`);
+  t.equal(reworded.message, "the local host is late");
+  looking.own = { warnings: [reworded] };
+  t.equal(looking.concerns()[0]?.cause, "n1 is late.");
+  looking.own = { warnings: [parseLegacyWarning("the clock of this machine is late")] };
+  t.equal(looking.concerns()[0]?.cause, "The clock of n1 is late.");
+});
+
+t.test("a token refusal has its summary, reworded or from 0.2", async (t) => {
+  const summary = "The token was revoked.";
+  const problem = problemOf("unauthorized", "Reworded.", tokenError({ summary, mayBeAdmin: true }));
+  t.strictSame(problemFrom(401, JSON.stringify(problem)).details, { summary });
+  t.strictSame(uncodedProblem("unauthorized", `${summary} ${legacyAdminRemedy}`).details, {
+    summary,
+  });
+});
+
+t.test("commands that 0.2 means for another node get no --host", async (t) => {
+  for (const text of [
+    legacyAdminRemedy,
+    "Log in on another one, and run: skein node rm n1",
+    "Recover there, so that less is lost: skein recover, on n2",
+  ])
+    t.notMatch(typedHere(uncodedProblem("conflict", text).message, { host: "n1" }), "--host");
+});
+
+t.test("a console error has its reason, reworded or from 0.2", async (t) => {
+  const reason = "unknown_field";
+  for (const fields of [
+    { message: "Reworded.", reason },
+    { message: "kind: Invalid input" },
+  ] as const) {
+    const bytes = encodeConsoleFrame({ kind: "error", code: "invalid", ...fields });
+    t.has(decodeConsoleFrame(bytes), { reason });
+  }
+});
+
+t.test("a validation issue omits its path only if it is marked", async (t) => {
+  const { error } = z
+    .object({
+      a: z.custom(() => false, { error: "Bad value 1", ...quotesInput }),
+      b: z.custom(() => false, '"2" is bad'),
+    })
+    .safeParse({ a: 1, b: 2 });
+  t.equal(error && validationText(error), 'Bad value 1\nb: "2" is bad');
+});
+
+t.test("a stop is recognised in a difference, reworded or from 0.2", async (t) => {
+  const service = running().world.state.services.get(web);
+  if (service === undefined) throw new Error("The service is missing.");
+  const change = changeOf(service, { ...service.spec, isStopped: true });
+  for (const each of [
+    { ...change, details: ["reworded"] },
+    { ...change, details: ["stopped added: true"], fields: undefined },
+  ])
+    t.match(describeChanges({ index: 1, changes: [each] }, false), / {2}stopping\n$/);
+});
+
+t.test("a reworded start failure is redacted in a log record", async (t) => {
+  const error = new RuntimeError("invalid_request", "Cannot run hunter2.", {
+    reason: "command_not_found",
+    details: { summary: "hunter2" },
+  });
+  const record = redactLogRecord({ msg: "action failed", ...startFailureOf(error) });
+  t.has(record, { msg: "action failed", reason: "command_not_found" });
+  t.notMatch(JSON.stringify(record), "hunter2");
 });
