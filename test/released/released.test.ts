@@ -58,7 +58,9 @@ for (const rules of [4, 5])
     if (node === undefined) throw new Error("no node");
     await node.start(undefined);
     await until("it leads", async () => (await createViewer(node)).status === 0);
-    t.strictSame(await node.json("history", "shop/web"), before.history);
+    const history = await node.json<readonly RevisionView[]>("history", "shop/web");
+    const releasedKeys = history.map(({ fields: _fields, fieldsBack: _back, ...rest }) => rest);
+    t.strictSame(releasedKeys, before.history);
   });
 
 /** Starts the three daemons of a release's archive, and checks what every such archive holds. */
