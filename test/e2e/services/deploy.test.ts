@@ -7,6 +7,7 @@ import { socketTransport } from "../../../src/api/client/io/http-transport.ts";
 import { type DeployOptions, deploy } from "../../../src/features/services/io/deploy/deploy.ts";
 import { waitForRollout } from "../../../src/features/services/io/rollout/wait.ts";
 import { valid } from "../../compose/parse.ts";
+import { matchWhole } from "../../match-whole.ts";
 import { clusterDirectory } from "../process-cluster.ts";
 
 const entry = new URL("../../../src/main.mjs", import.meta.url).pathname;
@@ -72,7 +73,7 @@ t.test("deploying to a real daemon", { timeout: 500_000 }, async (t) => {
   await t.test("a program deploys and awaits the rollout without the CLI", async (t) => {
     await deployProject({ name: "lib", services: { web: healthy, old: healthy } });
     const options = { namespace: "lib", isUpdate: true };
-    t.match(await waitForRollout(context, new Set(["web"]), options), [{ updated: 1 }]);
+    matchWhole(t, await waitForRollout(context, new Set(["web"]), options), [{ updated: 1 }]);
 
     const project = { name: "lib", services: { web: healthy } };
     const confirmRemoval = () => Promise.reject(new Error("declined"));
