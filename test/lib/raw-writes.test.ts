@@ -19,8 +19,8 @@ const exceptions: Readonly<Record<string, readonly [calls: number, reason: strin
   "src/features/events/io/event-journal.ts": [1, "events are best effort; the audit log is synced"],
   "src/features/events/io/journal-files.ts": [1, "a torn tail is cut again at the next start"],
   "src/features/file-sync/io/disk-steps.ts": [
-    7,
-    "must not follow a container's symlinks; syncs each step, or the file system",
+    5,
+    "ends each step with commitAtomic or syncDirectory, or all with syncFileSystem",
   ],
   "src/features/offline-queue/io/intent-file.ts": [1, "a damaged file is moved aside again"],
   "src/features/secrets/io/memory-files.ts": [3, "on tmpfs: secrets must not reach a disk"],
@@ -32,10 +32,7 @@ const exceptions: Readonly<Record<string, readonly [calls: number, reason: strin
   "src/node/report/doctor-checks.ts": [1, "a scratch file that measures the disk"],
   "src/proxy/io/control/proxy-trouble.ts": [1, "describes a running process"],
   "src/proxy/io/control/spawn-proxy.ts": [1, "log output"],
-  "src/transport/blobs/io/file-store.ts": [
-    2,
-    "resumable, and named by its hash; syncs as it appends, then calls syncDirectory",
-  ],
+  "src/transport/blobs/io/file-store.ts": [1, "a resumable download, ended by commitAtomic"],
 };
 
 const writer =

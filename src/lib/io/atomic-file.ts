@@ -19,6 +19,7 @@ import {
 } from "node:fs";
 import { lstat, open, readdir, rename, rm } from "node:fs/promises";
 import { dirname, join } from "node:path";
+import type { Abortable } from "../async.ts";
 import { codeOf } from "../errors.ts";
 
 type Content = string | Uint8Array;
@@ -102,6 +103,16 @@ export async function createAtomic(
 }
 
 /**
+ * Commits a file, symlink or empty directory that the caller has prepared at `temporary` as `path`.
+ * After a failure, `temporary` is the caller's to resume or remove.
+ */
+export async function commitAtomic(temporary: string, path: string): Promise<void> {
+  await syncEntries([temporary]);
+  await rename(temporary, path);
+  await syncDirectory(dirname(path));
+}
+
+/**
  * Durable but not atomic. An existing file keeps its inode, owner and mode, symlinks are followed,
  * and a pipe or device is written to as it is.
  */
@@ -148,6 +159,14 @@ export async function syncEntries(paths: readonly string[]): Promise<void> {
     for (const path of queue) await syncPath(path, constants.O_NOFOLLOW | constants.O_NONBLOCK);
   };
   await Promise.all(Array.from({ length: concurrentSyncs }, work));
+}
+
+/** Syncs the whole file system that holds `path`: cheaper than syncing thousands of files. */
+export async function syncFileSystem(path: string, { signal }: Abortable): Promise<void> {
+  // Loaded here, because every CLI command imports this module.
+  const { execFile } = await import("node:child_process");
+  const { promisify } = await import("node:util");
+  await promisify(execFile)("sync", ["-f", path], { signal });
 }
 
 /** Makes the creation, renaming and removal of a directory's entries durable. */

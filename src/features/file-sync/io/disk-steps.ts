@@ -1,4 +1,3 @@
-import { execFile } from "node:child_process";
 import {
   constants,
   type FileHandle,
@@ -14,9 +13,13 @@ import {
   unlink,
 } from "node:fs/promises";
 import { dirname, join } from "node:path";
-import { promisify } from "node:util";
 import { codeOf } from "../../../lib/index.ts";
-import { syncDirectory, syncEntries } from "../../../lib/io/atomic-file.ts";
+import {
+  commitAtomic,
+  syncDirectory,
+  syncEntries,
+  syncFileSystem,
+} from "../../../lib/io/atomic-file.ts";
 import type { ChangeOptions } from "../folder.ts";
 import type { Entry } from "../listing.ts";
 import type { Step } from "../merge.ts";
@@ -44,12 +47,13 @@ export async function takeSteps(
     else if (kind === "adjust") await adjust(name, entry);
     else if (!(isFile && (await bringBack(name, entry)))) {
       await put(name, entry, { ...options, flushesEach });
+      continue;
     }
     if (!flushesEach) continue;
     if (kind === "adjust") await syncEntries([name]);
     await syncDirectory(dirname(name));
   }
-  if (!flushesEach) await promisify(execFile)("sync", ["-f", root], { signal });
+  if (!flushesEach) await syncFileSystem(root, { signal });
 }
 
 async function put(
@@ -66,14 +70,14 @@ async function put(
     await using file = await open(draft, "wx", 0o600);
     await file.writeFile(await bytesOf(entry));
     await setAttributes(file, entry);
-    if (flushesEach) await file.sync();
   };
+  const commit = flushesEach ? commitAtomic : rename;
   try {
     await makeDraft();
-    await rename(draft, name).catch(async (error: unknown) => {
+    await commit(draft, name).catch(async (error: unknown) => {
       if (codeOf(error) !== "EISDIR" && codeOf(error) !== "ENOTDIR") throw error;
       await removeAll(name);
-      await rename(draft, name);
+      await commit(draft, name);
     });
   } catch (error) {
     await removeAll(draft);

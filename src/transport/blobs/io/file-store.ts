@@ -1,9 +1,9 @@
 import { createHash, randomUUID } from "node:crypto";
 import { createReadStream } from "node:fs";
-import { open, readdir, rename, rm } from "node:fs/promises";
+import { open, readdir, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { codeOf } from "../../../lib/index.ts";
-import { createDirectorySync, syncDirectory } from "../../../lib/io/atomic-file.ts";
+import { commitAtomic, createDirectorySync } from "../../../lib/io/atomic-file.ts";
 import { type Bytes, digestSchema, type Piece } from "../../../lib/piece.ts";
 import { ContentError } from "../errors.ts";
 import type { PieceStore } from "../piece-store.ts";
@@ -138,15 +138,13 @@ class FileStore implements PieceStore {
     await flushed;
     const piece = { digest: `sha256:${hash.digest("hex")}`, size };
     if (expected !== undefined) requireSame(piece, expected);
-    await file.datasync();
     await this.#enter(path, piece.digest);
     return piece;
   }
 
   async #enter(path: string, digest: string): Promise<void> {
     await this.#removals.get(digest);
-    await rename(path, this.#pathOf(digest));
-    await syncDirectory(this.#directory);
+    await commitAtomic(path, this.#pathOf(digest));
     this.#whole.add(digest);
   }
 
