@@ -11,7 +11,7 @@ export function addUpgrade(program: Command): void {
       .option("--rollback", "take the last upgrade back")
       .option("--dry-run", "show what would be done, in its order")
       .option(...yes)
-      .option("--watch <DURATION>", "how long each machine has to stay well", "10s")
+      .option("--watch <DURATION>", "how long each machine has to stay well, at most 1h", "10s")
       .option(
         "--node-package <FILE>",
         "the tarball of the Node that it pins (default: from npm, if needed)",

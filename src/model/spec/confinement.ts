@@ -105,7 +105,7 @@ function reachOfMount({ kind, source, target, readOnly, delivery, driver }: Moun
   if (driver !== undefined && (driver.options["device"] ?? "").startsWith("/"))
     return [`the machine's ${driver.options["device"]}`];
   if (driver !== undefined && !isConfinedDriver(driver))
-    return [`the \`driver\` of the volume at ${target}`];
+    return [`the \`driver\` or \`driver_opts\` of the volume at ${target}`];
   if (kind === "volume") {
     const [start = "", ...templates] = source?.split("{{") ?? [];
     const mayBeCopy = templates.length > 0 && copiesPrefix.startsWith(start);
