@@ -7,14 +7,14 @@ import { caFingerprint, createCluster } from "../../src/transport/io/pki/credent
 
 export const self = nodeId("n1");
 
-/** A cluster's credentials, as its first node has them. */
+/** Creates the credentials of a new cluster's first node. */
 export async function credentialsOf(clusterId: string) {
   return await createCluster({ clusterId, self, nowMs: Date.now() });
 }
 
 type Keys = Awaited<ReturnType<typeof credentialsOf>>;
 
-/** The part of a node's one port that clients meet: TLS with its certificate, then the API. */
+/** Stands in for the cluster port: terminates TLS and forwards to the API socket. */
 export async function startEdge(t: Test, keys: Keys, apiSocketPath: string) {
   const { tlsKeyPem: key, tlsCertificatePem, caPem } = keys;
   const pem = { key, cert: `${tlsCertificatePem}\n${caPem}`, ca: caPem };
@@ -27,6 +27,6 @@ export async function startEdge(t: Test, keys: Keys, apiSocketPath: string) {
   await once(server, "listening");
   t.teardown(() => server.close());
   const address = server.address();
-  if (address === null || typeof address === "string") throw new Error("it has a port");
+  if (address === null || typeof address === "string") throw new Error("expected a TCP address");
   return { host: "127.0.0.1", port: address.port, caFingerprint: caFingerprint(caPem) };
 }

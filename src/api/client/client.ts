@@ -1,3 +1,5 @@
+// Typed client for the HTTP API, independent of the transport.
+
 import type { Abortable } from "../../lib/index.ts";
 import type { Bytes, Piece } from "../../lib/piece.ts";
 import type { ConsoleStream } from "../contract/console/link.ts";
@@ -12,40 +14,39 @@ import type {
   StreamRouteName,
 } from "../contract/routes.ts";
 
-/** Carries one request to a daemon. Throws a CodedError `unreachable` when none answers. */
+/** Sends requests to a daemon. Throws a CodedError `unreachable` if no daemon responds. */
 export interface ApiTransport {
   /** The daemon sees a client on its Unix socket, but the client's files are on another host. */
   readonly isTunnelled?: boolean;
   send(request: {
     readonly method: string;
-    /** With the query. */
+    /** Includes the query string. */
     readonly path: string;
-    /** JSON, or the bytes of a piece. */
+    /** JSON text, or the bytes of a blob. */
     readonly body: string | Bytes | undefined;
     readonly signal: AbortSignal;
-    /** Is answered as a viewer would be, whatever the connection allows. */
+    /** Limits the request to the viewer role, whatever the connection allows. */
     readonly isAsViewer?: boolean;
-    /** Called when the request has left. */
+    /** Called once the request has been written. */
     readonly onSent: () => void;
   }): Promise<Answer>;
-  /** A connection for the frames of a console. @throws ApiError where the daemon refuses it. */
+  /** Opens a stream for an exec session. @throws ApiError if the daemon refuses it. */
   openConsole?(options: Abortable): Promise<ConsoleStream>;
 }
 
-/** Its body is read once, in one of the two forms. */
+/** A raw response. Read the body once, as either `lines` or `bytes`. */
 export type Answer = {
   readonly status: number;
   readonly lines: AsyncIterable<string>;
-  /** Absent where a transport carries text only. */
+  /** Absent if the transport supports only text. */
   readonly bytes?: AsyncIterable<Uint8Array>;
 };
 
 type Wanted<Name extends RouteName> = Partial<RouteInput<Name>> & Abortable;
 
-/** Characters of an answer from which on it is checked sooner by a parser that is compiled first. */
+/** Response length, in characters, from which compiling the schema makes validation faster. */
 const worthCompilingFor = 100_000;
 
-/** What an answer has to pass. */
 type Check = { parse(document: unknown, how?: { readonly jitless: boolean }): unknown };
 
 type RouteIndex = {
@@ -77,7 +78,7 @@ export class ApiClient {
     return schema.parse(JSON.parse(text), { jitless }) as RouteResponse<Name>;
   }
 
-  /** One document after the other, until the server ends or `signal` aborts. */
+  /** Yields documents until the server ends the stream or `signal` aborts. */
   async *stream<Name extends StreamRouteName>(
     name: Name,
     wanted: Wanted<Name>,
@@ -91,22 +92,22 @@ export class ApiClient {
     }
   }
 
-  /** A connection for the frames of a console. @throws ApiError, or what the transport throws. */
+  /** Opens a stream for an exec session. @throws ApiError, or the transport's error. */
   async openConsole(options: Abortable): Promise<ConsoleStream> {
     const stream = await this.transport.openConsole?.(options);
-    if (stream === undefined) throw new ApiError("internal", "There is no way to open a console.");
+    if (stream === undefined) throw new ApiError("internal", "This transport does not support exec sessions.");
     return stream;
   }
 
-  /** Hands a piece to the machine that is asked, which checks it. */
+  /** Uploads a blob to the connected node, which verifies it. */
   async upload(piece: Piece, body: Bytes, { signal }: Abortable): Promise<void> {
     await joined((await this.#carry(piece, { method: "PUT", body, signal })).lines);
   }
 
-  /** The bytes of a piece that some machine of the cluster has. */
+  /** Downloads a blob that any node of the cluster holds. */
   async *download(piece: Piece, { signal }: Abortable): AsyncIterable<Uint8Array> {
     const { bytes } = await this.#carry(piece, { method: "GET", body: undefined, signal });
-    if (bytes === undefined) throw new ApiError("internal", "There is no way to get bytes.");
+    if (bytes === undefined) throw new ApiError("internal", "This transport does not support binary responses.");
     yield* bytes;
   }
 
@@ -126,12 +127,12 @@ export class ApiClient {
   ): Promise<{ readonly lines: AsyncIterable<string>; readonly schema: Check }> {
     const { method, path } = this.#routes.endpoints[name];
     const text = body === undefined ? undefined : JSON.stringify(body);
-    // A daemon hangs up on a body that is too large, which would look as if there were none.
+    // The daemon closes the connection on an oversized body, which would look like an outage.
     const size = text === undefined ? 0 : new TextEncoder().encode(text).byteLength;
     if (size > maxRequestBytes) {
       throw new ApiError(
         "too_large",
-        `The request has ${size} bytes; a daemon takes at most ${maxRequestBytes}. Split it into several projects.`,
+        `The request is too large: ${size} bytes, and the limit is ${maxRequestBytes}. Split it into several projects.`,
       );
     }
     let loading: Promise<{ readonly response: Check }> | undefined;
@@ -144,7 +145,7 @@ export class ApiClient {
       path: pathOf(path, params ?? {}, query ?? {}),
       body: text,
       signal,
-      // While the daemon works: before, it would delay the request, and after, the answer.
+      // Load the schema while the daemon works, so that it adds no latency.
       onSent: () => void loadSchema().catch(() => undefined),
     });
     if (status >= 200 && status < 300 && status !== problemStatus.queued) {
@@ -158,7 +159,7 @@ function pathOf(pattern: string, params: object, query: object): string {
   const values = new Map<string, unknown>(Object.entries(params));
   const path = pattern.replace(/:(\w+)/g, (_, name: string) => {
     const value = values.get(name);
-    // Only a program without types comes here.
+    // Reachable only from untyped callers.
     if (value === undefined) throw new ApiError("invalid", `${pattern} needs params.${name}.`);
     return encodeURIComponent(String(value));
   });

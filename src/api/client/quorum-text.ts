@@ -1,9 +1,9 @@
 import type { StatusView } from "../contract/index.ts";
 
-/** What it means that no leader is known, and what to do where the voters for one are missing. */
+/** Describes a cluster that has no known leader, with or without a quorum, and the remedy. */
 export function withoutQuorum({ voters, votersAlive }: StatusView["quorum"]): string {
   const reachable = `${votersAlive} of ${voters} voters`;
   return votersAlive > voters / 2
-    ? `${reachable}, but no leader is heard; changes wait until one is. If this lasts: skein doctor`
-    : `${reachable}, no quorum; containers run on where machines answer, changes have to wait. If the others are gone for good: skein recover`;
+    ? `${reachable}, but no leader; changes wait until one is elected. If this persists: skein doctor`
+    : `${reachable}, no quorum; containers keep running on live nodes, but changes must wait. If the other voters are permanently lost: skein recover`;
 }

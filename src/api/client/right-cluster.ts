@@ -2,8 +2,8 @@ import type { StatusView } from "../contract/index.ts";
 import { type DeployContext, DeployError } from "./deploy-context.ts";
 
 /**
- * Holds a command to the `x-context` of its manifest: the cluster's name, or its id. Only where the
- * cluster has no name, that of the context counts, which each user chooses for himself.
+ * Throws unless the manifest's `x-context` matches the connected cluster's name or id. The name of
+ * the CLI context is chosen per user, so it counts only if the cluster has no name.
  */
 export async function refuseOtherCluster(
   { client, signal, context }: DeployContext,
@@ -14,14 +14,14 @@ export async function refuseOtherCluster(
   const { clusterId, clusterName } = status;
   if (wanted === clusterId || wanted === (clusterName ?? context)) return;
   const naming =
-    clusterName === undefined ? ` If this is the one, name it: skein cluster-name ${wanted}` : "";
+    clusterName === undefined ? ` If this is the intended cluster, name it: skein cluster-name ${wanted}` : "";
   throw new DeployError(
     "conflict",
-    `The Compose file is for the cluster ${wanted} (x-context), and this is ${clusterText(status)}. Nothing was changed. Choose the right one with --context.${naming}`,
+    `The Compose file targets cluster ${wanted} (x-context), but this is ${clusterText(status)}. Nothing was changed. Select the right cluster with --context.${naming}`,
   );
 }
 
-/** People know a cluster by its name, or by its machines. */
+/** Identifies a cluster for users: by name or id, and by its nodes. */
 export function clusterText({ clusterId, clusterName, node, nodes }: StatusView): string {
   const others = nodes.total > 1 ? ` and ${nodes.total - 1} more` : "";
   return `cluster ${clusterName ?? clusterId} (${node.name}${others})`;

@@ -25,7 +25,7 @@ const upgrades: Upgrades = {
   whatIf: upgradePendingViews,
 };
 
-/** Adds the reason codes that clients decide by to a response of a 0.1 or 0.2 daemon. */
+/** Adds the reason codes that clients rely on to a response from a 0.1 or 0.2 daemon. */
 export function upgradeResponse<Name extends RouteName>(
   name: Name,
   response: RouteResponse<Name>,

@@ -1,25 +1,32 @@
 /**
- * How a browser comes by the API. It signs in once, and from then on shows two things: a cookie,
- * which no script can read, and a key, which no other port of the host is sent.
+ * Browser authentication for the API. After signing in, a browser presents two credentials: a
+ * cookie, which scripts cannot read, and a session key, which is not sent to other ports of the
+ * host.
  */
 
-/** `GET`: the {@link Door}. `POST` with `Authorization`: signs in, and answers the key. `DELETE`: signs out. */
+/**
+ * `GET` returns the {@link SignInMethod}. `POST` with `Authorization` signs in and returns the
+ * session key. `DELETE` signs out.
+ */
 export const sessionPath = "/session";
 
 export const keyHeader = "skein-key";
 
-/** A WebSocket has no headers of its own: it offers this, and {@link keySubprotocol} with the key. */
+/**
+ * A WebSocket cannot set headers, so it offers this subprotocol, and {@link keySubprotocol}
+ * followed by the session key.
+ */
 export const consoleSubprotocol = "skein-console.1";
 export const keySubprotocol = "skein-key.";
 
-/** What one signs in with. */
+/** The credential that the server requires for signing in. */
 export type Door =
-  /** A daemon: a token, proved for this machine. */
+  /** A daemon requires a token proof for its node. */
   | { readonly takes: "token"; readonly nodeId: string }
-  /** `skein ui --web`: what ends the address that it has printed. */
+  /** `skein ui --web` requires the ticket at the end of the URL that it printed. */
   | { readonly takes: "ticket"; readonly isReadOnly: boolean };
 
-/** What the holder of a token signs, to show one machine that it is his. */
+/** Returns the text that a client signs to prove possession of a token to one node. */
 export function proofText(tokenId: string, nodeId: string): string {
   return `skein api 1\n${tokenId}\n${nodeId}`;
 }

@@ -1,17 +1,19 @@
-/** No request body may be larger: a manifest of a thousand services stays far below. */
+// Paths, headers and size limits of the HTTP API that are not part of a route contract.
+
+/** Maximum size of a request body. A manifest with a thousand services is far smaller. */
 export const maxRequestBytes = 4 * 1024 * 1024;
 
-/** `PUT` and `GET` of `/DIGEST?size=BYTES` below it carry the bytes of a piece. */
+/** `PUT` and `GET` on `/DIGEST?size=BYTES` under this path transfer a blob. */
 export const piecesPath = "/v1/content/pieces";
 
-/** For Prometheus: the metrics of the machine that is asked, and where all machines are. */
+/** Prometheus endpoints: this node's metrics, and the list of all nodes as scrape targets. */
 export const metricsPaths = { own: "/metrics", targets: "/metrics/targets" } as const;
 
-/** Where a console begins: a request that asks for an `Upgrade` to this protocol. */
+/** An exec session starts with an HTTP `Upgrade` to `execProtocol` on this path. */
 export const consolePath = "/v1/console";
 export const consoleProtocol = "skein-console/1";
-/** The most that any frame of a console has: of a request with many arguments. */
+/** Maximum size of an exec frame. It allows for a request with many arguments. */
 export const maxConsoleFrameBytes = 256 * 1024;
 
-/** With the value `viewer`, a request does without all rights above that role. */
+/** With the value `viewer`, this header limits a request to that role. */
 export const roleHeader = "skein-role";

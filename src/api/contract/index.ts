@@ -1,6 +1,6 @@
 /**
  * The types and constants of the HTTP API. Importing this file loads no schema: those are in the
- * file of each resource, and in `console/`.
+ * file of each resource, and in `exec/`.
  */
 
 export {

@@ -1,10 +1,12 @@
+// API errors and their encoding as RFC 9457 problem documents.
+
 import { CodedError } from "../../lib/index.ts";
 import type { ErrorDetails, ErrorFields, ErrorReason } from "../../model/reasons/codes.ts";
 import { parseLegacyError } from "../../model/reasons/legacy/errors.ts";
 
-/** Every failure that the API can answer with, its HTTP status, and what `type` points to. */
+/** The HTTP status of each error code. The code is also the suffix of a problem's `type`. */
 export const problemStatus = {
-  /** No failure: taken, and not agreed yet. */
+  /** Not a failure: the change was accepted, but is not committed yet. */
   queued: 202,
   invalid: 400,
   unauthorized: 401,
@@ -45,24 +47,24 @@ type Problem = ErrorFields & {
 };
 
 const titles: Readonly<Record<ProblemCode, string>> = {
-  queued: "Kept until there is a quorum",
+  queued: "Queued until there is a quorum",
   invalid: "The request is not valid",
   unauthorized: "No valid token was given",
   forbidden: "The token does not allow this",
   not_found: "No such object",
   conflict: "The object has changed or exists already",
   port_taken: "The address belongs to another service",
-  quota_exceeded: "The namespace may not have so much",
+  quota_exceeded: "The namespace's quota is exceeded",
   name_taken: "The name belongs to another node",
   too_large: "The request is too large",
-  busy: "Too much of this is going on",
+  busy: "Too many concurrent operations",
   internal: "The daemon failed",
-  no_quorum: "The cluster cannot decide now",
+  no_quorum: "The cluster has no quorum",
   unreachable: "The node cannot be reached",
-  timed_out: "The cluster did not answer in time",
+  timed_out: "The cluster did not respond in time",
 };
 
-/** The failure that a daemon's answer tells of. */
+/** Converts an error response to an `ApiError`. */
 export function problemFrom(status: number, text: string): ApiError {
   const unknown = withoutProblem(status, text);
   try {
@@ -80,16 +82,19 @@ export function problemFrom(status: number, text: string): ApiError {
   }
 }
 
-/** A machine's proxy answers in its daemon's place with 503, and its reason in a second line. */
+/**
+ * Handles a response that is not a problem document. If the daemon is down, the node's proxy
+ * responds with 503 and gives the reason on the second line.
+ */
 function withoutProblem(status: number, text: string): ApiError {
   if (status !== problemStatus.unreachable) {
-    return new ApiError("internal", `The daemon answered with status ${status}.`);
+    return new ApiError("internal", `The daemon responded with status ${status}.`);
   }
   const reason = /^503 Service Unavailable\n([ -~]{1,200})\n?$/.exec(text)?.[1];
-  return new ApiError("unreachable", reason ?? "The daemon does not answer: status 503.");
+  return new ApiError("unreachable", reason ?? "The daemon is unavailable (status 503).");
 }
 
-/** What the agreed state makes impossible; what only nodes are told apart is a conflict here. */
+/** Converts a state machine rejection to an `ApiError`. Internal codes become `conflict`. */
 export function rejectionError(
   rejected: ErrorFields & {
     readonly code: string;
@@ -107,7 +112,7 @@ export function isProblemCode(code: string | undefined): code is ProblemCode {
 
 const typePrefix = "urn:skein:problem:";
 
-/** Whether a document of a stream is the word on why no more of them come. */
+/** Whether a document in a stream is the problem that ends the stream. */
 export function isProblem(document: unknown): boolean {
   const { type } = Object(document) as { readonly type?: unknown };
   return typeof type === "string" && type.startsWith(typePrefix);

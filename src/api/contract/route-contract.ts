@@ -1,7 +1,7 @@
 import type { z } from "zod";
 
 /**
- * What client and server agree on for one route. Write `method` and `path` first, as string
+ * The method, path and schemas of one API route. Write `method` and `path` first, as string
  * literals: `io/scan-routes.ts` reads them without evaluating the file.
  */
 export type RouteContract = {

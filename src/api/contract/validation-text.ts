@@ -1,3 +1,5 @@
+// Converts zod validation errors to the message and fields of an API error.
+
 import { z } from "zod";
 import type { ErrorFields } from "../../model/reasons/codes.ts";
 
@@ -12,7 +14,7 @@ export function parseOptionsFor(bytes: number): z.core.ParseContextInternal<z.co
   return { abortEarly: bytes > maxFullyCheckedBytes };
 }
 
-/** What is wrong with a document, a line for each thing. */
+/** Formats one line per issue. */
 export function validationText({ issues }: z.ZodError): string {
   const more = issues.length - maxListedIssues;
   return issues

@@ -1,24 +1,26 @@
+// The interface through which the API server authenticates tokens.
+
 import type { Grant, TokenRefusal } from "../../model/state/index.ts";
 import { ApiError } from "../contract/problem.ts";
 
-/** At the metrics, and only there, a proof counts that was made for those of all machines. */
+/** Only the metrics endpoint accepts a proof that is valid for all nodes. */
 export type TokenUse = { readonly isForMetrics: boolean };
 
-/** Who may use the API from other machines, and until when. */
+/** Authenticates remote API clients. */
 export interface ApiAccess {
-  /** Why this bearer token does not allow it now; undefined when it does. */
+  /** Returns why the bearer token is rejected, or undefined if it is valid. */
   refusalOf(bearer: string | undefined, use?: TokenUse): TokenRefusal | undefined;
-  /** What the token of this id allows; undefined where it is gone. */
+  /** Returns the token's permissions, or undefined if the token no longer exists. */
   grantOf(tokenId: string): Grant | undefined;
   /**
-   * Calls `onEnd` with the reason once the token of this id, which was good, allows it no more:
-   * what it has opened ends then. Returns the undo.
+   * Calls `onEnd` when a valid token becomes invalid, so that its open streams can be closed.
+   * Returns a function that unsubscribes.
    */
   watch(tokenId: string, onEnd: (reason: TokenRefusal) => void): () => void;
 }
 
 const adminRemedy =
-  "Set SKEIN_TOKEN to one of the least ROLE that you need (viewer, deploy or admin), made on a member with: `skein token create --role ROLE`";
+  "Set SKEIN_TOKEN to a token with the lowest ROLE that you need (viewer, deploy or admin), created on a member with: `skein token create --role ROLE`";
 
 /** Clients that do not use SKEIN_TOKEN show `details.summary` with a remedy of their own. */
 export function tokenError({ summary, mayBeAdmin }: TokenRefusal): ApiError {

@@ -1,3 +1,5 @@
+// Records API actions that bypass the Raft log in the audit log.
+
 import type { Deed } from "../../model/state/index.ts";
 import { type AnyHandler, type Asking, mapResponses } from "./handler.ts";
 

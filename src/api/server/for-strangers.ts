@@ -1,3 +1,5 @@
+// Redacts the documents, logs and settings in a support bundle.
+
 import { maskLoggedQuotations } from "../../model/reasons/legacy/log-lines.ts";
 import { mask } from "../../model/reasons/mask.ts";
 import { redactFailure } from "../../model/reasons/redact.ts";
@@ -11,12 +13,13 @@ export { masked, specWithoutValues } from "./rbac/without-values.ts";
 
 const tokens = /\bskein1_[\w-]+/g;
 
-/** A value as it stands in a sentence, and a long part of one within a word, as in a URL. */
+/** Match a whole value in a sentence, and a long value embedded in a word such as a URL. */
 const wordShapes = [/[^\s"'=,;()]{5,}[^\s"'=,;().:]/g, /\w{12,}/g];
 
 /**
- * Makes what daemons say fit for somebody outside the cluster. It leaves out what programs have
- * printed, what has the shape of a secret, and the values of services wherever they turn up.
+ * Creates a function that redacts a document for readers outside the cluster. It masks container
+ * output, text that looks like a secret, and the sensitive values of service specs wherever they
+ * occur.
  */
 export function forStrangers(state: ClusterState): (document: unknown) => unknown {
   const values = valuesOf(state);
@@ -42,7 +45,7 @@ export function redactLogRecord(record: object): object {
   return failure ? { ...record, ...redactFailure(failure, "external") } : record;
 }
 
-/** Without those whose names sound like secrets. */
+/** Masks the settings whose names suggest a secret. */
 export function settingsForStrangers(settings: object): object {
   return Object.fromEntries(
     Object.entries(settings).map(([name, value]) => [
@@ -52,7 +55,7 @@ export function settingsForStrangers(settings: object): object {
   );
 }
 
-/** The words of what a viewer does not see, in any revision; but not those that he sees elsewhere. */
+/** Collects the words that, in any revision, occur only in fields hidden from viewers. */
 function valuesOf({ services, nodes }: ClusterState): ReadonlySet<string> {
   const specs: readonly ServiceSpec[] = [...services.values()].flatMap(({ spec, templates }) => [
     spec,
@@ -60,7 +63,7 @@ function valuesOf({ services, nodes }: ClusterState): ReadonlySet<string> {
   ]);
   const wordsOf = (text: string) => wordShapes.flatMap((shape) => text.match(shape) ?? []);
   const open = textsOf([specs.map(specWithoutValues), [...nodes.values()]]).flatMap(wordsOf);
-  // The plain words of a command are those of any sentence.
+  // Skip the lower-case words of a command, which also occur in ordinary sentences.
   const all = textsOf(specs).flatMap((text) =>
     wordsOf(text).filter((word) => word === text || /[^a-z]/.test(word)),
   );

@@ -1,3 +1,6 @@
+// The types of API route handlers, with their permissions and audit records, and helpers that wrap
+// them.
+
 import type { Audience } from "../../model/reasons/redact.ts";
 import type { Deed, Grant } from "../../model/state/index.ts";
 import type { AuditRecord } from "../contract/observability/audit.ts";
@@ -11,23 +14,23 @@ import type {
 } from "../contract/routes.ts";
 import type { Scope } from "./rbac/scope.ts";
 
-/** What a handler of one route gets, checked. */
+/** The validated request that a handler receives. */
 export type RouteRequest<Name extends RouteName> = RouteInput<Name> & {
-  /** Who asks, as far as the server can tell: a token's id, or that it came over the local socket. */
+  /** Identifies the caller: a token id, or the local socket. */
   readonly author: string;
-  /** The client's IP address, where it came over the network and the proxy has told it. */
+  /** The IP address of a remote client, if the proxy passed it on. */
   readonly from?: string | undefined;
-  /** The namespaces to which the token is kept, for what selects before it answers; absent: all. */
+  /** The token's namespaces, for handlers that filter at the source. Absent means all. */
   readonly within?: readonly string[];
-  /** With `within`: secrets and volumes belong to a namespace without lying in one. */
+  /** Set with `within`. Covers secrets and volumes, which a namespace owns but does not contain. */
   readonly mayRead?: (record: AuditRecord) => boolean;
   /** Set if the response is redacted, for handlers that compose text from failures or warnings. */
   readonly audience?: Audience;
-  /** Aborted when the client goes away. */
+  /** Aborted when the client disconnects. */
   readonly signal: AbortSignal;
 };
 
-/** Who asks, as a request has it, and for how long. */
+/** The identity of the caller and the lifetime of its request. */
 export type Asking = Pick<RouteRequest<"status">, "author" | "from" | "signal">;
 
 /**
@@ -38,7 +41,7 @@ type Permission<Name extends RouteName, Deps> =
   | { readonly role: "admin" }
   | {
       readonly role: "viewer" | "deploy";
-      /** Throws a `Refusal` if the request refers to anything outside the token's scope. */
+      /** Throws a `ForbiddenError` if the request refers to anything outside the token's scope. */
       readonly authorize: (request: RouteRequest<Name>, scope: Scope, deps: Deps) => void;
       /** Removes what the token may not see. */
       readonly filter: (response: RouteResponse<Name>, scope: Scope) => RouteResponse<Name>;

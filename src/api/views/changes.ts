@@ -1,3 +1,5 @@
+// Describes the effect of a deploy, rollback or scaling request on services.
+
 import { type ServiceKey, serviceKey } from "../../lib/index.ts";
 import { formatFieldChange } from "../../model/reasons/field-change.ts";
 import {
@@ -11,7 +13,7 @@ import type { Change } from "../contract/common/changes.ts";
 
 type Services = ReadonlyMap<ServiceKey, Service>;
 
-/** What submitting a service makes of the one that is there. */
+/** Compares a submitted spec with the existing service. */
 export function changeOf(
   before: Pick<Service, "spec"> | undefined,
   after: ServiceSpec,
@@ -26,14 +28,14 @@ export function changeOf(
   return { namespace, name, action: "update", details: fields.map(formatFieldChange), fields };
 }
 
-/** Of the roll-back at that index of the log: it says which revision came back. */
+/** Describes the rollback at a Raft index, including the revision that it restored. */
 export function changeBack(before: Service, after: Service, index: number): Change {
   const change = changeOf(before, after.spec);
   const source = after.revisions?.find((record) => record.index === index)?.source;
   return source === undefined ? change : { ...change, source };
 }
 
-/** From those that it has, which are not those of its spec where it scales by itself. */
+/** Compares with the current replica count, which differs from the spec under autoscaling. */
 export function changeOfReplicas(before: Service, wanted: number): Change {
   const having = (replicas: number): ServiceSpec => ({
     ...before.spec,
@@ -42,7 +44,7 @@ export function changeOfReplicas(before: Service, wanted: number): Change {
   return changeOf({ spec: having(replicasOf(before)) }, having(wanted));
 }
 
-/** With the revision as of an entry of the log, whatever has come after it since. */
+/** Adds the service's revision as of a Raft index, ignoring later changes. */
 export function withRevision(
   change: Change,
   at: { readonly services: Services; readonly index: number },
@@ -53,9 +55,9 @@ export function withRevision(
 }
 
 /**
- * What should run in the namespaces of these services besides them: whoever takes a service out
- * of a file, or renames it, has it running still. A job that runs once, as `skein run` makes
- * them, belongs to no file.
+ * Lists the other running services in the namespaces of `submitted`. A service keeps running after
+ * it is renamed or deleted in its manifest. One-off jobs, such as those of `skein run`, belong to
+ * no manifest and are excluded.
  */
 export function othersThan(submitted: readonly ServiceSpec[], services: Services): string[] {
   const namespaces = new Set(submitted.map(({ namespace }) => namespace));

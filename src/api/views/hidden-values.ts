@@ -1,3 +1,6 @@
+// Masks likely secrets in the service specs that the API returns, and restores them when such a
+// spec is submitted again.
+
 import { mask } from "../../model/reasons/mask.ts";
 import { type ServiceSpec, shownOption } from "../../model/spec/index.ts";
 import { type ClusterState, keyOf } from "../../model/state/index.ts";
@@ -6,16 +9,16 @@ import { shownText, shownValue } from "./secret-looks.ts";
 
 type Path = readonly string[];
 
-/** Where people write what they like. Names of things are never hidden: clients go by them. */
+/** Free-form fields. Object names are never masked, because clients depend on them. */
 const freeText = new Set([
   ...["environment", "command", "entrypoint", "argv", "labels", "options"],
   ...["extensions", "containerExtensions"],
 ]);
 
-/** Views are made anew with every change of the cluster; specs seldom are. */
+/** Views are rebuilt on every cluster change, but specs rarely change. */
 const shown = new WeakMap<ServiceSpec, ServiceSpec>();
 
-/** A service as views show it: for a screen, a log or a bug report. */
+/** Returns a spec that is safe for a screen, a log or a bug report. */
 export function withSecretsHidden(spec: ServiceSpec): ServiceSpec {
   const hidden = shown.get(spec) ?? mapTexts(spec, shownAt);
   shown.set(spec, hidden);
@@ -23,8 +26,8 @@ export function withSecretsHidden(spec: ServiceSpec): ServiceSpec {
 }
 
 /**
- * Services that may have been read from a view: what that has hidden stays as it is stored.
- * @throws ApiError `invalid` for a mask that stands for nothing, or whose surroundings were changed.
+ * Replaces masks with the stored values, for specs that were read from a view.
+ * @throws ApiError `invalid` if a mask has no stored value, or the text around it was changed.
  */
 export function withSecretsRestored(
   specs: readonly ServiceSpec[],
@@ -39,7 +42,7 @@ export function withSecretsRestored(
       if (typeof before === "string" && shownAt(before, path) === text) return before;
       throw new ApiError(
         "invalid",
-        `${path.join(".")} of service ${keyOf(spec)} holds "${mask}", which views show in the place of a secret. Write the value itself; this shows it: skein export ${spec.namespace}`,
+        `${path.join(".")} of service ${keyOf(spec)} contains "${mask}", the placeholder for a hidden secret. Use the real value, which this command shows: skein export ${spec.namespace}`,
       );
     });
   });
@@ -58,7 +61,7 @@ function shownInRoute(text: string, path: Path): string {
   return path.at(-3) === "requestHeaders" ? shownValue(path.at(-2) ?? "", text) : text;
 }
 
-/** Items of a list go by their name where they have one, as the containers of a pod do. */
+/** List items are keyed by name if they have one, like the containers of a pod. */
 function partsOf(value: unknown): readonly (readonly [string, unknown])[] {
   if (Array.isArray(value))
     return value.map((item, i) => [typeof item?.name === "string" ? item.name : `${i}`, item]);

@@ -4,13 +4,13 @@ import { compareSpecs, type DifferenceOptions } from "../../model/spec/index.ts"
 import type { Service } from "../../model/state/index.ts";
 import type { RevisionView } from "../contract/workloads/rollouts.ts";
 
-/** The revisions of a service, the newest first. */
+/** Builds the revision history of a service, newest first. */
 export function historyView(
   { revision, revisions, templates, spec }: Service,
   options: DifferenceOptions = {},
 ): RevisionView[] {
   const records = revisions ?? [...templates.keys()].map((each) => ({ revision: each, index: 0 }));
-  // What has come back is known under its newer number.
+  // A restored template is stored under its newer revision number.
   const known = new Map(templates);
   for (const { revision: newer, source } of revisions?.toReversed() ?? []) {
     const template = known.get(newer);

@@ -1,7 +1,7 @@
 import { atAddress, isHttpPort, type TaskTemplate } from "../../model/spec/index.ts";
 import type { NodeReport, TaskStatus } from "../../model/state/index.ts";
 
-/** `[ADDRESS:]8080->80/tcp` for each port that a task has of its node. */
+/** Formats each host port of a task as `[ADDRESS:]8080->80/tcp`. */
 export function hostPortTexts(
   template: TaskTemplate | undefined,
   status: TaskStatus | undefined,
@@ -19,7 +19,7 @@ export function hostPortTexts(
   return [...new Set(texts)];
 }
 
-/** As the template names them; undefined stands for all of the machine. */
+/** Returns the addresses as written in the template. Undefined means all addresses. */
 function addressesOf(
   { hostPort, target, protocol, address }: TaskStatus["hostPorts"][number],
   asked: TaskTemplate["hostPorts"],
@@ -33,7 +33,7 @@ function addressesOf(
   const addresses = fitting.map((port) => port.address);
   if (fitting.length === 0) return [undefined];
   if (fitting.every(({ published }) => published !== undefined)) return addresses;
-  // The engine has chosen the port, so its number does not say which of these it is.
+  // The engine chose the port, so its number does not identify the template's entry.
   if (addresses.includes(address)) return [address];
   return addresses.includes(undefined) ? [undefined] : addresses;
 }

@@ -1,3 +1,5 @@
+// Builds the URLs at which an ingress rule is served.
+
 import type { IngressRule } from "../../model/spec/index.ts";
 import { redirectsToHttps, servesHttps } from "../../model/state/certificates/views.ts";
 import { type ClusterState, memberStatus, type Observations } from "../../model/state/index.ts";
@@ -8,11 +10,10 @@ type Known = {
   readonly nowMs?: number;
 };
 
-/** Of URLs that name none. */
 export const usualPorts = { http: 80, https: 443 } as const;
 type Scheme = keyof typeof usualPorts;
 
-/** Where a rule answers, and not only with a redirect to HTTPS. The best come last. */
+/** Lists a rule's URLs, with HTTPS last. Omits those that only redirect to HTTPS. */
 export function urlsOfRule(facts: Known, rule: IngressRule): string[] {
   const { state, nowMs = 0 } = facts;
   const urls = (scheme: Scheme) =>
@@ -26,7 +27,7 @@ export function urlsOfRule(facts: Known, rule: IngressRule): string[] {
     : [...urls("http"), ...secure];
 }
 
-/** Where the members serve host names: mostly one port, but each node may have its own. */
+/** Lists the ingress ports of live nodes. Usually there is one, but each node may set its own. */
 export function servingPorts({ state, observations }: Known, scheme: Scheme): readonly number[] {
   const ports = [...state.nodes.keys()].flatMap((id) => {
     const status = memberStatus(observations, id);

@@ -11,7 +11,7 @@ import {
 } from "../../model/state/index.ts";
 import type { JobView, RunView } from "../contract/workloads/services.ts";
 
-/** What there is to say of a job; null for a service that runs all the time. */
+/** Builds the view of a job's schedule and runs. Null for a long-running service. */
 export function jobView(
   state: ClusterState,
   service: Service,

@@ -1,3 +1,5 @@
+// Builds the API views of nodes from the desired and observed state.
+
 import type { NodeId, ServiceKey } from "../../lib/index.ts";
 import { timeText } from "../../lib/time-text.ts";
 import type { PendingReason } from "../../model/reasons/schemas.ts";
@@ -31,7 +33,7 @@ function nodeView(
   tasks: readonly Task[],
 ): NodeView {
   const node = state.nodes.get(id);
-  if (node === undefined) throw new Error(`no node ${id}`);
+  if (node === undefined) throw new Error(`unknown node ${id}`);
   const report = observations.reports.get(id);
   const status = observations.members.get(id)?.status;
   const reserved = reservedBy(state, tasks);
@@ -90,7 +92,7 @@ function roleOf({ leader, voters, learners }: LogStatus, id: NodeId): NodeView["
   return learners.includes(id) ? "learner" : "follower";
 }
 
-/** One node with all that is known of it. */
+/** Builds the detailed view of one node. */
 export function nodeDetail(facts: Facts, id: NodeId, nowMs: number): NodeDetail {
   const { self, state, observations, log } = facts;
   const own = [...state.tasks.values()].filter((task) => task.nodeId === id);
@@ -117,7 +119,7 @@ export function nodeDetail(facts: Facts, id: NodeId, nowMs: number): NodeDetail 
   };
 }
 
-/** What should run, and what has been told to stop and has not ended yet. */
+/** Whether the task should run, or was stopped and has not exited yet. */
 function isPresent(observations: Observations, task: Task): boolean {
   const status = statusOf(observations, task);
   if (task.desired === "running") return status === undefined || !isFinal(status);

@@ -1,3 +1,5 @@
+// Computes the spec for `skein promote`, which deploys a service to another namespace.
+
 import {
   type MountSpec,
   mapValueUses,
@@ -9,15 +11,14 @@ import { ApiError } from "../contract/problem.ts";
 
 type PromotionOptions = {
   readonly namespace: string;
-  /** Whether it takes over everything that is not a matter of the namespace itself. */
+  /** Copies the whole spec, except the settings that are specific to a namespace. */
   readonly isWhole: boolean;
 };
 
 /**
- * A service as it is to be in another namespace: what runs in the one, to the digest, with
- * what belongs to the other. A service that is there already keeps its environment and all
- * else, and gets the images; its replicas and their scaling, ports, host names and networks it keeps
- * in any case: what `db` means is a matter of the namespace.
+ * Combines the source's images, by digest, with the settings of the target namespace. Without
+ * `isWhole`, an existing target gets only the images. It always keeps its replicas, autoscaling,
+ * ports, host names and networks, since a name such as `db` depends on the namespace.
  */
 export function promotedSpec(
   source: Service,
@@ -26,12 +27,12 @@ export function promotedSpec(
 ): ServiceSpec {
   const { isStopped: _stopped, network: _network, autoscale: _autoscale, ...spec } = source.spec;
   if (spec.namespace === namespace) {
-    throw new ApiError("invalid", `${spec.name} is in namespace "${namespace}" already.`);
+    throw new ApiError("invalid", `Cannot promote ${spec.name}: it is already in namespace "${namespace}".`);
   }
   if (target !== undefined && target.spec.mode.kind !== spec.mode.kind) {
     throw new ApiError(
       "conflict",
-      `${spec.name} runs as ${spec.mode.kind} in "${spec.namespace}" and as ${target.spec.mode.kind} in "${namespace}". Change one of them.`,
+      `Cannot promote ${spec.name}: it runs as ${spec.mode.kind} in "${spec.namespace}" and as ${target.spec.mode.kind} in "${namespace}". Give both the same mode.`,
     );
   }
   if (target !== undefined && !isWhole) {
@@ -48,7 +49,7 @@ export function promotedSpec(
   };
 }
 
-/** Where only the target holds a port of its machine, it keeps its way of updating, which allows for that. */
+/** If only the target has host ports, it also keeps its update strategy, which allows for them. */
 function withPortsOf(target: ServiceSpec, spec: ServiceSpec): ServiceSpec {
   const { ports, ingress } = target;
   const { hostPorts } = target.template;
@@ -77,7 +78,7 @@ function withImagesOf(source: TaskTemplate, target: TaskTemplate): TaskTemplate 
   return { ...target, image: source.image, ...(pod && { pod }) };
 }
 
-/** Volumes that were named after the one namespace are those of the other. */
+/** Replaces the source namespace's prefix in volume names with the target's. */
 function withVolumesOf(spec: ServiceSpec, namespace: string): ServiceSpec {
   const prefix = `${spec.namespace}_`;
   const renamed = (name: string) =>
@@ -96,7 +97,7 @@ function withVolumesOf(spec: ServiceSpec, namespace: string): ServiceSpec {
   return { ...spec, ...volumes, template: { ...spec.template, ...own } };
 }
 
-/** So are configs and secrets, in their current versions: no password of a test goes along. */
+/** Does the same for configs and secrets, and unpins them, so test passwords are not promoted. */
 function withValuesOf(spec: ServiceSpec, namespace: string): ServiceSpec {
   const prefix = `${spec.namespace}_`;
   return mapValueUses(spec, ({ version: _version, name, ...use }) => ({

@@ -7,7 +7,10 @@ import type { PendingView, ServiceView } from "../contract/index.ts";
 
 type WithFailure = { readonly message: string; readonly failure?: TaskFailure | undefined };
 
-/** For a task, a run or a trouble. Their views have `failure` unless the message is known to quote nothing. */
+/**
+ * Redacts a task, a run or a service problem. These have `failure` unless their message is known to
+ * quote nothing.
+ */
 export function redactMessage<View extends WithFailure>(view: View, audience: Audience): View {
   if (view.failure === undefined) return view;
   const failure = redactFailure(view.failure, audience);
@@ -41,7 +44,7 @@ export function redactService(view: ServiceView, audience: Audience): ServiceVie
   };
 }
 
-/** Turns the redaction of a view into that of a list of them. */
+/** Lifts a view's redaction to a list of views. */
 export function redactEach<View>(redact: (view: View, audience: Audience) => View) {
   return (views: readonly View[], audience: Audience) =>
     views.map((view) => redact(view, audience));

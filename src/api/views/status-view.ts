@@ -1,3 +1,5 @@
+// Builds the cluster status that `skein status` shows.
+
 import { type NodeId, type ServiceKey, serviceKey } from "../../lib/index.ts";
 import { timeText } from "../../lib/time-text.ts";
 import { type Audience, redactWarning } from "../../model/reasons/redact.ts";
@@ -26,7 +28,7 @@ import {
   taskView,
 } from "./views-of-state.ts";
 
-/** With an `audience`, the sentences are built from redacted failures and warnings. */
+/** With an `audience`, messages are built from redacted failures and warnings. */
 export function statusView(facts: Facts, audience?: Audience): StatusView {
   const closed = closedPorts(facts, audience);
   const { state, observations, log, self } = facts;
@@ -52,7 +54,7 @@ export function statusView(facts: Facts, audience?: Audience): StatusView {
       total: nodes.length,
       alive: nodes.filter(isAlive).length,
       suspect: nodes.filter((node) => statusOfNode(node) === "suspect").length,
-      // One that was never heard of counts as failed here as everywhere.
+      // A node that has never reported counts as failed, as it does elsewhere.
       failed: nodes.filter((node) => statusOfNode(node) === "failed").length,
       left: nodes.filter((node) => statusOfNode(node) === "left").length,
       draining: [...state.nodes.values()]
@@ -100,7 +102,7 @@ function unsettledServices(facts: Facts, audience: Audience | undefined): Status
     .map(({ namespace, name, running, desired, rollout, pauseCause, pending, troubles = [] }) => {
       const service = serviceKey(namespace, name);
       const halted = rolloutText(service, { rollout, pauseCause });
-      // What is missing is missing for a reason of its own, whatever became of the last update.
+      // Missing replicas need their own explanation, whatever the outcome of the last update.
       const isExplained = pending.length > 0 || running >= desired;
       const tasks = isExplained ? [] : notServing(facts, service);
       const named = tasks
@@ -122,7 +124,7 @@ function unsettledServices(facts: Facts, audience: Audience | undefined): Status
     });
 }
 
-/** Why the newest revision is not everywhere; empty where nothing holds it. */
+/** Explains why a rollout was paused or rolled back. Empty if it was not. */
 export function rolloutText(
   key: ServiceKey,
   {
@@ -134,8 +136,8 @@ export function rolloutText(
   if (rollout !== "paused") return "";
   const goOn = `skein rollout resume ${key}`;
   if (pauseCause === "canary")
-    return `the update waits after its canary; look at it, then: ${goOn}`;
-  if (pauseCause === "asked") return `the update was paused by hand; it goes on with: ${goOn}`;
+    return `the update is paused after its canary; check the canary, then run: ${goOn}`;
+  if (pauseCause === "asked") return `the update was paused manually; resume it with: ${goOn}`;
   return "the update was paused: new tasks failed";
 }
 
@@ -149,7 +151,7 @@ function notServing(facts: Facts, key: ServiceKey): readonly Task[] {
 
 function taskLine({ name, node, status, health, message, restarts }: TaskView): string {
   const isBetweenStarts = status === "preparing" && restarts > 0;
-  const phase = isBetweenStarts ? "to be started again" : status;
+  const phase = isBetweenStarts ? "waiting to restart" : status;
   const state = health === "unhealthy" ? "unhealthy" : phase;
   return `${name} on ${node} is ${state}${message === "" ? "" : `: ${message}`}`;
 }
@@ -161,7 +163,7 @@ function warningText(
   return (audience ? redactWarning(warning) : warning).message;
 }
 
-/** What other machines ask a person to look at: whoever looks may ask any of them. */
+/** Lists the warnings of the other nodes, so that the status is complete on any node. */
 function othersWarnings(facts: Facts, audience: Audience | undefined): string[] {
   return reporting(facts)
     .filter(({ report }) => report.nodeId !== facts.self)
@@ -195,7 +197,7 @@ function portAddresses(facts: Facts): Pick<StatusView, "portAddresses"> {
   return known.length === 0 ? {} : { portAddresses: Object.fromEntries(known) };
 }
 
-/** Members that are there, by name. What others said last may be true no more. */
+/** Lists the reports of live nodes, sorted by name. Those of other nodes may be stale. */
 function reporting({ state, observations }: Facts) {
   return [...state.nodes.values()]
     .sort((a, b) => compareText(a.name, b.name))
@@ -212,7 +214,7 @@ function silentEngines(facts: Facts): string[] {
     .filter(({ report }) => report.isEngineSilent === true)
     .map(
       ({ name }) =>
-        `The container engine of ${name} does not answer: nothing new is placed there, and what ran there starts elsewhere. Start it, for example: sudo systemctl restart docker`,
+        `The container engine of ${name} is not responding: no new tasks are scheduled there, and its tasks move to other nodes. Start it, for example: sudo systemctl restart docker`,
     );
 }
 
@@ -221,7 +223,7 @@ function fullDisks(facts: Facts): string[] {
     const percent = fullDiskPercent(report);
     if (percent === undefined) return [];
     return [
-      `The disk of ${name} is ${percent} % full. Free space there: a daemon whose log cannot be written ends.`,
+      `The disk of ${name} is ${percent} % full. Free some space: the daemon exits if it cannot write its Raft log.`,
     ];
   });
 }

@@ -2,7 +2,7 @@ import { containersOf, type TaskTemplate } from "../../model/spec/index.ts";
 import type { TaskStatus } from "../../model/state/index.ts";
 import type { TaskView } from "../contract/workloads/tasks.ts";
 
-/** The containers of a pod as its node reports them, or those that there will be. */
+/** Builds the views of a pod's containers. Those that its node has not reported are `waiting`. */
 export function containerViews(
   template: TaskTemplate | undefined,
   status: TaskStatus | undefined,

@@ -6,6 +6,7 @@ import {
 } from "../../model/state/index.ts";
 import type { TaskView } from "../contract/workloads/tasks.ts";
 
+/** Builds the network fields of a task's view. */
 export function taskNetworkView(
   state: ClusterState,
   task: Task,
@@ -18,7 +19,7 @@ export function taskNetworkView(
   };
 }
 
-/** `80/tcp`, `53/udp`. */
+/** Formats ports as `80/tcp` or `53/udp`. */
 export function portTexts({ tcp, udp }: Pick<TaskNetwork, "tcp" | "udp">): string[] {
   return [...tcp.map((port) => `${port}/tcp`), ...udp.map((port) => `${port}/udp`)];
 }

@@ -1,3 +1,5 @@
+// Builds the API views of services and tasks from the desired and observed state.
+
 import { type NodeId, type ServiceKey, splitServiceKey } from "../../lib/index.ts";
 import { timeText } from "../../lib/time-text.ts";
 import { reportedFailure } from "../../model/reasons/failure.ts";
@@ -40,20 +42,20 @@ import { serviceStatus } from "./rollout/service-status.ts";
 import { containerViews } from "./task-containers.ts";
 import { taskNetworkView } from "./task-network.ts";
 
-/** Everything that a view is made from, at one moment. */
+/** The snapshot of the cluster that all views are built from. */
 export type Facts = {
   readonly self: NodeId;
   readonly version: string;
   readonly state: ClusterState;
   readonly observations: Observations;
   readonly log: LogStatus;
-  /** Sentences of the scheduler about what it could not place; empty on other nodes than the leader. */
+  /** The scheduler's reasons for pending tasks. Empty except on the leader. */
   readonly pending: ReadonlyMap<ServiceKey, readonly PendingReason[]>;
-  /** Sentences about what a person has to look at. */
+  /** This node's warnings for the operator. */
   readonly warnings?: readonly NodeWarning[];
-  /** Wall clock, ms; tells when a schedule is due next. */
+  /** Wall-clock time, used for example to compute a job's next due time. */
   readonly nowMs?: number;
-  /** Wall clock, ms: when the own certificate ends. */
+  /** Expiry of this node's certificate, in wall-clock time. */
   readonly certificateExpiresAtMs?: number;
 };
 
@@ -87,7 +89,7 @@ export function serviceView(
     desired: isJob ? wanted.length : Math.max(0, desiredCount(facts, service) - completed),
     ...(isAsleep(service) && { isAsleep: true }),
     running: serving.length,
-    // By what it is made of: after a roll-back the old tasks are up to date again.
+    // Compare templates, not numbers: after a rollback, the old tasks are up to date again.
     updated: serving.filter((task) => isAlike(service, task.revision, service.revision)).length,
     standby: able.length - serving.length,
     completed: isJob ? 0 : completed,
@@ -206,7 +208,7 @@ export function taskView(facts: Facts, task: Task): TaskView {
   };
 }
 
-/** Whether its node, knowing that it is to stop, has nothing of it any more. */
+/** Whether the task's node has applied the stop and no longer reports the task. */
 function isGone(
   { reports }: Observations,
   { nodeId, stoppedAtIndex }: Task,
@@ -228,7 +230,7 @@ function hindrancesOf({
   };
 }
 
-/** Why it is as it is. What a node said that is silent since may have ended long ago. */
+/** Explains a task's status. Omit `status` for an unreachable node, since it may be stale. */
 function messageText(
   { state, observations }: Facts,
   { nodeId, stopReason, result }: Task,
@@ -237,14 +239,14 @@ function messageText(
   const known = status?.message || stopReason || result?.message;
   if (known) return known;
   const node = nodeName(state, nodeId);
-  if (memberStatus(observations, nodeId) !== "alive") return `${node} does not answer`;
+  if (memberStatus(observations, nodeId) !== "alive") return `${node} is not responding`;
   const isEngineSilent = observations.reports.get(nodeId)?.isEngineSilent === true;
-  return isEngineSilent ? `the container engine of ${node} does not answer` : "";
+  return isEngineSilent ? `the container engine of ${node} is not responding` : "";
 }
 
 /**
- * What has ended has ended, whether its node can be reached or not. Whether what was to be removed
- * is gone, only the node can say.
+ * A committed result holds even if the node is unreachable, but only the node can confirm that a
+ * stopped task is gone.
  */
 function statusText(
   { result, desired, stopReason }: Task,
@@ -254,14 +256,14 @@ function statusText(
   const isKnown = result !== undefined && (desired === "running" || isReachable);
   if (isKnown) return result.outcome === "succeeded" ? "completed" : "failed";
   if (!isReachable) return "unknown";
-  // It is kept for a while, to tell why.
+  // A failed task is kept for a while to show why it failed.
   if (wasStoppedAsFailed({ desired, stopReason }) && status?.containerId === undefined)
     return "failed";
-  // One that is to stop, and whose container is gone, does not wait for anything.
+  // A stopped task whose container is gone is not pending.
   return status?.phase ?? (desired === "running" ? "pending" : "stopping");
 }
 
-/** In the five words that orchestrators have for it. */
+/** Maps the status to the five pod phases of Kubernetes. */
 function phaseText(
   task: Task,
   isReachable: boolean,
@@ -282,7 +284,7 @@ function phaseText(
   }
 }
 
-/** A task that is shown as unknown is not counted as running either. */
+/** Whether a task is serving. One whose status is shown as unknown does not count. */
 export function isServingNow(facts: Facts, task: Task): boolean {
   const status = statusOf(facts.observations, task);
   return (
@@ -292,7 +294,7 @@ export function isServingNow(facts: Facts, task: Task): boolean {
   );
 }
 
-/** Whether it ended well, and its restart policy leaves it so. */
+/** Whether a task exited successfully and will not be restarted. */
 export function hasCompleted({ observations }: Facts, task: Task): boolean {
   return statusOf(observations, task)?.phase === "completed";
 }

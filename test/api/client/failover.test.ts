@@ -16,7 +16,10 @@ const answers: RequestListener = ({ method }, response) =>
 const withoutDaemon: RequestListener = (_, response) => void response.writeHead(503).end();
 const hangsUp: RequestListener = ({ socket }) => void socket.destroy();
 
-/** Machines that do as they are told at the moment; one without a listener is off. */
+/**
+ * Starts one server per listener. Listeners can be swapped later; `undefined` is a host that is
+ * down.
+ */
 async function machines(t: Test, ways: (RequestListener | undefined)[], patienceMs = 60_000) {
   const directory = mkdtempSync(join(tmpdir(), "skein-failover-"));
   t.teardown(() => rmSync(directory, { recursive: true }));
@@ -35,7 +38,7 @@ async function machines(t: Test, ways: (RequestListener | undefined)[], patience
   return { client: createApiClient(failoverTransport(named, { patienceMs })), changes };
 }
 
-t.test("a change goes to the first host that answers, and later ones stay with it", async (t) => {
+t.test("failover sends a write to the first responsive host, and keeps using that host", async (t) => {
   const ways = [undefined, withoutDaemon, hangsUp, answers, answers];
   const { client, changes } = await machines(t, ways);
   await client.call("scaleService", scaling);
@@ -44,7 +47,7 @@ t.test("a change goes to the first host that answers, and later ones stay with i
   t.strictSame(changes, [3, 3]);
 });
 
-t.test("a change whose answer is lost is not sent again", async (t) => {
+t.test("failover does not resend a write whose response was lost", async (t) => {
   const loses: RequestListener = (request, response) =>
     (request.method === "GET" ? answers : hangsUp)(request, response);
   const { client, changes } = await machines(t, [loses, answers]);
@@ -55,7 +58,7 @@ t.test("a change whose answer is lost is not sent again", async (t) => {
   t.strictSame(changes, [0]);
 });
 
-t.test("once its host has gone, a question and a change go on to the next", async (t) => {
+t.test("failover moves reads and writes to the next host when the current one fails", async (t) => {
   const ways = [answers, answers, answers];
   const { client, changes } = await machines(t, ways);
   await client.call("listServices", { signal });
@@ -66,7 +69,7 @@ t.test("once its host has gone, a question and a change go on to the next", asyn
   t.strictSame(changes, [2]);
 });
 
-t.test("where none answers, each is named with its reason", async (t) => {
+t.test("failover lists each host's error if none responds", async (t) => {
   const { client, changes } = await machines(t, [undefined, () => undefined], 50);
   await t.rejects(client.call("scaleService", scaling), {
     code: "unreachable",

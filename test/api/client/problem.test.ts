@@ -16,7 +16,7 @@ async function askedOf(t: Test, answer: string) {
   return await createApiClient(socketTransport(path)).call("status", { signal });
 }
 
-t.test("a proxy that answers in its daemon's place is not taken for the daemon", async (t) => {
+t.test("the client reports the proxy's 503 as an unreachable daemon", async (t) => {
   const message = "This node's daemon is not running at the moment.";
   await t.rejects(askedOf(t, answerText(503, message)), { code: "unreachable", message });
   await t.rejects(askedOf(t, answerText(503, "\x1b[2J")), { message: /answer: status 503\.$/ });

@@ -11,7 +11,7 @@ import { credentialsOf, self, startEdge } from "../edge.ts";
 const { signal } = new AbortController();
 
 t.test(
-  "a client speaks to the cluster of its token only, whatever the environment says",
+  "the TLS transport trusts only the token's CA, even with NODE_TLS_REJECT_UNAUTHORIZED=0",
   async (t) => {
     const directory = mkdtempSync(join(tmpdir(), "skein-tls-"));
     t.teardown(() => rmSync(directory, { recursive: true }));
@@ -30,14 +30,14 @@ t.test(
     const ask = async (to: typeof edge, secret = "x".repeat(32)) =>
       (await tlsTransport({ ...to, tokenId: "a1", secret }).send(request)).status;
     t.equal(await ask(edge), 200);
-    t.strictSame(heard, [`Bearer a1.${"x".repeat(32)}`], "a secret that is no key has to be told");
+    t.strictSame(heard, [`Bearer a1.${"x".repeat(32)}`], "a legacy secret is sent as is");
 
     const { secret, known } = newSecret({ isKey: true });
     t.equal(await ask(edge, secret), 200);
     const proof = heard.pop()?.slice("Bearer a1.".length) ?? "";
-    t.ok(isProved(known.publicKey ?? "", { tokenId: "a1", nodeId: self }, proof), "a key is not");
+    t.ok(isProved(known.publicKey ?? "", { tokenId: "a1", nodeId: self }, proof), "a key is sent only as a proof");
 
-    // Shows the CA that the token pins, and has no certificate of it.
+    // Presents the pinned CA, but its certificate is not signed by it.
     const { tlsKeyPem, tlsCertificatePem } = other;
     const thief = await startEdge(t, { ...own, tlsKeyPem, tlsCertificatePem }, socketPath);
     const stranger = await startEdge(t, other, socketPath);
@@ -52,6 +52,6 @@ t.test(
       const { caFingerprint } = edge;
       await t.rejects(ask({ ...stranger, caFingerprint }), { code: "not_trusted" });
     }
-    t.equal(heard.length, 1, "and tells the token to nobody else");
+    t.equal(heard.length, 1, "no other server receives the token");
   },
 );

@@ -16,7 +16,7 @@ import { fakeHandlers } from "../handlers.ts";
 
 const { signal } = new AbortController();
 
-/** What goes on until it is told to end. */
+/** Blocks until the signal aborts. */
 async function ended(life: AbortSignal): Promise<never> {
   const { promise, reject } = Promise.withResolvers<never>();
   life.addEventListener("abort", () => reject(new Error("broke somewhere")));
@@ -73,7 +73,7 @@ type Started = Awaited<ReturnType<typeof start>>;
 
 const selection = { object: "", reason: "", limit: 1 };
 
-/** A question that takes long, a stream and a console, each with how it ends. */
+/** Opens a slow request, a stream and an exec session, and returns their outcomes. */
 async function openAll({ client, begun }: Started) {
   const question = client.call("status", { signal });
   const stream = client.stream("watchEvents", { query: selection, signal })[Symbol.asyncIterator]();
@@ -84,7 +84,7 @@ async function openAll({ client, begun }: Started) {
   return { question, stream: stream.next(), console: link.next(), close: () => link.close() };
 }
 
-t.test("what a token has opened ends with its access, and says why", async (t) => {
+t.test("revoking a token ends its requests, streams and exec sessions with the reason", async (t) => {
   const started = await start(t);
   const { question, stream, console, close } = await openAll(started);
   t.strictSame([...started.watching.values()], ["a1", "a1", "a1"]);
@@ -96,7 +96,7 @@ t.test("what a token has opened ends with its access, and says why", async (t) =
   await close();
 });
 
-t.test("what ends with the daemon's membership is told so before the server closes", async (t) => {
+t.test("on shutdown, open requests receive the reason before the server closes", async (t) => {
   const started = await start(t);
   const { question, stream, console, close } = await openAll(started);
   const reason = { code: "unreachable", message: "This machine was removed." } as const;
@@ -107,5 +107,5 @@ t.test("what ends with the daemon's membership is told so before the server clos
   t.strictSame(await console, { kind: "error", ...reason });
   await close();
   await closed;
-  t.equal(started.watching.size, 0, "and nobody is watched any more");
+  t.equal(started.watching.size, 0, "all token watchers are removed");
 });

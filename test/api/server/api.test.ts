@@ -216,7 +216,7 @@ t.test("a service is created, shown, scaled and removed", async (t) => {
   t.strictSame(await client.call("listServices", { signal }), []);
 });
 
-t.test("a deploy of what a roll-back has brought back ends its warning", async (t) => {
+t.test("redeploying the restored spec clears the rolled-back state", async (t) => {
   const { client, state } = await startApi(t);
   const service = serviceKey("shop", "web");
   const good = serviceSpec();
@@ -246,7 +246,7 @@ t.test("a deploy of what a roll-back has brought back ends its warning", async (
   );
 });
 
-t.test("a dry run, and the same file again, change nothing", async (t) => {
+t.test("a dry run and an unchanged deploy leave the state unchanged", async (t) => {
   const { client, state } = await startApi(t);
   const body = { services: [serviceSpec()], dryRun: true };
   await client.call("applyServices", { body, signal });
@@ -300,7 +300,7 @@ t.test(
   },
 );
 
-t.test("[L3] a quota is set, shown, kept to and taken away", async (t) => {
+t.test("[L3] a quota can be set, listed, enforced and removed", async (t) => {
   const { client } = await startApi(t);
   const params = { namespace: "shop" };
   const quota = { tasks: 4, services: 1 };
@@ -321,7 +321,7 @@ t.test("[L3] a quota is set, shown, kept to and taken away", async (t) => {
   matchWhole(t, await client.call("listNamespaces", { signal }), [{ tasks: 5, quota: {} }]);
 });
 
-t.test("how the tasks of a run ended is told when they are forgotten", async (t) => {
+t.test("a run keeps its task counts after its tasks are deleted", async (t) => {
   const { client, state } = await startApi(t);
   const mode = { kind: "replicated-job", completions: 2, parallelism: 2, retries: 1 } as const;
   const body = { services: [serviceSpec({ mode })], dryRun: false };
@@ -341,7 +341,7 @@ t.test("how the tasks of a run ended is told when they are forgotten", async (t)
   matchWhole(t, job?.runs, [{ number: 1, ...counts }]);
 });
 
-t.test("a namespace or a service that none can be is refused by every route", async (t) => {
+t.test("every route rejects an invalid namespace or service name", async (t) => {
   const { client, state } = await startApi(t);
   await client.call("applyServices", {
     body: { services: [serviceSpec()], dryRun: false },
@@ -383,7 +383,7 @@ t.test("a namespace or a service that none can be is refused by every route", as
   t.equal(state.get(), before);
 });
 
-t.test("a namespace that an earlier version let in can be removed", async (t) => {
+t.test("a namespace with a name that only earlier versions allowed can be removed", async (t) => {
   const { client, state } = await startApi(t);
   const specs = [serviceSpec({ namespace: "prod/eu" })];
   state.set(apply(state.get(), 9, { kind: "put_services", specs, nowMs: 1 }).state);
@@ -391,11 +391,11 @@ t.test("a namespace that an earlier version let in can be removed", async (t) =>
   matchWhole(t, await client.call("removeNamespace", { params, signal }), {
     removed: ["prod/eu/web"],
   });
-  // As who removes it does, to wait until all is gone.
+  // The CLI polls this until all tasks are gone.
   t.strictSame(await client.call("listTasks", { query: params, signal }), []);
 });
 
-t.test("problems keep their code on the way to the client", async (t) => {
+t.test("the client receives the code of a server error", async (t) => {
   const { client } = await startApi(t);
   const params = { namespace: "shop", name: "nope" };
   await t.rejects(client.call("getService", { params, signal }), { code: "not_found" });
@@ -410,7 +410,7 @@ t.test("problems keep their code on the way to the client", async (t) => {
   );
 });
 
-t.test("a NUL byte in what a container is given is refused, whoever sends it", async (t) => {
+t.test("the API rejects a NUL byte in fields that are passed to a container", async (t) => {
   const { client, state } = await startApi(t);
   const event = { scale: [], kill: [], addNodes: [] };
   const cases: readonly (readonly [Parameters<typeof template>[0], RegExp])[] = [
@@ -428,10 +428,10 @@ t.test("a NUL byte in what a container is given is refused, whoever sends it", a
   }
   const kept = { services: [serviceSpec({ extensions: { "x-a": "\0" } })], dryRun: false };
   await client.call("applyServices", { body: kept, signal });
-  t.equal(state.get().services.size, 1, "what no container is given may hold any text");
+  t.equal(state.get().services.size, 1, "other fields may contain NUL");
 });
 
-t.test("a port that a node needs for itself is refused, with the way out", async (t) => {
+t.test("publishing the cluster port or another service's port is rejected", async (t) => {
   const { client, state } = await startApi(t);
   const published = (port: number) =>
     serviceSpec({
@@ -442,7 +442,7 @@ t.test("a port that a node needs for itself is refused, with the way out", async
   const tried = (port: number) =>
     client.call("applyServices", { body: { services: [published(port)], dryRun: true }, signal });
   await t.rejects(tried(7946), { code: "port_taken", message: /the cluster's own port of n1/ });
-  await t.resolves(tried(80), "that of host names is shared");
+  await t.resolves(tried(80), "the HTTP port can be shared");
   t.equal(state.get().services.size, 0);
   const body = { services: [published(8080)], dryRun: false };
   await client.call("applyServices", { body, signal });
@@ -454,7 +454,7 @@ t.test("a port that a node needs for itself is refused, with the way out", async
   });
 });
 
-/** `web` has a port and a host name in `shop`, and port 9090 is of another namespace. */
+/** `web` has a port and a host name in `shop`, and port 9090 belongs to another namespace. */
 async function shopToRename(t: Test) {
   const { client, state } = await startApi(t);
   state.set({ ...state.get(), rules: knownRules });
@@ -478,7 +478,7 @@ async function shopToRename(t: Test) {
   };
 }
 
-t.test("up --remove-orphans removes nothing for a file that is refused", async (t) => {
+t.test("up --remove-orphans removes nothing if the manifest is rejected", async (t) => {
   const { state, rename, limit } = await shopToRename(t);
   await limit({ tasks: 1 });
   const before = state.get();
@@ -510,13 +510,13 @@ t.test("a rename is one log entry from cluster version 7, and two before", async
   }
 });
 
-t.test("also where it takes any port of a range", async (t) => {
+t.test("a renamed service with a port range can take its orphan's port", async (t) => {
   const { state, rename } = await shopToRename(t);
   await rename({ ports: ["8080-8081:80"] });
   t.equal(state.get().services.get(serviceKey("shop", "site"))?.spec.ports[0]?.published, 8080);
 });
 
-t.test("and its secret, which would go with its last user", async (t) => {
+t.test("a renamed service keeps a secret that would be removed with its last user", async (t) => {
   const { client, state, limit, keys } = await shopToRename(t);
   const value = { kind: "secret", name: "shop_key" } as const;
   const body = { kind: "sealed", key: "", box: "" } as const;
@@ -565,7 +565,7 @@ t.test("tokens are listed without their secrets, and revoked", async (t) => {
   });
 });
 
-t.test("without the token nothing is told", async (t) => {
+t.test("a request without a token gets 401, even for an unknown route", async (t) => {
   const { client, socketPath } = await startApi(t, { bearer: "id.secret" });
   await t.rejects(client.call("status", { signal }), { code: "unauthorized" });
   const transport = socketTransport(socketPath);
@@ -576,7 +576,7 @@ t.test("without the token nothing is told", async (t) => {
   );
 });
 
-t.test("nobody at the socket: says so", async (t) => {
+t.test("the client reports a missing parameter and an unreachable socket", async (t) => {
   const client = createApiClient(socketTransport("/tmp/skein-no-such.sock"));
   await t.rejects(client.call("getService", { signal }), {
     code: "invalid",
@@ -585,7 +585,7 @@ t.test("nobody at the socket: says so", async (t) => {
   await t.rejects(client.call("status", { signal }), { code: "unreachable" });
 });
 
-t.test("a watch tells of every change until it is given up", async (t) => {
+t.test("a watch streams every change until it is aborted", async (t) => {
   const { client } = await startApi(t);
   const giveUp = new AbortController();
   const seen: number[] = [];
@@ -605,7 +605,7 @@ t.test("a watch tells of every change until it is given up", async (t) => {
   t.strictSame(seen, [0, 1]);
 });
 
-/** A daemon that sends one view of no services, and then does with the answer as it is told. */
+/** Starts a server that sends an empty service list, then passes the response to `andThen`. */
 async function startWatched(t: Test, andThen: (response: ServerResponse) => void) {
   const directory = mkdtempSync(join(tmpdir(), "skein-api-"));
   const socketPath = join(directory, "api.sock");
@@ -619,7 +619,7 @@ async function startWatched(t: Test, andThen: (response: ServerResponse) => void
   return { client: createApiClient(socketTransport(socketPath)), socketPath };
 }
 
-t.test("a request is known to have left while the answer is still awaited", async (t) => {
+t.test("onSent is called before the response is complete", async (t) => {
   const left = Promise.withResolvers<void>();
   const { socketPath } = await startWatched(t, (response) => {
     void left.promise.then(() => response.end());
@@ -630,7 +630,7 @@ t.test("a request is known to have left while the answer is still awaited", asyn
 });
 
 t.test(
-  "a watch that is given up while it waits ends with the reason, and nothing else",
+  "a watch that is aborted while waiting rejects with the abort reason",
   async (t) => {
     const closed = Promise.withResolvers<void>();
     const { client } = await startWatched(t, (response) => response.on("close", closed.resolve));
@@ -644,7 +644,7 @@ t.test(
   },
 );
 
-t.test("a watch that is given up between two views ends the program by no error", async (t) => {
+t.test("aborting a watch between two documents raises no uncaught error", async (t) => {
   const closed = Promise.withResolvers<void>();
   const { client } = await startWatched(t, (response) => response.on("close", closed.resolve));
   const giveUp = new AbortController();
@@ -656,17 +656,17 @@ t.test("a watch that is given up between two views ends the program by no error"
   await closed.promise;
 });
 
-t.test("a watch whose connection breaks fails as one that reaches nobody", async (t) => {
+t.test("a watch whose connection breaks fails as unreachable", async (t) => {
   const { client } = await startWatched(t, (response) => response.destroy());
   const views: unknown[] = [];
   const watch = async () => {
     for await (const view of client.stream("watchServices", { signal })) views.push(view);
   };
   await t.rejects(watch(), { code: "unreachable", message: /connection.*broke/ });
-  t.strictSame(views, [[]], "what had come is told first");
+  t.strictSame(views, [[]], "earlier documents are yielded first");
 });
 
-t.test("a global service is wanted only where its constraints are met", async (t) => {
+t.test("a global service's desired count includes only nodes that meet its constraints", async (t) => {
   const { client } = await startApi(t);
   const mode = { kind: "global" } as const;
   const constraints = [{ key: "node.hostname", operator: "!=", value: "n1" }] as const;
@@ -684,7 +684,7 @@ t.test("a global service is wanted only where its constraints are met", async (t
   ]);
 });
 
-t.test("log lines are of the services and tasks that are named, or of all", async (t) => {
+t.test("logs selects by namespace, service or task, and defaults to all", async (t) => {
   const { client, state } = await startApi(t);
   const services = [
     serviceSpec(),
@@ -716,7 +716,7 @@ t.test("log lines are of the services and tasks that are named, or of all", asyn
   await t.rejects(printed({ object: "shop/web/9" }), { ...refused, message: /task shop\/web\.9/ });
 });
 
-t.test("events are asked for by object, reason, type and time, and followed", async (t) => {
+t.test("events can be filtered by object, reason, type and time, and followed", async (t) => {
   const { client } = await startApi(t);
   const query = {
     object: "web.1, node/n1",
@@ -744,7 +744,7 @@ t.test("events are asked for by object, reason, type and time, and followed", as
   }
 });
 
-t.test("a node is labelled, drained and given work again, by name or by id", async (t) => {
+t.test("a node can be labelled, drained and resumed", async (t) => {
   const { client, state } = await startApi(t);
   const params = { node: "n2" };
   const labels = { disk: "ssd" };
@@ -753,7 +753,7 @@ t.test("a node is labelled, drained and given work again, by name or by id", asy
   t.match(await client.call("setEligibility", { params, body: drain, signal }), drain);
   const { index } = state.get();
   await client.call("setEligibility", { params, body: drain, signal });
-  t.equal(state.get().index, index, "nothing is agreed twice");
+  t.equal(state.get().index, index, "a repeated drain commits nothing");
   matchWhole(t, await client.call("status", { signal }), { nodes: { draining: ["n2"] } });
   const active = { eligibility: "active" } as const;
   await client.call("setEligibility", { params, body: active, signal });
@@ -767,7 +767,7 @@ t.test("a node is labelled, drained and given work again, by name or by id", asy
   });
 });
 
-t.test("a node that is not there, a label that is none", async (t) => {
+t.test("an unknown node and invalid labels are rejected", async (t) => {
   const { client } = await startApi(t);
   await t.rejects(client.call("getNode", { params: { node: "n9" }, signal }), {
     code: "not_found",
@@ -779,7 +779,7 @@ t.test("a node that is not there, a label that is none", async (t) => {
   }
 });
 
-t.test("a node removed by force leaves data behind, and the command says which", async (t) => {
+t.test("force-removing a node lists the volumes that stay on it", async (t) => {
   const { client, state } = await startApi(t);
   const data = { kind: "volume", source: "shop_data", target: "/data", readOnly: false } as const;
   const db = serviceSpec({ name: "db", template: template({ mounts: [data] }) });
@@ -803,7 +803,7 @@ t.test("a node removed by force leaves data behind, and the command says which",
   });
 });
 
-t.test("status says which services are short of tasks", async (t) => {
+t.test("status lists services with missing replicas", async (t) => {
   const { client } = await startApi(t);
   await client.call("applyServices", {
     body: { services: [serviceSpec()], dryRun: false },
@@ -814,7 +814,7 @@ t.test("status says which services are short of tasks", async (t) => {
   ]);
 });
 t.test(
-  "why and plan answer by what the planner says, history and rollback by revisions",
+  "why and plan reflect the scheduler; history and rollback reflect revisions",
   async (t) => {
     const { client } = await startApi(t);
     const params = { namespace: "shop", name: "web" };
@@ -898,21 +898,21 @@ t.test("[J7] an image is pinned to its digest when it is accepted", async (t) =>
   await put("hub/web:2");
   t.equal(await image(), `hub/web:2@${digest}`);
   await put("local/web:3");
-  t.equal(await image(), "local/web:3", "nobody knows its digest");
+  t.equal(await image(), "local/web:3", "an unknown digest leaves the image unpinned");
   await put("local/web:3");
   t.strictSame(asked, ["hub/web:1", "hub/web:2", "local/web:3"], "none is pinned twice");
   await put(`hub/web:1@${first}`);
-  t.equal(await image(), `hub/web:1@${first}`, "one that is pinned stays as it is");
+  t.equal(await image(), `hub/web:1@${first}`, "a pinned image is unchanged");
 
   const alone = template({ image: "hub/web:2" });
   const others = [{ ...alone, name: "log", role: "companion", image: "hub/log:1" } as const];
   const pod = serviceSpec({ template: { ...alone, pod: { main: "web", others } } });
   await client.call("applyServices", { body: { services: [pod], dryRun: false }, signal });
   const { spec } = await client.call("getService", { params, signal });
-  t.equal(spec.template.pod?.others[0]?.image, `hub/log:1@${digest}`, "so is each of a pod");
+  t.equal(spec.template.pod?.others[0]?.image, `hub/log:1@${digest}`, "sidecar images are pinned too");
 });
 
-t.test("[J7] a service is promoted to the digest, and is not resolved anew", async (t) => {
+t.test("[J7] promotion keeps the source's digest instead of resolving the tag again", async (t) => {
   const { client, state } = await startApi(t);
   const mounts = [
     { kind: "volume", source: "shop_data", target: "/data", readOnly: false } as const,
@@ -975,7 +975,7 @@ t.test("[J7] a service is promoted to the digest, and is not resolved anew", asy
   await t.rejects(promote({ to: "shop" }), { code: "invalid" });
 });
 
-t.test("a change that names the version it saw is refused once there is another", async (t) => {
+t.test("a change with a stale expected version fails with a conflict", async (t) => {
   const { client, state } = await startApi(t);
   const params = { namespace: "shop", name: "web" };
   const submit = (image: string, more = {}) => {
@@ -1005,5 +1005,5 @@ t.test("a change that names the version it saw is refused once there is another"
     client.call("scaleService", { params, body: { replicas, version: newer }, signal }),
   );
   const ends = (await Promise.allSettled(both)).map(({ status }) => status);
-  t.strictSame(ends.sort(), ["fulfilled", "rejected"], "of two at once, one wins");
+  t.strictSame(ends.sort(), ["fulfilled", "rejected"], "one of two concurrent changes wins");
 });

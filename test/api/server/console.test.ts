@@ -22,7 +22,7 @@ const request: ConsoleRequest = {
   ...{ tty: false, stdin: true },
 };
 
-/** The real server and transport; behind them something that says everything back. */
+/** Starts the real server and transport with a session that echoes its input. */
 async function start(t: Test, refusal?: string) {
   const directory = mkdtempSync(join(tmpdir(), "skein-console-"));
   const socketPath = join(directory, "api.sock");
@@ -59,7 +59,7 @@ async function start(t: Test, refusal?: string) {
   return { socketPath, requests, client, openLink, server };
 }
 
-t.test("a console goes over an upgraded connection, both ways and to its end", async (t) => {
+t.test("an exec session streams both ways over an upgraded connection until exit", async (t) => {
   const { requests, openLink } = await start(t);
   const link = await openLink();
   await link.send({ kind: "request", request }, { signal });
@@ -83,7 +83,7 @@ t.test("a console goes over an upgraded connection, both ways and to its end", a
   await link.close();
 });
 
-t.test("nobody without a token gets a console", async (t) => {
+t.test("an exec session requires a token", async (t) => {
   const { client } = await start(t, "Give a token.");
   await t.rejects(client.openConsole({ signal }), {
     code: "unauthorized",
@@ -91,7 +91,7 @@ t.test("nobody without a token gets a console", async (t) => {
   });
 });
 
-t.test("what is no console is refused, and harms nobody", async (t) => {
+t.test("invalid upgrades and frames are rejected without affecting later sessions", async (t) => {
   const { socketPath, openLink } = await start(t);
   const upgrade = (path: string, protocol: string) =>
     `POST ${path} HTTP/1.1\r\nHost: skein\r\nConnection: Upgrade\r\nUpgrade: ${protocol}\r\n\r\n`;
@@ -117,7 +117,7 @@ t.test("what is no console is refused, and harms nobody", async (t) => {
   await link.close();
 });
 
-t.test("the end of the server ends its consoles", async (t) => {
+t.test("stopping the server ends its exec sessions", async (t) => {
   const { openLink, server } = await start(t);
   const link = await openLink();
   await link.send({ kind: "request", request }, { signal });
@@ -130,7 +130,7 @@ t.test("the end of the server ends its consoles", async (t) => {
   link.abort(new Error("over"));
 });
 
-t.test("frames say the same after the way there, and what is too large is refused", async (t) => {
+t.test("exec frames round-trip, and oversized or invalid ones are rejected", async (t) => {
   const frames: readonly ConsoleFrame[] = [
     {
       kind: "request",

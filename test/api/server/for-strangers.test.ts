@@ -21,7 +21,7 @@ const state = applyAll(
   clusterOf("n1"),
 );
 
-t.test("a value is hidden wherever a sentence repeats it, and names stay", async (t) => {
+t.test("the redactor masks spec values wherever they occur, and keeps names", async (t) => {
   const clean = forStrangers(state);
   const cases = {
     'It does not know "blueberry".': `It does not know "${mask}".`,
@@ -34,7 +34,7 @@ t.test("a value is hidden wherever a sentence repeats it, and names stay", async
   t.strictSame(clean([{ texts: Object.keys(cases) }]), [{ texts: Object.values(cases) }]);
 });
 
-t.test("of settings the token is hidden, and not where it is", async (t) => {
+t.test("redactSettings masks the token, but not the path of its file", async (t) => {
   t.strictSame(settingsForStrangers({ token: "a", tokenFile: "/t", httpPort: 80 }), {
     token: mask,
     tokenFile: "/t",

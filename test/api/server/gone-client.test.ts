@@ -10,7 +10,7 @@ import { fakeHandlers } from "../handlers.ts";
 
 const { signal } = new AbortController();
 
-t.test("a client that goes is no error of the daemon's, what breaks is one", async (t) => {
+t.test("the server logs a handler failure, but not a client disconnect", async (t) => {
   const directory = mkdtempSync(join(tmpdir(), "skein-gone-"));
   const socketPath = join(directory, "api.sock");
   const errors: unknown[] = [];

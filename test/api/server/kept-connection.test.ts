@@ -11,7 +11,7 @@ import { fakeHandlers } from "../handlers.ts";
 
 const maxRequestBytes = 4 * 2 ** 20;
 
-/** An API that knows one token, and says who it takes its clients for. */
+/** Starts an API that accepts one secret and returns the caller's identity. */
 async function start(t: Test) {
   const directory = mkdtempSync(join(tmpdir(), "skein-kept-"));
   const socketPath = join(directory, "api.sock");
@@ -40,7 +40,7 @@ async function start(t: Test) {
   return { socketPath, watched };
 }
 
-t.test("of one request on a connection nothing is left for the next one", async (t) => {
+t.test("requests on a keep-alive connection are authenticated independently", async (t) => {
   const { socketPath, watched } = await start(t);
   const agent = new Agent({ keepAlive: true, maxSockets: 1 });
   t.teardown(() => agent.destroy());
@@ -66,11 +66,11 @@ t.test("of one request on a connection nothing is left for the next one", async 
   t.equal(await ask("a1.secret"), '200 ["token a1"]');
   t.match(await ask("a1.secret", services), /^400 /);
   t.equal(await ask("b2.secret"), '200 ["token b2"]');
-  t.equal(connections.size, 1, "all of it on one connection");
-  t.equal(watched.size, 0, "and nobody is watched for what is over");
+  t.equal(connections.size, 1, "all requests used one connection");
+  t.equal(watched.size, 0, "no token watcher remains");
 });
 
-t.test("a request may be as large as is said, and no larger", async (t) => {
+t.test("a body at the size limit is accepted, and one more byte gets 413", async (t) => {
   const { socketPath } = await start(t);
   const frame = '{"services":[{"namespace":"a","name":"b"}]}';
   for (const [extra, status] of [
@@ -89,7 +89,7 @@ t.test("a request may be as large as is said, and no larger", async (t) => {
   }
 });
 
-t.test("the place of a console is free again when it has ended", async (t) => {
+t.test("closing an exec session frees capacity under the session limit", async (t) => {
   const { socketPath } = await start(t);
   const open = async () => {
     const socket = connect(socketPath);

@@ -9,7 +9,7 @@ import { silentLogger as logger } from "../../../src/lib/index.ts";
 import { contentHandlers } from "../../../src/node/content-handlers.ts";
 import { pieceOf, threeMembers } from "../../transport/blobs/members.ts";
 
-await t.test("pieces go up and down, larger than any other request", async (t) => {
+await t.test("blobs larger than the request limit can be uploaded and downloaded", async (t) => {
   const { a, b, root, signal } = await threeMembers(t);
   const socketPath = join(root, "api.sock");
   const handlers = bindHandlers(contentHandlers, a.content);

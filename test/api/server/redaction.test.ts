@@ -106,7 +106,7 @@ function storedEvents(message: string) {
   );
 }
 
-/** The response of a real handler behind the guard; of a stream, the first document. */
+/** Returns the response of a real handler behind the guard, or a stream's first document. */
 async function ask(
   grant: Grant,
   name: RouteName,
@@ -189,15 +189,15 @@ const probeFields = {
 
 for (const [what, text, fields] of [
   ["a reworded failure", probeText, probeFields],
-  ["an unknown sentence of an older node", probeText, {}],
-  ["a single word of an older node", secret, {}],
+  ["an unknown message from an older node", probeText, {}],
+  ["a single word from an older node", secret, {}],
   [
     "a probe's output that imitates a container's",
     `The command ended with exit code 1. The container exited (exit code 1). It printed last: "${secret}".`,
     {},
   ],
 ] as const) {
-  t.test(`${what} reaches a deploy token, and no viewer`, async (t) => {
+  t.test(`${what} is shown to a deploy token and hidden from a viewer`, async (t) => {
     for (const name of routes) {
       t.ok((await ask({ role: "deploy" }, name, text, fields)).includes(secret), `${name} has it`);
       t.notMatch(await ask({ role: "viewer" }, name, text, fields), secret, `${name} hides it`);

@@ -14,7 +14,9 @@ import { applyAll, clusterOf, task, updateTasks } from "../../builders.ts";
 import { reportOf } from "../../model/state/reports.ts";
 import { declaredHandlers } from "../handlers.ts";
 
-/** What a manifest could reach, and is refused. Every route is tried in `test/e2e/roles/roles.ci.test.ts`. */
+/**
+ * RBAC limits on what a manifest can access. `test/e2e/roles/roles.ci.test.ts` covers every route.
+ */
 
 function specOf(namespace: string, service: string, top = ""): ServiceSpec {
   const text = `name: ${namespace}\nservices: {web: {image: web, ${service}}}\n${top}`;
@@ -42,7 +44,7 @@ function guardOf(before: readonly Command[], grant = ofShop, intents: readonly I
       { ...(handlers[name] as AnyHandler), handle: async () => respond() },
       request as Asking,
     );
-  /** Why it is refused; empty where its handler is reached. */
+  /** Returns the rejection, or an empty string if the handler is reached. */
   const verdict = (name: RouteName, request: object) =>
     call(name, { author: "token t1", ...request }, () => ({})).then(
       () => "",
@@ -54,7 +56,7 @@ function guardOf(before: readonly Command[], grant = ofShop, intents: readonly I
 
 const bound = "volumes: {data: {driver_opts: {type: none, o: bind, device: /etc}}}";
 
-t.test("nothing that reaches out of a container is deployed, in whichever namespace", async (t) => {
+t.test("a deploy token cannot deploy anything with host access, in any namespace", async (t) => {
   const cases: readonly (readonly [service: string, words: string, top?: string])[] = [
     ["privileged: true", "`privileged`"],
     ["cap_add: [NET_ADMIN]", "`cap_add: NET_ADMIN`"],
@@ -134,7 +136,7 @@ t.test("a deploy token may use only known, literal volume driver options", async
   }
 });
 
-t.test("what ordinary and hardened files say is deployed", async (t) => {
+t.test("a deploy token can deploy ordinary and hardened services", async (t) => {
   const { submit } = guardOf([put(specOf("blog", "x-ingress: ['blog.example:80']"))]);
   for (const service of [
     "cap_drop: [ALL], cap_add: [CAP_CHOWN, net_bind_service], security_opt: ['no-new-privileges:true']",
@@ -149,7 +151,7 @@ t.test("what ordinary and hardened files say is deployed", async (t) => {
 });
 
 t.test(
-  "what has a name in the whole cluster is of the namespace that it begins with",
+  "a cluster-wide name belongs to the namespace in its prefix",
   async (t) => {
     const blog = specOf("blog", "x-ingress: ['blog.example:80', '*.blog.example:80']");
     const { submit, verdict } = guardOf([put(blog, specOf("shop_eu", ""))]);
@@ -188,7 +190,7 @@ t.test(
   },
 );
 
-t.test("what an admin has lent to a namespace stays its to use, and no more", async (t) => {
+t.test("a namespace can use a resource that an admin shared, but gains no further access", async (t) => {
   const top = "volumes: {media: {external: true}}\nnetworks: {edge: {external: true}}";
   const using = (mode: string) =>
     specOf("shop", `networks: [edge], volumes: ['media:/m:${mode}']`, top);
@@ -199,7 +201,7 @@ t.test("what an admin has lent to a namespace stays its to use, and no more", as
 });
 
 t.test(
-  "an admin's powerful service is scaled, and neither entered, fed nor brought back",
+  "a deploy token can scale a privileged service, but not exec into it, change its secrets or roll back to it",
   async (t) => {
     const secret = { kind: "secret", name: "shop_key" } as const;
     const body = { kind: "sealed", key: "", box: "" } as const;
@@ -229,7 +231,7 @@ t.test(
       ...before,
       { kind: "remove_services", services: [serviceKey("shop", "web")] },
     ]);
-    t.throws(() => gone.guard.checkEntry(taskId("t1")), { code: "forbidden" }, "nor once removed");
+    t.throws(() => gone.guard.checkEntry(taskId("t1")), { code: "forbidden" }, "its task after removal");
 
     const both = guardOf(before, { role: "deploy", namespaces: ["shop", "prod"] });
     const promotion = { params, body: { to: "prod", isWhole: false } };
@@ -239,7 +241,7 @@ t.test(
 );
 
 t.test(
-  "a quota is not shed with its namespace, nor another's queued change taken over",
+  "a deploy token cannot remove its quota or retry another caller's queued change",
   async (t) => {
     const quota: Command = { kind: "set_quota", namespace: "shop", quota: { tasks: 9 } };
     const intents = ["local", "token t1"].map(
@@ -252,13 +254,13 @@ t.test(
   },
 );
 
-t.test("a way in that has no line is for admins", async (t) => {
+t.test("an endpoint that declares no access requires an admin", async (t) => {
   t.throws(() => guardOf([], { role: "deploy" }).guard.checkAccess(undefined), {
     code: "forbidden",
   });
 });
 
-t.test("that a port is taken is told, and not by whom", async (t) => {
+t.test("a port conflict does not name the owner in another namespace", async (t) => {
   const { call } = guardOf([put(specOf("blog", ""))]);
   const message = "Service shop/web cannot have port 80: service blog/web has it. See blog/web:1";
   const request = { author: "token t1", params };
@@ -271,7 +273,7 @@ t.test("that a port is taken is told, and not by whom", async (t) => {
 });
 
 t.test(
-  "a command that an engine repeats, or that is cut off, is hidden from a viewer",
+  "a command quoted in an engine error is hidden from a viewer, even if truncated",
   async (t) => {
     const { call } = guardOf([], { role: "viewer" });
     const said = [

@@ -10,7 +10,7 @@ const schedule = {
   isSuspended: false,
 } as const;
 
-t.test("what should run besides is told, but for one-off jobs and what was stopped", async (t) => {
+t.test("findOrphanedServices lists other services, except one-off jobs and stopped ones", async (t) => {
   const web = serviceSpec();
   const specs = [
     web,
@@ -23,5 +23,5 @@ t.test("what should run besides is told, but for one-off jobs and what was stopp
   const { services } = applyAll([{ kind: "put_services", specs, nowMs: 0 }]);
   const names = ["old", "nightly"].map((name) => `${web.namespace}/${name}`);
   t.strictSame(othersThan([web], services).toSorted(), names.toSorted());
-  t.strictSame(othersThan([], services), [], "where nothing was submitted nothing is missing");
+  t.strictSame(othersThan([], services), [], "an empty submission has no orphans");
 });

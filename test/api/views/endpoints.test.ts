@@ -12,7 +12,7 @@ const spec = serviceSpec({
   ],
 });
 
-/** What is shown where the nodes n1, n2 … serve host names on these ports. */
+/** Returns the service's endpoints when nodes n1, n2 … use these HTTP ports. */
 function endpointsWith(
   ports: readonly number[],
   statuses: readonly Member["status"][] = [],
@@ -40,7 +40,7 @@ function endpointsWith(
   return serviceViews(facts)[0]?.endpoints;
 }
 
-t.test("a host name is shown with the port on which it answers", async (t) => {
+t.test("an ingress endpoint includes the nodes' HTTP port", async (t) => {
   t.strictSame(endpointsWith([80, 80]), [`http://${host}`, `http://${host}/api`]);
   t.strictSame(endpointsWith([8080]), [`http://${host}:8080`, `http://${host}:8080/api`]);
   const both = [`http://${host}`, `http://${host}/api`];
@@ -48,5 +48,5 @@ t.test("a host name is shown with the port on which it answers", async (t) => {
   const found = endpointsWith([8080, 80])?.toSorted();
   t.strictSame(found, [...both, ...withPort].toSorted(), "each once");
   t.strictSame(endpointsWith([8080, 81], ["alive", "failed"]), withPort);
-  t.strictSame(endpointsWith([]), both, "before any node has said so");
+  t.strictSame(endpointsWith([]), both, "the default port before any node has reported");
 });

@@ -5,7 +5,7 @@ import { mask } from "../../../src/model/reasons/mask.ts";
 import { serviceSpec, template } from "../../builders.ts";
 import { put, stateAfter } from "../../model/state/states.ts";
 
-t.test("a value is hidden by its name", async (t) => {
+t.test("a variable is masked if its name suggests a secret", async (t) => {
   const hidden = (names: string) =>
     names
       .split(" ")
@@ -21,7 +21,7 @@ t.test("a value is hidden by its name", async (t) => {
   t.equal(shownValue("ALLOW_EMPTY_PASSWORD", "yes"), "yes");
 });
 
-t.test("a part of a value is hidden by its shape", async (t) => {
+t.test("a part of a value is masked if it looks like a secret", async (t) => {
   for (const marked of [
     "postgres://app:«p@ss/w»@db:5432/app",
     "redis://:«123»@cache",
@@ -39,7 +39,7 @@ t.test("a part of a value is hidden by its shape", async (t) => {
   }
 });
 
-t.test("what is read from a view and submitted again stores no mask", async (t) => {
+t.test("resubmitting a masked spec restores its secrets, or is rejected", async (t) => {
   const environment = { DB_PASS: "s3cret", URL: "amqp://a:s3cret@mq" };
   const spec = serviceSpec({ template: template({ environment, command: ["--password=s3cret"] }) });
   const state = stateAfter(put(spec));

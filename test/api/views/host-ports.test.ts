@@ -16,5 +16,5 @@ t.test("each port that the engine has chosen is shown at its own address", async
   };
   const expected = ["32769->80/tcp", "127.0.0.1:32770->80/tcp"];
   t.strictSame(shown(), expected);
-  t.strictSame(shown("10.0.0.5"), expected, "also where the daemon listens on one address");
+  t.strictSame(shown("10.0.0.5"), expected, "also if the daemon listens on one address");
 });

@@ -67,14 +67,14 @@ function facts(status: Partial<TaskStatus> | undefined, member: Member["status"]
   };
 }
 
-/** The services of which so many replicas are wanted. */
+/** Returns the services with the given replica count. */
 function servicesWith(replicas: number, { state }: Facts): Facts["state"]["services"] {
   const mode = { kind: "replicated", replicas } as const;
   const wanted = serviceSpec({ ...spec, mode });
   return applyAll([{ kind: "put_services", specs: [wanted], nowMs: 0 }], state).services;
 }
 
-/** What `skein ps` prints of them. */
+/** Returns the output of `skein ps`. */
 async function printed(of: Facts): Promise<string> {
   let text = "";
   const session = {
@@ -108,7 +108,7 @@ const cases: readonly {
   readonly phase: string;
   readonly status: Partial<TaskStatus> | undefined;
   readonly member?: Member["status"];
-  /** For how long it has been so. */
+  /** How long the node has had that status. */
   readonly forMs?: number;
   readonly ready?: string;
 }[] = [
@@ -139,12 +139,12 @@ for (const { phase, status, member = "alive", forMs = 0, ready = "" } of cases) 
     t.equal(taskViews(of, {})[0]?.phase, phase);
     t.match(await printed(of), new RegExp(`web\\.1 +\\w+ ${ready}.*${phase}`));
     const running = phase === "Running" ? 1 : 0;
-    t.equal(serviceViews(of)[0]?.running, running, "as skein ls counts");
-    t.equal(statusView(of).tasks.running, running, "as skein status counts");
+    t.equal(serviceViews(of)[0]?.running, running, "the count in skein ls");
+    t.equal(statusView(of).tasks.running, running, "the count in skein status");
   });
 }
 
-t.test("[D2] what a node says that cannot ask its engine is Unknown", async (t) => {
+t.test("[D2] a task on a node with an unresponsive engine is Unknown", async (t) => {
   const of = facts({}, "alive");
   const reports = new Map(
     [...of.observations.reports].map(([id, report]) => [id, { ...report, isEngineSilent: true }]),
@@ -155,7 +155,7 @@ t.test("[D2] what a node says that cannot ask its engine is Unknown", async (t) 
   );
 });
 
-t.test("[C4] [D2] what waits for room is shown as Pending, with the reason", async (t) => {
+t.test("[C4] [D2] unschedulable replicas are shown as Pending, with the reason", async (t) => {
   const of = facts({}, "alive");
   const mode = { kind: "replicated", replicas: 3 } as const;
   const wanted = serviceSpec({ ...spec, mode });
@@ -171,14 +171,14 @@ t.test("[C4] [D2] what waits for room is shown as Pending, with the reason", asy
   );
 });
 
-t.test("[D2] a task that was to stop and whose container is gone waits for nothing", async (t) => {
+t.test("[D2] a stopped task without a container is not shown as pending", async (t) => {
   const of = facts(undefined, "alive");
   const stopped = task({ desired: "stopped" });
   const state = { ...of.state, tasks: new Map([[stopped.id, stopped]]) };
   t.equal(taskViews({ ...of, state }, {})[0]?.status, "stopping");
 });
 
-t.test("a task has stopped once its node knows of the stop and tells of it no more", async (t) => {
+t.test("a task has stopped once its node has applied the stop and no longer reports it", async (t) => {
   const hasStopped = (of: Facts, appliedIndex: number) => {
     const stopped = task({ desired: "stopped", stoppedAtIndex: 5 });
     const state = { ...of.state, tasks: new Map([[stopped.id, stopped]]) };
@@ -189,19 +189,19 @@ t.test("a task has stopped once its node knows of the stop and tells of it no mo
     return taskViews({ ...of, state, observations }, {})[0]?.hasStopped;
   };
   t.equal(hasStopped(facts(undefined, "alive"), 5), true);
-  t.equal(hasStopped(facts(undefined, "alive"), 4), undefined, "it may be about to start it");
+  t.equal(hasStopped(facts(undefined, "alive"), 4), undefined, "a lagging node may still start it");
   t.equal(hasStopped(facts({ phase: "stopping" }, "alive"), 5), undefined);
   t.equal(hasStopped(facts(undefined, "failed"), 5), undefined);
 });
 
-t.test("a task that was given up has failed, though it is kept", async (t) => {
+t.test("a task that was stopped as failed is shown as failed", async (t) => {
   const of = facts(undefined, "alive");
   const stopped = task({ desired: "stopped", stopReason: "Failed: no such image" });
   const state = { ...of.state, tasks: new Map([[stopped.id, stopped]]) };
   t.match(taskViews({ ...of, state }, {})[0], { status: "failed", phase: "Failed" });
 });
 
-t.test("status says of what waits for its next start that it does", async (t) => {
+t.test("status shows a task that is waiting to restart", async (t) => {
   const of = facts({ phase: "preparing", restarts: 1, message: "It exited." }, "alive");
   t.equal(
     statusView(of).unsettled[0]?.reasons[0],
@@ -209,7 +209,7 @@ t.test("status says of what waits for its next start that it does", async (t) =>
   );
 });
 
-t.test("status says of a service that is not as it should be what its tasks are at", async (t) => {
+t.test("status lists the task states of an unsettled service", async (t) => {
   const sick = facts({ health: "unhealthy", message: "GET /health: 500" }, "alive");
   matchWhole(t, statusView(sick).unsettled, [
     { reasons: ["web.1 on n1 is unhealthy: GET /health: 500"] },
@@ -218,7 +218,7 @@ t.test("status says of a service that is not as it should be what its tasks are 
   matchWhole(t, statusView(gone).unsettled, [{ reasons: ["web.1 on n1 is unknown"] }]);
 });
 
-t.test("status says why a service is down that must not be restarted", async (t) => {
+t.test("status explains why a service without restarts is down", async (t) => {
   const message = "The container exited (exit code 3).";
   const of = facts({ phase: "failed", exitCode: 3, message }, "alive");
   const ended = task({ result: { outcome: "failed", exitCode: 3, message, atMs: 0 } });
@@ -229,7 +229,7 @@ t.test("status says why a service is down that must not be restarted", async (t)
 });
 
 t.test(
-  "status tells of what ends again and again also while it runs, until it stays up",
+  "status reports a crash loop until the container stays up",
   async (t) => {
     const reasonsAt = (nowMs: number, status: Partial<TaskStatus>) => {
       const of = facts({ restarts: 2, exitCode: 3, message: "It exited.", ...status }, "alive");
@@ -239,18 +239,18 @@ t.test(
     t.strictSame(reasonsAt(500, {}), ["web.1 on n1: It exited."]);
     t.match(reasonsAt(500, { exitCode: 0 })[1], 'write: restart: "no"');
     t.strictSame(reasonsAt(60_000, {}), []);
-    t.strictSame(reasonsAt(500, { interruptions: 2 }), [], "reboots are not its fault");
+    t.strictSame(reasonsAt(500, { interruptions: 2 }), [], "reboots do not count");
   },
 );
 
-t.test("a service whose task ended well, and is left so, lacks nothing", async (t) => {
+t.test("a service whose task completed has no missing replicas", async (t) => {
   const of = facts({ phase: "completed", exitCode: 0 }, "alive");
   const once = { ...of, state: { ...of.state, services: servicesWith(1, of) } };
   matchWhole(t, serviceViews(once), [{ desired: 0, running: 0, updated: 0, completed: 1 }]);
   matchWhole(t, statusView(once), { unsettled: [], tasks: { desired: 0, running: 0 } });
 });
 
-t.test("of a removed task that had ended, a lost node cannot say that it is gone", async (t) => {
+t.test("a completed task that was stopped is unknown while its node is down", async (t) => {
   const ended = { outcome: "succeeded", exitCode: 0, message: "", atMs: 0 } as const;
   for (const [desired, member, status] of [
     ["running", "failed", "completed"],
@@ -263,7 +263,7 @@ t.test("of a removed task that had ended, a lost node cannot say that it is gone
   }
 });
 
-t.test("what is missing has its own reason, whatever became of the last update", async (t) => {
+t.test("status explains missing replicas in addition to a rollback", async (t) => {
   const of = facts({}, "failed");
   const [[key, service] = []] = servicesWith(1, of);
   if (key === undefined || service === undefined) throw new Error("There is one service.");
@@ -273,7 +273,7 @@ t.test("what is missing has its own reason, whatever became of the last update",
   ]);
 });
 
-t.test("a task that another revision has the traffic of is shown as standby", async (t) => {
+t.test("a task is shown as standby while another revision gets the traffic", async (t) => {
   const of = facts({}, "alive");
   const strategy = { kind: "blue-green", keepMs: 300_000 } as const;
   const next = serviceSpec({
@@ -281,7 +281,7 @@ t.test("a task that another revision has the traffic of is shown as standby", as
     template: { ...spec.template, image: "web:2" },
   });
   const state = applyAll([{ kind: "put_services", specs: [next], nowMs: 0 }], of.state);
-  t.match(await printed({ ...of, state }), /web\.1 +running/, "the old one has it at first");
+  t.match(await printed({ ...of, state }), /web\.1 +running/, "the old revision gets the traffic at first");
   const tasks = new Map([[taskId("t1"), task({ revision: 2 })]]);
   t.match(await printed({ ...of, state: { ...state, tasks } }), /web\.1 +standby/);
 });

@@ -5,7 +5,7 @@ import { matchWhole } from "../../match-whole.ts";
 import { put, webAfter } from "../../model/state/states.ts";
 
 t.test(
-  "a service that another is promoted over keeps its networks and outside names",
+  "promotion keeps the target's networks and external names",
   async (t) => {
     const [staging, live] = ["staging", "live"].map((name) => ({
       externals: { db: `${name}.example` },
@@ -17,14 +17,14 @@ t.test(
       }).network;
     t.strictSame(into(webAfter(put({ network: live }))), live);
     t.equal(into(webAfter(put())), undefined);
-    t.strictSame(into(), staging, "but a first copy has all of it, as it has its environment");
+    t.strictSame(into(), staging, "a new target copies them from the source");
   },
 );
 
 const webOf = (services: object) =>
   webAfter(put(valid(JSON.stringify({ name: "shop", services })).services[0]));
 
-t.test("it keeps its way of scaling, so that it does not sleep as a test does", async (t) => {
+t.test("promotion keeps the target's autoscaling settings", async (t) => {
   const scaled = (min: number) =>
     webOf({ web: { image: "web", "x-autoscale": { min, max: 9, cpu: "50%" } } });
   const into = (target?: ReturnType<typeof webAfter>) =>
@@ -32,7 +32,7 @@ t.test("it keeps its way of scaling, so that it does not sleep as a test does", 
   t.strictSame([into(scaled(3)), into(webAfter(put())), into()], [3, undefined, 0]);
 });
 
-t.test("it keeps its ports, also those of its machines, and can still be updated", async (t) => {
+t.test("promotion keeps the target's host ports and a compatible update order", async (t) => {
   const on = (published: number) =>
     webOf({ web: { image: "web", ports: [{ target: 80, published, mode: "host" }] } });
   const plain = webOf({ web: { image: "web" } });
@@ -45,7 +45,7 @@ t.test("it keeps its ports, also those of its machines, and can still be updated
   });
 });
 
-t.test("each container of a pod gets the image of its namesake", async (t) => {
+t.test("promotion copies the images of a pod by container name", async (t) => {
   const beside = (image: string) => ({ image, network_mode: "service:web" });
   const { image, pod } = promotedSpec(
     webOf({ web: { image: "web:2" }, debug: beside("debug:2"), php: beside("php:2") }),

@@ -8,7 +8,7 @@ import { uncoded } from "../../model/reasons/uncoded.ts";
 
 const names = ["n1", "n2", "n3"];
 
-/** What n1 tells of the cluster where its machines report this. */
+/** Returns n1's status view, given the nodes' reports. */
 function viewOf(
   reports: Readonly<Record<string, Partial<NodeReport>>>,
   { n2 = "alive" }: { readonly n2?: MemberStatus } = {},
@@ -63,7 +63,7 @@ function reportOf(name: string, overrides: Partial<NodeReport>): NodeReport {
 const web = { port: 80, message: "Port 80 is taken." };
 const shop = { port: 8072, message: "Port 8072 is taken." };
 
-t.test("whichever machine is asked names what is wrong with any of them", async (t) => {
+t.test("status includes the warnings of all nodes", async (t) => {
   const { warnings, closedPorts } = viewOf({
     n1: { warnings: [uncoded("its own")], portProblems: [shop] },
     n2: { warnings: [uncoded("the clock is wrong")], portProblems: [web] },
@@ -80,7 +80,7 @@ t.test("whichever machine is asked names what is wrong with any of them", async 
   ]);
 });
 
-t.test("what a machine said last is not told of once it is gone", async (t) => {
+t.test("status omits the warnings of a node that has failed or left", async (t) => {
   const full = { cpuMillis: 0, memoryBytes: 0, diskBytes: 99, diskCapacityBytes: 100 };
   const reports = {
     n2: {

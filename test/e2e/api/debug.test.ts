@@ -8,7 +8,7 @@ import { decodeToken } from "../../../src/transport/token.ts";
 import { shortDirectory } from "../directory.ts";
 import { filesHolding, holds } from "../needles.ts";
 
-/** `skein debug` on two daemons, with secrets wherever people put them. */
+/** `skein debug` on two daemons, with a secret in every field that may hold one. */
 
 const places = [
   ...["variable", "argument", "label", "probe", "hook", "driver", "header", "earlier"],
@@ -48,7 +48,7 @@ t.test("debugging a cluster", { timeout: 300_000 }, async (t) => {
       ({ daemon, proxy }) => `${daemon?.level} ${proxy?.level}`,
     );
 
-  await t.test("the log level changes on one machine or all, also for a time", async (t) => {
+  await t.test("the log level can be set on one node or all, optionally for a limited time", async (t) => {
     t.match(await typed("skein debug log-level error --node n2 --for 1h"), {
       status: 0,
       stdout: /^NODE +DAEMON +PROXY.*\nn2 +error until \S+ +error until \S+ *\n$/,
@@ -109,14 +109,14 @@ t.test("debugging a cluster", { timeout: 300_000 }, async (t) => {
     echo ${needle.config} | skein config-file create settings -
     echo ${needle.login} | skein registry login 127.0.236.9:5000 -u ann --password-stdin`);
   t.equal(stored.status, 0, stored.stderr);
-  // They are in what an admin is told, so there is something to take out.
+  // Wait until an admin can see them, so that there is something to redact.
   await until(async () => {
     const told = JSON.stringify([await n1.get("/v1/events"), await n1.get("/v1/tasks")]);
     return [needle.printed, needle.probed, needle.hook].every((each) => holds(told, each));
   });
   await request({ host: "127.0.236.2", port: 8080, hostHeader: "shop.localhost" }).catch(() => "");
 
-  await t.test("a bundle tells of all machines, and holds no secret", async (t) => {
+  await t.test("a bundle covers all nodes and contains no secret", async (t) => {
     t.match(await typed("skein debug bundle a.tgz"), { status: 0, stdout: "wrote a.tgz\n" });
     t.equal(statSync(join(directory, "a.tgz")).mode & 0o777, 0o600);
     const unpacked = join(directory, "unpacked");
@@ -144,7 +144,7 @@ t.test("debugging a cluster", { timeout: 300_000 }, async (t) => {
         ])
         .map(([, line = ""]) => line),
     );
-    t.ok(keys.length >= 2, "the machines' keys were found");
+    t.ok(keys.length >= 2, "the nodes' keys were found");
     const ofTokens = tokens.flatMap((token) => [token, decodeToken(token).secret]);
     for (const secret of [...Object.values(needle), ...ofTokens, ...keys]) {
       t.strictSame(filesHolding(unpacked, secret), [], secret.slice(0, 20));
@@ -152,7 +152,7 @@ t.test("debugging a cluster", { timeout: 300_000 }, async (t) => {
     t.match(await typed("skein debug bundle a.tgz"), { status: 7, stderr: /exists already/ });
   });
 
-  await t.test("a machine that does not answer is named, and the rest is there", async (t) => {
+  await t.test("a bundle reports an unreachable node and includes the others", async (t) => {
     await ending.disposeAsync();
     await n1.start(undefined);
     t.teardown(() => n1.remove());

@@ -11,11 +11,11 @@ import { matchWhole } from "../../match-whole.ts";
 import { shortDirectory } from "../directory.ts";
 import { shell, whyNoNode } from "../one-node.ts";
 
-/** What is told of real containers, from whichever daemon is asked. */
+/** Events of real containers, read from either daemon. */
 
 const skip = await whyNoNode();
 
-/** Healthy until somebody makes the file. */
+/** Healthy until /sick exists. */
 const check = {
   test: ["CMD-SHELL", "test ! -e /sick || { echo the disk is sick; exit 7; }"],
   interval: "1s",
@@ -49,7 +49,7 @@ t.test("events of two daemons", { skip, timeout: 380_000 }, async (t) => {
     writeFileSync(file, JSON.stringify({ name: "kinds", services: Object.fromEntries(all) }));
     return await n1.skein("up", "-f", file, ...flags);
   };
-  /** Waits until such an event is told, and gives all of the object in order. */
+  /** Polls an object's events until they pass `test`, and returns them in order. */
   const until = async (node: DemoNode, object: string, test: (list: EventView[]) => boolean) => {
     const deadline = performance.now() + 120_000;
     for (;;) {
@@ -57,7 +57,7 @@ t.test("events of two daemons", { skip, timeout: 380_000 }, async (t) => {
       if (test(list)) return list;
       if (performance.now() > deadline) {
         const text = list.map(({ reason, message }) => `${reason}: ${message}`).join("\n");
-        throw new Error(`of ${object} there is only\n${text}`);
+        throw new Error(`timed out; the events of ${object} are:\n${text}`);
       }
       await sleep(500);
     }
@@ -65,12 +65,12 @@ t.test("events of two daemons", { skip, timeout: 380_000 }, async (t) => {
   const has = (list: readonly EventView[], reason: string) =>
     list.some((event) => event.reason === reason);
 
-  await t.test("[G3] unhealthy with the last probe, restarted, healthy again", async (t) => {
+  await t.test("[G3] a failed probe produces Unhealthy with its output, then Restarted and Healthy", async (t) => {
     const result = await up({ sick: { ...shell("exec sleep 1000"), healthcheck: check } });
     t.equal(result.status, 0, result.stderr);
     const [{ containerId = "", node = "" } = {}] = await n1.json<TaskView[]>("ps", "sick");
     await docker("exec", containerId ?? "", "touch", "/sick");
-    // From the other daemon: what a node sees is had from wherever one asks.
+    // Query the other daemon: observed events are available from any node.
     const asked = node === "n1" ? n2 : n1;
     const list = await until(
       asked,
@@ -84,11 +84,11 @@ t.test("events of two daemons", { skip, timeout: 380_000 }, async (t) => {
     const [, , , unhealthy, restarted] = list;
     t.match(unhealthy, { type: "Warning", node, message: /exit code 7\. the disk is sick/ });
     t.match(restarted?.message, /is unhealthy: .*the disk is sick.* Restart 1, at once/);
-    t.strictSame(await eventsOf(asked === n1 ? n2 : n1, "sick.1"), list, "both tell the same");
+    t.strictSame(await eventsOf(asked === n1 ? n2 : n1, "sick.1"), list, "both nodes return the same events");
   });
 
   let givenUpBy = "";
-  await t.test("[B6] killed, restarted with back-off, given up and placed elsewhere", async (t) => {
+  await t.test("[B6] a crashing task is restarted with backoff, marked failed and rescheduled", async (t) => {
     await up({ crash: shell("sleep 0.3; exit 3") }, "-d");
     const list = await until(n2, "crash.1", (all) => has(all, "Moved"));
     const moved = list.findIndex(({ reason }) => reason === "Moved");
@@ -112,22 +112,22 @@ t.test("events of two daemons", { skip, timeout: 380_000 }, async (t) => {
     t.not(list[moved]?.node, givenUpBy);
     t.match(list[moved]?.message, new RegExp(`^From ${givenUpBy} to n\\d\\.`));
     const why = await n1.skein("why", "crash.1");
-    t.match(why.stdout, /Moved +From n\d to n\d\. .*log index \d+/, "why tells it too");
+    t.match(why.stdout, /Moved +From n\d to n\d\. .*log index \d+/, "skein why shows the move");
   });
 
-  await t.test("what was decided can be asked for afterwards", async (t) => {
+  await t.test("skein why --at shows a past placement", async (t) => {
     const [placed] = await eventsOf(n1, "crash.1");
     const at = new Date(Date.parse(placed?.time ?? "") + 100).toISOString();
     const then = await n2.skein("why", "crash.1", "--at", at);
     t.equal(then.status, 0, then.stderr);
     t.match(then.stdout, new RegExp(`^crash\\.1 +\\w+ on ${givenUpBy}, placed `, "m"));
     t.match(then.stdout, /Placed +Fills a free place .*log index/);
-    t.notMatch(then.stdout, /Moved/, "that came later");
+    t.notMatch(then.stdout, /Moved/, "later events are excluded");
     t.equal((await n2.skein("why", "crash.1", "--at", "2001-01-01T00:00:00Z")).status, 6);
     t.equal((await n2.skein("why", "crash.1", "--at", "soon")).status, 2);
   });
 
-  await t.test("a restart of the daemon keeps them, and tells nothing twice", async (t) => {
+  await t.test("events survive a daemon restart without duplicates", async (t) => {
     await n1.skein("rm", "crash");
     const kept = await until(n1, "sick.1", (all) => all.length === 7);
     await n1.stop("SIGKILL");
@@ -140,7 +140,7 @@ t.test("events of two daemons", { skip, timeout: 380_000 }, async (t) => {
     t.ok(has(all, "ClusterCreated"));
   });
 
-  await t.test("following tells of what happens anywhere; a lost node is named", async (t) => {
+  await t.test("following streams events from all nodes, and reports an unreachable one", async (t) => {
     const ending = new AbortController();
     const client = createApiClient(socketTransport(n1.socketPath));
     const query = { object: "", reason: "", limit: 1_000, since: new Date().toISOString() };
@@ -159,20 +159,20 @@ t.test("events of two daemons", { skip, timeout: 380_000 }, async (t) => {
     const deadline = performance.now() + 60_000;
     const waitFor = async (what: string, test: () => boolean) => {
       while (!test()) {
-        if (performance.now() > deadline) throw new Error(`not told: ${what}`);
+        if (performance.now() > deadline) throw new Error(`timed out waiting for ${what}`);
         await sleep(200);
       }
     };
     const isOf = (reason: string) =>
       told.some((event) => event.reason === reason && event.service === "fine");
-    await waitFor("that it was placed and started", () => isOf("Placed") && isOf("Started"));
+    await waitFor("Placed and Started", () => isOf("Placed") && isOf("Started"));
     await n2.stop("SIGKILL");
-    await waitFor("that n2 is missing", () => missing.includes("n2"));
+    await waitFor("n2 to be unreachable", () => missing.includes("n2"));
     const { stderr } = await n1.skein("events", "--tail", "1");
     t.match(stderr, /not answering, so what they saw is missing: n2/);
     ending.abort();
     await following;
-    t.equal(new Set(told.map(({ id }) => id)).size, told.length, "nothing twice");
+    t.equal(new Set(told.map(({ id }) => id)).size, told.length, "no duplicates");
     await n2.start(undefined);
   });
 });

@@ -14,7 +14,7 @@ import { Documented, type OpenApi } from "../documented.ts";
 import { eventually } from "../figures/pair.ts";
 import { startLoggingRelay } from "../logging-relay.ts";
 
-/** Two daemons as they come, and commands that know nothing of them but a relay that takes notes. */
+/** Runs CLI commands against two default daemons, through a relay that records every request. */
 
 const port = 18_237;
 
@@ -22,17 +22,17 @@ function commandOf(pid: string): string {
   try {
     return readFileSync(`/proc/${pid}/cmdline`, "utf8");
   } catch {
-    return ""; // It has just ended.
+    return ""; // The process has just exited.
   }
 }
 
-/** A daemon's other children hold the tasks, which here are plain processes. */
+/** Lists a daemon's children, except tasks, which are plain processes here. */
 function helpersOf(pid: number): readonly string[] {
   const children = readFileSync(`/proc/${pid}/task/${pid}/children`, "utf8").trim().split(" ");
   return children.filter((child) => !/^(?:\/\S*\/)?sh\0/.test(commandOf(child)));
 }
 
-t.test("one API on one port", { timeout: 400_000 }, async (t) => {
+t.test("the API surface of a cluster", { timeout: 400_000 }, async (t) => {
   const directory = shortDirectory(t);
   const nodeOf = (number: number) =>
     new DemoNode({
@@ -71,11 +71,11 @@ t.test("one API on one port", { timeout: 400_000 }, async (t) => {
   await printed("skein up");
 
   await t.test(
-    "[M11] a machine runs one daemon with its proxy, and has one port of its own",
+    "[M11] a node runs one daemon and its proxy, and needs only the cluster port",
     async (t) => {
       for (const { pid = 0, address } of [n1, n2]) {
         t.match(await request({ host: address, port }), /^version 1/);
-        // What has signed the certificate of n2 ends some seconds later.
+        // The helper that signed n2's certificate exits a few seconds later.
         const helpers = await eventually(
           async () => helpersOf(pid),
           ({ length }) => length <= 1,
@@ -88,7 +88,7 @@ t.test("one API on one port", { timeout: 400_000 }, async (t) => {
           [pid, ...helpers].map((each) => listeningSockets(Number(each))),
         );
         const open = sockets.flat().filter(({ host }) => host !== "127.0.0.1");
-        // The other two are the application's: its published port, and that of its host name.
+        // The other two belong to the application: its published port and HTTP ingress.
         t.strictSame(
           open.map((each) => each.port).sort((a, b) => a - b),
           [7946, 8080, port],
@@ -97,7 +97,7 @@ t.test("one API on one port", { timeout: 400_000 }, async (t) => {
       const token = await printed("skein token create --role admin");
       const far = { env: { SKEIN_HOST: "127.0.237.2:7946", SKEIN_TOKEN: token } };
       const ran = await capture(skein, ["exec", "shop/web.1", "echo", "through"], far);
-      t.equal(ran.stdout, "through\n", "on which machines join, and people are served");
+      t.equal(ran.stdout, "through\n", "the cluster port also serves clients");
     },
   );
 
@@ -106,7 +106,7 @@ t.test("one API on one port", { timeout: 400_000 }, async (t) => {
   );
   const documented = new Documented(document);
 
-  await t.test("[A8] commands speak the documented API and nothing else", async (t) => {
+  await t.test("[A8] commands use only the documented API", async (t) => {
     const lines = [
       ...[
         "status",
@@ -127,11 +127,11 @@ t.test("one API on one port", { timeout: 400_000 }, async (t) => {
     );
     t.ok(
       exchanges.some(({ status }) => status === 101),
-      "a console was among them",
+      "the requests include an exec session",
     );
   });
 
-  await t.test("the daemon serves the document, and answers every GET as that says", async (t) => {
+  await t.test("the daemon serves the OpenAPI document, and every GET response matches it", async (t) => {
     t.strictSame(await n1.get("/v1/openapi.json"), document);
     const examples: Readonly<Record<string, string>> = {
       ...{ namespace: "shop", name: "web", node: "n2", volume: "none", kind: "secret" },
@@ -158,25 +158,25 @@ t.test("one API on one port", { timeout: 400_000 }, async (t) => {
       [],
     );
     const refused = asked.filter(({ status }) => status !== 200).map(({ url }) => url.pathname);
-    // A machine has figures only after its first ten seconds.
+    // A node has no metrics during its first ten seconds.
     t.strictSame(
       refused.filter((path) => path !== "/v1/figures/history"),
       ["/v1/volumes/none"],
     );
   });
 
-  await t.test("a client that hangs up at any moment leaves the daemon running", async (t) => {
+  await t.test("a client that disconnects at any point does not crash the daemon", async (t) => {
     const gets = exchanges.filter(({ method, status }) => method === "GET" && status === 200);
     const paths = new Map(gets.map(({ url }) => [url.pathname, url.pathname + url.search]));
     t.ok(paths.has("/v1/events"));
     for (const path of paths.values()) {
       for (const afterMs of [0, 0, 1, 1, 2, 4, 8]) await hangUp(n1.socketPath, path, afterMs);
     }
-    // Without a limit of its own: on a busy machine the daemon may still work on all that.
+    // No timeout here: on a busy host the daemon may still be processing those requests.
     await t.resolves(firstDocument(n1.socketPath, "/v1/status"));
   });
 
-  await t.test("what differs from the document would be noticed", async (t) => {
+  await t.test("the checker detects deviations from the document", async (t) => {
     const listed = exchanges.findLast(({ url }) => url.pathname === "/v1/tasks");
     if (listed === undefined) throw new Error("tasks were listed");
     const problemsWith = (change: object) =>
@@ -187,7 +187,7 @@ t.test("one API on one port", { timeout: 400_000 }, async (t) => {
   });
 });
 
-/** Resolves at the end of the answer; of a stream, at the end of its first line. */
+/** Resolves at the end of the response, or after the first line of a stream. */
 function firstDocument(socketPath: string, path: string): Promise<void> {
   return new Promise((resolve, reject) => {
     get({ socketPath, path, agent: false, headers: { "user-agent": "test" } }, (answer) => {

@@ -20,13 +20,13 @@ import { shortDirectory } from "../directory.ts";
 
 const { signal } = new AbortController();
 
-/** Its answer is not read until somebody does. */
+/** Opens a watch without reading its response. */
 async function ask(socketPath: string): Promise<IncomingMessage> {
   const [response] = await once(get({ socketPath, path: "/v1/watch", agent: false }), "response");
   return (response as IncomingMessage).on("error", () => undefined);
 }
 
-t.test("a reader that takes nothing is cut off at the bound, and no sooner", async (t) => {
+t.test("a stalled reader is disconnected exactly at the timeout", async (t) => {
   const socketPath = join(shortDirectory(t), "api.sock");
   let made = 0;
   const cut = Promise.withResolvers<void>();
@@ -67,7 +67,7 @@ t.test("a reader that takes nothing is cut off at the bound, and no sooner", asy
 
 const long = { skip: notLong ?? false, timeout: 300_000 };
 
-t.test("cut off by a daemon, it goes on from its last index without a gap", long, async (t) => {
+t.test("a disconnected reader resumes from its last index without a gap", long, async (t) => {
   const size = { machines: 10, tasks: 300, services: 10 };
   const directory = shortDirectory(t);
   await using crowd = await Crowd.start({ directory, address: "127.0.206.1", size });
@@ -82,7 +82,7 @@ t.test("cut off by a daemon, it goes on from its last index without a gap", long
     await Promise.all(Array.from({ length: 30 }, () => crowd.ask("restartOne")));
     await sleep(300);
   }
-  // That it was cut off shows only by reading, which would prevent it.
+  // Detecting the disconnect requires reading, which would prevent it, so sleep instead.
   await sleep(stalledReaderMs + 5_000);
   let text = "";
   await once(

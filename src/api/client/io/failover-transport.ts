@@ -1,3 +1,5 @@
+// API transport that fails over between several nodes.
+
 import { type Abortable, codeOf, messageOf } from "../../../lib/index.ts";
 import { timeoutSignal } from "../../../lib/io/system.ts";
 import { formatSeconds } from "../../../lib/units.ts";
@@ -7,18 +9,18 @@ import type { HttpTransport } from "./http-transport.ts";
 import { TransportError } from "./transport-error.ts";
 
 export type Host = {
-  /** For people. */
+  /** The name shown in errors. */
   readonly name: string;
-  /** Called anew after a failure. */
+  /** Called again after a failure. */
   readonly open: () => HttpTransport;
 };
 
 const usualPatienceMs = 5_000;
 
 /**
- * The API of the first of several machines that answers. Which one that is, is found out by a
- * question that changes nothing, so that a change is sent once, to one machine: where its answer is
- * lost, it may have been taken. The choice stays, since a machine keeps what was uploaded to it.
+ * Uses the first host that responds to a read-only probe. A write is sent once, to one host,
+ * because it may have been applied even if the response is lost. The choice is sticky, since
+ * uploaded blobs stay on the node that received them.
  */
 export function failoverTransport(
   hosts: readonly Host[],
@@ -44,7 +46,7 @@ export function failoverTransport(
     const isStrange = failures.every((error) => codeOf(error) === "not_trusted");
     throw new TransportError(
       isStrange ? "not_trusted" : "unreachable",
-      ["None of the hosts can be asked:", ...failures.map(messageOf)].join("\n  "),
+      ["Cannot use any of the hosts:", ...failures.map(messageOf)].join("\n  "),
     );
   }
 
@@ -59,7 +61,7 @@ export function failoverTransport(
         });
         if (answer !== undefined && answer.status !== problemStatus.unreachable) return answer;
         const next = await choose(request);
-        // A daemon that answers has its own reason for that status.
+        // The daemon passed the probe, so the 503 is its own response.
         if (answer !== undefined && chosen?.host === host) return answer;
         if (answer !== undefined) await Array.fromAsync(answer.lines).catch(() => undefined);
         return await next.send(request);
@@ -69,14 +71,14 @@ export function failoverTransport(
       return await transport.send(request).catch((error: unknown) => {
         if (request.method === "GET" || isUpload || codeOf(error) !== "unreachable") throw error;
         const doubt =
-          "The change may have been taken, and was not sent again. Look before you repeat it.";
+          "The change may have been applied, so it was not retried. Check its result before you repeat it.";
         throw new TransportError("unreachable", `${messageOf(error)}\n${doubt}`, { cause: error });
       });
     },
   };
 }
 
-/** Any answer will do, also that of a daemon which knows neither the route nor the token. */
+/** Checks that a daemon responds. An unknown route or a rejected token still counts. */
 async function probe(
   { name }: Host,
   transport: HttpTransport,
@@ -92,12 +94,12 @@ async function probe(
     });
     await Array.fromAsync(lines);
     if (status !== problemStatus.unreachable) return;
-    throw new TransportError("unreachable", `${name} is there, and its daemon takes no requests.`);
+    throw new TransportError("unreachable", `${name} is reachable, but its daemon is not accepting requests.`);
   } catch (error) {
     if (!late.aborted) throw error;
     throw new TransportError(
       "unreachable",
-      `${name} did not answer in ${formatSeconds(patienceMs)}.`,
+      `${name} did not respond within ${formatSeconds(patienceMs)}.`,
     );
   }
 }

@@ -13,19 +13,19 @@ const format: FrameFormat = {
     error: (length) =>
       new ApiError(
         "invalid",
-        `The other side of the console announces a frame of ${length} bytes; ${maxConsoleFrameBytes} is the most.`,
+        `The exec stream announced a frame of ${length} bytes; the limit is ${maxConsoleFrameBytes}.`,
       ),
   },
 };
 
-/** Length-prefixed frames over a connection. */
+/** An exec stream that sends length-prefixed frames over a socket. */
 export class FrameSocket implements ConsoleStream {
   readonly #socket: Duplex;
   #failure: Error | undefined;
 
   constructor(socket: Duplex) {
     this.#socket = socket;
-    // Whoever reads or sends learns of it.
+    // The next read or send reports the error.
     socket.on("error", (error) => {
       this.#failure ??= error;
     });
@@ -56,7 +56,7 @@ export class FrameSocket implements ConsoleStream {
     } catch (error) {
       throw this.#failure === undefined && error instanceof ApiError ? error : this.#broken(error);
     }
-    if (reader.pendingBytes > 0) throw this.#broken("it ended within a frame");
+    if (reader.pendingBytes > 0) throw this.#broken("it ended in the middle of a frame");
   }
 
   async close(): Promise<void> {
@@ -77,7 +77,7 @@ export class FrameSocket implements ConsoleStream {
     if (this.#failure instanceof ApiError) return this.#failure;
     return new TransportError(
       "unreachable",
-      `The connection with the daemon broke: ${messageOf(this.#failure ?? cause)}.`,
+      `Lost the connection to the daemon: ${messageOf(this.#failure ?? cause)}.`,
       { cause },
     );
   }

@@ -1,10 +1,12 @@
+// Streams HTTP request and response bodies for the API client.
+
 import type { ClientRequest, IncomingMessage } from "node:http";
 import { Readable } from "node:stream";
 import { StringDecoder } from "node:string_decoder";
 import type { Bytes } from "../../../lib/piece.ts";
 import { ApiError } from "../../contract/problem.ts";
 
-/** Sends bytes until they end or the daemon has answered. `fail` hears why they could not be read. */
+/** Sends `body` until it ends or the daemon has responded. `onError` receives read errors. */
 export function pour(body: Bytes, outgoing: ClientRequest, fail: (error: Error) => void): void {
   const source = Readable.from(body, { objectMode: false });
   source.on("error", (error) => {
@@ -12,7 +14,7 @@ export function pour(body: Bytes, outgoing: ClientRequest, fail: (error: Error) 
     outgoing.destroy();
   });
   outgoing.once("response", (response) => {
-    // A request that is over has let go of its socket, which would keep the process alive.
+    // A finished request has detached from its socket, which would keep the process alive.
     const { socket } = response;
     response.once("close", () => socket.destroy());
   });
@@ -28,14 +30,15 @@ export async function* bytesOf(
     yield* response;
   } catch (cause) {
     if (signal.aborted) throw signal.reason;
-    const what = `The daemon at ${where} went away. The connection broke before its answer was complete.`;
+    const what = `Lost the connection to the daemon at ${where} before its response was complete.`;
     throw new ApiError("unreachable", what, { cause });
   }
 }
 
 /**
- * Not by `node:readline`: that emits what ends its stream also when nobody reads on, as after a
- * watch that was given up, and an error that nobody listens for ends the process.
+ * Splits a byte stream into lines. Avoids `node:readline`, which emits the stream's error even
+ * after the consumer has stopped, as in a cancelled watch. That unhandled error would end the
+ * process.
  */
 export async function* linesOf(bytes: AsyncIterable<Uint8Array>): AsyncGenerator<string> {
   const decoder = new StringDecoder("utf8");

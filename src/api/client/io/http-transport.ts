@@ -1,3 +1,5 @@
+// HTTP transports for the API client: the local Unix socket, and TLS with a pinned CA.
+
 import type { IncomingMessage } from "node:http";
 import type { RequestOptions } from "node:https";
 import type { DetailedPeerCertificate, TLSSocket } from "node:tls";
@@ -15,15 +17,15 @@ import { TransportError } from "./transport-error.ts";
 export type HttpTransport = ApiTransport & Required<Pick<ApiTransport, "openConsole">>;
 
 const isItRunning =
-  'Is "skein daemon" running on this machine? Name another node with --host, or the socket in a data directory of your own.';
+  'Is "skein daemon" running on this host? Use --host to select another node, or the socket in your own data directory.';
 
-/** The API on this machine's unix socket. `remedy` is told where no daemon answers. */
+/** Connects to the local Unix socket. `remedy` is added to the error if no daemon responds. */
 export function socketTransport(socketPath: string, remedy = isItRunning): HttpTransport {
   const describe = (error: Error): TransportError =>
     new TransportError("unreachable", describeSocketError(socketPath, error, remedy), {
       cause: error,
     });
-  // Without a name for TLS, Node would look for one, which takes 5 % of a command's time.
+  // Without `servername`, Node derives one, which costs 5 % of a command's run time.
   const connection: RequestOptions = { socketPath, servername: "" };
   return {
     send: (request) => sendWith(http.request, connection, request, { where: socketPath, describe }),
@@ -33,11 +35,11 @@ export function socketTransport(socketPath: string, remedy = isItRunning): HttpT
 
 export function describeSocketError(socketPath: string, error: Error, remedy: string): string {
   return codeOf(error) === "EACCES"
-    ? `No access to ${socketPath}. Have root add you to the group skein, then log in anew; or run as the daemon's user (root), or name a node with --host. A daemon that has just started lets the group in after some seconds.`
-    : `No daemon answers at ${socketPath} (${codeOf(error) ?? error.message}). ${remedy}`;
+    ? `No access to ${socketPath}. Ask root to add you to the group skein and log in again, run as the daemon's user (root), or select a node with --host. After a daemon starts, group access takes a few seconds.`
+    : `Cannot reach the daemon at ${socketPath} (${codeOf(error) ?? error.message}). ${remedy}`;
 }
 
-/** The API of another machine: TLS on its one port, the cluster's CA pinned by the token. */
+/** Connects to a node's cluster port over TLS. The token pins the cluster's CA. */
 export function tlsTransport(options: {
   readonly host: string;
   readonly port: number;
@@ -51,7 +53,7 @@ export function tlsTransport(options: {
   const describe = (error: Error): TransportError =>
     error instanceof TransportError
       ? error
-      : new TransportError("unreachable", `No daemon answers at ${where}: ${messageOf(error)}`, {
+      : new TransportError("unreachable", `Cannot reach the daemon at ${where}: ${messageOf(error)}`, {
           cause: error,
         });
   let ca: Promise<string> | undefined;
@@ -76,18 +78,18 @@ export function tlsTransport(options: {
   };
 }
 
-/** What shows one machine, and no other, that the token is ours. */
+/** Creates a bearer credential that proves possession of the token to the connected node only. */
 function bearerFor(
   { tokenId, secret }: { readonly tokenId: string; readonly secret: string },
   socket: TLSSocket,
 ): string {
-  // Tokens of older clusters are known by their hash alone: they have to be told.
+  // Older clusters store only a hash of the secret, so the secret itself must be sent.
   if (!isKey(secret)) return `${tokenId}.${secret}`;
   const { CN } = socket.getPeerCertificate().subject;
   return `${tokenId}.${prove(secret, { tokenId, nodeId: String(CN) })}`;
 }
 
-/** A connection to a machine for which the cluster's CA vouches. */
+/** Connects to a node whose certificate is signed by the cluster's CA. */
 async function connectTo(
   { host, port, ca }: { readonly host: string; readonly port: number; readonly ca: string },
   signal: AbortSignal,
@@ -99,7 +101,7 @@ async function connectTo(
     ...(isIP(host) === 0 ? { servername: host } : {}),
     // Explicit, so that no environment variable can switch the check off.
     rejectUnauthorized: true,
-    // Any node of the cluster will do.
+    // Accept any node of the cluster.
     checkServerIdentity: () => undefined,
   });
   const { promise, resolve, reject } = Promise.withResolvers<void>();
@@ -119,8 +121,8 @@ async function connectTo(
 const connectTimeoutMs = 5_000;
 
 /**
- * The CA certificate as the server presents it, accepted only with the pinned fingerprint.
- * That the server's own key is signed by it is then checked by the real connection.
+ * Fetches the CA certificate from the server's chain and accepts it only if it has the pinned
+ * fingerprint. The connection that follows verifies the server's certificate against it.
  */
 async function fetchPinnedCa(
   { host, port, caFingerprint }: Parameters<typeof tlsTransport>[0],
@@ -136,7 +138,7 @@ async function fetchPinnedCa(
   });
   const { promise, resolve, reject } = Promise.withResolvers<string>();
   socket.on("error", reject);
-  socket.on("timeout", () => reject(new Error("no answer within 5 s")));
+  socket.on("timeout", () => reject(new Error("no response within 5 s")));
   socket.on("secureConnect", () => {
     for (const certificate of chainOf(socket.getPeerCertificate(true))) {
       const fingerprint = certificate.fingerprint256.replaceAll(":", "").toLowerCase();
@@ -210,7 +212,7 @@ export async function sendWith(
   return { status: response.statusCode ?? 0, bytes, lines: linesOf(bytes) };
 }
 
-/** A connection whose two directions belong to the caller once the daemon has agreed. */
+/** Upgrades an HTTP connection to a bidirectional exec stream, which the caller then owns. */
 export async function upgradeWith(
   request: typeof http.request,
   connection: RequestOptions,

@@ -1,3 +1,5 @@
+// API transport for `--host ssh://user@node`.
+
 import { spawn } from "node:child_process";
 import type { ClientRequestArgs } from "node:http";
 import type { Socket } from "node:net";

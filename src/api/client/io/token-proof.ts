@@ -1,43 +1,49 @@
+// Proof of possession for API tokens: the client signs with the token's Ed25519 key instead of
+// sending it.
+
 import type { KeyObject } from "node:crypto";
 import { proofText } from "../../contract/browser-session.ts";
 
-/** How long the secrets are that are keys: 32 octets, base64url. Older ones are shorter. */
+/** Length of a secret that is a private key: 32 bytes in base64url. Legacy secrets are shorter. */
 const keyLength = 43;
-/** 64 octets. */
+/** 64 bytes in base64url. */
 const signatureLength = 86;
-/** RFC 8410: an Ed25519 private key follows. */
+/** The PKCS #8 header of an Ed25519 private key (RFC 8410). */
 const privatePrefix = Buffer.from("302e020100300506032b657004220420", "hex");
 
 type Proof = {
   readonly tokenId: string;
-  /** The machine that it is for, as its certificate names it: to others it proves nothing. */
+  /** The recipient, as named in its certificate. Other nodes reject the proof. */
   readonly nodeId: string;
 };
 
 /**
- * Whether a token's secret is a private key, with which its holder proves that he has it. It is
- * never sent then, whatever the other side says of itself.
+ * Whether a token's secret is a private key. Such a secret is never sent, whatever the server
+ * claims about itself.
  */
 export function isKey(secret: string): boolean {
   return secret.length === keyLength;
 }
 
-/** What the cluster keeps of such a secret, base64url. */
+/** Returns the public key that the cluster stores for the secret, in base64url. */
 export function publicKeyOf(secret: string): string {
   const { createPublicKey } = process.getBuiltinModule("node:crypto");
   return createPublicKey(privateKeyOf(secret)).export({ format: "jwk" }).x ?? "";
 }
 
-/** Proves to one machine that its holder has the secret. */
+/** Signs a proof of possession for one node. */
 export function prove(secret: string, proof: Proof): string {
   const { sign } = process.getBuiltinModule("node:crypto");
   return sign(null, textOf(proof), privateKeyOf(secret)).toString("base64url");
 }
 
-/** Stands in a proof where a machine is named. No machine is called so. */
+/** Replaces the node id in a proof for the metrics endpoint. No node has this id. */
 export const forMetrics = "metrics";
 
-/** Proves it to every machine, for its metrics alone: Prometheus sends all of them the same. */
+/**
+ * Signs a proof that every node accepts, but only for metrics: Prometheus sends the same credential
+ * to all targets.
+ */
 export function proveForMetrics(secret: string, tokenId: string): string {
   return prove(secret, { tokenId, nodeId: forMetrics });
 }

@@ -1,4 +1,7 @@
 import { CodedError } from "../../../lib/index.ts";
 
-/** `unreachable`: nobody answers. `not_trusted`: who answers is not of the token's cluster. */
+/**
+ * A failure to connect to the API. `unreachable`: no daemon responds. `not_trusted`: the server is
+ * not in the token's cluster.
+ */
 export class TransportError extends CodedError<"unreachable" | "not_trusted"> {}

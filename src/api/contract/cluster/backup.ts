@@ -1,3 +1,5 @@
+// API contract for backing up the desired state and restoring storage records.
+
 import { z } from "zod";
 import { serviceSpecSchema } from "../../../model/spec/service-spec.ts";
 import { ownershipSchema } from "../../../model/state/admission/owner-commands.ts";
@@ -5,19 +7,19 @@ import { storageRecordSchema } from "../../../model/state/volumes/storage-codec.
 import { quotaSchema } from "../common/quota.ts";
 import type { RouteContracts } from "../route-contract.ts";
 
-/** What the cluster agreed to run, at one index of the log. */
+/** The desired state at one Raft index. */
 export const backupSchema = z.object({
   clusterId: z.string(),
   index: z.number(),
   takenAt: z.string(),
-  /** Whether a quorum confirmed that the node which answered knew the newest state. */
+  /** Whether a quorum confirmed that the responding node had the latest state. */
   isConfirmed: z.boolean(),
   services: z.array(serviceSpecSchema),
-  /** How many are to vote at most; null where nobody said so. */
+  /** Maximum number of voters. Null if it was never set. */
   maxVoters: z.number().nullable().default(null),
   /** By namespace. */
   quotas: z.record(z.string(), quotaSchema).default({}),
-  /** Where data is. Absent before version 0.3. */
+  /** The locations of data. Absent before version 0.3. */
   storage: z.array(storageRecordSchema).optional(),
   /** Absent below cluster version 7. */
   owners: z.array(ownershipSchema).optional(),

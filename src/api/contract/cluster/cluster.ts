@@ -5,33 +5,33 @@ import { decidedSchema } from "../common/changes.ts";
 import { attentionSchema } from "../observability/alerts.ts";
 import type { RouteContracts } from "../route-contract.ts";
 
-/** What the API shows of the cluster as a whole. */
+/** API contract for the cluster's status, name and voter count. */
 
 const time = z.string();
 
-/** Said with every answer about the cluster: whether it can decide now. */
+/** Whether the cluster can commit changes now. */
 export const quorumViewSchema = z.object({
   hasQuorum: z.boolean(),
   votersAlive: z.number(),
   voters: z.number(),
-  /** How many are to vote, where there are so many nodes. */
+  /** The target number of voters, given enough nodes. */
   maxVoters: z.number().default(5),
 });
 
 export const statusViewSchema = z.object({
   version: z.string(),
   clusterId: z.string(),
-  /** Absent until somebody gives it one. */
+  /** Absent until the cluster is named. */
   clusterName: z.string().optional(),
   node: z.object({ id: z.string(), name: z.string() }),
   leader: z.string().nullable(),
-  /** From whom a log follower gets the log. */
+  /** The replication source of a log follower. */
   feeder: z.string().nullable().default(null),
-  /** What needs a person, the worst first; absent where an older daemon answers. */
+  /** Alerts, most severe first. Absent from older daemons. */
   attention: z.array(attentionSchema).optional(),
-  /** What a person has to look at. */
+  /** Warnings for the operator. */
   warnings: z.array(z.string()).default([]),
-  /** Ports that machines cannot serve, such as one that another of their programs has. */
+  /** Ports that a node cannot serve, for example because another process has bound them. */
   closedPorts: z
     .array(
       z.object({
@@ -39,17 +39,17 @@ export const statusViewSchema = z.object({
         port: z.number(),
         /** Absent: TCP. */
         protocol: z.literal("udp").optional(),
-        /** Of a port that is published on one address. */
+        /** Set if the port is published on a single address. */
         address: z.string().optional(),
-        /** Whether host names are served there. */
+        /** Whether the port serves HTTP ingress. */
         isHttp: z.boolean(),
-        /** The same over TLS. */
+        /** Whether the port serves HTTPS ingress. */
         isHttps: z.literal(true).optional(),
         message: z.string(),
       }),
     )
     .default([]),
-  /** The machines that have each address on which ports are published, once all have looked. */
+  /** The nodes that have each address with published ports, once all nodes have checked. */
   portAddresses: z.record(z.string(), z.array(z.string())).optional(),
   term: z.number(),
   commitIndex: z.number(),
@@ -64,7 +64,7 @@ export const statusViewSchema = z.object({
     draining: z.array(z.string()).default([]),
   }),
   services: z.number(),
-  /** Services that do not run as they should, with the reasons. */
+  /** Services that have not converged, with the reasons. */
   unsettled: z
     .array(
       z.object({
@@ -75,9 +75,9 @@ export const statusViewSchema = z.object({
       }),
     )
     .default([]),
-  /** When this node's certificate ends; it is renewed long before. */
+  /** Expiry of this node's certificate, which is renewed well in advance. */
   certificateExpiresAt: time.nullable().default(null),
-  /** How many services have scaled themselves to zero; absent: none. */
+  /** Number of services that have scaled to zero. Absent if there are none. */
   asleep: z.number().optional(),
   tasks: z.object({ desired: z.number(), running: z.number() }),
 });

@@ -1,3 +1,5 @@
+// API contract for listing, draining, labelling and removing nodes.
+
 import { z } from "zod";
 import { failureSchema, pendingReasonSchema } from "../../../model/reasons/schemas.ts";
 import type { RouteContracts } from "../route-contract.ts";
@@ -9,12 +11,12 @@ export const nodeViewSchema = z.object({
   name: z.string(),
   status: z.enum(["ready", "suspect", "failed", "left", "unknown"]),
   eligibility: z.enum(["active", "drain"]),
-  /** `learner`: about to become a voter. `follower`: gets the log from others, does not vote. */
+  /** `learner`: about to become a voter. `follower`: replicates the Raft log without voting. */
   role: z.enum(["leader", "voter", "learner", "follower"]),
-  /** Whether it is the node that answered. */
+  /** Whether this is the responding node. */
   isSelf: z.boolean(),
   tasks: z.number(),
-  /** `used` is of the whole machine, at most some ten seconds old; null when not known. */
+  /** Usage covers the whole host and is up to about ten seconds old. Null if unknown. */
   cpu: z.object({
     capacityMillis: z.number(),
     reservedMillis: z.number(),
@@ -33,7 +35,7 @@ export const nodeViewSchema = z.object({
   runtime: z.string(),
   platform: z.string(),
   admittedAt: time,
-  /** Its daemon has last said that it tries another version; absent otherwise. */
+  /** Set if the daemon last reported that it is verifying another version. */
   isUpgrading: z.boolean().optional(),
 });
 
@@ -45,7 +47,7 @@ export const nodeTaskSchema = z.object({
   status: z.string(),
   health: z.string(),
   restarts: z.number(),
-  /** How the container before ended; null when none did. */
+  /** Exit code of the previous container. Null if none has exited. */
   exitCode: z.number().nullable(),
   message: z.string(),
   /** The failure that `message` quotes. */
@@ -53,19 +55,19 @@ export const nodeTaskSchema = z.object({
 });
 
 export const nodeDetailSchema = nodeViewSchema.extend({
-  /** When the node that answered last had reason to believe that it lives. */
+  /** When the responding node last had evidence that this node is alive. */
   lastSeenAt: time.nullable(),
-  /** From whom it gets the log; null for voters. */
+  /** Its replication source. Null for voters. */
   feeder: z.string().nullable(),
-  /** Nobody can open a connection to it: it is reached over those that it opened itself. */
+  /** The node accepts no inbound connections, and is reached over those that it opened. */
   isDialOutOnly: z.boolean().default(false),
-  /** How far it has applied the log, by its last report. */
+  /** The applied Raft index in its last report. */
   logIndex: z.number().nullable(),
-  /** Of the agreed state as it holds it. */
+  /** Digest of its copy of the replicated state. */
   digest: z.object({ index: z.number(), value: z.string() }).nullable(),
-  /** All that should run there, and all that still does. */
+  /** The tasks that should run on the node, and those that still do. */
   taskList: z.array(nodeTaskSchema),
-  /** While it drains: why tasks are still there, in sentences. */
+  /** During a drain: why tasks remain on the node. */
   pending: z.array(z.string()),
   /** The same with reason codes. */
   pendingReasons: z.array(pendingReasonSchema).optional(),
@@ -99,19 +101,19 @@ export const leftStorageSchema = z
 export const removedNodeSchema = z.object({
   index: z.number(),
   name: z.string(),
-  /** Whose data stays behind on the machine. */
+  /** Volumes whose data stays on the removed node. */
   volumes: z.array(neededVolumeSchema).readonly().default([]),
   storage: leftStorageSchema,
 });
 
-/** A node's name or its whole id. */
+/** A node's name or full id. */
 const nodeParams = z.object({ node: z.string() });
 
 const labelName = z
   .string()
   .regex(
     /^[A-Za-z0-9][\w./-]{0,127}$/,
-    "a label's name has letters, digits, dots, slashes and dashes, at most 128",
+    "a label name must be at most 128 letters, digits, dots, slashes and dashes",
   );
 
 export const routes = {
@@ -135,7 +137,7 @@ export const routes = {
     params: nodeParams,
     query: z.object({
       force: z.enum(["true", "false"]).default("false"),
-      /** It may be the node that is asked, which may end before it has answered. */
+      /** Allows removing the responding node, which may stop before it responds. */
       self: z.literal("true").optional(),
     }),
     response: removedNodeSchema,
@@ -153,7 +155,7 @@ export const routes = {
     path: "/v1/nodes/:node/labels",
     summary: "Set or remove node labels",
     params: nodeParams,
-    /** Null takes a label away. */
+    /** Null removes a label. */
     body: z.strictObject({ labels: z.record(labelName, z.string().max(255).nullable()) }),
     response: nodeDetailSchema,
   },

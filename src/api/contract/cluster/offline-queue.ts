@@ -1,25 +1,28 @@
+// API contract for changes that a node queued while there was no quorum. Route names and paths use
+// the term `intents`.
+
 import { z } from "zod";
 import type { RouteContracts } from "../route-contract.ts";
 
 export const intentViewSchema = z.object({
-  /** Of the node that keeps it. */
+  /** Sequence number on the node that queued the change. */
   number: z.number(),
   node: z.string(),
-  /** As somebody would type it. */
+  /** The change, written as a CLI command. */
   change: z.string(),
   services: z.array(z.string()),
   author: z.string(),
   takenAt: z.string(),
-  /** `waiting`: for a quorum or its turn; `refused`: for a person to decide. */
+  /** `waiting`: for a quorum or for earlier changes. `refused`: the operator must decide. */
   state: z.enum(["waiting", "refused"]),
-  /** The state in words. */
+  /** Describes `state`. */
   message: z.string(),
-  /** Of a refused change: why the cluster rejected it. */
+  /** Why the cluster rejected a refused change. */
   refusal: z.string().optional(),
 });
 
 export const appliedIntentSchema = z.object({
-  /** Null when it was agreed, else what has become of it. */
+  /** The change if it is still in the queue. Null if it was committed. */
   left: intentViewSchema.nullable(),
 });
 

@@ -1,3 +1,5 @@
+// API contract for the route that serves the OpenAPI document.
+
 import { z } from "zod";
 import type { RouteContracts } from "../route-contract.ts";
 

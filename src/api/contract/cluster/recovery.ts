@@ -1,12 +1,14 @@
+// API contract for recovering from a lost quorum.
+
 import { z } from "zod";
 import { decidedSchema } from "../common/changes.ts";
 import type { RouteContracts } from "../route-contract.ts";
 import { leftStorageSchema, neededVolumeSchema } from "./nodes.ts";
 
-/** What is left of a cluster whose quorum is lost. */
+/** The state of a cluster that has lost its quorum. */
 export const recoveryViewSchema = z.object({
   clusterId: z.string(),
-  /** Up to here the node that answered knows the log to be agreed. */
+  /** The highest index that the responding node knows to be committed. */
   commitIndex: z.number(),
   nodes: z.array(
     z.object({
@@ -14,14 +16,14 @@ export const recoveryViewSchema = z.object({
       name: z.string(),
       isSelf: z.boolean(),
       isVoter: z.boolean(),
-      /** The last entry of its log; null for one that does not answer. */
+      /** The last entry of its Raft log. Null if the node is unreachable. */
       position: z.object({ index: z.number(), term: z.number() }).nullable(),
     }),
   ),
-  /** Whose data is given up with the nodes that do not answer, as far as this node knows. */
+  /** Volumes that would be lost with the unreachable nodes, as far as this node knows. */
   volumes: z.array(neededVolumeSchema).readonly().default([]),
   storage: leftStorageSchema,
-  /** Why the node that answered cannot recover the cluster; null when it can. */
+  /** Why the responding node cannot recover the cluster. Null if it can. */
   refusal: z.string().nullable(),
 });
 
@@ -39,7 +41,7 @@ export const routes = {
     path: "/v1/recovery",
     summary: "Restore the quorum by removing the lost nodes",
     body: z.strictObject({
-      /** Ids of the nodes that are given up: those that `recovery` showed not to answer. */
+      /** Ids of the nodes to remove: those that `recovery` listed as unreachable. */
       lost: z.array(z.string()).max(10_000),
     }),
     response: decidedSchema,

@@ -1,3 +1,5 @@
+// API contract for join tokens and API tokens.
+
 import { z } from "zod";
 import { decidedSchema } from "../common/changes.ts";
 import { namespaceName } from "../common/names.ts";
@@ -7,7 +9,7 @@ export const tokenViewSchema = z.object({
   id: z.string(),
   role: z.enum(["node", "viewer", "deploy", "admin"]),
   name: z.string().optional(),
-  /** Absent: it is for all. */
+  /** Absent if the token covers all namespaces. */
   namespaces: z.array(z.string()).optional(),
   expiresAt: z.string(),
   usesLeft: z.number().nullable(),
@@ -16,14 +18,14 @@ export const tokenViewSchema = z.object({
 
 export const createdTokenSchema = tokenViewSchema.extend({
   token: z.string(),
-  /** The command that joins another machine with it; empty for a client's token. */
+  /** The command that joins a node with this token. Empty for an API token. */
   joinCommand: z.string(),
 });
 
-/** What the one who asks may do. Without a token, on a machine's own socket: everything. */
+/** The caller's permissions. A caller on the local socket needs no token and is an admin. */
 export const whoamiSchema = z.object({
   role: z.enum(["viewer", "deploy", "admin"]),
-  /** Null: all. */
+  /** Null means all namespaces. */
   namespaces: z.array(z.string()).nullable(),
   tokenId: z.string().nullable(),
   name: z.string().nullable(),
@@ -47,15 +49,15 @@ export const routes = {
         .min(1_000)
         .max(365 * 86_400_000),
       uses: z.number().int().min(1).optional(),
-      /** Who or what holds it, for people. */
+      /** A display name for the token's holder. */
       name: z
         .string()
         .regex(
           /^[\p{L}\p{N}][\p{L}\p{M}\p{N}_.@+-]{0,62}$/u,
-          "has at most 63 letters, digits and _ . @ + -, and begins with a letter or a digit",
+          "must be at most 63 letters, digits and _ . @ + -, and start with a letter or a digit",
         )
         .optional(),
-      /** Of the roles `viewer` and `deploy`; absent: all. */
+      /** Restricts a `viewer` or `deploy` token. Default: all namespaces. */
       namespaces: z.array(namespaceName).min(1).max(100).optional(),
     }),
     response: createdTokenSchema,

@@ -1,43 +1,51 @@
+// API contract for rolling upgrades of Skein, and the messages of upgrade verification.
+
 import { z } from "zod";
 import { pieceSchema } from "../../../lib/piece.ts";
 import type { RouteContracts } from "../route-contract.ts";
 
-/** A claim that is not renewed ends, as that of a command that was killed. */
+/** A claim expires unless it is renewed, so a killed command does not hold it forever. */
 export const claimMs = 60_000;
-/** From the start of a version on trial until it has caught up with the cluster. */
+/** Time allowed for a version under verification to start and catch up with the cluster. */
 export const startWithinMs = 30_000;
 export const watchMaxMs = 3_600_000;
 
-/** The longest trial: the start, the watch, and as long again as the start for the proxy. */
+/** Returns the longest verification: the daemon's start, the watch period, the proxy's start. */
 export function trialMs(watchMs: number): number {
   return 2 * startWithinMs + watchMs;
 }
 
-/** Also that of a directory. */
+/** A version name, which is also used as a directory name. */
 const name = z.string().regex(/^\d[\w.+-]{0,52}$/);
 
 export const versionSchema = z.object({
   name,
-  /** The newest that it knows. */
+  /** The highest cluster version that it supports. */
   rules: z.int(),
-  /** The one that a person put on the machine; else an upgrade has brought it. */
+  /** True if an operator installed this version, rather than an upgrade. */
   isInstalled: z.boolean().optional(),
-  /** Older than upgrades: it answers no question, and cannot say on a trial how it is. */
+  /**
+   * The version predates upgrades: it serves no upgrade requests and cannot report its health
+   * during verification.
+   */
   isMute: z.boolean().optional(),
 });
 
 const parcelSchema = z.object({
   name,
   package: pieceSchema,
-  /** The package of the Node that it pins, for a machine that has another. */
+  /** The package of the pinned Node.js version, for a host that has a different one. */
   node: pieceSchema.optional(),
 });
 
-/** Tells one run of the command from another. */
+/** Identifies one run of the upgrade command. */
 const run = z.string().min(1).max(64);
 const watchMs = z.number().min(0).max(watchMaxMs);
 
-/** What a machine is asked, over the cluster's connections or through a remote shell. */
+/**
+ * An upgrade step for one node, sent by peer RPC or through a remote shell. `look` only reads the
+ * status, and `back` rolls back.
+ */
 export const questionSchema = z.discriminatedUnion("kind", [
   z.object({ kind: z.literal("look") }),
   z.object({ kind: z.literal("claim"), run, by: z.string().max(300) }),
@@ -47,21 +55,21 @@ export const questionSchema = z.discriminatedUnion("kind", [
   z.object({ kind: z.literal("back"), watchMs }),
 ]);
 
-/** The answer to each of them. */
+/** The response to every upgrade request. `onTrial` is the version under verification. */
 export const standingSchema = z.object({
   current: versionSchema,
-  /** Absent where there was no upgrade, or it has been taken back. */
+  /** Absent if the node was never upgraded, or was rolled back. */
   previous: versionSchema.optional(),
-  /** The last of the cluster's upgrades, counted from 1, that has changed this machine. */
+  /** The number, from 1, of the last cluster upgrade that changed this node. */
   round: z.int(),
   onTrial: z.object({ name, watchMs }).optional(),
-  /** Why the last trial has failed, if it has. */
+  /** Why the last verification failed, if it did. */
   failure: z.string().optional(),
   staged: z.array(z.string()),
-  /** The version of Node that `current` pins, and what Node calls the processor. */
+  /** The Node.js version that `current` pins. `arch` is Node's name for the CPU architecture. */
   node: z.string(),
   arch: z.string().regex(/^\w+$/),
-  /** Known only where the daemon answers. */
+  /** The active cluster version. Known only if the daemon responds. */
   rulesInForce: z.int().optional(),
 });
 
@@ -70,9 +78,10 @@ export type Parcel = z.infer<typeof parcelSchema>;
 export type Question = z.infer<typeof questionSchema>;
 export type Standing = z.infer<typeof standingSchema>;
 
-/** `rules`: the newest that the version knows to which the machine would fall back. */
+/** `rules` is the highest cluster version that the fallback version supports. */
 export const termsSchema = z.object({ watchMs: z.number(), rules: z.int() });
 
+/** A report from the daemon under verification. `well` and `unwell` mean healthy and unhealthy. */
 export const wordSchema = z.discriminatedUnion("kind", [
   z.object({ kind: z.literal("started") }),
   z.object({ kind: z.literal("alive") }),

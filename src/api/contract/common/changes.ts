@@ -1,3 +1,5 @@
+// Response schemas shared by the routes that change the desired state.
+
 import { z } from "zod";
 
 export const fieldChangeSchema = z.object({
@@ -7,17 +9,17 @@ export const fieldChangeSchema = z.object({
   after: z.string().optional(),
 });
 
-/** What one service becomes when a file is applied. */
+/** The effect of a request on one service. */
 export const changeSchema = z.object({
   namespace: z.string(),
   name: z.string(),
   action: z.enum(["create", "update", "none"]),
   details: z.array(z.string()),
-  /** Of an update: `details` as data, in the same order. */
+  /** For an update: `details` as data, in the same order. */
   fields: z.array(fieldChangeSchema).optional(),
-  /** The revision that it is then; absent where nothing was submitted. */
+  /** The resulting revision. Absent if nothing was submitted. */
   revision: z.number().optional(),
-  /** Of a roll-back: the revision that came back. */
+  /** For a rollback: the restored revision. */
   source: z.number().optional(),
 });
 
@@ -26,16 +28,16 @@ export const appliedSchema = z.object({
   changes: z.array(changeSchema),
 });
 
-/** Of a change that nothing more is to be said of. */
+/** The response to a change that has no other result. */
 export const decidedSchema = z.object({
-  /** Of the log entry that holds the decision. */
+  /** The Raft index of the change. */
   index: z.number(),
 });
 
 export const submittedSchema = appliedSchema.extend({
-  /** `shop/old`: what should run in the same namespaces and was not submitted, but for one-off jobs. */
+  /** Other services in the same namespaces, such as `shop/old`. Excludes one-off jobs. */
   others: z.array(z.string()).default([]),
-  /** What may be missed in services that stay as they are, a sentence each. */
+  /** Notices about unchanged services, one sentence each. */
   notices: z.array(z.string()).default([]),
 });
 

@@ -2,17 +2,18 @@ import { z } from "zod";
 import type { ExpectedVersions } from "../../../model/state/index.ts";
 
 /**
- * The `version` of a service as whoever asks has seen it. Where it has another when the log comes
- * to the change, and is not as asked for already, the change is refused as a `conflict`.
+ * Optimistic concurrency: the service `version` that the client last read. If the version differs
+ * when the change is applied, the change fails with `conflict`, unless the service already matches
+ * the request.
  */
 export const seenVersion: z.ZodOptional<z.ZodInt> = z.int().nonnegative().optional();
 
-/** The same by `NAMESPACE/NAME`. A service of the request that is not named must not be there. */
+/** Expected versions by `NAMESPACE/NAME`. A requested service without an entry must not exist. */
 export const seenVersions: z.ZodOptional<z.ZodRecord<z.ZodString, z.ZodInt>> = z
   .record(z.string().regex(/^[^/]{1,127}\/[^/]{1,127}$/, "must be NAMESPACE/NAME"), z.int().min(0))
   .optional();
 
-/** What a command says of it; nothing where the request names no version. */
+/** Returns the `expected` field of a command, or nothing if the request gives no version. */
 export function expecting(versions: Readonly<Record<string, number | undefined>> | undefined): {
   readonly expected?: ExpectedVersions;
 } {

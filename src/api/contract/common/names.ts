@@ -2,12 +2,12 @@ import { z } from "zod";
 import { namespaceProblem, serviceNameProblem } from "../../../model/state/names.ts";
 import { quotesInput } from "../validation-text.ts";
 
-/** The names that requests may hold: the same in every route. */
+/** Schemas for namespace and service names, shared by all routes. */
 
 export const namespaceName: z.ZodString = z.string().superRefine(checkedBy(namespaceProblem));
 export const serviceName: z.ZodString = z.string().superRefine(checkedBy(serviceNameProblem));
 
-/** Earlier versions let other names in. What has one must be found to be removed. */
+/** Also accepts names that earlier versions allowed, so that those namespaces can be removed. */
 export const anyNamespace: z.ZodString = z.string().min(1).max(128);
 
 export const serviceParams: z.ZodObject<{ namespace: z.ZodString; name: z.ZodString }> = z.object({

@@ -1,17 +1,19 @@
+// Query parameters shared by several routes.
+
 import { z } from "zod";
 import { namespaceName } from "./names.ts";
 
 export const namespaceQuery = z.object({ namespace: namespaceName.optional() });
 
-/** Whether values of variables, commands and the like are shown, which may be secret. */
+/** Whether to show environment values, commands and other fields that may hold secrets. */
 export const valuesQuery = z.object({ values: z.enum(["true", "false"]).default("false") });
 
-/** Whether a change is kept where there is no quorum; else it fails then. */
+/** Whether to queue the change, rather than fail, if there is no quorum. */
 export const queueQuery: z.ZodObject<{
   queue: z.ZodDefault<z.ZodEnum<{ true: "true"; false: "false" }>>;
 }> = z.object({ queue: z.enum(["true", "false"]).default("true") });
 
-/** Several names with commas between. */
+/** Splits a comma-separated list into at most 100 items. */
 export function listOf(text: string): readonly string[] {
   return text
     .split(",")

@@ -20,7 +20,7 @@ const errorSchema = z.object({
 
 const signalName = /^SIG[A-Z0-9]{2,8}$/;
 
-/** @throws ApiError `invalid` */
+/** Decodes and validates one frame of an exec session. @throws ApiError `invalid` */
 export function decodeConsoleFrame(frame: Uint8Array): ConsoleFrame {
   if (frame.byteLength > maxConsoleFrameBytes) throw invalid(`of ${frame.byteLength} bytes`);
   const bytes = Buffer.from(frame.buffer, frame.byteOffset, frame.byteLength);
@@ -39,7 +39,7 @@ export function decodeConsoleFrame(frame: Uint8Array): ConsoleFrame {
     case octetOf.signal:
       return { kind: "signal", name: signalOf(body) };
     case octetOf.exited:
-      if (body.byteLength !== 4) throw invalid("with a damaged exit code");
+      if (body.byteLength !== 4) throw invalid("with a malformed exit code");
       return { kind: "exited", exitCode: body.readInt32BE() };
     case octetOf.error: {
       const { code, message, exitCode, reason, details } = parsed(errorSchema, body);
@@ -64,7 +64,7 @@ export function decodeConsoleFrame(frame: Uint8Array): ConsoleFrame {
     case octetOf.detached:
       return { kind: "detached" };
     default:
-      throw invalid(`of the unknown kind ${bytes[0] ?? "nothing"}`);
+      throw invalid(`of unknown type ${bytes[0] ?? "(empty)"}`);
   }
 }
 
@@ -75,15 +75,15 @@ function chunk(body: Buffer): Uint8Array {
 }
 
 function sizeOf(body: Buffer): ConsoleSize {
-  if (body.byteLength !== 4) throw invalid("with a damaged size");
+  if (body.byteLength !== 4) throw invalid("with a malformed terminal size");
   const size = sizeSchema.safeParse({ columns: body.readUInt16BE(0), rows: body.readUInt16BE(2) });
-  if (!size.success) throw invalid("with a terminal of no size");
+  if (!size.success) throw invalid("with a terminal size of zero");
   return size.data;
 }
 
 function signalOf(body: Buffer): string {
   const name = body.toString("latin1", 0, 16);
-  if (body.byteLength > 16 || !signalName.test(name)) throw invalid("with no signal's name");
+  if (body.byteLength > 16 || !signalName.test(name)) throw invalid("with an invalid signal name");
   return name;
 }
 
@@ -92,7 +92,7 @@ function parsed<Schema extends z.ZodType>(schema: Schema, body: Buffer): z.infer
   try {
     value = JSON.parse(body.toString("utf8"));
   } catch (error) {
-    throw invalid("that is no JSON", error);
+    throw invalid("with invalid JSON", error);
   }
   const result = schema.safeParse(value);
   if (result.success) return result.data;
@@ -104,5 +104,5 @@ function parsed<Schema extends z.ZodType>(schema: Schema, body: Buffer): z.infer
 }
 
 function invalid(what: string, cause?: unknown): ApiError {
-  return new ApiError("invalid", `The other side of the console sent a frame ${what}.`, { cause });
+  return new ApiError("invalid", `Exec protocol error: received a frame ${what}.`, { cause });
 }

@@ -1,4 +1,4 @@
-/** Consoles: a process in a container at one end, a person or a script at the other. */
+/** The exec protocol, which connects a client to a process in a container. */
 
 export { decodeConsoleFrame } from "./frame.ts";
 export {

@@ -1,41 +1,42 @@
+// One end of an exec session: typed frames and heartbeats on top of a byte stream.
+
 import type { Abortable, Clock } from "../../../lib/index.ts";
 import { formatSeconds } from "../../../lib/units.ts";
 import { ApiError } from "../problem.ts";
 import { decodeConsoleFrame } from "./frame.ts";
 import { type ConsoleFrame, encodeConsoleFrame } from "./octets.ts";
 
-/** What carries the frames of a console: a connection of a client, or a stream between nodes. */
+/** Transports encoded exec frames, over a client's connection or a stream between nodes. */
 export interface ConsoleStream {
-  /** Resolves when there is room for more. */
+  /** Resolves when the stream can accept more data. */
   send(frame: Uint8Array, options: Abortable): Promise<void>;
-  /** Read by one reader, once. Ends when the other side closes; throws when it breaks. */
+  /** Iterate only once. Ends when the peer closes, and throws if the stream breaks. */
   frames(): AsyncIterable<Uint8Array>;
-  /** No more frames from this side. Resolves when what was sent is under way, or it is aborted. */
+  /** Half-closes the stream. Resolves when pending frames are flushed, or on abort. */
   close(options: Abortable): Promise<void>;
   abort(reason: Error): void;
 }
 
-/** One end of a console. */
+/** Sends and receives decoded exec frames. */
 export interface ConsolePort {
   send(frame: ConsoleFrame, options: Abortable): Promise<void>;
-  /** The next frame; undefined at the end. Throws when the other side broke off, or lies. */
+  /** Returns the next frame, or undefined at the end. Throws on an abort or an invalid frame. */
   next(): Promise<ConsoleFrame | undefined>;
   close(): Promise<void>;
   abort(reason: Error): void;
 }
 
 export type ConsoleTiming = {
-  /** How often each side says that it is there. */
   readonly aliveEveryMs: number;
-  /** A side that was not heard of for so long is taken to be gone. */
+  /** The peer is considered dead after sending nothing for this long. */
   readonly silentMs: number;
 };
 
 export const consoleTiming: ConsoleTiming = { aliveEveryMs: 15_000, silentMs: 60_000 };
 
 /**
- * Frames over a stream. Each side tells the other now and then that it is there, so that a
- * machine that lost its power ends what it had open, and nothing else has to.
+ * An `ExecChannel` over an `ExecStream`. Both sides send heartbeats, so the sessions of a host that
+ * loses power end without any other cleanup.
  */
 export class ConsoleLink implements ConsolePort {
   readonly #stream: ConsoleStream;
@@ -62,7 +63,7 @@ export class ConsoleLink implements ConsolePort {
   }
 
   async next(): Promise<ConsoleFrame | undefined> {
-    // While nobody reads, nothing can be heard: that is no silence of the other side.
+    // Time spent not reading does not count towards the heartbeat timeout.
     this.#heardAtMs = this.#clock.monotonic();
     this.#isReading = true;
     try {
@@ -81,8 +82,8 @@ export class ConsoleLink implements ConsolePort {
   }
 
   /**
-   * Ends this side, and drops what still comes until the other side has ended too. A slow
-   * reader may take its time with what is under way to it, as long as it is heard of.
+   * Closes this side, then discards incoming frames until the peer closes too. A slow peer may take
+   * any time to read what is in flight, as long as it sends heartbeats.
    */
   async close(): Promise<void> {
     this.#isClosing = true;
@@ -112,11 +113,11 @@ export class ConsoleLink implements ConsolePort {
       if (signal.aborted) return;
       const silentForMs = this.#clock.monotonic() - this.#heardAtMs;
       if ((this.#isReading || this.#isClosing) && silentForMs > silentMs) {
-        const message = `The other side of the console was not heard of for ${formatSeconds(silentMs)}.`;
+        const message = `The exec session timed out: no heartbeat from the other side for ${formatSeconds(silentMs)}.`;
         this.abort(new ApiError("timed_out", message));
         return;
       }
-      // One that nobody takes is enough: the next would only wait behind it.
+      // Keep at most one heartbeat in flight: another would only queue behind it.
       if (isSaying || this.#isClosing) continue;
       isSaying = true;
       void this.send({ kind: "alive" }, { signal })

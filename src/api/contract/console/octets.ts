@@ -2,44 +2,44 @@ import type { ErrorFields } from "../../../model/reasons/codes.ts";
 import type { ProblemCode } from "../problem.ts";
 import type { ConsoleRequest, ConsoleSize } from "./request.ts";
 
-/** The frames of a console and their octets, with nothing that a browser lacks. */
+/** The frames of an exec session and their binary encoding. Also runs in browsers. */
 
-/** The most that one frame with input or output carries. */
+/** Maximum payload of an input or output frame. */
 export const maxConsoleChunkBytes = 64 * 1024;
 export const maxMessageLength = 4_000;
 
-/** What goes to and fro between a person's terminal and a process in a container. */
+/** A message between the client and a process in a container. */
 export type ConsoleFrame =
-  /** The client's first one, and its only one of this kind. */
+  /** The client's first frame. Sent only once. */
   | { readonly kind: "request"; readonly request: ConsoleRequest }
   | { readonly kind: "input"; readonly bytes: Uint8Array }
   | { readonly kind: "input_end" }
   | { readonly kind: "resize"; readonly size: ConsoleSize }
   | { readonly kind: "signal"; readonly name: string }
-  /** Of both sides, that a silent console is not taken for a broken one. */
+  /** A heartbeat, sent by both sides so that an idle session does not time out. */
   | { readonly kind: "alive" }
-  /** The process runs; everything after it is its own. */
+  /** The process has started. All later output comes from it. */
   | { readonly kind: "ready" }
   | {
       readonly kind: "output";
       readonly stream: "stdout" | "stderr";
       readonly bytes: Uint8Array;
     }
-  /** Of `connect` alone: the far end sends no more, and may still listen. */
+  /** Only for `connect`: the remote end has stopped sending, but may still read. */
   | { readonly kind: "output_end" }
   | ConsoleEnd;
 
-/** The last frame of a console. */
+/** The last frame of an exec session. */
 export type ConsoleEnd =
   | { readonly kind: "exited"; readonly exitCode: number }
-  /** The process goes on, without this console. */
+  /** The process keeps running without this session. */
   | { readonly kind: "detached" }
-  /** It never ran, or nobody knows what became of it. */
+  /** The process never started, or its outcome is unknown. */
   | (ErrorFields & {
       readonly kind: "error";
       readonly code: ProblemCode;
       readonly message: string;
-      /** As shells say it: 126 for a command that cannot be run, 127 for one that is not there. */
+      /** As in shells: 126 if the command is not executable, 127 if it is not found. */
       readonly exitCode?: number;
     });
 
@@ -61,7 +61,7 @@ export const octetOf = {
 
 const utf8 = new TextEncoder();
 
-/** One octet that says what it is, then what belongs to it. */
+/** Encodes a frame as one type byte followed by its payload. */
 export function encodeConsoleFrame(frame: ConsoleFrame): Uint8Array<ArrayBuffer> {
   switch (frame.kind) {
     case "request":
@@ -98,7 +98,7 @@ function withOctet(octet: number, body: Uint8Array): Uint8Array<ArrayBuffer> {
   return bytes;
 }
 
-/** The chunks in which a run of bytes fits into frames. */
+/** Splits bytes into chunks that each fit in a frame. */
 export function* consoleChunks(bytes: Uint8Array): Iterable<Uint8Array> {
   for (let start = 0; start < bytes.byteLength; start += maxConsoleChunkBytes) {
     yield bytes.subarray(start, start + maxConsoleChunkBytes);

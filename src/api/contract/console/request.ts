@@ -1,3 +1,5 @@
+// Schemas of the request that opens an exec session: exec, attach, file copy or port forwarding.
+
 import { z } from "zod";
 import { taskId } from "../../../lib/index.ts";
 
@@ -10,15 +12,15 @@ export const sizeSchema = z.object({
 
 const target = {
   taskId: z.string().min(1).max(64).transform(taskId),
-  /** Of a task with several containers: which. */
+  /** Selects a container of a pod. */
   container: z.string().min(1).max(255).optional(),
   stdin: z.boolean(),
-  /** Of the terminal at the client's end, where there is one. */
+  /** The size of the client's terminal, if it has one. */
   size: sizeSchema.optional(),
 };
 
 export const requestSchema = z.discriminatedUnion("kind", [
-  /** Runs a command in a container that runs. */
+  /** Runs a command in a running container. */
   z.object({
     kind: z.literal("exec"),
     ...target,
@@ -28,11 +30,11 @@ export const requestSchema = z.discriminatedUnion("kind", [
     user: z.string().min(1).max(255).optional(),
     tty: z.boolean(),
   }),
-  /** Joins with the process of a container, from its start where that waits for it. */
+  /** Attaches to a container's process, from its start if the container waits for a client. */
   z.object({ kind: z.literal("attach"), ...target }),
   /**
-   * The files of a container, also of one that has ended. The output of `stat` is what lies at the
-   * path, and that of `download` a tar archive of it; `upload` unpacks its input into that folder.
+   * Accesses the files of a container, even a stopped one. `stat` describes the path, `download`
+   * outputs it as a tar archive, and `upload` extracts its input into that directory.
    */
   z.object({
     kind: z.enum(["stat", "download", "upload"]),
@@ -43,11 +45,11 @@ export const requestSchema = z.discriminatedUnion("kind", [
   z.object({ kind: z.literal("connect"), ...target, port: z.number().int().min(1).max(65_535) }),
 ]);
 
-/** The output of `stat`, as JSON; null where nothing lies there. */
+/** The JSON output of `stat`. Null if the path does not exist. */
 export const pathFactsSchema = z
   .object({
     kind: z.enum(["file", "folder", "link", "other"]),
-    /** Of a link: the absolute path at which it ends. */
+    /** The absolute path that a symbolic link resolves to. */
     target: z.string().optional(),
   })
   .nullable();

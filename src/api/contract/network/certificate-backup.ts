@@ -1,9 +1,11 @@
+// API contract for backing up and restoring TLS certificates and their keys.
+
 import { z } from "zod";
 import type { RouteContracts } from "../route-contract.ts";
 
 const text = z.string();
 
-/** What a backup has of HTTPS, with each private key in the given form. */
+/** Builds the schema of a backup's HTTPS state. `key` is the schema of each private key. */
 export function httpsContentSchema<Key extends z.ZodType>(key: Key) {
   return z.object({
     plainHosts: z.array(text).optional(),
@@ -15,7 +17,7 @@ export function httpsContentSchema<Key extends z.ZodType>(key: Key) {
   });
 }
 
-/** Absent where the cluster knew no HTTPS. */
+/** `https` is absent if the cluster had no HTTPS support. */
 export const savedHttpsSchema = z.object({
   https: httpsContentSchema(z.object({ key: text, box: text })).optional(),
 });
@@ -23,7 +25,7 @@ export const savedHttpsSchema = z.object({
 export type SavedHttps = z.infer<typeof savedHttpsSchema>;
 
 export const httpsBackupSchema = savedHttpsSchema.extend({
-  /** There are keys, and nothing to seal them for. */
+  /** Private keys exist, but were omitted because there is no backup key to seal them to. */
   isLeftOut: z.boolean().optional(),
 });
 

@@ -1,3 +1,5 @@
+// API contract for the TLS certificates of ingress hosts.
+
 import { z } from "zod";
 import { decidedSchema } from "../common/changes.ts";
 import type { RouteContracts } from "../route-contract.ts";

@@ -2,38 +2,38 @@ import { z } from "zod";
 import { namespaceName, serviceParams } from "../common/names.ts";
 import type { RouteContracts } from "../route-contract.ts";
 
-/** What a service is called, who may call it, and whether a call gets through. */
+/** API contract for a service's DNS names, its network policy, and connectivity tests. */
 
 const texts = z.array(z.string());
 
 export const networkViewSchema = z.object({
   address: z.string(),
-  /** That lead to its address, for a caller of its namespace. */
+  /** The DNS names that resolve to its address within its namespace. */
   names: texts,
   networks: z.array(z.object({ name: z.string(), aliases: texts })),
-  /** None of its networks leads out of the cluster. */
+  /** None of its networks allows traffic out of the cluster. */
   isInternal: z.boolean(),
-  /** Its `x-network.allow`; null where it has none. */
+  /** Its `x-network.allow`, or null if unset. */
   allow: texts.nullable(),
-  /** The other services that may call it, and those that it may call. */
+  /** The services that may connect to it (`callers`), and that it may connect to (`callees`). */
   callers: texts,
   callees: texts,
-  /** Its `links`, and the `x-external` of its file: names, and what each stands for. */
+  /** The names defined by its `links` and its manifest's `x-external`, with their targets. */
   otherNames: z.record(z.string(), z.string()),
-  /** With a task or without. */
+  /** Its slots, whether or not they have a task. */
   places: z.array(z.object({ name: z.string(), address: z.string() })),
 });
 
 const verdictSchema = z.object({
-  /** Whose call it is about; null where no task of the service runs. */
+  /** The source task. Null if the service has no running task. */
   task: z.string().nullable(),
   node: z.string().nullable(),
-  /** What stands in the way, such as `not_allowed`; null where nothing does. */
+  /** The code of what blocks the connection, such as `not_allowed`. Null if nothing does. */
   cause: z.string().nullable(),
   message: z.string(),
   remedy: z.string(),
   isTried: z.boolean(),
-  /** What the try came to, or why there was none. */
+  /** The result of the connection attempt, or why none was made. */
   trial: z.string(),
 });
 
@@ -48,7 +48,7 @@ export const reachViewSchema = z.object({
 export type NetworkView = z.infer<typeof networkViewSchema>;
 export type ReachView = z.infer<typeof reachViewSchema>;
 
-/** What is called: a name or an IPv4 address. */
+/** The destination of a connectivity test: a host name or an IPv4 address. */
 export const targetSchema = z.object({
   host: z.string().regex(/^\w[\w.-]{0,253}$/, "must be a host name or an IPv4 address"),
   port: z.int().min(1).max(65_535).optional(),
@@ -70,7 +70,7 @@ export const routes = {
     path: "/v1/services/:namespace/:name/reach",
     summary: "Test a real connection from a service to a target",
     params: serviceParams,
-    /** `task`: the id of the one that calls; absent: one on each machine. */
+    /** `task` is the id of the source task. Default: one task on each node. */
     body: z.strictObject({ ...targetSchema.shape, task: z.string().max(64).optional() }),
     response: reachViewSchema,
   },

@@ -1,3 +1,5 @@
+// API contract for a node's host firewall.
+
 import { z } from "zod";
 import type { RouteContracts } from "../route-contract.ts";
 
@@ -7,7 +9,7 @@ export const openPortSchema = z.object({
   protocol: z.enum(["tcp", "udp"]),
   first: port,
   last: port,
-  /** Absent: all that the machine has. */
+  /** Absent means all addresses of the host. */
   address: z.string().optional(),
   /** `cluster`, `ssh`, `http`, `https`, `allowed`, or `NAMESPACE/SERVICE`. */
   purpose: z.string(),
@@ -18,11 +20,11 @@ export type OpenPort = z.infer<typeof openPortSchema>;
 export const firewallViewSchema = z.object({
   node: z.string(),
   state: z.enum(["off", "trial", "on"]),
-  /** Of a trial: when it is taken back. */
+  /** In the confirmation period (state `trial`): the time until the change reverts. */
   secondsLeft: z.number().nullable(),
-  /** While it is off: those that would be open. */
+  /** The open ports. While the firewall is off, the ports that it would open. */
   ports: z.array(openPortSchema).readonly(),
-  /** Networks and interfaces from which all is let in. */
+  /** Networks and interfaces from which all traffic is accepted. */
   trusted: z.array(z.string()).readonly(),
   warnings: z.array(z.string()).readonly(),
 });

@@ -1,3 +1,5 @@
+// API contract for listing ingress routes and explaining how a URL is routed.
+
 import { z } from "zod";
 import { namespaceQuery } from "../common/queries.ts";
 import type { RouteContracts } from "../route-contract.ts";
@@ -5,7 +7,7 @@ import { certificateViewSchema } from "./certificates.ts";
 
 const text = z.string();
 
-/** One entry of `x-ingress`, as the node that is asked serves it. */
+/** One `x-ingress` entry, as the responding node serves it. */
 export const routeViewSchema = z.object({
   host: text,
   path: text,
@@ -13,23 +15,23 @@ export const routeViewSchema = z.object({
   service: text,
   port: z.number(),
   urls: z.array(text),
-  /** As a manifest has them, without secrets. */
+  /** The route's options in manifest form, without secrets. */
   keys: z.record(text, z.json()),
-  /** Those that get its requests. */
+  /** The replicas that receive its requests. */
   replicas: z.array(z.object({ task: text, node: text })),
-  /** It has none until a request comes. */
+  /** The service has scaled to zero until the next request. */
   isAsleep: z.boolean(),
-  /** How one of the replicas is chosen, in words. */
+  /** Describes the load balancing policy. */
   balancing: z.string(),
-  /** Absent where no machine serves HTTPS. */
+  /** Absent if no node serves HTTPS. */
   certificate: certificateViewSchema.optional(),
 });
 
 export const urlViewSchema = z.object({
   url: text,
-  /** A replica gets it, or it is redirected. */
+  /** Whether the request reaches a replica or is redirected. */
   isServed: z.boolean(),
-  /** Several where they share the requests; each with what it does to this one. */
+  /** The matching routes, each with its effect on the request. Several if traffic is split. */
   routes: z.array(routeViewSchema.extend({ outcome: text })),
   notes: z.array(text),
 });

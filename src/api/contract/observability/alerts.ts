@@ -2,13 +2,13 @@ import { z } from "zod";
 import { namespaceName } from "../common/names.ts";
 import type { RouteContracts } from "../route-contract.ts";
 
-/** What needs a person. `status`, the page and the terminal show these very words. */
+/** API contract for alerts. `skein status`, the dashboard and the TUI show their text unchanged. */
 
 const time = z.string();
 
-/** Something that would help, or tell more. */
+/** A suggested action that fixes or investigates the problem. */
 export const actionSchema = z.object({
-  /** What a view can do by itself. `command`: nothing, so it shows the command. */
+  /** The operation that a UI can run itself. For `command`, it only displays the command. */
   kind: z
     .enum([
       "why",
@@ -25,30 +25,33 @@ export const actionSchema = z.object({
       "command",
     ])
     .catch("command"),
-  /** On a button: `Roll back`. */
+  /** The button label, such as `Roll back`. */
   label: z.string(),
-  /** Does the same as it is typed, in any folder. */
+  /** The equivalent CLI command, which works in any directory. */
   command: z.string(),
-  /** `shop/web`, or a machine's name; empty for the cluster. */
+  /** A service (`shop/web`) or a node name. Empty for the cluster. */
   target: z.string(),
-  /** Of `scale`: a number that would do. */
+  /** For `scale`: a replica count that would resolve the alert. */
   replicas: z.number().optional(),
 });
 
 export const attentionSchema = z.object({
-  /** The same for as long as the same thing is wrong. */
+  /** Stable for as long as the problem lasts. */
   id: z.string(),
-  /** `broken`: less runs or answers than should. `warning`: all does, but a person has to act. */
+  /**
+   * `broken`: something is not running or responding. `warning`: everything is, but the operator
+   * must act.
+   */
   severity: z.enum(["broken", "warning"]),
-  /** For programs, such as `no_place`; a later version may know more. */
+  /** A code such as `no_place` (unschedulable). Later versions may add codes. */
   reason: z.string(),
   /** `service/shop/web`, `node/n1` or `cluster`, as in events. */
   object: z.string(),
   namespace: z.string().nullable(),
-  /** How many tasks it stands for; 0 where it is not about tasks. */
+  /** Number of affected tasks. 0 if the alert is not about tasks. */
   tasks: z.number(),
   since: time,
-  /** One sentence each. Neither has a duration in it, so that they stay as they are. */
+  /** `cause` and `remedy` are one sentence each. They omit durations, so the text is stable. */
   cause: z.string(),
   remedy: z.string(),
   actions: z.array(actionSchema),

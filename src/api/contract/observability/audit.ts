@@ -1,3 +1,5 @@
+// API contract for the audit log.
+
 import { z } from "zod";
 import { namespaceName } from "../common/names.ts";
 import type { RouteContracts } from "../route-contract.ts";
@@ -6,31 +8,31 @@ import { askerViewSchema } from "./events.ts";
 const time = z.string();
 
 export const auditRecordSchema = z.object({
-  /** Of this form. Fields may be added without another. */
+  /** The format version. Adding a field does not change it. */
   version: z.literal(1),
-  /** The same whichever node is asked. */
+  /** Identical on every node. */
   id: z.string(),
   time,
-  /** Null where it is the audit itself that tells of records which it could not write. */
+  /** The actor. Null if the audit log itself reports records that it could not write. */
   by: askerViewSchema.nullable(),
   action: z.string(),
   /** `service/shop/web`, `secret/shop_db`, `node/n1`, `cluster`. */
   object: z.string(),
   namespace: z.string().nullable(),
-  /** The difference, a line each. Of variables, commands and the like only that they changed. */
+  /** One line per changed field. Omits the values of variables, commands and similar fields. */
   details: z.array(z.string()),
-  /** Of the entry of the log that made the change; null for what was done beside the log. */
+  /** The Raft index of the change. Null for an action that bypasses the Raft log. */
   index: z.number().nullable(),
-  /** Of a change that has waited for a quorum: when it was asked for. */
+  /** When the change was queued, if it had to wait for a quorum. */
   queuedAt: time.nullable(),
 });
 
 export const auditViewSchema = z.object({
-  /** The oldest first. */
+  /** Oldest first. */
   records: z.array(auditRecordSchema),
-  /** There are older ones that were left out. */
+  /** Whether older records were omitted. */
   isCut: z.boolean(),
-  /** False while the machine that was asked lacks some, and has not got them from the others. */
+  /** False while the responding node still has to fetch records from its peers. */
   isWhole: z.boolean(),
 });
 
@@ -38,7 +40,7 @@ export type AuditRecord = z.infer<typeof auditRecordSchema>;
 export type AuditView = z.infer<typeof auditViewSchema>;
 
 const timestamp = z.iso.datetime({ offset: true });
-/** Several, with commas between. */
+/** A comma-separated list. */
 const names = z.string().max(4_000).default("");
 
 export const routes = {
@@ -48,14 +50,14 @@ export const routes = {
     summary: "List audit records: who changed what, when and from where",
     query: z.object({
       namespace: namespaceName.optional(),
-      /** `web`, `shop/web`, `node/n1`, `secret/shop_db`: a service's name means its tasks too. */
+      /** `web`, `shop/web`, `node/n1`, `secret/shop_db`. A service includes its tasks. */
       object: names,
       action: names,
       /** Ids or names of tokens, addresses of clients, or `local`. */
       by: names,
       since: timestamp.optional(),
       until: timestamp.optional(),
-      /** The newest so many. */
+      /** Returns only this many of the newest records. */
       limit: z.coerce.number().int().min(1).max(10_000).default(1_000),
     }),
     response: auditViewSchema,

@@ -2,13 +2,13 @@ import { z } from "zod";
 import { logLevels } from "../../../lib/index.ts";
 import type { RouteContracts } from "../route-contract.ts";
 
-/** What is there for finding faults in Skein itself. */
+/** API contract for debugging Skein itself: support bundles and log levels. */
 
 const levelViewSchema = z.object({
   level: z.enum(logLevels),
-  /** With which it was started. */
+  /** The level that the process was started with. */
   usual: z.enum(logLevels),
-  /** When that comes back; null: not by itself. */
+  /** When the level reverts to `usual`. Null if it does not. */
   until: z.string().nullable(),
 });
 
@@ -16,7 +16,7 @@ export const logLevelsViewSchema = z.object({
   node: z.string(),
   daemon: levelViewSchema.nullable(),
   proxy: levelViewSchema.nullable(),
-  /** Why one of the two is null. */
+  /** Why `daemon` or `proxy` is null. */
   problem: z.string().nullable(),
 });
 
@@ -24,20 +24,20 @@ export const bundleFileSchema = z.object({
   /** `status.json`, `machines/n1/daemon.log` */
   name: z.string().regex(/^\w[\w.-]*(?:\/\w[\w.-]*)*$/),
   text: z.string(),
-  /** The text is why there is no such file. */
+  /** The file could not be collected, and `text` holds the reason. */
   isMissing: z.boolean(),
 });
 
 export type LogLevelsView = z.infer<typeof logLevelsViewSchema>;
 export type BundleFile = z.infer<typeof bundleFileSchema>;
 
-/** Names of machines, with commas between; absent: all. */
+/** Comma-separated node names. Default: all nodes. */
 const nodesQuery = z.object({ nodes: z.string().max(10_000).default("") });
 
 export const levelChangeSchema = z.strictObject({
-  /** Null: as each process was started. */
+  /** Null restores the level that each process was started with. */
   level: z.enum(logLevels).nullable(),
-  /** After so long the usual level is back; a week at most. */
+  /** Reverts the level after this long, at most a week. */
   forMs: z
     .number()
     .int()

@@ -1,27 +1,29 @@
+// API contract for `skein doctor`, which checks all nodes and the links between them.
+
 import { z } from "zod";
 import type { RouteContracts } from "../route-contract.ts";
 
 export const doctorNodeSchema = z.object({
   name: z.string(),
-  /** Why it told nothing; null when it did. */
+  /** Why the node returned no results. Null if it did. */
   error: z.string().nullable(),
   version: z.string(),
   engine: z.string(),
-  /** Median time of a small write until the disk has it. */
+  /** Median latency of a small synced write. */
   diskSyncMs: z.number().nullable(),
   diskFreeBytes: z.number().nullable(),
   diskCapacityBytes: z.number().nullable(),
-  /** How far its clock is ahead of the asking node's; 0 where the round trip hides it. */
+  /** Clock offset from the coordinating node. 0 if it is within the round-trip time. */
   clockAheadMs: z.number().nullable(),
-  /** How calls between services work there; absent where it does not say. */
+  /** The state of service discovery. Absent if the node does not report it. */
   names: z
     .object({
-      /** `nftables`, `iptables`, `route` or `off`. */
+      /** The backend: `nftables`, `iptables`, `route` or `off`. */
       way: z.string(),
-      /** Why not a better way, and the command that gives it; empty for the best. */
+      /** Why a better backend is unavailable. `remedy` enables it. Both are empty for the best. */
       reason: z.string(),
       remedy: z.string(),
-      /** Why it was not tried from a container; null when it was. */
+      /** Why it was not tested from a container. Null if it was. */
       untried: z.string().nullable(),
     })
     .optional(),
@@ -30,10 +32,10 @@ export const doctorNodeSchema = z.object({
 export const doctorLinkSchema = z.object({
   from: z.string(),
   to: z.string(),
-  /** Whether a request over the peer network was answered. */
+  /** Whether a peer RPC succeeded. */
   isUp: z.boolean(),
   roundTripMs: z.number().nullable(),
-  /** What a new connection to the one port came to. */
+  /** The result of a new connection to the cluster port. */
   port: z.enum(["open", "refused", "timed_out", "unreachable"]),
   address: z.string(),
 });
@@ -45,7 +47,7 @@ export const findingSchema = z.object({
 });
 
 export const doctorViewSchema = z.object({
-  /** The node that asked the others. */
+  /** The node that coordinated the checks. */
   by: z.string(),
   nodes: z.array(doctorNodeSchema),
   links: z.array(doctorLinkSchema),

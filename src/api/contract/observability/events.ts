@@ -3,22 +3,22 @@ import { failureSchema, pendingReasonSchema } from "../../../model/reasons/schem
 import { namespaceName } from "../common/names.ts";
 import type { RouteContracts } from "../route-contract.ts";
 
-/** What happened, and what was where at a time in the past. */
+/** API contract for events, and for a service's placement at a past time. */
 
 const time = z.string();
 
-/** Who has asked. Without a token: whoever may use the local socket of `node`. */
+/** The actor behind a change. Without a token, it is a user of the local socket of `node`. */
 export const askerViewSchema = z.object({
   tokenId: z.string().nullable(),
   tokenName: z.string().nullable(),
   /** The client's IP address; null on the local socket, and behind a proxy of version 0.1. */
   from: z.string().nullable(),
-  /** The machine that took the request; null where its daemon was too old to say. */
+  /** The node that received the request. Null if its daemon was too old to record that. */
   node: z.string().nullable(),
 });
 
 export const eventViewSchema = z.object({
-  /** The same for the same happening, whichever node is asked. */
+  /** Identical on every node. */
   id: z.string(),
   time,
   type: z.enum(["Normal", "Warning"]),
@@ -27,29 +27,29 @@ export const eventViewSchema = z.object({
   object: z.string(),
   objectId: z.string().nullable(),
   namespace: z.string().nullable(),
-  /** Of the task or the service itself. */
+  /** The service that the event, or its task, belongs to. */
   service: z.string().nullable(),
   node: z.string().nullable(),
   message: z.string(),
   /** The failure that `message` quotes. */
   failure: failureSchema.optional(),
-  /** Of `Pending` and `BackingOff`. */
+  /** Set for `Pending` and `BackingOff`. */
   pending: pendingReasonSchema.optional(),
   revision: z.number().nullable(),
-  /** Log index: of the decision; else how far the node that saw it had come. */
+  /** The Raft index of a committed event. Otherwise the applied index of the observing node. */
   index: z.number(),
-  /** Whether it was agreed by all, or seen by one node. */
+  /** True if the event was committed through Raft, false if one node observed it. */
   isAgreed: z.boolean(),
-  /** Absent where no person has asked for it. */
+  /** Absent unless a user requested the change. */
   by: askerViewSchema.optional(),
 });
 
 export const eventsViewSchema = z.object({
-  /** The oldest first. */
+  /** Oldest first. */
   events: z.array(eventViewSchema),
-  /** Nodes whose own observations are missing, as they do not answer. */
+  /** Nodes that did not respond, and whose observed events are therefore missing. */
   unreachable: z.array(z.string()),
-  /** There are older ones that were left out. */
+  /** Whether older events were omitted. */
   isCut: z.boolean(),
 });
 
@@ -58,10 +58,10 @@ export const pastTaskViewSchema = z.object({
   id: z.string(),
   node: z.string(),
   revision: z.number().nullable(),
-  /** What had happened to it last: `Placed`, `Started`, `Healthy`, `Restarted`, … */
+  /** The reason of its last event: `Placed`, `Started`, `Healthy`, `Restarted`, … */
   state: z.string(),
   placedAt: time,
-  /** Log index of the decision. */
+  /** The Raft index of its placement. */
   index: z.number(),
   events: z.array(eventViewSchema),
 });
@@ -69,13 +69,13 @@ export const pastTaskViewSchema = z.object({
 export const pastViewSchema = z.object({
   object: z.string(),
   at: time,
-  /** Since when the asked node has a history; null when it has none. */
+  /** The start of the responding node's history. Null if it has none. */
   keptSince: time.nullable(),
-  /** That were there at the time. */
+  /** The tasks that existed at that time. */
   tasks: z.array(pastTaskViewSchema),
-  /** What waited at the time. */
+  /** The events of tasks that were pending at that time. */
   pending: z.array(eventViewSchema),
-  /** What had happened to the service itself, the last ones. */
+  /** The latest events of the service itself. */
   service: z.array(eventViewSchema),
   unreachable: z.array(z.string()),
 });
@@ -88,22 +88,25 @@ export type PastView = z.infer<typeof pastViewSchema>;
 
 const timestamp = z.iso.datetime({ offset: true });
 
-/** Several, with commas between. */
+/** A comma-separated list. */
 const names = z.string().max(4_000).default("");
 
 const selection = z.object({
   namespace: namespaceName.optional(),
-  /** `web`, `web.2`, `shop/web`, `node/n1`: a service's name means its tasks too. */
+  /** `web`, `web.2`, `shop/web`, `node/n1`. A service includes its tasks. */
   object: names,
   reason: names,
   type: z.enum(["Normal", "Warning"]).optional(),
   since: timestamp.optional(),
   until: timestamp.optional(),
-  /** The newest so many. */
+  /** Returns only this many of the newest events. */
   limit: z.coerce.number().int().min(1).max(10_000).default(1_000),
 });
 
-/** Events about machines and the quorum say why tasks move, and name nothing else. */
+/**
+ * Whether an event is about nodes or the quorum. Such events explain why tasks move, and disclose
+ * nothing about any namespace.
+ */
 export function isCommonEvent(reason: string): boolean {
   return /^(?:Node|Quorum|LeaderChanged$|VotersChanged$|DaemonStarted$)/.test(reason);
 }

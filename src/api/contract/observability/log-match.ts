@@ -1,12 +1,14 @@
-/** The longest text that logs are searched for. */
+// Text search in container logs.
+
+/** Maximum length of the search text. */
 export const maxMatchLength = 256;
 
 /**
- * Whether a line holds this text, whatever the case of its letters. It is no pattern, so that no
- * search takes longer than reading the log does.
+ * Creates a case-insensitive substring matcher. Patterns are not supported, so a search never costs
+ * more than reading the log.
  */
 export function lineMatcher(match: string): (text: string) => boolean {
-  // Not to lower case: there a Greek sigma depends on what follows it.
+  // Use upper case, because the lower case of a Greek sigma depends on the next character.
   const sought = match.toUpperCase();
   return (text) => text.toUpperCase().includes(sought);
 }

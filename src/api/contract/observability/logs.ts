@@ -1,3 +1,5 @@
+// API contract for streaming container logs.
+
 import { z } from "zod";
 import { namespaceName } from "../common/names.ts";
 import type { RouteContracts } from "../route-contract.ts";
@@ -7,13 +9,15 @@ export const logEntrySchema = z.object({
   time: z.string(),
   namespace: z.string(),
   task: z.string(),
-  /** Of a job. */
+  /** The run number, for a job. */
   run: z.number().int().optional(),
   node: z.string(),
-  /** `missing`: the node does not answer, so what the task printed there is not known. */
+  /** `missing`: the task's output is unavailable, because its node does not respond. */
   stream: z.enum(["stdout", "stderr", "missing"]),
   text: z.string(),
-  /** Of `missing`. `unreadable`: the node answers but cannot read the log, and `text` says why. */
+  /**
+   * For `missing`. `unreadable`: the node responds but cannot read the log, and `text` says why.
+   */
   reason: z.string().optional(),
 });
 
@@ -26,17 +30,17 @@ export const routes = {
     summary: "Stream the logs of the named tasks, of a namespace or of the cluster",
     query: z.object({
       namespace: namespaceName.optional(),
-      /** `shop/web` or `shop/web/2`; several with commas between. */
+      /** A comma-separated list of `shop/web` or `shop/web/2`. */
       object: z.string().max(10_000).default(""),
       since: z.iso.datetime({ offset: true }).optional(),
-      /** Not newer than this. With it nothing is followed. */
+      /** Omits newer lines, and disables `follow`. */
       until: z.iso.datetime({ offset: true }).optional(),
-      /** Only lines that hold this text, whatever the case of its letters. It is no pattern. */
+      /** Keeps only lines that contain this literal text, ignoring case. */
       match: z.string().max(maxMatchLength).optional(),
       follow: z.enum(["true", "false"]).default("false"),
-      /** The last so many of each task, of those that `match` and `until` leave. */
+      /** Number of lines per task, counted from the end after `match` and `until` apply. */
       tail: z.coerce.number().int().min(0).max(100_000).optional(),
-      /** Of a pod; absent: its main one. */
+      /** A container of a pod. Default: the main container. */
       container: z.string().max(63).optional(),
     }),
     response: logEntrySchema,

@@ -2,7 +2,10 @@ import { z } from "zod";
 import { namespaceName, serviceName } from "../common/names.ts";
 import type { RouteContracts } from "../route-contract.ts";
 
-/** What is used, and what is asked for: measured every ten seconds. Null is "not known", never 0. */
+/**
+ * API contract for resource and traffic metrics, sampled every ten seconds. Null means unknown, not
+ * 0. Route names and paths use the term `figures`.
+ */
 
 const time = z.string();
 const figure = z.number().nullable();
@@ -12,9 +15,9 @@ export const figuresSchema = z.object({
   memoryBytes: figure,
   receivedBytesPerSecond: figure,
   sentBytesPerSecond: figure,
-  /** How much a CPU limit held it back. */
+  /** Throttling caused by the CPU limit. */
   throttledPercent: figure,
-  /** Of HTTP through the proxies. A failure is a status from 500 on, or no answer. */
+  /** HTTP requests through the proxies. A failure is a status of 500 or above, or no response. */
   requestsPerSecond: figure,
   failuresPerSecond: figure,
   p50Ms: figure,
@@ -29,27 +32,27 @@ export const figuresViewSchema = z.object({
       /** `task/shop/web.2`, `service/shop/web`, `node/n1`, `route/shop.example/api` or `route/:8080`. */
       object: z.string(),
       namespace: z.string().nullable(),
-      /** Of a task. */
+      /** Set for a task. */
       taskId: z.string().optional(),
       node: z.string().optional(),
       cpuLimitMillis: z.number().optional(),
       memoryLimitBytes: z.number().optional(),
-      /** Of a task, its own; of a route, those that it leads to. Without their namespace. */
+      /** A task's service, or a route's backend services, without the namespace. */
       services: z.array(z.string()).optional(),
     }),
   ),
-  /** Machines whose share is missing, as they do not answer. */
+  /** Nodes that did not respond, and whose metrics are therefore missing. */
   unreachable: z.array(z.string()),
-  /** Machines whose requests are missing: their proxy does not answer, or is too old to count. */
+  /** Nodes without request metrics, because their proxy is unresponsive or too old. */
   uncounted: z.array(z.string()).optional(),
 });
 
 export const figureHistorySchema = z.object({
   object: z.string(),
-  /** Of the first value in each list; the next ones are `stepMs` apart. */
+  /** The time of the first sample in each series. Samples are `stepMs` apart. */
   from: time,
   stepMs: z.number(),
-  /** A figure that was never known is absent. */
+  /** Omits metrics that have no samples. */
   series: z.partialRecord(figuresSchema.keyof(), z.array(figure)),
   unreachable: z.array(z.string()),
 });
@@ -70,12 +73,12 @@ export const routes = {
         .string()
         .regex(
           new RegExp(`^${kind}(?:,${kind})*$`),
-          "Name tasks, services, nodes or routes, with commas between.",
+          "Expected a comma-separated list of: tasks, services, nodes, routes.",
         )
         .default("tasks,services,nodes,routes"),
       namespace: namespaceName.optional(),
       service: serviceName.optional(),
-      /** A name or a whole id: only the tasks that run there, and the requests that enter there. */
+      /** A node's name or full id. Selects its tasks and the requests that it receives. */
       node: z.string().max(128).optional(),
     }),
     response: figuresViewSchema,
@@ -90,9 +93,9 @@ export const routes = {
         .max(2_000)
         .regex(
           /^(?:(?:task|service)\/[^/]+\/[^/]+|(?:node|route)\/.+)$/,
-          "Name it as task/shop/web.2, service/shop/web, node/n1 or route/shop.example/api.",
+          "Expected an object such as task/shop/web.2, service/shop/web, node/n1 or route/shop.example/api.",
         ),
-      /** Only what tasks and routes of this namespace have of it. */
+      /** Counts only the tasks and routes of this namespace. */
       namespace: namespaceName.optional(),
     }),
     response: figureHistorySchema,

@@ -1,11 +1,13 @@
+// API contract for the settings that Prometheus needs to scrape the nodes.
+
 import { z } from "zod";
 import type { RouteContracts } from "../route-contract.ts";
 
 export const scrapingSchema = z.object({
-  /** The cluster's CA, and the name that it has put into the certificate of every machine. */
+  /** The cluster's CA. `serverName` is a name in every node's certificate. */
   caPem: z.string(),
   serverName: z.string(),
-  /** Of all machines, the voters first. */
+  /** The addresses of all nodes, voters first. */
   addresses: z.array(z.string()),
 });
 

@@ -10,18 +10,18 @@ import { attentionSchema } from "./alerts.ts";
 import { eventViewSchema } from "./events.ts";
 
 /**
- * The cluster as it changes: rows with an `id` each, small enough to be sent whole. None has a
- * specification, a variable's value, or a figure that changes by itself.
+ * API contract for the watch stream, which sends cluster changes as small, complete rows keyed by
+ * `id`. Rows contain no specs, environment values or metrics.
  */
 
 const time = z.string();
 
 export const liveClusterSchema = z.object({
   id: z.string(),
-  /** Null until somebody gives it one. */
+  /** Null until the cluster is named. */
   name: z.string().nullable(),
   version: z.string(),
-  /** The machine that answers. */
+  /** The responding node. */
   node: z.string(),
   leader: z.string().nullable(),
   quorum: quorumViewSchema,
@@ -49,13 +49,13 @@ export const liveServiceSchema = serviceViewSchema
   .extend({
     /** `shop/web`. */
     id: z.string(),
-    /** Somebody has stopped it. */
+    /** Whether a user stopped the service. */
     isStopped: z.boolean(),
-    /** Tasks that should run and fit no machine; they have no row. */
+    /** Number of unschedulable tasks. They have no task rows. */
     unplaced: z.number(),
-    /** Of a job with a schedule. */
+    /** Set for a scheduled job. */
     nextDueAt: time.nullable(),
-    /** Whether a roll-back without a revision has one to go to. Older daemons do not say. */
+    /** Whether there is a default revision to roll back to. Absent from older daemons. */
     canRollBack: z.boolean().optional(),
   });
 
@@ -100,19 +100,19 @@ export const liveNodeSchema = nodeViewSchema
 
 export const liveIntentSchema = intentViewSchema.extend({ id: z.string() });
 
-/** Rows that are new or differ, and the ids of those that are no more. */
+/** `put` holds new and changed rows, and `gone` the ids of deleted ones. */
 const changesOf = <Row extends z.ZodType>(row: Row) =>
   z.object({ put: z.array(row), gone: z.array(z.string()) }).optional();
 
 export const watchDocumentSchema = z.object({
   /**
-   * `snapshot`: forget all, this is what there is. `changes`: since the document before.
-   * `alive`: nothing has changed for ten seconds.
+   * `snapshot` replaces all earlier rows. `changes` is relative to the previous document. `alive`
+   * is a heartbeat after ten seconds without changes.
    */
   kind: z.enum(["snapshot", "changes", "alive"]),
-  /** As `after` of the next request, the stream goes on from here; else it begins with a snapshot. */
+  /** Pass this as `after` to resume the stream. Otherwise it starts with a snapshot. */
   index: z.string(),
-  /** By the clock of the machine that answers. */
+  /** By the responding node's clock. */
   time,
   cluster: liveClusterSchema.optional(),
   attention: changesOf(attentionSchema),
@@ -120,7 +120,7 @@ export const watchDocumentSchema = z.object({
   tasks: changesOf(liveTaskSchema),
   nodes: changesOf(liveNodeSchema),
   intents: changesOf(liveIntentSchema),
-  /** The newest hundred. */
+  /** The latest 100 events. */
   events: changesOf(eventViewSchema),
 });
 
@@ -132,6 +132,7 @@ export type LiveTask = z.infer<typeof liveTaskSchema>;
 export type LiveNode = z.infer<typeof liveNodeSchema>;
 export type LiveIntent = z.infer<typeof liveIntentSchema>;
 
+/** `attention` holds alerts, and `intents` holds queued changes. */
 export const topics = [
   "cluster",
   "attention",
@@ -144,7 +145,7 @@ export const topics = [
 
 const topic = `(?:${topics.join("|")})`;
 
-/** A reader of the watch that takes nothing for so long, once the buffers are full, is cut off. */
+/** A client that reads nothing for this long after the buffers have filled is disconnected. */
 export const stalledReaderMs = 30_000;
 
 export const routes = {
@@ -153,16 +154,16 @@ export const routes = {
     path: "/v1/watch",
     summary: "Stream a snapshot of the cluster, then its changes",
     query: z.object({
-      /** With commas between; absent: all. */
+      /** A comma-separated list. Default: all topics. */
       topics: z
         .string()
         .max(200)
         .regex(new RegExp(`^${topic}(?:,${topic})*$`), {
           error: ({ input }) =>
-            `"${input}" is no list of topics. Write some of these, with commas between: ${topics.join(", ")}`,
+            `Invalid topics "${input}". Use a comma-separated list of: ${topics.join(", ")}`,
         })
         .optional(),
-      /** Of what belongs to a namespace, only that of this one. */
+      /** Limits namespaced rows to this namespace. */
       namespace: namespaceName.optional(),
       /** The `index` of the last document that was read with the same topics and namespace. */
       after: z.string().max(100).optional(),

@@ -1,3 +1,5 @@
+// API contract for finding and replicating content-addressed blobs.
+
 import { z } from "zod";
 import { digestSchema, pieceSchema } from "../../../lib/piece.ts";
 import type { RouteContracts } from "../route-contract.ts";
@@ -13,7 +15,7 @@ export const routes = {
   spreadContent: {
     method: "POST",
     path: "/v1/content/spread",
-    summary: "Replicate blobs to a majority of voters, so that changes can refer to them",
+    summary: "Replicate blobs to a quorum, so that changes can refer to them",
     body: z.strictObject({ pieces: z.array(pieceSchema) }),
     response: z.object({}),
   },

@@ -1,3 +1,6 @@
+// API contract for listing synced files and checking a sync for conflicts. Route names and paths
+// use the term `delivery`.
+
 import { z } from "zod";
 import { pieceSchema } from "../../../lib/piece.ts";
 import { taskTemplateSchema } from "../../../model/spec/service-spec.ts";
@@ -8,9 +11,9 @@ export const deliveriesViewSchema = z.object({
   mounts: z.array(
     z.object({ service: z.string(), mount: taskTemplateSchema.shape.mounts.element }),
   ),
-  /** The namespace's volumes that hold data, also of services that are gone, and where. */
+  /** The namespace's volumes that hold data, with their nodes. Includes removed services. */
   volumes: z.array(z.object({ name: z.string(), nodes: z.array(z.string()) })),
-  /** The host paths that stand for relative paths which are not synced. */
+  /** The host paths of relative mounts that are used in place instead of synced. */
   inPlace: z.array(z.string()).optional(),
 });
 
@@ -19,7 +22,7 @@ const somePaths = z.object({ first: z.array(z.string()), count: z.int() });
 export const obstaclesSchema = z.object({
   /** Changed on both sides. */
   conflicts: somePaths,
-  /** To be removed, which the node's daemon cannot do. */
+  /** Should be deleted, but the node's daemon cannot delete them. */
   stuck: somePaths,
   /** Possibly the only copy: deleted or replaced only with `overwrite`. Version 0.2 omits these three. */
   withheld: somePaths.optional(),
@@ -40,10 +43,10 @@ export type CheckedDelivery = z.infer<typeof checkedDeliverySchema>;
 
 export const deliveryCheckSchema = z.strictObject({
   volume: z.string().min(1).max(255),
-  /** Where in the volume the listing is to lie. */
+  /** The destination of the listing inside the volume. */
   within: z.string().max(4_096),
   listing: pieceSchema,
-  /** Notes that the application's side of the conflicts gives way when this listing comes. */
+  /** Approves overwriting the application's conflicting changes when this listing is synced. */
   overwrite: z.boolean(),
 });
 

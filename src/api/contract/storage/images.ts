@@ -1,3 +1,5 @@
+// API contract for listing, distributing and pruning images.
+
 import { z } from "zod";
 import { pieceSchema } from "../../../lib/piece.ts";
 import { isImageName } from "../../../model/spec/images/image-name.ts";
@@ -6,12 +8,12 @@ import { parcelSchema } from "../../../model/spec/parcel.ts";
 import { namespaceName } from "../common/names.ts";
 import type { RouteContracts } from "../route-contract.ts";
 
-/** An image on one machine. */
+/** An image on one node. */
 export const imageCopySchema = z.object({
   image: z.string(),
   node: z.string(),
   size: z.number(),
-  /** `pulled`, `received` or `built` by Skein; or `found` there, and never removed. */
+  /** `pulled`, `received` or `built` by Skein, or `found` on the node and never pruned. */
   origin: z.string(),
 });
 
@@ -22,7 +24,7 @@ export const imageListSchema = z.object({
     z.object({
       image: z.string(),
       services: z.array(z.string()),
-      /** Services of which only an earlier revision has it. */
+      /** Services that use it only in an earlier revision. */
       rollbacks: z.array(z.string()),
       copies: z.array(imageCopySchema.omit({ image: true })),
     }),
@@ -30,24 +32,24 @@ export const imageListSchema = z.object({
   failures,
 });
 
-/** An image that is on its way to a machine. */
+/** An image transfer to a node that is in progress. */
 export const imageTransferSchema = z.object({
   image: z.string(),
   node: z.string(),
-  /** A machine; null for its registry. */
+  /** The source node, or null for the registry. */
   from: z.string().nullable(),
   /** `pulling`, `unpacking`; or `packing`, `fetching`, `loading`. */
   step: z.string(),
   bytes: z.number(),
-  /** Of what the machine lacks. */
+  /** The size of the parts that the node lacks. */
   totalBytes: z.number(),
-  /** More is to come, of a size that is not known yet. */
+  /** Whether `totalBytes` may still grow. */
   isTotalOpen: z.boolean().optional(),
 });
 
 export const pushedImageSchema = z.object({
   image: z.string(),
-  /** With the bytes that each one lacked. */
+  /** `bytes` is how much each node was missing. */
   nodes: z.array(z.object({ node: z.string(), bytes: z.number() })),
   failures,
 });

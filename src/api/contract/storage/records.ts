@@ -1,3 +1,5 @@
+// API contract for storage records, which track the nodes that hold persistent data.
+
 import { z } from "zod";
 import type { RouteContracts } from "../route-contract.ts";
 
@@ -35,7 +37,7 @@ export const routes = {
   resetStorage: {
     method: "POST",
     path: "/v1/storage/reset",
-    summary: "Give up recorded data, so that its services start empty",
+    summary: "Abandon recorded data, so that its services start empty",
     /** Without `node`: the only location that is lost or unreachable. */
     body: z.strictObject({ name, node: node.optional() }),
     response: z.object({ name: z.string(), node: z.string().nullable() }),

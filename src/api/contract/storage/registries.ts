@@ -1,3 +1,5 @@
+// API contract for testing registry credentials.
+
 import { z } from "zod";
 import { loginSchema } from "../../../model/spec/images/login-schema.ts";
 import type { RouteContracts } from "../route-contract.ts";

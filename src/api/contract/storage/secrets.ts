@@ -1,14 +1,17 @@
+// API contract for secrets, configs and registry credentials. Route names and paths use the term
+// `values` for all three.
+
 import { z } from "zod";
 import { valueKinds } from "../../../model/spec/storage/value-spec.ts";
 import { appliedSchema, decidedSchema } from "../common/changes.ts";
 import type { RouteContracts } from "../route-contract.ts";
 
-/** A config, a secret or a login, without its bytes. */
+/** The metadata of a secret, config or registry credential. */
 export const valueViewSchema = z.object({
   kind: z.enum(valueKinds),
   name: z.string(),
   labels: z.record(z.string(), z.string()),
-  /** The current one; 0 while all are staged. */
+  /** The current version. 0 while all versions are staged. */
   version: z.number(),
   goesWithUsers: z.boolean(),
   /** `shop/web` */
@@ -17,11 +20,11 @@ export const valueViewSchema = z.object({
     z.object({
       version: z.number(),
       createdAt: z.string(),
-      /** `kept`: for a task or a rollback. `staged`: by an `up` that was not accepted so far. */
+      /** `kept`: retained for a task or a rollback. `staged`: its `up` is not accepted yet. */
       state: z.enum(["current", "staged", "kept", "erased"]),
       isTemplate: z.boolean(),
       usedBy: z.array(z.string()),
-      /** Of a config. */
+      /** The blob that holds a config's content. */
       piece: z.object({ digest: z.string(), size: z.number() }).optional(),
     }),
   ),
@@ -29,9 +32,9 @@ export const valueViewSchema = z.object({
 
 export const storedValueSchema = appliedSchema.extend({
   version: z.number(),
-  /** Whether that version was made now. */
+  /** Whether this request created the version. */
   isNew: z.boolean(),
-  /** As it was before; absent where there was none. */
+  /** The previous metadata. Absent if the request created the object. */
   before: valueViewSchema.optional(),
 });
 
@@ -66,20 +69,20 @@ export const routes = {
     params: named,
     body: z.strictObject({
       data: z.base64(),
-      /** Absent, like `isTemplate`: as before. */
+      /** If `labels` or `isTemplate` is absent, it keeps its previous value. */
       labels: z
         .record(z.string().min(1), z.string())
         .refine(
           (labels) => JSON.stringify(labels).length <= maxLabelsLength,
-          `must have at most ${maxLabelsLength} characters together`,
+          `must be at most ${maxLabelsLength} characters in total`,
         )
         .optional(),
       isTemplate: flag,
-      /** Nobody gets it until a service that names this version is submitted. */
+      /** The version stays unused until a service that refers to it is submitted. */
       isStaged: flag,
-      /** Of a new one: it is removed with its last user. */
+      /** On creation: removes the object together with the last service that uses it. */
       goesWithUsers: flag,
-      /** Of what is restored: the number that it had. Nothing that is there is changed then. */
+      /** For a restore: the original version number. Existing data is then left unchanged. */
       version: z
         .int()
         .positive()

@@ -1,3 +1,5 @@
+// API contract for taking over the data and containers of a Docker Compose project.
+
 import { z } from "zod";
 import { serviceSpecSchema } from "../../../model/spec/service-spec.ts";
 import { namespaceName } from "../common/names.ts";

@@ -1,45 +1,50 @@
+// API contract for listing, copying, exporting, importing and removing volumes.
+
 import { z } from "zod";
 import { pieceSchema } from "../../../lib/piece.ts";
 import type { RouteContracts } from "../route-contract.ts";
 
 const texts = z.record(z.string(), z.string());
 
-/** A volume as one machine has it. */
+/** The copy of a volume on one node. */
 export const volumeViewSchema = z.object({
   name: z.string(),
   node: z.string(),
   /**
-   * `used` by a service or container; `kept` for a replica that was scaled away; `left` behind, as
-   * its services have it elsewhere; `unused`; `incomplete`, while or since a copy or an import is not over;
-   * `lost`, if the recorded data is not there.
+   * - `used`: by a service or container.
+   * - `kept`: for a replica that was scaled down.
+   * - `left`: its services now use a copy on another node.
+   * - `unused`.
+   * - `incomplete`: a copy or import is running or was interrupted.
+   * - `lost`: the recorded data is missing.
    */
   status: z.string(),
-  /** Of an `unused` one: a service that came back would take the copy of another machine. */
+  /** For `unused`: a redeployed service would use another node's copy. */
   wasLeft: z.literal(true).optional(),
   /** The cluster does not have its current data in this copy, even if a container mounts it. */
   isOutdated: z.boolean().optional(),
-  /** Of a copy that was left: the nodes whose data descends from it. */
+  /** For `left`: the nodes whose data descends from this copy. */
   supersededBy: z.array(z.string()).optional(),
-  /** Or why nothing supersedes it: `replacement`, `current_lost`, `diverged`. */
+  /** Otherwise, why nothing supersedes it: `replacement`, `current_lost`, `diverged`. */
   keepReason: z.string().optional(),
-  /** What happened to lost data. */
+  /** Describes how the data was lost. */
   loss: z.string().optional(),
   /** The name of its storage record, if that differs: the service of an anonymous volume. */
   storage: z.string().optional(),
   /** It holds a synced folder. */
   isSynced: z.literal(true).optional(),
-  /** Where its files lie: `engine`, `server`, `directory`, `memory`, `device`, `plugin`. */
+  /** The backing store: `engine`, `server`, `directory`, `memory`, `device`, `plugin`. */
   kind: z.string(),
   driver: z.string(),
   /** Without passwords. */
   options: texts,
   labels: texts,
-  /** This cluster has made it. */
+  /** Whether this cluster created it. */
   isOwn: z.boolean(),
   services: z.array(z.string()),
-  /** Those that mount it and are no tasks of the node. */
+  /** Containers that mount it and are not tasks of the node. */
   containers: z.array(z.object({ name: z.string(), isRunning: z.boolean() })),
-  /** Null unless it was asked for, and the engine tells. */
+  /** Null unless the size was requested and the engine reports it. */
   sizeBytes: z.number().nullable(),
 });
 
@@ -47,24 +52,24 @@ export const volumeListSchema = z.object({
   volumes: z.array(volumeViewSchema),
   /** Recorded volumes that no longer exist. */
   lost: z.array(volumeViewSchema).optional(),
-  /** Machines whose volumes are missing from the list. */
+  /** Nodes whose volumes are missing from the list. */
   unanswered: z.array(z.object({ node: z.string(), message: z.string() })),
 });
 
-/** How far a copy, an export or an import is. Without a last one that is `done`, it has failed. */
+/** Progress of a copy, export or import. A stream that ends without `done` has failed. */
 export const volumeStepSchema = z.object({
   /** `stopping`, `copying`, `checking`, `done`. */
   step: z.string(),
   volume: z.string(),
   node: z.string(),
   bytes: z.number().optional(),
-  /** About. */
+  /** An estimate. */
   totalBytes: z.number().optional(),
-  /** Whose tasks are stopped; at the end of an export, whose tasks ran meanwhile. */
+  /** The services being stopped. At the end of an export, those that ran during it. */
   services: z.array(z.string()).optional(),
-  /** Of an import: why it may not have the intended effect. */
+  /** For an import: why it may not have the intended effect. */
   warning: z.string().optional(),
-  /** Of an export: the next part of the tar archive, base64. */
+  /** For an export: the next chunk of the tar archive, in base64. */
   data: z.string().optional(),
 });
 

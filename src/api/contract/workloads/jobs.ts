@@ -1,3 +1,5 @@
+// API contract for triggering jobs and suspending their schedules.
+
 import { z } from "zod";
 import { decidedSchema } from "../common/changes.ts";
 import { serviceParams } from "../common/names.ts";

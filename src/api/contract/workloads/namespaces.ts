@@ -1,3 +1,5 @@
+// API contract for namespaces, their quotas, and removing services.
+
 import { z } from "zod";
 import { seenVersions } from "../common/expecting.ts";
 import { anyNamespace, namespaceName, serviceParams } from "../common/names.ts";
@@ -9,7 +11,7 @@ export const namespaceViewSchema = z.object({
   namespace: z.string(),
   services: z.number(),
   tasks: z.number(),
-  /** Reserved, as a quota counts it. */
+  /** Reserved resources, which count towards the quota. */
   cpuMillis: z.number(),
   memoryBytes: z.number(),
   quota: quotaSchema,
@@ -22,7 +24,7 @@ export const removedSchema = z.object({
   index: z.number(),
   removed: z.array(z.string()),
   volumes: z.array(keptVolumeSchema).default([]),
-  /** Nodes on which volumes stay that nobody named. */
+  /** Nodes on which anonymous volumes remain. */
   unnamedVolumesOn: z.array(z.string()).default([]),
   /** The host paths, synced folders and anonymous volumes that stay. */
   storage: z
@@ -84,7 +86,7 @@ export const routes = {
     path: "/v1/services/:namespace/:name",
     summary: "Remove a service",
     params: serviceParams,
-    /** `version`: as that of `scaleService`. */
+    /** `version` is the expected version, as in `scaleService`. */
     query: queueQuery.extend({ version: z.coerce.number().int().nonnegative().optional() }),
     response: removedSchema,
   },

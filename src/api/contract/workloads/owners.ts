@@ -1,3 +1,5 @@
+// API contract for the ownership of cluster-wide resources by namespaces.
+
 import { z } from "zod";
 import { ownershipSchema, resourceSchema } from "../../../model/state/admission/owner-commands.ts";
 import { decidedSchema } from "../common/changes.ts";

@@ -5,32 +5,32 @@ import { eventViewSchema } from "../observability/events.ts";
 import type { RouteContracts } from "../route-contract.ts";
 import { taskViewSchema } from "./tasks.ts";
 
-/** What explains decisions, and what would be decided. */
+/** API contract for `skein why`, which explains scheduling decisions. */
 
 const nodeVerdictSchema = z.object({ node: z.string(), fits: z.boolean(), message: z.string() });
 
 export const pendingViewSchema = z.object({
   service: z.string(),
   slot: z.number(),
-  /** Of a service that runs on every node: the one where it is missing. */
+  /** For a global service: the node that lacks its task. */
   node: z.string().nullable().default(null),
   cause: z.enum(["unplaceable", "backing_off", "waiting_for_stop", "waiting_for_dependency"]),
   message: z.string(),
   ...pendingReasonSchema.omit({ message: true }).partial().shape,
   nodes: z.array(nodeVerdictSchema),
-  /** What could be done; empty when waiting is enough. */
+  /** A suggested remedy. Empty if waiting is enough. */
   wouldHelp: z.string(),
 });
 
 export const whyViewSchema = z.object({
   service: z.string(),
   revision: z.number(),
-  /** Log index of the state that the answer is made from. */
+  /** The Raft index of the state that the response is based on. */
   index: z.number(),
   leader: z.string().nullable(),
-  /** Why an update does not go on; empty where nothing holds it. */
+  /** Why the rollout is blocked. Empty if it is not. */
   rollout: z.string().default(""),
-  /** Of a service that scales by itself: its file, its last step and its load, in sentences. */
+  /** For an autoscaled service: describes its policy, its last step and its current load. */
   scaling: z
     .object({ replicas: z.number(), rule: z.string(), because: z.string(), now: z.string() })
     .optional(),
@@ -41,11 +41,11 @@ export const whyViewSchema = z.object({
     }),
   ),
   pending: z.array(pendingViewSchema),
-  /** What each node would say to one more task. */
+  /** Whether one more task would fit on each node. */
   nodes: z.array(nodeVerdictSchema),
-  /** What happened to the service and its tasks lately, the oldest first. */
+  /** Recent events of the service and its tasks, oldest first. */
   events: z.array(eventViewSchema).default([]),
-  /** Nodes whose own observations are missing among the events. */
+  /** Nodes whose observed events are missing. */
   unreachable: z.array(z.string()).default([]),
 });
 

@@ -1,3 +1,5 @@
+// API contract for simulating changes and node failures without applying them.
+
 import { z } from "zod";
 import { submittedSchema } from "../common/changes.ts";
 import { namespaceName, serviceParams } from "../common/names.ts";
@@ -8,12 +10,12 @@ import { pendingViewSchema } from "./placement.ts";
 import { describedService } from "./services.ts";
 
 export const whatIfViewSchema = z.object({
-  /** Of the submitted and scaled services themselves. */
+  /** The changes to the submitted and scaled services. */
   changes: submittedSchema.shape.changes,
   others: submittedSchema.shape.others,
   /** Warnings about storage that would be split or left behind. */
   notices: z.array(z.string()).optional(),
-  /** Where tasks would start, end and move; only of services that differ. */
+  /** Where tasks would start, stop and move. Lists only affected services. */
   services: z.array(
     z.object({
       service: z.string(),
@@ -25,12 +27,12 @@ export const whatIfViewSchema = z.object({
     }),
   ),
   pending: z.array(pendingViewSchema),
-  /** What the supposed loads would lead to. */
+  /** The replica counts that the simulated loads would cause. */
   loads: z
     .array(z.object({ service: z.string(), replicas: z.number(), reason: z.string() }))
     .optional(),
   isComplete: z.boolean(),
-  /** Why nothing could be decided any more; empty where a majority of voters is left. */
+  /** Why the cluster could no longer commit changes. Empty if a quorum remains. */
   undecided: z.string().default(""),
 });
 
@@ -57,7 +59,7 @@ export const routes = {
         )
         .max(1_000)
         .default([]),
-      /** Lasting loads of services that scale by themselves, for all replicas together. */
+      /** Sustained loads on autoscaled services, summed over all replicas. */
       load: z
         .array(
           z.strictObject({
@@ -68,9 +70,9 @@ export const routes = {
         )
         .max(1_000)
         .optional(),
-      /** Nodes, by name or id, that fail for good. */
+      /** Nodes, by name or id, that fail permanently. */
       kill: z.array(z.string()).max(1_000).default([]),
-      /** Nodes that are drained, and drained ones that get work again. */
+      /** Nodes to drain. `resume` lists drained nodes to make schedulable again. */
       drain: z.array(z.string()).max(1_000).optional(),
       resume: z.array(z.string()).max(1_000).optional(),
       addNodes: z

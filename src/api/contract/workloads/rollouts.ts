@@ -1,3 +1,5 @@
+// API contract for scaling, restarting, rolling back and promoting services.
+
 import { z } from "zod";
 import { appliedSchema, decidedSchema, fieldChangeSchema } from "../common/changes.ts";
 import { seenVersion } from "../common/expecting.ts";
@@ -7,25 +9,25 @@ import type { RouteContracts } from "../route-contract.ts";
 
 export const revisionViewSchema = z.object({
   revision: z.number(),
-  /** Null where it is not known. */
+  /** Null if unknown. */
   createdAt: z.string().nullable(),
   index: z.number(),
-  /** `failed`: the one before it did, and the cluster put back what was there before. */
+  /** `failed`: an automatic rollback after the previous revision failed. */
   by: z.enum(["submitted", "restart", "rollback", "failed"]),
-  /** The revision that it brought back. */
+  /** The revision that it restored. */
   source: z.number().optional(),
-  /** Empty when its template is not kept any more: then nobody can go back to it. */
+  /** Empty if its template is no longer retained, which rules out a rollback to it. */
   image: z.string(),
   changes: z.array(z.string()),
-  /** What going back to it would change now; absent where that is nothing, or cannot be done. */
+  /** The changes that a rollback to it would make. Absent if none, or if it is impossible. */
   changesBack: z.array(z.string()).optional(),
   /** `changes` and `changesBack` as data, in the same order. */
   fields: z.array(fieldChangeSchema).optional(),
   fieldsBack: z.array(fieldChangeSchema).optional(),
   status: z.enum(["current", "kept", "forgotten"]),
-  /** Its roll-out was given up: the cluster does not go back to it by itself. */
+  /** Its rollout failed, so automatic rollbacks skip it. */
   hasFailed: z.boolean().default(false),
-  /** It was overtaken before it had a task, and is passed over likewise. */
+  /** It was superseded before it had a task, so automatic rollbacks skip it too. */
   hasNotRun: z.literal(true).optional(),
 });
 
@@ -94,7 +96,7 @@ export const routes = {
       to: namespaceName,
       isWhole: z.boolean().default(false),
       dryRun: z.boolean().default(false),
-      /** Of the service that is promoted: refused when it has changed since it was shown. */
+      /** The expected version of the source service. The request fails if it has changed. */
       version: z.number().int().optional(),
     }),
     response: promotedSchema,

@@ -8,7 +8,7 @@ import { namespaceQuery, queueQuery } from "../common/queries.ts";
 import type { RouteContracts } from "../route-contract.ts";
 import { quotesInput } from "../validation-text.ts";
 
-/** What should run, and how far it is. */
+/** API contract for deploying services and reading their status. */
 
 const time = z.string();
 
@@ -17,11 +17,11 @@ export const runViewSchema = z.object({
   trigger: z.enum(["deploy", "schedule", "manual"]),
   state: z.enum(["active", "succeeded", "failed", "skipped", "replaced"]),
   revision: z.number(),
-  /** The due time of the schedule that it belongs to. */
+  /** The scheduled time of this run. */
   dueAt: time.nullable(),
   startedAt: time,
   endedAt: time.nullable(),
-  /** How many of its tasks ended so. */
+  /** `succeeded` and `failed` count tasks. */
   succeeded: z.number(),
   failed: z.number(),
   message: z.string(),
@@ -42,7 +42,7 @@ export const jobViewSchema = z.object({
     })
     .nullable(),
   nextDueAt: time.nullable(),
-  /** By number, the newest last. */
+  /** Ordered by number, newest last. */
   runs: z.array(runViewSchema),
 });
 
@@ -59,35 +59,35 @@ export const serviceViewSchema = z.object({
   namespace: z.string(),
   name: z.string(),
   mode: z.enum(["replicated", "global", "replicated-job", "global-job"]),
-  /** How many should run now: those that have ended well, and are not started again, should not. */
+  /** Number of tasks that should run now. Excludes completed tasks that are not restarted. */
   desired: z.number(),
-  /** It has scaled itself to zero, and the next request wakes it. */
+  /** The service has scaled to zero, and the next request wakes it. */
   isAsleep: z.literal(true).optional(),
   /** Tasks that serve and get traffic, of any revision. */
   running: z.number(),
   /** Tasks of the newest revision that serve. */
   updated: z.number(),
-  /** Tasks that serve but get no traffic: the other side of a blue-green roll-out. */
+  /** Tasks that are ready but get no traffic: the idle side of a blue-green rollout. */
   standby: z.number().default(0),
-  /** Tasks of a service that ended well and that its restart policy leaves so. */
+  /** Tasks that exited successfully and that the restart policy does not restart. */
   completed: z.number().default(0),
   /** Tasks that should no longer run but still do. */
   stopping: z.number(),
   revision: z.number(),
   version: z.number(),
   rollout: z.enum(["normal", "paused", "rolled_back"]),
-  /** Of a paused roll-out: its failures, its canary, or a person. */
+  /** Why the rollout is paused: failures, a canary, or a user's request (`asked`). */
   pauseCause: z.enum(["failed", "canary", "asked"]).nullable().default(null),
   image: z.string(),
-  /** At which other services call it; absent until all machines are upgraded. */
+  /** Its service address. Absent until all nodes are upgraded. */
   address: z.string().optional(),
-  /** Where it answers, e.g. `:8080` on every node, or a host name. */
+  /** Its published ports, such as `:8080`, and ingress hosts. */
   endpoints: z.array(z.string()),
-  /** Why something is pending, in sentences. */
+  /** Why tasks are pending. */
   pending: z.array(z.string()),
   /** The same with reason codes. */
   pendingReasons: z.array(pendingReasonSchema).optional(),
-  /** Why tasks do not start or stay up: a few causes, each with one task that has it. */
+  /** Why tasks fail to start or stay up: a few causes, each with an example task. */
   troubles: z
     .array(
       z.object({
@@ -104,7 +104,7 @@ export const serviceViewSchema = z.object({
   conditions: z.array(conditionSchema).optional(),
   createdAt: time,
   updatedAt: time,
-  /** Null for a service that runs all the time. */
+  /** Null for a long-running service. */
   job: jobViewSchema.nullable().default(null),
   spec: serviceSpecSchema,
 });
@@ -113,7 +113,7 @@ export type ServiceView = z.infer<typeof serviceViewSchema>;
 export type RunView = z.infer<typeof runViewSchema>;
 export type JobView = z.infer<typeof jobViewSchema>;
 
-/** A service as a request describes it. */
+/** A service spec in a request, with its namespace and name validated. */
 export const describedService: typeof submittedServiceSchema = submittedServiceSchema.superRefine(
   ({ namespace, name }, context) => {
     const { error } = serviceParams.safeParse({ namespace, name });
@@ -146,13 +146,16 @@ export const routes = {
     query: queueQuery,
     body: z.strictObject({
       services: z.array(describedService).min(1).max(1_000),
-      /** Only tell what would change. */
+      /** Reports the changes without applying them. */
       dryRun: z.boolean(),
-      /** Refuse where one of them exists already. */
+      /** Fails if any of the services already exists. */
       onlyNew: z.boolean().optional(),
-      /** These go, and leave them their ports, host names and quota; but not if they are refused. */
+      /**
+       * Services to remove, which frees their ports, host names and quota for `services`. Nothing
+       * is removed if the request is rejected.
+       */
       remove: z.array(serviceParams).max(1_000).optional(),
-      /** For this once, in place of their pull policies. */
+      /** Overrides the services' pull policies for this request. */
       pull: z.enum(["always", "missing", "never"]).optional(),
       versions: seenVersions,
     }),

@@ -3,11 +3,11 @@ import { failureSchema } from "../../../model/reasons/schemas.ts";
 import { anyNamespace, serviceName } from "../common/names.ts";
 import type { RouteContracts } from "../route-contract.ts";
 
-/** What runs, and what it prints. */
+/** API contract for listing tasks. */
 
 const time = z.string();
 
-/** One container of a pod. */
+/** One container of a pod. The role `companion` is a sidecar. */
 const containerViewSchema = z.object({
   name: z.string(),
   role: z.enum(["init", "main", "companion"]),
@@ -22,14 +22,14 @@ export const taskViewSchema = z.object({
   id: z.string(),
   /** `web.3`, or `web.n2` in a global service. */
   name: z.string(),
-  /** What its file calls its containers (`container_name`); numbered where there are several tasks. */
+  /** The `container_name` values from the manifest, numbered if there are several tasks. */
   containerNames: z.array(z.string()).optional(),
   namespace: z.string(),
   service: z.string(),
   slot: z.number(),
   revision: z.number(),
   desired: z.enum(["running", "stopped"]),
-  /** Observed; `pending` before its node has said anything, `unknown` when it cannot be reached. */
+  /** The observed status: `pending` until its node reports, `unknown` if that is unreachable. */
   status: z.enum([
     "pending",
     "preparing",
@@ -40,38 +40,38 @@ export const taskViewSchema = z.object({
     "failed",
     "unknown",
   ]),
-  /** Of one that is `stopping`: that is over. No status of its own, which older clients would refuse. */
+  /** A `stopping` task has finished stopping. Not a status, since older clients would reject it. */
   hasStopped: z.literal(true).optional(),
   phase: z.enum(["Pending", "Running", "Succeeded", "Failed", "Unknown"]).default("Pending"),
   /** The run of the job that it belongs to. */
   run: z.number().nullable().default(null),
-  /** Why on this node. */
+  /** Why the scheduler chose this node. */
   placement: z.string().default(""),
-  /** Log index of the decision to create it. */
+  /** The Raft index at which it was created. */
   createdAtIndex: z.number().nullable().default(null),
   health: z.enum(["none", "starting", "healthy", "unhealthy"]),
-  /** Of a blue-green service: traffic goes to another revision, and this one waits or goes. */
+  /** In a blue-green service: another revision gets the traffic. */
   isStandby: z.boolean().default(false),
-  /** It has volumes that nobody named. */
+  /** Whether it has anonymous volumes. */
   hasUnnamedVolumes: z.boolean().default(false),
-  /** Somebody has paused it with the engine's own tools: it gets no traffic. */
+  /** It was paused directly in the container engine, and gets no traffic. */
   isPaused: z.literal(true).optional(),
   /** It is unhealthy, but has never been healthy and is left running until its start deadline. */
   isInStartGrace: z.literal(true).optional(),
-  /** Of the last half minute, how much its CPU limit held it back; absent: not at all. */
+  /** CPU throttling over the last 30 seconds. Absent if there was none. */
   throttledPercent: z.number().optional(),
   restarts: z.number(),
   node: z.string(),
   nodeId: z.string(),
   image: z.string(),
   containerId: z.string().nullable(),
-  /** Of a pod, in the order in which they start; empty where the task has one container. */
+  /** A pod's containers in start order. Empty for a single-container task. */
   containers: z.array(containerViewSchema).default([]),
-  /** The fixed one of its place; absent until all machines are upgraded. */
+  /** The fixed address of its slot. Absent until all nodes are upgraded. */
   address: z.string().optional(),
-  /** While it runs: the ports on which it listens, such as `53/udp`, */
+  /** The ports that a running task listens on, such as `53/udp`. */
   listens: z.array(z.string()).optional(),
-  /** and whether it finds other services by name. */
+  /** Whether a running task has service discovery. */
   hasNames: z.boolean().optional(),
   ports: z.array(z.string()),
   exitCode: z.number().nullable(),

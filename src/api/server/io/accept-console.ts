@@ -1,3 +1,5 @@
+// Accepts or refuses the HTTP upgrade that opens an exec stream.
+
 import type { IncomingMessage } from "node:http";
 import type { Duplex } from "node:stream";
 import type { ErrorFields } from "../../../model/reasons/codes.ts";
@@ -6,13 +8,13 @@ import type { ConsoleStream } from "../../contract/console/link.ts";
 import { consolePath, consoleProtocol } from "../../contract/http.ts";
 import { type ProblemCode, problemOf, problemStatus } from "../../contract/problem.ts";
 
-/** Programs ask for our own protocol; browsers can ask for a WebSocket only. */
+/** The CLI upgrades to the exec protocol. Browsers can only upgrade to a WebSocket. */
 export function isConsoleUpgrade({ url, headers }: IncomingMessage): boolean {
   const protocol = headers.upgrade?.toLowerCase();
   return url === consolePath && (protocol === consoleProtocol || protocol === "websocket");
 }
 
-/** Agrees to the upgrade. Rejects where the client has gone, or was refused for a bad handshake. */
+/** Completes the upgrade. Rejects if the client has disconnected or its handshake is invalid. */
 export async function acceptConsole(
   request: IncomingMessage,
   socket: Duplex,

@@ -1,12 +1,14 @@
+// Accepts API connections that the proxy forwards with a PROXY protocol header.
+
 import { createServer, type Server, type Socket } from "node:net";
 import { readProxyHeader } from "../../../proxy/index.ts";
 
-/** The proxy writes the header at once. */
+/** The proxy sends the header immediately. */
 const headerTimeoutMs = 10_000;
 
 /**
- * Takes connections that the proxy hands on behind a PROXY header. They have a socket of their own:
- * on the one that an older proxy uses, a client could write that header himself.
+ * Strips the PROXY header and passes on the client's address. This needs a separate socket: on the
+ * one that an older proxy uses, a client could forge the header.
  */
 export function serveAnnounced(take: (socket: Socket, from: string | undefined) => void): Server {
   return createServer({ allowHalfOpen: true }, (socket) => {

@@ -1,3 +1,5 @@
+// The API endpoint for exec sessions: authenticates the HTTP upgrade and runs the session.
+
 import type { EventEmitter } from "node:events";
 import type { IncomingMessage, Server } from "node:http";
 import type { Duplex } from "node:stream";
@@ -9,21 +11,21 @@ import type { Asking } from "../handler.ts";
 import { acceptConsole, isConsoleUpgrade, refuseUpgrade } from "./accept-console.ts";
 import type { Gate } from "./gate.ts";
 
-/** Of clients of one API server at a time. */
+/** Maximum number of concurrent sessions per API server. */
 const maxConsoles = 256;
-/** How long a client may take to say what it wants. */
+/** Time allowed for the client's request frame. */
 const requestTimeoutMs = 10_000;
-/** How long one whose console was ended may take to hear why. */
+/** Time allowed for a client to read why its session was terminated. */
 const farewellMs = 2_000;
 
-/** Brings a client and the process in a container together, until one of them ends. */
+/** Connects a client to a process in a container until either side ends. */
 export type OpenConsole = (
   request: ConsoleRequest,
   client: ConsolePort,
   options: Asking,
 ) => Promise<void>;
 
-/** For how long a request may go on: until its connection closes, or its access ends. */
+/** Creates a signal that aborts when a request's connection closes or its token becomes invalid. */
 export type LifeOf = (request: IncomingMessage, connection: EventEmitter) => AbortSignal;
 
 type UpgradeOptions = {
@@ -31,11 +33,11 @@ type UpgradeOptions = {
   readonly gate: Gate;
   readonly lifeOf: LifeOf;
   readonly clock: Clock;
-  /** Ends what is open. */
+  /** Aborts all open sessions. */
   readonly signal: AbortSignal;
 };
 
-/** Serves consoles on connections of an HTTP server that their clients ask to upgrade. */
+/** Handles the server's upgrade requests as exec sessions. */
 export function serveConsoles(server: Server, options: UpgradeOptions): void {
   let count = 0;
   server.on("upgrade", (request: IncomingMessage, socket: Duplex, head: Buffer) => {
@@ -64,11 +66,11 @@ function refusalOf(
   const unauthorized = gate.whyUnauthorized(request);
   if (unauthorized !== undefined) return unauthorized;
   if (!isConsoleUpgrade(request)) {
-    return new ApiError("not_found", `Nothing is upgraded at ${request.url} in this API.`);
+    return new ApiError("not_found", `There is no upgrade endpoint at ${request.url} in this API.`);
   }
   return count < maxConsoles
     ? undefined
-    : new ApiError("busy", `This node serves ${count} consoles already.`);
+    : new ApiError("busy", `This node has reached its limit of ${count} exec sessions. Close one, or connect to another node.`);
 }
 
 async function serve(
@@ -81,14 +83,14 @@ async function serve(
   signal.addEventListener("abort", end, { once: true });
   let leaving: NodeJS.Timeout | undefined;
   const leave = () => {
-    leaving = setTimeout(() => link.abort(new Error("The console was ended.")), farewellMs);
+    leaving = setTimeout(() => link.abort(new Error("The exec session was terminated.")), farewellMs);
   };
   life.addEventListener("abort", leave, { once: true });
-  const timer = setTimeout(() => link.abort(new Error("no request")), requestTimeoutMs);
+  const timer = setTimeout(() => link.abort(new Error("Timed out waiting for the request frame.")), requestTimeoutMs);
   try {
     const first = await link.next().finally(() => clearTimeout(timer));
     if (first?.kind !== "request")
-      throw new ApiError("invalid", "A console begins with a request.");
+      throw new ApiError("invalid", "An exec session must start with a request frame.");
     (await gate.guardOf(request))?.checkEntry(first.request.taskId);
     await open(first.request, link, { ...gate.whoAsks(request), signal: life });
   } catch (error) {

@@ -1,3 +1,5 @@
+// Carries exec frames over a WebSocket, for browsers.
+
 import { on } from "node:events";
 import type { IncomingMessage } from "node:http";
 import type { Duplex } from "node:stream";
@@ -7,7 +9,7 @@ import { consoleSubprotocol } from "../../contract/browser-session.ts";
 import type { ConsoleStream } from "../../contract/console/link.ts";
 import { maxConsoleFrameBytes } from "../../contract/http.ts";
 
-/** So many frames may wait for their reader before the connection is read no further. */
+/** Number of unread frames at which the connection is paused. */
 const maxUnread = 16;
 
 const handshakes = new WebSocketServer({
@@ -17,14 +19,14 @@ const handshakes = new WebSocketServer({
   handleProtocols: (offered) => offered.has(consoleSubprotocol) && consoleSubprotocol,
 });
 
-/** The frames of a console over a WebSocket: each is one binary message. */
+/** Completes the WebSocket handshake. Each frame is one binary message. */
 export async function acceptWebSocket(
   request: IncomingMessage,
   socket: Duplex,
   head: Buffer,
 ): Promise<ConsoleStream> {
   const { promise, resolve, reject } = Promise.withResolvers<ConsoleStream>();
-  const gone = () => reject(new Error("The client has gone."));
+  const gone = () => reject(new Error("The client disconnected."));
   if (socket.destroyed) gone();
   socket.once("close", gone);
   handshakes.handleUpgrade(request, socket, head, (webSocket) => resolve(streamOf(webSocket)));
@@ -32,7 +34,7 @@ export async function acceptWebSocket(
 }
 
 function streamOf(webSocket: WebSocket): ConsoleStream {
-  // Whoever reads or sends learns of it.
+  // The next read or send reports the error.
   webSocket.on("error", () => undefined);
   const messages = on(webSocket, "message", { close: ["close"], highWaterMark: maxUnread });
   return {

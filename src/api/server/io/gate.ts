@@ -7,14 +7,14 @@ import type { Facts } from "../../views/views-of-state.ts";
 import { type ApiAccess, type TokenUse, tokenError } from "../access.ts";
 import type { DiscoverOwners, Guard } from "../rbac/guard.ts";
 
-/** Tells of each request of one server who asks, and what he is held to. */
+/** Authenticates the requests of one API server, and creates their RBAC guards. */
 export class Gate {
   readonly #access: ApiAccess | undefined;
   readonly #facts: (() => Facts) | undefined;
   readonly #discoverOwners: DiscoverOwners | undefined;
   readonly #addresses = new WeakMap<Socket, string>();
 
-  /** Without `access` there are no tokens: whoever has come so far may do everything. */
+  /** Without `access`, no token is required and every caller is an admin. */
   constructor(options: {
     readonly access?: ApiAccess;
     readonly facts?: () => Facts;
@@ -25,7 +25,7 @@ export class Gate {
     this.#facts = options.facts;
   }
 
-  /** The proxy has said whose connection this is. */
+  /** Records the client address that the proxy reported for a connection. */
   noteAddress(socket: Socket, from: string | undefined): void {
     if (from !== undefined) this.#addresses.set(socket, from);
   }
@@ -38,7 +38,7 @@ export class Gate {
     return refusal && tokenError(refusal);
   }
 
-  /** Only of one that was checked. */
+  /** Call this only for an authenticated request. */
   tokenIdOf({ headers }: IncomingMessage): string | undefined {
     if (this.#access === undefined) return undefined;
     return /^Bearer ([^.\s]{1,64})\./.exec(headers.authorization ?? "")?.[1];
@@ -49,11 +49,13 @@ export class Gate {
     return { author: authorOf(this.tokenIdOf(request)), ...(from !== undefined && { from }) };
   }
 
-  /** Undefined for an admin, so that a daemon that has no other clients never loads the rules. */
+  /**
+   * Returns undefined for an admin, so a daemon with only admin clients never loads the RBAC code.
+   */
   async guardOf(request: IncomingMessage): Promise<Guard | undefined> {
     const grant = this.#grantOf(request);
     if (grant.role === "admin") return undefined;
-    if (this.#facts === undefined) throw new ApiError("forbidden", "This is for admins.");
+    if (this.#facts === undefined) throw new ApiError("forbidden", "This request requires the admin role.");
     const { Guard } = await import("../rbac/guard.ts");
     return new Guard(grant, this.#facts, this.#discoverOwners);
   }

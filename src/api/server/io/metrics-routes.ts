@@ -1,13 +1,15 @@
+// The HTTP endpoints for Prometheus.
+
 import type { FastifyInstance } from "fastify";
 import type { Abortable } from "../../../lib/index.ts";
 import { metricsPaths } from "../../contract/http.ts";
 import { rawEndpoints } from "../rbac/checks.ts";
 import type { LifeOf } from "./console-upgrade.ts";
 
-/** What Prometheus is told, in its own formats. */
+/** Supplies metrics and scrape targets in the formats of Prometheus. */
 export interface Metrics {
   scrape(options: Abortable): Promise<{ readonly type: string; readonly text: string }>;
-  /** All machines, as its `http_sd_configs` wants them. */
+  /** Lists all nodes for `http_sd_configs`. */
   targets(): Promise<unknown>;
 }
 

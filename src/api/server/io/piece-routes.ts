@@ -10,7 +10,7 @@ import type { LifeOf } from "./console-upgrade.ts";
 const params = z.object({ digest: digestSchema });
 const query = z.object({ size: z.coerce.number().int().nonnegative() });
 
-/** Takes and gives the bytes of pieces, of any size, without holding them in memory. */
+/** Serves blob uploads and downloads as streams, so that their size does not affect memory. */
 export function servePieceRoutes(app: FastifyInstance, content: Content, lifeOf: LifeOf): void {
   const url = `${piecesPath}/:digest`;
   app.register((scope, _, done) => {
@@ -19,7 +19,7 @@ export function servePieceRoutes(app: FastifyInstance, content: Content, lifeOf:
     scope.put(url, { config: { access: rawEndpoints.putPiece } }, async (request, reply) => {
       const expected = { ...params.parse(request.params), ...query.parse(request.query) };
       const signal = lifeOf(request.raw, reply.raw);
-      // A refusal has to reach a client that is still sending.
+      // Keep the socket open, so that an error reaches a client that is still sending.
       const bytes = request.raw.iterator({ destroyOnReturn: false });
       return await content.put(bytes, { expected, signal }).finally(() => request.raw.resume());
     });

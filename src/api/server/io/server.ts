@@ -1,3 +1,5 @@
+// The HTTP API server: routing, authentication, validation, streaming and error responses.
+
 import { rm } from "node:fs/promises";
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { Readable } from "node:stream";
@@ -43,14 +45,14 @@ declare module "fastify" {
   }
 }
 
-/** For clients to take the word on why all ends. */
+/** Time allowed for clients to read why the server is shutting down. */
 const farewellMs = 1_000;
 
-/** Sees each request before its token is looked at: the door for browsers. */
+/** Runs before token authentication. It serves the dashboard and authenticates browsers. */
 export interface Front {
-  /** Gives a request of a signed-in browser the `Authorization` with which that signed in. */
+  /** Adds the `Authorization` header that a browser signed in with to its request. */
   vouch(request: IncomingMessage): void;
-  /** Whether the request was its own, which it has answered then. */
+  /** Returns true if it has responded to the request itself. */
   answer(request: IncomingMessage, response: ServerResponse): Promise<boolean>;
 }
 
@@ -58,18 +60,18 @@ type ServerOptions = {
   readonly handlers: Partial<Handlers>;
   /** Records the entries that the handlers' `audit` functions return. */
   readonly recordAudit?: NoteDeed;
-  /** Unix socket to listen on; what stands there from an earlier run is removed. */
+  /** The Unix socket to listen on. A stale socket file is removed. */
   readonly socketPath: string;
-  /** One more, for connections that begin with a PROXY header. */
+  /** A second socket, for connections that start with a PROXY header. */
   readonly clientsSocketPath?: string;
-  /** Absent on the local socket, whose file permissions are the check. */
+  /** Absent on the local socket, where file permissions control access. */
   readonly access?: ApiAccess;
-  /** What the requests of others than admins are judged by; without it they are refused. */
+  /** The state that RBAC checks use. Without it, only admins are served. */
   readonly facts?: () => Facts;
   readonly discoverOwners?: DiscoverOwners;
-  /** Ends whatever is open; clients are told its reason where that is an ApiError. */
+  /** Aborts all open requests. If its reason is an `ApiError`, clients receive it. */
   readonly ending?: AbortSignal;
-  /** Absent where nothing runs that a console could be opened to. */
+  /** Absent if the server has no containers to exec into. */
   readonly consoles?: { readonly open: OpenConsole; readonly clock: Clock };
   readonly content?: Content;
   readonly metrics?: Metrics;
@@ -82,7 +84,7 @@ export async function startApiServer(options: ServerOptions): Promise<AsyncDispo
   const { handlers, recordAudit, socketPath, access, consoles, logger } = options;
   const app = fastify({
     bodyLimit: maxRequestBytes,
-    // Without compilers of the caller's it loads its own, which every daemon would hold for nothing.
+    // Without these stubs, Fastify loads its own schema compilers, which would only waste memory.
     schemaController: {
       compilersFactory: { buildValidator: refuseSchemas, buildSerializer: refuseSchemas },
     },
@@ -128,7 +130,7 @@ export async function startApiServer(options: ServerOptions): Promise<AsyncDispo
   );
   app.setErrorHandler(async (error, request, reply) => {
     const code = problemCodeOf(error);
-    // What is given up because its client has gone did not fail.
+    // A request that was aborted because its client disconnected is not a failure.
     if (code === "internal" && !reply.raw.destroyed) {
       logger.error({ error: messageOf(error), url: request.url }, "request failed");
     }
@@ -156,7 +158,7 @@ export async function startApiServer(options: ServerOptions): Promise<AsyncDispo
   }
   return {
     [Symbol.asyncDispose]: async () => {
-      // Whoever is told why it ends hears it out.
+      // Let clients read the reason for the shutdown.
       if (options.ending?.aborted) await Promise.race([Promise.all(open), sleep(farewellMs)]);
       closing.abort();
       announced.close();
@@ -207,7 +209,7 @@ function addRoute(
         ...gate.whoAsks(request.raw),
         signal,
       };
-      // Clients of version 0.1 do not say what they are.
+      // Clients of version 0.1 send no User-Agent.
       const handler = request.headers["user-agent"] === undefined ? legacy : current;
       const guard = await gate.guardOf(request.raw);
       if (!route.stream) {
@@ -224,7 +226,7 @@ function addRoute(
   });
 }
 
-/** Where something was ended on purpose, that is why, and not what broke because of it. */
+/** If the request was aborted with an `ApiError`, throws that instead of the resulting error. */
 async function orEnded<Result>(work: () => Promise<Result>, signal: AbortSignal): Promise<Result> {
   try {
     return await work();
@@ -234,10 +236,12 @@ async function orEnded<Result>(work: () => Promise<Result>, signal: AbortSignal)
 }
 
 function refuseSchemas(): never {
-  throw new Error("Routes are checked by the contract's schemas, not by those of the server.");
+  throw new Error("Fastify schemas are not supported: routes are validated by their contracts.");
 }
 
-/** The last line is a problem where the stream was ended on purpose: no status can tell any more. */
+/**
+ * Encodes a stream as NDJSON. The status is already sent, so an `ApiError` becomes the last line.
+ */
 async function* linesOf(
   documents: AsyncIterable<unknown>,
   signal: AbortSignal,
@@ -261,7 +265,7 @@ async function* linesOf(
   }
 }
 
-/** Hangs up on a client that leaves a line untaken for so long, once all buffers are full. */
+/** Disconnects a client that reads nothing for `stalledMs` after all buffers have filled. */
 async function* unlessStalled(
   lines: AsyncIterable<string>,
   response: ServerResponse,

@@ -3,10 +3,10 @@
 import type { Grant } from "../../../model/state/index.ts";
 import { Refusal, type Scope } from "./scope.ts";
 
-/** For a request that refers to nothing in a namespace. */
+/** Authorizes a request that refers to nothing in a namespace. */
 export const anyRequest = (): void => undefined;
 
-/** For a response that has no secret values and nothing of other namespaces. */
+/** Passes on a response that has no secret values and no data of other namespaces. */
 export const unfiltered = <Response>(response: Response): Response => response;
 
 export function checkPathNamespace(
@@ -23,12 +23,12 @@ export function checkQueryNamespace({ query }: Selecting, scope: Scope) {
 }
 
 export function checkClusterWide(_: unknown, scope: Scope) {
-  if (!scope.isWholeCluster) throw scope.refusal("and this is about the whole cluster");
+  if (!scope.isWholeCluster) throw scope.refusal("but this request needs cluster-wide access");
 }
 
 export function checkValueAccess(scope: Scope, isAsked: boolean) {
   if (isAsked && !scope.seesValues) {
-    throw new Refusal("A viewer sees no values. That takes a token of the role deploy or admin.");
+    throw new Refusal("A viewer token cannot read values. Use a token with the role deploy or admin.");
   }
 }
 
@@ -49,7 +49,7 @@ export type EndpointAccess = { readonly role: Grant["role"]; readonly isClusterW
 
 /** Access to the endpoints that carry no JSON and so have no contract. */
 export const rawEndpoints = {
-  /** `checkEntry` also checks the task. */
+  /** `checkExecAccess` also checks the task. */
   console: { role: "deploy" },
   putPiece: { role: "deploy" },
   /** Knowing a digest must not be enough to read a blob. */

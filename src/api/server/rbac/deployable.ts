@@ -44,7 +44,7 @@ export function checkPromotion(
   if (source) checkSpec(scope, promotedSpec(source, target, { namespace: to, isWhole }));
 }
 
-/** Whoever is in a container has all that it has. */
+/** Authorizes an exec session, which gives the caller every privilege of the container. */
 export function checkEntry(scope: Scope, taskId: TaskId): void {
   const { tasks, services } = scope.facts.state;
   const task = tasks.get(taskId);
@@ -53,9 +53,9 @@ export function checkEntry(scope: Scope, taskId: TaskId): void {
   const service = services.get(task.service);
   const template = service?.templates.get(task.revision);
   if (service === undefined || template === undefined) {
-    throw new Refusal(`Only an admin may enter a task of ${task.service}, which was removed.`);
+    throw new Refusal(`Cannot exec into a task of ${task.service}: the service was removed, so this requires the admin role.`);
   }
-  enforce(checkReach(`enter ${task.service}`, reachOf(service.spec, template)));
+  enforce(checkReach(`exec into ${task.service}`, reachOf(service.spec, template)));
 }
 
 export function checkValue(scope: Scope, value: ValueName): void {

@@ -2,9 +2,11 @@ import { valueKinds } from "../../../model/spec/storage/value-spec.ts";
 import type { AuditRecord } from "../../contract/observability/audit.ts";
 import type { Scope } from "./scope.ts";
 
-/** Building blocks for the `filter` of a route's permission. */
+/**
+ * Building blocks for the `filter` of a route's permission, which removes from a response what a
+ * non-admin token may not see.
+ */
 
-/** What is left of each answer for a token that is not an admin's. */
 
 export function filterByNamespace<Row extends { readonly namespace: string }>(
   rows: readonly Row[],

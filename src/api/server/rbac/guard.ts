@@ -1,3 +1,6 @@
+// Enforces RBAC around a route's handler: authorizes the request, then filters and redacts the
+// response.
+
 import { type Abortable, codeOf, messageOf, type TaskId } from "../../../lib/index.ts";
 import type { Ownership } from "../../../model/state/admission/resource.ts";
 import { type Grant, roles } from "../../../model/state/index.ts";
@@ -11,10 +14,10 @@ import { isOwnRecord } from "./filters.ts";
 import { hideOtherNamespaces, redactError, redactResponse } from "./redaction.ts";
 import { Refusal, Scope } from "./scope.ts";
 
-/** Asks the engines who created their volumes. */
+/** Reads the owners of volumes from their labels in the container engines. */
 export type DiscoverOwners = (options: Abortable) => Promise<readonly Ownership[]>;
 
-/** Stands between the handlers and a token that is not an admin's. What refuses throws `forbidden`. */
+/** Runs handlers on behalf of a non-admin token. A failed check throws `forbidden`. */
 export class Guard {
   readonly #grant: Grant;
   readonly #facts: () => Facts;
@@ -33,7 +36,7 @@ export class Guard {
     const own = this.#grant.role;
     if (roles.indexOf(own) < roles.indexOf(role)) {
       const needed = roles.slice(roles.indexOf(role)).join(" or ");
-      throw new Refusal(`That takes a token of the role ${needed}; this one's is ${own}.`);
+      throw new Refusal(`This request requires the role ${needed}, but the token has the role ${own}.`);
     }
     if (isClusterWide) checkClusterWide(undefined, this.#scope());
   }
@@ -89,8 +92,9 @@ export class Guard {
   }
 
   /**
-   * Repeats a judgement with the labels of the engines' volumes if it granted data by name alone.
-   * They are all that remains of a Compose project, or of one removed before owners were recorded.
+   * Runs a check, and repeats it with the engines' volume labels if it granted access to data by
+   * name alone. The labels are the only record of a Compose project, or of a project that was
+   * removed before owners were recorded.
    */
   async #judged<Result>({ signal }: Abortable, judge: (scope: Scope) => Result): Promise<Result> {
     const scope = this.#scope();

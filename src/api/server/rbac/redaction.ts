@@ -1,3 +1,5 @@
+// Redacts responses and errors for viewers and for namespace-scoped tokens.
+
 import { mask } from "../../../model/reasons/mask.ts";
 import type { Audience } from "../../../model/reasons/redact.ts";
 import { ApiError } from "../../contract/problem.ts";
@@ -9,7 +11,7 @@ const verbatim = new Set(["spec", "template", "mount", "keys", "text", "data", "
 
 const messageFields = new Set(["message", "output", "stopReason", "pending"]);
 
-/** `shop/web` or `shop/web.2`, where it is no part of a path or of an image's name. */
+/** Matches `shop/web` or `shop/web.2`, except inside a path or an image name. */
 const serviceKeys = /(?<![\w./:@-])([a-z0-9][\w-]*)\/[\w.-]*\w(?![\w/@-]|:\w)/g;
 
 /** Applies the route's `redact`. A route that declares none has all its messages hidden. */

@@ -1,17 +1,19 @@
+// The scope of a non-admin token: the namespaces and resources that it may access.
+
 import type { Ownership } from "../../../model/state/admission/resource.ts";
 import { Tenant } from "../../../model/state/admission/tenant.ts";
 import type { Grant } from "../../../model/state/index.ts";
 import { ApiError } from "../../contract/problem.ts";
 import type { Facts } from "../../views/views-of-state.ts";
 
-/** What a token that is not an admin's may not do. Its words are the client's own, or ours. */
+/** An RBAC denial. Its message quotes only the client's own input, so it is not redacted. */
 export class Refusal extends ApiError {
   constructor(message: string) {
     super("forbidden", message);
   }
 }
 
-/** What is a token's own, by what is known at one moment. */
+/** A token's permissions, evaluated against one snapshot of the cluster. */
 export class Scope extends Tenant {
   readonly facts: Facts;
   readonly seesValues: boolean;
@@ -22,7 +24,7 @@ export class Scope extends Tenant {
     this.seesValues = grant.role !== "viewer";
   }
 
-  /** Whether it exists is not told. @throws Refusal */
+  /** Does not reveal whether the namespace exists. @throws ForbiddenError */
   need(namespace: string | undefined): void {
     if (namespace === undefined || this.has(namespace)) return;
     throw this.refusal(`not for "${namespace}"`);

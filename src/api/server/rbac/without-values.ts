@@ -6,7 +6,7 @@ import type {
   TaskTemplate,
 } from "../../../model/spec/index.ts";
 
-/** Where people write what they like, a viewer sees the names and none of the values. */
+/** Masks the free-form fields of a service spec for viewers, who see keys but no values. */
 
 type Texts = Readonly<Record<string, string>>;
 type Container = Omit<TaskTemplate, "pod" | "startsAttached" | "networkMode">;

@@ -1,3 +1,5 @@
+// Builds a service's conditions: Available, Progressing and ReplicaFailure.
+
 import type { ServiceView } from "../../contract/index.ts";
 import type { ReplicaFailure, ReplicaFailureReason } from "./replica-failures.ts";
 import type { Verdict } from "./verdict.ts";

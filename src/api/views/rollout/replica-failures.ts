@@ -1,3 +1,5 @@
+// Diagnoses why the replicas of a service fail, for conditions and alerts.
+
 import { isFarAhead, type NodeId } from "../../../lib/index.ts";
 import { reportedFailure } from "../../../model/reasons/failure.ts";
 import { decodeStoredFailure, wasStoppedAsFailed } from "../../../model/reasons/legacy/state.ts";
@@ -108,7 +110,7 @@ export function findReplicaFailures(
   const isPlaceable = ({ task }: ObservedTask) =>
     !unplacedNames.has(fullTaskName(cluster.state, task));
   const filled = slotsOf(tasks.filter(({ task }) => isWanted(task)));
-  // Failed tasks stay in the state even after their slot was scaled away.
+  // Failed tasks stay in the state even after scaling down removed their slot.
   const empty = slotsOf(suspects.filter(isPlaceable)).difference(filled);
   const vacant = new Set(empty.values().take(Math.max(0, slots - filled.size - unplaced.length)));
   const suspected = slotsOf(suspects).intersection(filled.union(vacant));
@@ -131,7 +133,7 @@ export function runsCleanly({ task, status, isHeard }: ObservedTask): boolean {
   return isHeard && task.desired === "running" && status?.message === "" && isServing(status);
 }
 
-/** Equal for tasks that replace each other. */
+/** Returns a key that is equal for tasks that replace each other. */
 export function placeOf({ spec }: Service, { slot, nodeId }: Task): number | NodeId {
   return runsPerNode(spec.mode) ? nodeId : slot;
 }
@@ -233,7 +235,7 @@ function diagnoseStatus(
   const { exits, intervalMs } = countExits(status, onset);
   const isRepeated = hasFailedBefore || exits > (intervalMs > crashLoopIntervalMs ? 2 : 1);
   const forMs = ageMs(cluster, task, status);
-  // By a node's clock that is far ahead, the task would never have run for long.
+  // If the node's clock is far ahead, the task would never appear to have run for long.
   const isSkewed = onset === undefined && forMs < -stableMs;
   const hasRunFor = (ms: number) => phase === "running" && (isSkewed || forMs >= ms);
   const isLooping = isRepeated && !hasRunFor(Math.max(stableMs, 2 * intervalMs));
@@ -258,7 +260,7 @@ function diagnoseStatus(
         ? { ...diagnosis, isRepeated: true, isMild: true }
         : diagnoseSlowStart(cluster, task, status);
     default:
-      // A running hook also sets a message, and is no failure.
+      // A running hook also sets a message, but is not a failure.
       return startFailures > 0 ? diagnosis : diagnoseSlowStart(cluster, task, status);
   }
 }

@@ -1,3 +1,5 @@
+// Derives a service's conditions and current problems from its tasks.
+
 import { isFarAhead } from "../../../lib/index.ts";
 import { pendingCauses } from "../../../model/reasons/codes.ts";
 import { reportedFailure } from "../../../model/reasons/failure.ts";
@@ -31,7 +33,7 @@ import { failureGraceMs, pendingGraceMs, rolloutVerdict, type Stall } from "./ve
 
 const maxTroubles = 3;
 const runOnceRemedy =
-  'What ends is started again; if it is meant to run once, write: restart: "no"';
+  'The container is restarted whenever it exits; to run it once, set: restart: "no"';
 
 type Subject = {
   readonly service: Service;
@@ -41,7 +43,7 @@ type Subject = {
   readonly viewTask: (task: Task) => TaskView;
 };
 
-/** The fields of a service's view that judge it. They depend on no earlier call. */
+/** Computes the health fields of a service's view. Keeps no state between calls. */
 export function serviceStatus(
   cluster: ClusterSnapshot,
   { service, tasks: all, view, viewTask }: Subject,
@@ -88,7 +90,7 @@ function unstableTasks(failure: ReplicaFailure, nowMs: number): readonly Task[] 
   return isExcused ? own : [...own, predecessor];
 }
 
-/** False on a silent node, and until a restarted daemon has probed its containers again. */
+/** False on an unreachable node, and until a restarted daemon has probed its containers again. */
 function hasKnownState({ status, isHeard }: ObservedTask): boolean {
   if (!isHeard || status === undefined) return false;
   return status.phase !== "running" || isServing(status) || status.message !== "";

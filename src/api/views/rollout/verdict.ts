@@ -1,3 +1,5 @@
+// Decides whether a rollout is complete, in progress or failed.
+
 import { startDeadlineMs } from "../../../model/spec/start-deadline.ts";
 import type { PendingView, RunView, ServiceView, TaskView } from "../../contract/index.ts";
 
@@ -36,7 +38,7 @@ export type Stall = {
   readonly inStageMs: number;
 };
 
-/** What the caller knows beyond the service's view. A missing field never makes a rollout fail. */
+/** Information beyond the service's view. A missing field never makes a rollout fail. */
 export type Evidence = {
   /** The run of a job to judge. Default: the last run of the current revision. */
   readonly run?: number | undefined;
@@ -52,8 +54,8 @@ export type Evidence = {
 };
 
 /**
- * Decides whether a rollout is complete, in progress or failed. It reads only API views, so the
- * daemon (for `conditions`) and a waiting client share it, whatever the daemon's version.
+ * Reads only API views, so the daemon (for `conditions`) and a waiting client share it, whatever
+ * the daemon's version.
  */
 export function rolloutVerdict(service: ServiceView, evidence: Evidence = {}): Verdict {
   const { ignoresHalt, unstable = [], failedJobs, pending = [], stall } = evidence;

@@ -64,7 +64,7 @@ const situations = {
     running(6).admin({ kind: "raise_rules", rules: 7 }, down(foreign.namespace)),
 };
 
-/** Each gives the ways to put a name into a field. */
+/** Each probe lists the ways to put a name into one field. */
 type Probes<Fields> = Record<string, (names: Names) => Partial<Fields>[]>;
 
 const label = (key: keyof Names) => `{{index .Service.Labels "${key}"}}`;
@@ -208,7 +208,7 @@ function specsFor(probe: Probes<ServiceSpec>[string], names: Names): ServiceSpec
   );
 }
 
-/** By the end of `ROUTE PART.PATH`; the first match counts. */
+/** Matched against `ROUTE PART.PATH`. The first match wins. */
 const namingFields: readonly (readonly [RegExp, (names: Names) => string])[] = [
   [/\.namespace$|^promoteService body\.to$/, ({ namespace }) => namespace],
   [/\.volume$|(?:Owner|Storage) body\.name$/, (names) => names.volume],

@@ -31,7 +31,7 @@ const rollback: Command = {
   nowMs: 1,
 };
 
-t.test("what a token may not submit, it may not roll back to", async (t) => {
+t.test("a token cannot roll back to a spec that it may not submit", async (t) => {
   const cases: readonly (readonly [RegExp, Partial<TaskTemplate>])[] = [
     [/port 80 for itself/, { hostPorts: [port({ published: 80, mode: "host" })] }],
     [/address 198\.18\.1\.1/, { hostPorts: [port({ published: 81, address: "198.18.1.1" })] }],
@@ -68,10 +68,10 @@ t.test("a command that was admissible is refused once one input has changed", as
       network: { attachments: [{ key: "a", name: "shop_default", isExternal: true }] },
     },
   );
-  const cases: Record<string, readonly [before: Command[], asked: Command, change: Command]> = {
+  const cases: Record<string, readonly [before: Command[], command: Command, change: Command]> = {
     "another namespace claims the host first": [[], put(site("shop", "/a")), put(site("blog"))],
-    "a loan ends": [[put(media)], put(media), put(web())],
-    "a loan becomes read-only": [
+    "a volume is no longer shared": [[put(media)], put(media), put(web())],
+    "a shared volume becomes read-only": [
       [put(media)],
       put(media),
       put(mounting({ ...volume("media"), readOnly: true })),
@@ -93,7 +93,7 @@ t.test("a command that was admissible is refused once one input has changed", as
       put(web({ values, engine: { privileged: true } })),
     ],
     "a network becomes shared": [[], put(dotted), put(guest)],
-    "a path is lent out": [[put(site("shop"))], put(site("shop", "/a/b")), put(site("blog", "/a"))],
+    "a path is shared with another namespace": [[put(site("shop"))], put(site("shop", "/a/b")), put(site("blog", "/a"))],
     "a quota is set": [
       [put(web())],
       down("shop"),
@@ -112,7 +112,7 @@ t.test("a command that was admissible is refused once one input has changed", as
 });
 
 t.test(
-  "a label cannot redirect the template of a lent volume or an earlier revision",
+  "a label cannot redirect the template of a borrowed volume or an earlier revision",
   async (t) => {
     const mount = volume('{{index .Service.Labels "v"}}');
     const rig = new Rig().admin(put(mounting(mount, { labels: { v: "media" } })));
@@ -210,7 +210,7 @@ t.test("a secret keeps its owner until it is removed", async (t) => {
   t.equal(rig.admin({ kind: "remove_value", value: secret }).ownerOf("secret shop_key"), undefined);
 });
 
-t.test("a record outranks the prefix of a name, and an admin is told", async (t) => {
+t.test("a recorded owner overrides a name's prefix, and an admin gets a notice", async (t) => {
   const rig = new Rig().admin(
     put(mounting(volume("shop_eu_data"))),
     put(mounting(volume("shop_cache"), { namespace: "shop_eu" })),
@@ -222,7 +222,7 @@ t.test("a record outranks the prefix of a name, and an admin is told", async (t)
   t.match(noticeForeignOwners([clashing], rig.state).join(), /shop_eu_data belongs to another/);
 });
 
-t.test("data without a record is judged by the labels of the engines' volumes", async (t) => {
+t.test("the owner of unrecorded data is taken from the engines' volume labels", async (t) => {
   const rig = new Rig().admin(putSecret("shop_prod_key"));
   rig.discover = async () => [
     volumeOwnership("shop_prod_data", "shop_prod"),

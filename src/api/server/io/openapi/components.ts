@@ -1,10 +1,12 @@
+// Converts zod schemas to JSON Schema and extracts shared OpenAPI components.
+
 import { z } from "zod";
 import { assert } from "../../../../lib/index.ts";
 
 export type Schema = z.core.JSONSchema.JSONSchema;
 
 const prefix = "#/components/schemas/";
-/** What is shorter is read more easily where it stands. */
+/** Shorter schemas are easier to read inline. */
 const minSharedLength = 200;
 
 const anyJson: Schema = { description: "Any JSON value." };
@@ -13,12 +15,12 @@ export function refTo(name: string): Schema {
   return { $ref: `${prefix}${name}` };
 }
 
-/** A schema as it is on the wire: before its reader has filled in defaults, which may be missing. */
+/** Converts a schema's wire form, in which fields with defaults are optional. */
 export function jsonSchemaOf(schema: z.ZodType): Schema {
   const { $schema: _, $defs = {}, ...rest } = z.toJSONSchema(schema, { io: "input" });
   for (const [name, definition] of Object.entries($defs)) {
     const isJson = JSON.stringify(definition).replaceAll(name, "") === jsonDefinition();
-    assert(isJson, "JSON is the only schema of the API that contains itself");
+    assert(isJson, "JSON must be the only recursive schema in the API");
   }
   return plain(rest);
 }
@@ -29,7 +31,7 @@ function jsonDefinition(): string {
   return JSON.stringify(definition).replaceAll(name, "");
 }
 
-/** Without what says nothing, or in OpenAPI something else: there `readOnly` is "never sent". */
+/** Drops redundant keywords, and `readOnly`, which in OpenAPI means "never sent in a request". */
 function plain(schema: Schema): Schema {
   if (schema.$ref !== undefined) return { ...schema, ...refTo("Json") };
   const isIdle = ([key, value]: [string, unknown]) =>
@@ -41,7 +43,7 @@ function plain(schema: Schema): Schema {
   return mapParts(Object.fromEntries(kept), plain);
 }
 
-/** With each schema within it changed; `key` is the property that this describes, if one. */
+/** Maps the direct subschemas. `key` is the property that a subschema describes, if any. */
 function mapParts(schema: Schema, change: (part: Schema, key: string) => Schema): Schema {
   const part = (value: unknown, key = ""): unknown => {
     if (Array.isArray(value)) return value.map((each) => part(each));
@@ -56,10 +58,10 @@ function mapParts(schema: Schema, change: (part: Schema, key: string) => Schema)
   return Object.fromEntries(entries);
 }
 
-/** Writes down once what several schemas have in common, and what has a name. */
+/** Collects named and repeated schemas, so that each is written once. */
 export class Components {
   readonly schemas: Record<string, Schema> = { Json: anyJson };
-  /** All by their text. */
+  /** Both maps are keyed by the schema's JSON. */
   readonly #uses = new Map<string, number>();
   readonly #names = new Map<string, string>();
 
@@ -69,7 +71,7 @@ export class Components {
     for (const [name, schema] of Object.entries(named)) this.shared(schema, name);
   }
 
-  /** With references for its common parts. One without a name is called after where it is first. */
+  /** Replaces shared parts with references. An unnamed component is named after its first use. */
   shared(schema: Schema, place: string): Schema {
     const text = textOf(schema);
     const isCommon = (this.#uses.get(text) ?? 0) > 1 && text.length >= minSharedLength;

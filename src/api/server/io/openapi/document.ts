@@ -1,3 +1,5 @@
+// Generates the OpenAPI document from the route contracts.
+
 import type { z } from "zod";
 import { errorCodes } from "../../../../model/reasons/codes.ts";
 import { failureSchema, pendingReasonSchema } from "../../../../model/reasons/schemas.ts";
@@ -22,7 +24,7 @@ import { rawEndpoints } from "../../rbac/checks.ts";
 import { Components, jsonSchemaOf, pascalCase, refTo, type Schema } from "./components.ts";
 import { doorOperations } from "./doors.ts";
 
-/** What people will want to call by a name. All else is found, and called after its place. */
+/** Components with fixed public names. Other shared schemas are named after their first use. */
 const named: Readonly<Record<string, z.ZodType>> = {
   ServiceSpec: serviceSpecSchema,
   TaskTemplate: taskTemplateSchema,
@@ -45,7 +47,7 @@ const named: Readonly<Record<string, z.ZodType>> = {
 };
 
 const problemSchema: Schema = {
-  description: "RFC 9457. Programs go by `code`; `detail` is a sentence for people.",
+  description: "An RFC 9457 problem. Match on `code`; `detail` is for display.",
   type: "object",
   properties: {
     type: { type: "string" },
@@ -70,7 +72,7 @@ export type RouteShape = {
   readonly isStream: boolean;
 };
 
-/** All routes, and the schemas to which theirs refer. */
+/** Describes all routes, and the components that they refer to. */
 export async function describeRoutes(): Promise<{
   readonly shapes: readonly RouteShape[];
   readonly schemas: Readonly<Record<string, Schema>>;
@@ -101,7 +103,7 @@ async function shapeOf(name: RouteName): Promise<RouteShape> {
   };
 }
 
-/** The API in OpenAPI 3.1, made of the schemas that daemon and client go by. */
+/** Builds the OpenAPI 3.1 document from the schemas that the daemon and client validate with. */
 export async function openApiDocument(version: string, handlers: Handlers<ResourceName, never>) {
   const { shapes, schemas } = await describeRoutes();
   const paths: Record<string, Record<string, object>> = {};
@@ -138,7 +140,7 @@ export async function openApiDocument(version: string, handlers: Handlers<Resour
       title: "Skein",
       version,
       description:
-        "Every daemon answers for the whole cluster. `x-role` is the least role that a token needs; on a machine's own socket none is needed. Readers ignore fields that they do not know.",
+        "Every daemon serves the whole cluster. `x-role` is the lowest role that a token needs; the local socket needs no token. Clients must ignore unknown fields.",
       license: { name: "Apache-2.0", identifier: "Apache-2.0" },
     },
     security: [{ token: [] }, {}],
@@ -146,8 +148,8 @@ export async function openApiDocument(version: string, handlers: Handlers<Resour
     components: {
       securitySchemes: { token: { type: "http", scheme: "bearer" } },
       responses: {
-        Problem: problem("Why it was not done."),
-        Queued: problem("There is no quorum: the machine keeps the change until there is one."),
+        Problem: problem("The request failed."),
+        Queued: problem("There is no quorum: the node has queued the change."),
       },
       schemas: { ...schemas, Problem: problemSchema },
     },
@@ -163,10 +165,10 @@ function operationOf(
   const parameters = [...parametersOf(params, "path"), ...parametersOf(query, "query")];
   const answered = isStream
     ? {
-        description: "One such document a line.",
+        description: "One document per line.",
         content: { "application/x-ndjson": { schema: answer } },
       }
-    : { description: "Done.", content: { "application/json": { schema: answer } } };
+    : { description: "Success.", content: { "application/json": { schema: answer } } };
   const mayQueue = query.properties?.["queue"] !== undefined;
   return {
     operationId: name,

@@ -17,27 +17,27 @@ const piece = {
   ],
 };
 
-/** The ways in that carry no JSON, and so have no schemas to be described by. */
+/** OpenAPI operations for the non-JSON endpoints, which have no contract to generate them from. */
 export const doorOperations: Readonly<Record<RawEndpointName, Door>> = {
   console: {
     method: "POST",
     path: consolePath,
     operation: {
-      description: "A process in a container, its files or one of its ports, as frames.",
+      description: "Opens an exec stream to a container's process, files or port.",
       parameters: [
         { name: "Upgrade", in: "header", required: true, schema: { const: consoleProtocol } },
       ],
-      responses: { 101: { description: "The connection carries frames from now on." } },
+      responses: { 101: { description: "The connection now carries exec frames." } },
     },
   },
   putPiece: {
     method: "PUT",
     path: piece.path,
     operation: {
-      description: "Hands over bytes that a service will name by their digest.",
+      description: "Uploads a blob that a service will refer to by digest.",
       parameters: piece.parameters,
       requestBody: { required: true, content: bytes },
-      responses: { 200: { description: "They are stored." } },
+      responses: { 200: { description: "The blob is stored." } },
     },
   },
   getPiece: {
@@ -46,7 +46,7 @@ export const doorOperations: Readonly<Record<RawEndpointName, Door>> = {
     operation: {
       parameters: piece.parameters,
       responses: {
-        200: { description: "The bytes, from whichever machine has them.", content: bytes },
+        200: { description: "The blob, from any node that has it.", content: bytes },
       },
     },
   },
@@ -56,7 +56,7 @@ export const doorOperations: Readonly<Record<RawEndpointName, Door>> = {
     operation: {
       responses: {
         200: {
-          description: "This machine's figures, for Prometheus.",
+          description: "This node's metrics in Prometheus format.",
           content: { "text/plain": {} },
         },
       },

@@ -13,7 +13,7 @@ export const openApiHandlers: Handlers<"openapi", Deps> = {
   },
 };
 
-/** Adds the route that describes all routes. The document is built on the first request. */
+/** Adds the route that serves the OpenAPI document, which is built on the first request. */
 export function withOpenApi(handlers: Omit<Handlers, "openApi">, version: string): Handlers {
   const document = lazy(async () => (await import("./document.ts")).openApiDocument(version, all));
   const all: Handlers = { ...handlers, ...bindHandlers(openApiHandlers, { document }) };
