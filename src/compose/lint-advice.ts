@@ -3,7 +3,7 @@ import type { CompiledService } from "./compile/compile-service.ts";
 
 export type Warn = (key: string, message: string, hint: string) => void;
 
-/** What would make a service sturdier, and what good files often do without. */
+/** Optional lint checks that suggest how to make a service more robust. */
 export function advise(service: CompiledService, warn: Warn): void {
   for (const check of [checkImage, checkHealth, checkLimits, checkReplicas, checkRollout])
     check(service, warn);
@@ -14,20 +14,20 @@ function checkImage({ spec, section }: CompiledService, warn: Warn): void {
   if (image.startsWith("/") || image.includes("@") || section.has("build")) return;
   const name = image.slice(image.lastIndexOf("/") + 1);
   if (name.includes(":") && !name.endsWith(":latest")) return;
-  const what = `the image \`${image}\` is whatever was pushed last`;
-  warn("image", what, "name a version, so that you choose when it changes");
+  const what = `the image \`${image}\` is not pinned to a version`;
+  warn("image", what, "add a version tag, so that you control when it changes");
 }
 
 function checkHealth({ spec }: CompiledService, warn: Warn): void {
   const { healthCheck } = spec.template;
   if (healthCheck === undefined && isServing(spec)) {
-    const what = `the service \`${spec.name}\` takes requests as soon as it runs, unless its image has a health check`;
-    warn("healthcheck", what, "add `healthcheck`, or `x-healthcheck` where the image has no tools");
+    const what = `the service \`${spec.name}\` receives requests as soon as it starts, unless its image has a health check`;
+    warn("healthcheck", what, "add `healthcheck`, or `x-healthcheck` if the image has no tools to run one");
   }
   if (healthCheck === undefined) return;
   const key = healthCheck.test.kind === "command" ? "healthcheck" : "x-healthcheck";
   if (healthCheck.timeoutMs > healthCheck.intervalMs) {
-    const what = "one health check may take longer than the time between two";
+    const what = "the health check's timeout is longer than its interval";
     warn(key, what, "make `timeout` at most as long as `interval`");
   }
 }
@@ -39,11 +39,11 @@ function isServing({ ports, ingress, template }: ServiceSpec): boolean {
 function checkLimits({ spec }: CompiledService, warn: Warn): void {
   const { limits, reservations } = spec.template;
   if (limits.memoryBytes === undefined) {
-    const what = `the service \`${spec.name}\` may use all memory of its node`;
+    const what = `the service \`${spec.name}\` has no memory limit`;
     warn("deploy", what, "set `deploy.resources.limits.memory`");
   }
   if (reservations.memoryBytes === undefined && reservations.cpuMillis === undefined) {
-    const what = `nothing is kept free for the service \`${spec.name}\`, so its nodes may be overbooked`;
+    const what = `the service \`${spec.name}\` reserves no resources, so its nodes may be overcommitted`;
     warn("deploy", what, "set `deploy.resources.reservations`");
   }
 }
@@ -52,7 +52,7 @@ function checkReplicas({ spec }: CompiledService, warn: Warn): void {
   if (spec.mode.kind !== "replicated" || spec.mode.replicas !== 1 || !isServing(spec)) return;
   if (spec.autoscale !== undefined) return;
   if (spec.template.mounts.some(({ kind, source }) => kind === "volume" && source)) return;
-  const what = `the service \`${spec.name}\` has one replica, so it is away while its node is replaced`;
+  const what = `the service \`${spec.name}\` has one replica, so a node failure causes downtime`;
   warn("deploy", what, "set `deploy.replicas` to 2 or more");
 }
 
@@ -65,11 +65,11 @@ function checkRollout({ spec }: CompiledService, warn: Warn): void {
   ) {
     if (isServing(spec) && template.healthCheck !== undefined) {
       const what = `each update of the service \`${spec.name}\` stops its only task before the new one starts`;
-      warn("deploy", what, "write `order: start-first`, where two tasks can run at once");
+      warn("deploy", what, "write `order: start-first` if two tasks can run at once");
     }
   }
   if (update.failureAction === "continue") {
-    const what = `an update of the service \`${spec.name}\` goes on although its tasks fail`;
+    const what = `an update of the service \`${spec.name}\` continues even if its tasks fail`;
     warn("deploy", what, "write `failure_action: rollback`");
   }
 }

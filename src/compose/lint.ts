@@ -10,7 +10,10 @@ export type LintedManifest =
 
 const ignoring = /(?:^|\s)#\s*skein-lint: ignore\b/;
 
-/** What is allowed in a manifest, but rarely meant; `withAdvice` adds what may well be. */
+/**
+ * Finds settings in a manifest that are valid but rarely intended. `withAdvice` adds best-practice
+ * checks.
+ */
 export function lintManifest(
   options: ParseManifestOptions,
   { withAdvice = false } = {},
@@ -39,7 +42,7 @@ export function lintManifest(
   return { kind: "valid", warnings: found.problems() };
 }
 
-/** A line as it is written, with its comment and its variables. */
+/** Returns a source line, with its comment and before interpolation. */
 type LineAt = (position: Position) => string;
 
 function lineReader({ files, readFile }: ParseManifestOptions): LineAt {
@@ -58,16 +61,16 @@ function checkInterval({ spec }: CompiledService, warn: Warn): void {
   if (healthCheck === undefined || healthCheck.intervalMs >= 1_000) return;
   const key = healthCheck.test.kind === "command" ? "healthcheck" : "x-healthcheck";
   const what = `the health check runs every ${healthCheck.intervalMs} ms`;
-  warn(key, what, "checks cost as much as requests; 1s is seldom too slow");
+  warn(key, what, "a check costs as much as a request; use an interval of at least 1s");
 }
 
-/** By its end: `TOKEN_TTL` and `PASSWORD_FILE` are none. */
+/** Matches only suffixes, so `TOKEN_TTL` and `PASSWORD_FILE` do not count. */
 const secretName =
   /(?:passw(?:or)?d|(?<!proxy)_pass|secret|token|(?:secret|private|api|secret_access)_?key)$/i;
-/** Switches, paths and addresses. */
+/** Matches booleans, paths and URLs. */
 const noSecret = /^(?:true|false|yes|no|on|off|null|none|[01]|\/.*|\w+:\/\/.*|)$/i;
 
-/** Not those that come from a variable or an `env_file`, which stay out of a repository. */
+/** Skips values from variables or an `env_file`, which stay out of version control. */
 function writtenSecrets({ section }: CompiledService, lineAt: LineAt): readonly ManifestProblem[] {
   return [...section.pairs("environment")].flatMap(([name, { text = "", position }]) => {
     if (!secretName.test(name) || noSecret.test(text)) return [];
@@ -75,7 +78,7 @@ function writtenSecrets({ section }: CompiledService, lineAt: LineAt): readonly 
       .slice(position.column - 1)
       .replaceAll("$$", "$");
     if (!pair.replace(/^[^:=]*[:=][\s"']*/, "").startsWith(text)) return [];
-    const message = `the variable \`${name}\` looks like a secret, and its value stands in the file`;
+    const message = `the variable \`${name}\` looks like a secret, but its value is hard-coded`;
     return {
       position,
       message,

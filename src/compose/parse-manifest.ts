@@ -1,3 +1,5 @@
+// Entry point of the Compose compiler: parses a project's files into service specs.
+
 import { contextName, contextNameRule } from "../model/spec/service-name.ts";
 import type { Manifest, ParsedManifest, Position } from "../model/spec/service-spec.ts";
 import { checkUnique } from "./compile/check-unique.ts";
@@ -21,38 +23,41 @@ import type { ManifestFile } from "./load/tree-builder.ts";
 import { maxFileLength } from "./load/yaml-tree.ts";
 import { shortened, type Tree } from "./schema/tree.ts";
 
-/** As many as the API takes in one request. */
+/** The most that the API accepts in one request. */
 const maxServices = 1_000;
 const maxNamespaceLength = 63;
 
 export type ParseManifestOptions = {
   /** Later files override earlier ones, as with `docker compose -f a -f b`. */
   readonly files: readonly ManifestFile[];
-  /** What `$NAME` stands for. */
+  /** The variables for interpolation. */
   readonly environment: Readonly<Record<string, string>>;
   /** Overrides the `name` in the files. */
   readonly projectName?: string;
-  /** The name of the directory that the files are in, for want of any other name. */
+  /** The name of the project directory, which is the default project name. */
   readonly directory?: string;
-  /** Keys and values that are not supported yet get a notice rather than being problems, except what protects data or access. */
+  /**
+   * Reports unsupported keys and values as notices instead of errors, except those that protect
+   * data or access.
+   */
   readonly allowIgnored?: boolean;
   /** Ignores `x-ingress-from`, so that services have only the routes that are written out. */
   readonly withoutLabelRoutes?: boolean;
-  /** Services with other profiles only are left out; `*` stands for all. */
+  /** The active profiles. `*` activates all. */
   readonly profiles?: readonly string[];
-  /** Services that are asked for by name, and with them their profiles. */
+  /** Services selected by name. Their profiles become active. */
   readonly services?: readonly string[];
-  /** The directory that the files are in, as it is called where the command runs. */
+  /** The path of the project directory, as seen from the working directory. */
   readonly projectPath?: string;
-  /** For `env_file` and the like. The path is seen from where the command runs. */
+  /** Reads `env_file` and other referenced files. Paths are relative to the working directory. */
   readonly readFile?: ReadFile;
-  /** For a directory with Traefik's configuration. */
+  /** Lists a directory of Traefik configuration files. */
   readonly listFiles?: ListFiles;
 };
 
 /**
- * Reads the Compose files of one project. All problems that can be found are reported at
- * once, each with its place. The result is complete: every default is filled in.
+ * Parses the Compose files of one project. Reports all problems at once, each with its position. In
+ * the result, every default is filled in.
  */
 export function parseManifest(options: ParseManifestOptions): ParsedManifest {
   const diagnostics = new Diagnostics({ allowIgnored: options.allowIgnored ?? false });
@@ -69,7 +74,10 @@ export type Outline = Pick<Manifest, "namespace" | "context"> & {
   readonly services: readonly string[];
 };
 
-/** The names in the files, of all profiles and whatever is wrong with the rest; none if they are unreadable. */
+/**
+ * Reads the project and service names of all profiles, ignoring other errors. Undefined if the
+ * files cannot be loaded.
+ */
 export function outlineOfFiles(options: ParseManifestOptions): Outline | undefined {
   const { top } = openFiles(options, new Diagnostics({ allowIgnored: true })) ?? {};
   if (top === undefined) return undefined;
@@ -91,7 +99,7 @@ export function findServices(
 function openFiles(options: ParseManifestOptions, diagnostics: Diagnostics) {
   const { files, readFile, projectPath = "" } = options;
   const start: Position = { file: files[0]?.name ?? "compose.yaml", line: 1, column: 1 };
-  if (files.length === 0) diagnostics.problem(start, "there is no file to read");
+  if (files.length === 0) diagnostics.problem(start, "no Compose file was given");
   const environment = { COMPOSE_PROJECT_NAME: guessName(options), ...options.environment };
   const loaded = loadManifest(files, { environment, readFile, projectPath, diagnostics });
   if (loaded === undefined) return undefined;
@@ -104,13 +112,13 @@ function openFiles(options: ParseManifestOptions, diagnostics: Diagnostics) {
   return top && { top, loaded, environment };
 }
 
-/** A manifest whose services still know where they stand. */
+/** A manifest whose services still have their source positions. */
 export type CompiledManifest = Omit<Manifest, "services"> & {
   readonly services: readonly CompiledService[];
   readonly profiles: readonly string[];
 };
 
-/** The files as services, as far as they can be read; what is wrong is in `diagnostics`. */
+/** Compiles as much of the files as possible, and reports errors to `diagnostics`. */
 export function compileManifest(
   options: ParseManifestOptions,
   diagnostics: Diagnostics,
@@ -150,7 +158,7 @@ export function compileManifest(
     };
     return compileService(service, context);
   };
-  // Services of other profiles are only checked.
+  // Services of inactive profiles are only validated.
   for (const service of related) if (service.diagnostics === leftOut) compile(service);
   const project = { ...options, ...declaredFiles };
   const members = compileMembers(wanted, compile, { top, groups, project });
@@ -175,8 +183,8 @@ export function compileManifest(
     diagnostics.problem(position, message, hint);
   }
   if (services.length === 0 && named.length > 0) {
-    const what = "every service belongs to a profile, and none of these is asked for";
-    diagnostics.problem(top.positionOf("services"), what, "name one with `--profile`");
+    const what = "every service belongs to an inactive profile";
+    diagnostics.problem(top.positionOf("services"), what, "activate one with `--profile`");
   }
   checkUnique(services, diagnostics);
   const builds = compileBuilds(members, top);
@@ -192,11 +200,13 @@ export function compileManifest(
   };
 }
 
-/** Also an empty one is refused: a variable that is not set must not switch the guard off. */
+/**
+ * Reads `x-context`. Rejects an empty value, so that an unset variable cannot disable the check.
+ */
 function contextOf(top: Section): Pick<Manifest, "context"> {
   const context = top.text("x-context");
   if (context === undefined) return {};
-  if (!contextName.test(context)) top.reject("x-context", `a cluster's name: ${contextNameRule}`);
+  if (!contextName.test(context)) top.reject("x-context", `a cluster name: ${contextNameRule}`);
   return { context };
 }
 
@@ -211,7 +221,7 @@ function askedProfiles(
   return new Set([...profiles, ...named.flatMap(profilesOf)]);
 }
 
-/** Whether a service has no profile, or one that is asked for. */
+/** Whether a service has no profile, or an active one. */
 function isWanted(service: Tree, wanted: ReadonlySet<string>): boolean {
   const names = profilesOf(service);
   return names.length === 0 || wanted.has("*") || names.some((name) => wanted.has(name));
@@ -231,7 +241,7 @@ function readProfiles(service: Section): readonly string[] {
     const hint = "use letters, digits, `_`, `.` and `-`";
     service.diagnostics.problem(
       position,
-      `\`${shortened(text)}\` cannot be the name of a profile`,
+      `\`${shortened(text)}\` is not a valid profile name`,
       hint,
     );
   }
@@ -247,14 +257,14 @@ function checkServices(top: Section, count: number, diagnostics: Diagnostics): v
   }
   const isEmpty = given?.kind === "map" && given.entries.size === 0;
   if (given === undefined || isEmpty || (given.kind === "scalar" && given.type === "null")) {
-    const hint = "write `services:` and under it a name and an `image`";
+    const hint = "add `services:` with at least one service and its `image`";
     diagnostics.problem(position, "the manifest has no services", hint);
   }
 }
 
 /**
- * The project name before any file is read, because files may use it as a variable. Only a
- * `name` on a line of its own is seen.
+ * Guesses the project name before parsing, because the files may use it as a variable. Only finds a
+ * `name` on its own line.
  */
 function guessName({ files, projectName, directory, environment }: ParseManifestOptions): string {
   const written = files.flatMap(({ text }) => {
@@ -268,7 +278,7 @@ function guessName({ files, projectName, directory, environment }: ParseManifest
   return names.find((name) => name !== "") ?? "default";
 }
 
-/** The project name by the rules of Compose. */
+/** Chooses the project name as Compose does. */
 function chooseNamespace(top: Section, options: ParseManifestOptions): string {
   const key = top.has("name") ? "name" : "x-namespace";
   const written = top.text(key);

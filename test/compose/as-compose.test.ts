@@ -4,11 +4,11 @@ import { renderManifestText } from "../../src/compose/render/render-manifest.ts"
 import { keyTable } from "../../src/compose/schema/key-table.ts";
 import { problemsOf, valid, web, webFile } from "./parse.ts";
 
-/** Spellings that Compose or Swarm take, each beside the plain one that means the same. */
+/** Alternative spellings that Compose or Swarm accept, each paired with its canonical form. */
 
 const constraint = (text: string) => `deploy: {placement: {constraints: ['${text}']}}`;
 
-t.test("another spelling makes the same service, with one notice at most", async (t) => {
+t.test("an alternative spelling compiles to the same spec, with at most one notice", async (t) => {
   const cases = [
     ["annotations: {a: b}", ""],
     ["attach: false", ""],
@@ -45,7 +45,7 @@ t.test("another spelling makes the same service, with one notice at most", async
   t.equal(valid(`name: My Shop\n${webFile("")}`).namespace, "myshop");
 });
 
-t.test("so it is of what services say of each other", async (t) => {
+t.test("alternative spellings of references between services compile to the same specs", async (t) => {
   const file = (lines: string, other: string, rest = "") =>
     `${webFile(lines)}  other: {image: a, container_name: box, ${other}}\n${rest}`;
   const awaits = "depends_on: {other: {condition: service_completed_successfully}}";
@@ -79,13 +79,13 @@ t.test("so it is of what services say of each other", async (t) => {
   }
 });
 
-t.test("what only Compose itself can do is refused with the reason", async (t) => {
+t.test("features that need Compose itself are rejected with the reason", async (t) => {
   t.match(problemsOf(webFile("develop: {watch: [a]}")).join(), "stays beside the sources");
   t.match(problemsOf(webFile("models: [a]")).join(), "Model Runner");
   t.match(problemsOf(webFile("provider: {type: a}")).join(), "plugin of Compose");
 });
 
-t.test("no replicas switch a job off, also one that is awaited", async (t) => {
+t.test("zero replicas disable a job, even one that others wait for", async (t) => {
   const awaits = webFile("depends_on: {step: {condition: service_completed_successfully}}");
   const steps = [
     "deploy: {replicas: 0, restart_policy: {condition: none}}",

@@ -6,15 +6,15 @@ import { refusedByMatrix } from "./matrix.ts";
 import { valid } from "./parse.ts";
 
 /**
- * Manifests in the kind of the Compose Specification's examples (`spec-`), and of those that
- * people publish. The first lines of each say what is expected of it:
+ * Manifests modelled on the Compose Specification's examples (`spec-`) and on published projects.
+ * Each starts with its expected result:
  *
- *     # verdict: refused
- *     # keys: 5:5 build, 9:5 depends_on
- *     # values: 12:9
+ * # verdict: refused
+ * # keys: 5:5 build, 9:5 depends_on
+ * # values: 12:9
  *
- * `keys` must also be what the published page refuses. `SKEIN_WRITE_CORPUS=1` writes the
- * lines anew, to be read before they are committed.
+ * `keys` must also match what the reference page rejects. `SKEIN_WRITE_CORPUS=1` regenerates these
+ * headers; review them before committing.
  */
 
 const folder = new URL("corpus/", import.meta.url);
@@ -25,7 +25,7 @@ const other: Readonly<Record<string, string>> = {
   "other/compose.yaml": "services: {helper: {image: 'example/helper:1'}}",
 };
 
-/** Any file that a manifest names is there. */
+/** Every referenced file exists. */
 function readFile(path: string): string | undefined {
   return other[path.replace(/^\.\//, "")] ?? "A=1";
 }
@@ -57,7 +57,7 @@ function headOf({ verdict, keys, values }: ReturnType<typeof judge>): string {
   ].join("\n");
 }
 
-/** The places count without the lines at the head. */
+/** Positions are relative to the body, without the header. */
 function split(text: string): { readonly head: string; readonly body: string } {
   const head = /^(?:# (?:verdict|keys|values): .*\n)*/.exec(text)?.[0] ?? "";
   return { head, body: text.slice(head.length) };
@@ -77,18 +77,18 @@ t.test("The corpus is large and varied", async (t) => {
 });
 
 for (const name of files) {
-  t.test(`The manifest ${name} is judged as expected`, async (t) => {
+  t.test(`The manifest ${name} has its expected verdict`, async (t) => {
     const { head, body } = split(readFileSync(new URL(name, folder), "utf8"));
     const judged = judge(name, body);
     t.equal(headOf(judged), head);
     const refused = refusedByMatrix(body).map(({ key, place }) => `${place} ${key}`);
-    // What comes first hides the rest where a file cannot be read at all.
+    // If a file cannot be loaded, the first error hides the rest.
     const isUnreadable = judged.values.length > 0 && judged.keys.length === 0;
-    if (!isUnreadable) t.strictSame([...judged.keys].sort(), refused.sort(), "as the page says");
+    if (!isUnreadable) t.strictSame([...judged.keys].sort(), refused.sort(), "matches the reference page");
     if (judged.verdict === "refused") return;
     const options = { environment, readFile, directory: "corpus" };
     const { namespace, services, extensions } = valid(body, options);
     const again = valid(renderManifestText({ namespace, services, extensions }));
-    t.strictSame(again.services, services, "and exported, it means the same");
+    t.strictSame(again.services, services, "round-trips through export");
   });
 }

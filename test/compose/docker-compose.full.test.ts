@@ -9,11 +9,11 @@ import { renderManifestText } from "../../src/compose/render/render-manifest.ts"
 import type { ServiceSpec } from "../../src/model/spec/index.ts";
 import { projects } from "./projects.ts";
 
-/** Against `docker-compose` 1.29, as Debian ships it, where this machine has it. */
+/** Compares the parser with Debian's `docker-compose` 1.29, if it is installed. */
 
 const script = new URL("docker-compose.py", import.meta.url).pathname;
 
-/** Debian's own, which has docker-compose; another one may come first in the path. */
+/** Prefer Debian's Python, which has docker-compose. Another may come first in PATH. */
 const python = existsSync("/usr/bin/python3") ? "/usr/bin/python3" : "python3";
 
 function whyNot(): string | false {
@@ -62,13 +62,13 @@ function services(
   throw new Error(parsed.problems.map(formatProblem).join("\n"));
 }
 
-/** Files that stand for more than they say: what comes out must be the same for both readers. */
+/** Files that use merging and interpolation, for which both parsers must agree. */
 const cases: readonly {
   readonly name: string;
-  /** Those that end in `.yaml` are read with `-f`, in this order. */
+  /** The `.yaml` files are passed with `-f`, in this order. */
   readonly files: Readonly<Record<string, string>>;
   readonly environment?: Readonly<Record<string, string>>;
-  /** What `.env` says; reading that file is the command line's work. */
+  /** The variables from `.env`, which the CLI would read. */
   readonly dotEnv?: Readonly<Record<string, string>>;
 }[] = [
   {
@@ -80,7 +80,7 @@ const cases: readonly {
     },
   },
   {
-    name: "a variable's default with signs in it",
+    name: "a variable default with punctuation",
     files: {
       "a.yaml":
         "services: {web: {image: '${I:-a/b:1.2-c}', environment: {U: '${U:-http://x:80/?a=b}'}}}",
@@ -96,7 +96,7 @@ const cases: readonly {
     },
   },
   {
-    name: "lists that append, and words that are replaced",
+    name: "lists append, and commands are replaced",
     files: {
       "a.yaml":
         "services: {web: {image: 'w:1', command: [a, b], entrypoint: e f, cap_add: [NET_ADMIN], expose: ['80'], dns: 9.9.9.9, tmpfs: /a, security_opt: ['label=user:a'], user: '1', healthcheck: {test: [CMD, a], interval: 9s}}}",
@@ -105,7 +105,7 @@ const cases: readonly {
     },
   },
   {
-    name: "ports and volumes that stand for the same thing",
+    name: "ports and volumes with the same identity",
     files: {
       "a.yaml":
         "services: {web: {image: 'w:1', ports: ['80:8080', '443:8443'], volumes: ['/a:/x', '/b:/y', 'data:/z']}}\nvolumes: {data: {}}",
@@ -142,7 +142,7 @@ const cases: readonly {
     environment: { D: "inherited" },
   },
   {
-    name: "a service that extends others, here and elsewhere",
+    name: "extends, in the same file and another",
     files: {
       "a.yaml":
         "services:\n  base: {image: 'b:1', environment: {A: '1', B: '1'}, cap_add: [NET_ADMIN]}\n  web: {extends: {service: base}, environment: {B: '2'}, command: x}\n  far: {extends: {file: sub.yml, service: there}, environment: {Z: '1'}}\n",
@@ -159,7 +159,7 @@ const cases: readonly {
     environment: { A: "environment" },
   },
   {
-    name: "numbers, booleans and texts that look like them",
+    name: "numbers, booleans and strings that look like them",
     files: {
       "a.yaml":
         "services: {web: {image: 'w:1', environment: {A: 1, B: '01', C: 1.5, D: 'true', E: '', F: 'null'}, init: true, stop_grace_period: 1m30s, mem_limit: 64m, shm_size: 8m, cpus: 0.5}}",
@@ -184,7 +184,7 @@ t.test("docker-compose", { skip: whyNot(), timeout: 120_000 }, async (t) => {
       t.test(name, async (t) => {
         const answer = said[index];
         if (answer === undefined || "error" in answer) {
-          t.fail(answer?.error ?? "no answer");
+          t.fail(answer?.error ?? "no result");
           return;
         }
         const texts = Object.entries(files)
@@ -192,7 +192,7 @@ t.test("docker-compose", { skip: whyNot(), timeout: 120_000 }, async (t) => {
           .map(([file, text]) => ({ name: file, text }));
         const variables = { ...dotEnv, ...environment };
         const ours = services(texts, variables, join(directory, folderOf(name)));
-        // What it prints has no variables left, so that only the merged file is to be read.
+        // Its output is already merged and interpolated.
         t.strictSame(services([{ name: "config", text: answer.text }], {}), ours);
       });
     }
@@ -217,7 +217,7 @@ t.test("docker-compose", { skip: whyNot(), timeout: 120_000 }, async (t) => {
     }
   });
 
-  t.test("reads every text as it was, once it is exported", async (t) => {
+  t.test("reads exported strings unchanged", async (t) => {
     const command = ["=", "a\tb", "<<", "\x7f", " \n", "0o7", "1:30", "on"];
     const text = JSON.stringify({
       services: { web: { image: "w:1", command, labels: { "<<": "<<", "=": "=" } } },
@@ -234,7 +234,7 @@ t.test("docker-compose", { skip: whyNot(), timeout: 120_000 }, async (t) => {
   t.test("accepts every manifest of the corpus as it is exported", async (t) => {
     const folder = new URL("corpus/", import.meta.url);
     const exported: Record<string, string> = {};
-    // These have keys that are newer than it is.
+    // These use keys that docker-compose 1.29 does not know.
     const newer = /^spec-(?:configs-inline|ports-long|post-start|secrets-short|volumes-long)/;
     for (const file of readdirSync(folder).filter((name) => !newer.test(name))) {
       const text = readFileSync(new URL(file, folder), "utf8");

@@ -3,17 +3,17 @@ import { problemsOf, valid, webFile } from "./parse.ts";
 
 const lenient = { allowIgnored: true };
 
-/** A file with two services; `web` has the lines, and the rest stands at the top level. */
+/** Builds a file with two services. `lines` go under `web`, and `rest` at the top level. */
 function file(lines: string, rest = ""): string {
   return `${webFile(lines)}  db:\n    image: db:1\n${rest}\n`;
 }
 
-t.test("What protects data or access is refused, also where all may be ignored", async (t) => {
+t.test("Keys that protect data or access are rejected even with allowIgnored", async (t) => {
   const cases: readonly (readonly [why: string, lines: string, rest?: string])[] = [
-    ["a mount that would be left out", "volumes: [{type: cluster, source: a, target: /a}]"],
+    ["an unsupported mount type", "volumes: [{type: cluster, source: a, target: /a}]"],
     ["the network of a VPN's container", "network_mode: container:vpn"],
     ["another isolation", "isolation: hyperv"],
-    ["what is done before the start", "pre_start: [{command: ./prepare.sh}]"],
+    ["a pre_start hook", "pre_start: [{command: ./prepare.sh}]"],
   ];
   for (const [why, lines, rest] of cases) {
     t.test(why, async (t) => {
@@ -28,7 +28,7 @@ t.test("What protects data or access is refused, also where all may be ignored",
     });
   }
 
-  t.test("but not in a service that is left out", async (t) => {
+  t.test("except in a service of an inactive profile", async (t) => {
     const text = file(
       "profiles: [debug]\nnetwork_mode: container:vpn\nsecrets: [a]\nnetworks: [front]",
       "networks: {front: {driver: macvlan}}",
@@ -37,7 +37,7 @@ t.test("What protects data or access is refused, also where all may be ignored",
   });
 });
 
-t.test("What nobody misses is accepted, with a notice and without an option", async (t) => {
+t.test("Harmless keys are accepted with a notice, without allowIgnored", async (t) => {
   const cases: readonly (readonly [lines: string, notice: string, rest?: string])[] = [
     ["mac_address: 02:00:00:00:00:01", "`mac_address` has no effect"],
     ["annotations: {a: b}", "`annotations` has no effect"],
@@ -64,14 +64,14 @@ t.test("What nobody misses is accepted, with a notice and without an option", as
     });
   }
 
-  t.test("and nothing is said of what asks for nothing", async (t) => {
+  t.test("default values produce no notice", async (t) => {
     const lines =
       "ports: ['0.0.0.0:80:80', '${NONE:-}:81:81']\ntmpfs: '/a:rw,noexec,nosuid'\nnetwork_mode: default\nsecrets: []\nisolation: default";
     t.strictSame(valid(file(lines)).notices, []);
   });
 });
 
-t.test("Without these a service is another one: refused, unless somebody asks", async (t) => {
+t.test("Unsupported keys that change a service are rejected unless allowIgnored is set", async (t) => {
   const cases: readonly (readonly [lines: string, what: string])[] = [
     ["use_api_socket: true", "`use_api_socket`"],
     ["pid: service:db", "`pid: service:db`"],
@@ -89,7 +89,7 @@ t.test("Without these a service is another one: refused, unless somebody asks", 
   }
 });
 
-t.test("A network must be declared, as a volume must", async (t) => {
+t.test("An undeclared network is rejected", async (t) => {
   t.strictSame(problemsOf(file("networks: [default, frnt]")), [
     "c.yaml:4:25: the network `frnt` is not declared; add `frnt:` under the top-level `networks:`",
   ]);

@@ -5,7 +5,7 @@ import { formatProblem } from "../../src/compose/load/diagnostics.ts";
 import { matchWhole } from "../match-whole.ts";
 import { webFile } from "./parse.ts";
 
-/** Without anything to warn of. */
+/** Produces no warnings. */
 const sound = `deploy:
   replicas: 2
   resources: {limits: {memory: 64M}, reservations: {memory: 32M}}
@@ -19,24 +19,24 @@ function warnings(lines: string, withAdvice = false): readonly string[] {
 
 const cases: readonly (readonly [name: string, lines: string, expected: RegExp])[] = [
   [
-    "a tag that moves",
+    "an untagged image",
     "image: a/web",
     /^c\.yaml:\d+:\d+: the image `a\/web` is whatever was pushed last/,
   ],
   ["the tag latest", "image: r:5000/web:latest", /whatever was pushed last/],
   ["no health check", "ports: ['80:80']", /^c\.yaml:2:3: .* unless its image has a health check/],
   [
-    "[G5] checks too often",
+    "[G5] a very short health check interval",
     "healthcheck: {test: a, interval: 100ms, timeout: 50ms}",
     /^c\.yaml:7:18: the health check runs every 100 ms/,
   ],
   [
-    "slow checks",
+    "a health check timeout above its interval",
     "healthcheck: {test: a, interval: 5s}",
     /may take longer than the time between two/,
   ],
   [
-    "power over the machine",
+    "privileged host access",
     "volumes: [/etc:/host]",
     /^c\.yaml:7:14: the service `web` has power over its machine: `\/etc`; ./,
   ],
@@ -45,7 +45,7 @@ const cases: readonly (readonly [name: string, lines: string, expected: RegExp])
 ];
 
 t.test("Warnings and advice", async (t) => {
-  t.test("there are none for a sound service", async (t) => {
+  t.test("a well-configured service has none", async (t) => {
     t.strictSame(warnings(sound, true), []);
     const check = 'ports: ["80:80"]\nx-healthcheck: {http: ":80", interval: 5s, timeout: 2s}';
     t.strictSame(warnings(sound + check, true), []);
@@ -67,7 +67,7 @@ t.test("Warnings and advice", async (t) => {
     });
   }
 
-  t.test("nothing bounded, one replica, and a roll-out that goes on", async (t) => {
+  t.test("no limits, one replica, and failure_action: continue", async (t) => {
     const text =
       "services: {web: {image: 'a:1', x-ingress: ['a.b:80'], deploy: {update_config: {failure_action: continue}}}}";
     const linted = lintManifest(
@@ -88,7 +88,7 @@ t.test("Warnings and advice", async (t) => {
   });
 });
 
-t.test("A clean file of an experienced user gives no line", async (t) => {
+t.test("A clean, realistic file produces no warnings", async (t) => {
   const text = `version: "3.8"
 services:
   web:
@@ -111,13 +111,13 @@ services:
   });
 });
 
-t.test("Nor do four of five of the corpus's stacks", async (t) => {
+t.test("More than 80 % of the corpus's stacks produce no warnings", async (t) => {
   const stacks = globSync(`${import.meta.dirname}/corpus/{web,home,monitoring,queue}-*.yaml`)
     .map((name) => ({ name, text: readFileSync(name, "utf8") }))
     .filter(({ text }) => text.startsWith("# verdict: accepted"));
   t.ok(stacks.length >= 45, `${stacks.length} stacks`);
   const counts = stacks.map((file) => {
-    // Whoever deploys a stack has set its variables.
+    // Assume that the user has set the stack's variables.
     const bare = [...file.text.matchAll(/\$\{?(\w+)\b(?!:?[-+])/g)];
     const environment = Object.fromEntries(bare.map(([, name]) => [name, "1"]));
     const linted = lintManifest({ files: [file], environment, readFile: () => "" });
@@ -127,7 +127,7 @@ t.test("Nor do four of five of the corpus's stacks", async (t) => {
   t.ok(counts.filter((count) => count === 0).length > 0.8 * counts.length, counts.join());
 });
 
-t.test("A password is found where it stands, also in an included file", async (t) => {
+t.test("A hard-coded password is reported at its position in an included file", async (t) => {
   const linted = lintManifest({
     files: [{ name: "c.yaml", text: "include: [db.yaml]" }],
     environment: {},
@@ -142,7 +142,7 @@ t.test("A password is found where it stands, also in an included file", async (t
 
 const router = 'traefik.http.routers.r.rule: "Host(`a.test`) && PathPrefix(`/api`)"';
 
-t.test("Routes for other proxies are told with an x-ingress that mends them", async (t) => {
+t.test("Labels for other proxies get an x-ingress hint that resolves the warning", async (t) => {
   const routes = {
     [`expose: [81]\nlabels: {${router}}`]: '["a.test/api:81"]',
     [`expose: [81]\ndeploy: {labels: {${router}, traefik.http.routers.r.tls: true}}`]:
@@ -159,7 +159,7 @@ t.test("Routes for other proxies are told with an x-ingress that mends them", as
   }
 });
 
-t.test("No such hint drops a login in silence, or shows it", async (t) => {
+t.test("A routing hint neither drops basic auth silently nor shows its credentials", async (t) => {
   const guarded = `${router}, traefik.http.routers.r.middlewares: m`;
   const users =
     'traefik.http.middlewares.m.basicauth.users: "ann:{SHA}5en6G6MezRroT3XKqkdPOmY/BfQ="';

@@ -10,14 +10,11 @@ import {
   type YAMLMap,
 } from "yaml";
 
-/**
- * What the published reference page says about the keys of a file, read from the page alone:
- * a second opinion beside the parser's.
- */
+/** Checks a file's keys against the published reference page, independently of the parser. */
 
 const page = new URL("../../docs/reference/manifest.md", import.meta.url);
 
-/** The chapter of the page behind each place in a manifest; `*` is any name, `[]` an item. */
+/** The heading for each path in a manifest. `*` is any name, and `[]` a list item. */
 const chapters: Readonly<Record<string, string>> = {
   "": "Top level",
   "include[]": "Entries of `include`",
@@ -82,7 +79,7 @@ const published = readChapters();
 
 export type RefusedKey = { readonly key: string; readonly place: string };
 
-/** The keys of a file that the page refuses or does not know, with `LINE:COLUMN`. */
+/** Lists the keys that the reference rejects or does not know, with `LINE:COLUMN`. */
 export function refusedByMatrix(text: string): readonly RefusedKey[] {
   const lines = new LineCounter();
   const document = parseDocument(text, {
@@ -93,7 +90,7 @@ export function refusedByMatrix(text: string): readonly RefusedKey[] {
   const refused = new Map<string, RefusedKey>();
   const visit = (given: unknown, path: string): void => {
     const node = isAlias(given) ? given.resolve(document) : given;
-    // An anchor may stand for what it is in.
+    // An anchor may contain its own alias.
     if (path.length > 200) return;
     const keys = published.get(chapters[path] ?? "");
     if (isSeq(node)) for (const item of node.items) visit(item, `${path}[]`);

@@ -7,7 +7,7 @@ function noticesOf(lines: string): readonly string[] {
 }
 
 t.test(
-  "Labels by which other proxies route lead nowhere, which is said once a service",
+  "Routing labels for other proxies produce one notice per service",
   async (t) => {
     const rule = "traefik.http.routers.web.rule: 'Host(`a.example`)'";
     const hint = '; write `x-ingress: ["a.example:PORT"]`, or see `skein convert`';
@@ -23,7 +23,7 @@ t.test(
   },
 );
 
-t.test("Power over the machine is told of in one line", async (t) => {
+t.test("Privileged host access is reported in one notice", async (t) => {
   const cases: readonly (readonly [lines: string, expected: string])[] = [
     ["privileged: true", "`privileged`"],
     ["cap_add: [NET_ADMIN, ALL]", "`cap_add: ALL`"],
@@ -57,7 +57,7 @@ t.test("Power over the machine is told of in one line", async (t) => {
   t.strictSame(noticesOf(harmless), []);
 });
 
-t.test("What looks like a space and is none is named", async (t) => {
+t.test("A Unicode space in place of a normal one is reported by name", async (t) => {
   const { problemsOf } = await import("./parse.ts");
   const space = "\u00a0";
   const hint = "; type a space in its place";

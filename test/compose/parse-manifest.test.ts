@@ -44,7 +44,7 @@ t.test("A small service", async (t) => {
     ]);
   });
 
-  t.test("fits the schema of the cluster, whatever it says", async (t) => {
+  t.test("passes the service spec schema with many keys set", async (t) => {
     const text = `
 name: shop
 services:
@@ -153,7 +153,7 @@ t.test("Ports", async (t) => {
     });
   }
 
-  t.test("in uncloud's words", async (t) => {
+  t.test("uncloud's syntax", async (t) => {
     const { ports, template } = web('x-ports: ["53:53/udp@host"]');
     const port = { ...base, target: 53, published: 53, protocol: "udp", mode: "host" };
     t.strictSame({ ports, host: template.hostPorts }, { ports: [], host: [port] });
@@ -181,14 +181,14 @@ t.test("Ingress rules", async (t) => {
     });
   }
 
-  t.test("in uncloud's words", async (t) => {
+  t.test("uncloud's syntax", async (t) => {
     const { ingress } = web('x-ports: ["a.example.com:80/http"]');
     t.strictSame(ingress, [{ host: "a.example.com", path: "/", port: 80 }]);
   });
 });
 
 t.test("Health checks", async (t) => {
-  t.test("may be switched off, which is not the same as saying nothing", async (t) => {
+  t.test("can be disabled, which differs from omitting them", async (t) => {
     const { healthCheck, isHealthCheckDisabled } = web("init: true").template;
     t.strictSame([healthCheck, isHealthCheckDisabled], [undefined, undefined]);
     for (const off of ["test: [NONE]", "disable: true", "disable: true, test: curl -f localhost"]) {
@@ -198,7 +198,7 @@ t.test("Health checks", async (t) => {
     }
   });
 
-  t.test("may say only how often that of the image is made", async (t) => {
+  t.test("can override only the timing of the image's check", async (t) => {
     const { template } = web("healthcheck: {interval: 5s, start_period: 0s, retries: 2}");
     t.strictSame(template.imageHealthTiming, { intervalMs: 5_000, retries: 2 });
     t.equal(template.healthCheck, undefined);
@@ -224,7 +224,7 @@ t.test("Health checks", async (t) => {
     });
   }
 
-  t.test("have Docker's timing unless they say otherwise", async (t) => {
+  t.test("default to Docker's timing", async (t) => {
     t.match(web("healthcheck: {test: a}").template.healthCheck, {
       intervalMs: 30_000,
       timeoutMs: 30_000,
@@ -234,18 +234,18 @@ t.test("Health checks", async (t) => {
     });
   });
 
-  t.test("by the daemon expose their port, so that it can be reached", async (t) => {
+  t.test("expose their port if the daemon runs them", async (t) => {
     t.strictSame(web('x-healthcheck: {tcp: ":5432"}').template.exposedPorts, [5_432]);
   });
 });
 
-t.test("A text that is empty is as good as none where a variable may say nothing", async (t) => {
+t.test("An empty variable unsets an optional key", async (t) => {
   const keys = ["platform", "user", "hostname", "working_dir", "restart", "stop_signal"];
   const lines = keys.map((key) => `${key}: \${NONE:-}`).join("\n");
   t.strictSame(web(lines), web("init: false"));
 });
 
-t.test("What is said twice is there once, as Compose wants its lists", async (t) => {
+t.test("Duplicate list items are removed", async (t) => {
   const { engine } = web(
     'extra_hosts: ["a:1.1.1.1", "a=1.1.1.1"]\ndevices: [/dev/a, /dev/a]',
   ).template;
@@ -275,7 +275,7 @@ t.test("Restart policies", async (t) => {
 });
 
 t.test(
-  "Updates start the new task first, unless two tasks cannot share what they hold",
+  "Updates default to start-first unless the task holds an exclusive resource",
   async (t) => {
     const cases: readonly (readonly [lines: string, order: string])[] = [
       ["volumes: [/srv:/data]", "stop-first"],
@@ -317,7 +317,7 @@ t.test("The namespace", async (t) => {
   t.equal(valid(unnamed, { directory: "a" }).services[0]?.namespace, "a");
 });
 
-t.test("The namespace is a variable for the manifest", async (t) => {
+t.test("The namespace is available as COMPOSE_PROJECT_NAME", async (t) => {
   const service = "services: {web: {image: 'a:1', hostname: $COMPOSE_PROJECT_NAME}}";
   const hostname = (text: string, options = {}) =>
     valid(text, options).services[0]?.template.hostname;
@@ -364,7 +364,7 @@ services:
   });
 });
 
-t.test("What has no effect is said, and what is ignored on request", async (t) => {
+t.test("Ineffective and ignored keys produce notices", async (t) => {
   const lines =
     "attach: true\nx-ingres: [a]\nx-anything: 1\ndeploy: {x-y: 1}\nuse_api_socket: true";
   const text = `version: "3"\n${webFile(lines)}`;
@@ -382,7 +382,7 @@ t.test("What has no effect is said, and what is ignored on request", async (t) =
   );
 });
 
-t.test("The roles of Swarm hold on every machine, which is said", async (t) => {
+t.test("A node.role constraint matches every node, with a notice", async (t) => {
   for (const role of ["manager", "worker"]) {
     const text = webFile(`deploy: {placement: {constraints: ["node.role==${role}"]}}`);
     const { services, notices } = valid(text);
@@ -393,7 +393,7 @@ t.test("The roles of Swarm hold on every machine, which is said", async (t) => {
   }
 });
 
-t.test("An address that stands for all of a node only says the default", async (t) => {
+t.test("A wildcard address in a port is the same as none", async (t) => {
   const ports = (text: string) => web(`ports: [${text}]`).ports;
   const plain = ports('"80:80"');
   t.equal(plain.length, 1);
@@ -408,7 +408,7 @@ t.test("An address that stands for all of a node only says the default", async (
   t.equal(web('ports: ["0.0.0.0::80"]').template.hostPorts[0]?.published, undefined);
 });
 
-t.test("An extension that is not kept is named", async (t) => {
+t.test("An extension that export would drop produces a notice", async (t) => {
   const lines = "deploy: {x-y: 1, placement: {x-z: 1}}\nports: [{target: 80, x-a: 1}]";
   t.strictSame(valid(webFile(lines)).notices, [
     "c.yaml:4:34: `deploy.placement.x-z` has no effect, and `skein config` and `skein export` leave it out",
@@ -487,7 +487,7 @@ services:
     ]);
   });
 
-  t.test("nothing is said about the rest while one file cannot be read", async (t) => {
+  t.test("an unreadable file suppresses the problems of the others", async (t) => {
     const wrong = [
       { name: "wrong.yaml", text: "a: [" },
       { name: "x.yaml", text: "zzz: 1" },

@@ -4,14 +4,14 @@ import type { ServiceSpec } from "../../src/model/spec/index.ts";
 
 type Overrides = Partial<ParseManifestOptions>;
 
-/** The problems of one file `c.yaml`, a line each; empty when it is valid. */
+/** Returns the formatted problems of the file `c.yaml`. Empty if it is valid. */
 export function problemsOf(text: string, overrides: Overrides = {}): readonly string[] {
   const files = [{ name: "c.yaml", text }];
   const parsed = parseManifest({ files, environment: {}, ...overrides });
   return parsed.kind === "valid" ? [] : parsed.problems.map(formatProblem);
 }
 
-/** The manifest of a file that must be valid. */
+/** Parses a manifest, and throws if it is invalid. */
 export function valid(text: string, overrides: Overrides = {}) {
   const files = [{ name: "c.yaml", text }];
   const parsed = parseManifest({ files, environment: {}, ...overrides });
@@ -21,7 +21,7 @@ export function valid(text: string, overrides: Overrides = {}) {
   throw new Error(parsed.problems.map(formatProblem).join("\n"));
 }
 
-/** The service `web` of a file whose lines under `web:` are given. */
+/** Compiles the service `web` with the given additional lines. */
 export function web(lines: string, overrides: Overrides = {}): ServiceSpec {
   const service = valid(webFile(lines), overrides).services.find(({ name }) => name === "web");
   if (service === undefined) throw new Error("The service `web` is missing.");

@@ -2,33 +2,33 @@ import t from "tap";
 import { Diagnostics } from "../../src/compose/load/diagnostics.ts";
 import { problemsOf, valid, webFile } from "./parse.ts";
 
-/** What stands under `web:` from line 4, column 5 on, and the problems it must have. */
+/** Lines under `web:`, starting at line 4, column 5, and their expected problems. */
 const cases: readonly {
   readonly name: string;
   readonly lines: string;
   readonly expected: readonly string[];
 }[] = [
   {
-    name: "an unknown key is named with its place and the nearest key",
+    name: "an unknown key is reported with its position and the closest key",
     lines: "deploy:\n  replcas: 3",
     expected: ["c.yaml:5:7: unknown key `replcas` in `deploy`; did you mean `replicas`?"],
   },
   {
-    name: "a mount whose source is an empty variable is no volume that goes with the container",
+    name: "a mount with an empty source is rejected instead of becoming anonymous",
     lines: 'volumes: ["$DATA:/data"]',
     expected: [
       "c.yaml:4:15: the mount `:/data` has an empty source; name one, or write only the path for a volume without a name",
     ],
   },
   {
-    name: "a key in the wrong place is sent to the right one",
+    name: "a misplaced key is reported with its correct section",
     lines: "replicas: 3",
     expected: [
       "c.yaml:4:5: unknown key `replicas` in service `web`; `replicas` belongs in `deploy`",
     ],
   },
   {
-    name: "a key in the wrong place is not taken for another one that it resembles",
+    name: "a misplaced key is not mistaken for a similar key",
     lines: "start_period: 3s\nlimits: {}\nmemory: 8m",
     expected: [
       "c.yaml:4:5: unknown key `start_period` in service `web`; `start_period` belongs in `healthcheck`",
@@ -67,14 +67,14 @@ const cases: readonly {
     ],
   },
   {
-    name: "a roll-out strategy says what it needs, and refuses what means nothing with it",
+    name: "x-update requires a strategy",
     lines: "x-update: {keep: 5m}",
     expected: [
       "c.yaml:4:15: `x-update.strategy` must be `rolling`, `blue-green` or `canary`, not absent",
     ],
   },
   {
-    name: "blue-green needs both versions beside each other, and has no canary",
+    name: "blue-green rejects stop-first and canary options",
     lines:
       "x-update: {strategy: blue-green, canary: 2}\nports: [{target: 80, published: 80, mode: host}]",
     expected: [
@@ -83,7 +83,7 @@ const cases: readonly {
     ],
   },
   {
-    name: "a canary is a number of tasks, or a share of them",
+    name: "canary must be a count or a percentage",
     lines: "x-update: {strategy: canary, canary: 120%, keep: 1m}",
     expected: [
       'c.yaml:4:42: `x-update.canary` must be a number of tasks such as `2`, or a share such as `10%`, not the text "120%"',
@@ -91,14 +91,14 @@ const cases: readonly {
     ],
   },
   {
-    name: "a fence needs a time in which its node can stop",
+    name: "fencing requires a delay that covers the stop time",
     lines: "x-failover: {fence: true}\nstop_grace_period: 25s",
     expected: [
       "c.yaml:4:17: a fenced service needs `x-failover.after` of at least 45s: what a stop may take by `stop_grace_period`, and 20s in which its node may find out that it is cut off; write `after: 45s` or more",
     ],
   },
   {
-    name: "a fence keeps no original, and updates no task by starting first",
+    name: "fencing rejects keep-original and start-first",
     lines:
       "x-failover: {after: 29s, fence: true, reconnect: keep-original}\ndeploy: {update_config: {order: start-first}}",
     expected: [
@@ -108,21 +108,21 @@ const cases: readonly {
     ],
   },
   {
-    name: "what belongs to its node does not fail over",
+    name: "a global service rejects x-failover",
     lines: "x-failover: {after: 1m}\ndeploy: {mode: global}",
     expected: [
       "c.yaml:4:17: a task that belongs to its node is not replaced on another one; remove `x-failover`",
     ],
   },
   {
-    name: "a job has no roll-out",
+    name: "a job rejects x-update",
     lines: "x-update: {strategy: canary}\ndeploy: {mode: global-job}",
     expected: [
       "c.yaml:4:15: a job has no roll-out: each run is of the newest revision; remove `x-update`",
     ],
   },
   {
-    name: "a map in place of a number, and the other way round",
+    name: "a map instead of a number, and the reverse",
     lines: "scale: {a: 1}\ndeploy: 3\nhealthcheck: []",
     expected: [
       "c.yaml:4:12: `scale` must be a whole number from 0 to 10000, not a map",
@@ -131,7 +131,7 @@ const cases: readonly {
     ],
   },
   {
-    name: "a value that was left out is placed at its key",
+    name: "a missing value is reported at its key",
     lines: "user:",
     expected: ["c.yaml:4:5: `user` must be text, not empty"],
   },
@@ -157,42 +157,42 @@ const cases: readonly {
     ],
   },
   {
-    name: "less than no CPUs",
+    name: "a negative number of CPUs",
     lines: "cpus: -1",
     expected: [
       "c.yaml:4:11: `cpus` must be a number of CPUs from 0.001 to 1024, such as `0.5`, not the number -1",
     ],
   },
   {
-    name: "a misspelt word",
+    name: "a misspelt choice",
     lines: "deploy: {update_config: {order: start-frist}}",
     expected: [
       'c.yaml:4:37: `deploy.update_config.order` must be `start-first` or `stop-first`, not the text "start-frist"; did you mean `start-first`?',
     ],
   },
   {
-    name: "a policy that there is not",
+    name: "an unknown pull policy",
     lines: "pull_policy: every_day",
     expected: [
       'c.yaml:4:18: `pull_policy` must be `missing`, `always`, `never`, `build`, `daily`, `weekly` or a time such as `every_12h`, not the text "every_day"',
     ],
   },
   {
-    name: "a key of the specification that is not supported yet, with what to do instead",
+    name: "an unsupported key is reported with an alternative",
     lines: "provider: {type: a}",
     expected: [
       "c.yaml:4:5: `provider` is not supported yet; that is a plugin of Compose on one machine, which the cluster can neither start nor watch: run it yourself, and name its address in `x-external`",
     ],
   },
   {
-    name: "a role that no machine has",
+    name: "an unknown node role",
     lines: 'deploy: {placement: {constraints: ["node.role != manager", "node.role == leader"]}}',
     expected: [
       "c.yaml:4:64: `node.role == leader` names no role: there are `manager` and `worker`",
     ],
   },
   {
-    name: "ports that are none",
+    name: "invalid ports",
     lines: 'ports: ["abc", "80:", "70000", "80:80:80", "80/icmp", 8.5]',
     expected: [
       "c.yaml:4:13: `abc` is not a port; write `PUBLISHED:TARGET` or `TARGET`, with numbers from 1 to 65535",
@@ -204,14 +204,14 @@ const cases: readonly {
     ],
   },
   {
-    name: "ports of which more is asked than there is",
+    name: "port ranges of different lengths",
     lines: 'ports: ["8000-8001:80-82"]',
     expected: [
       "c.yaml:4:13: the range 8000-8001 is not as long as that of the container's ports; both sides of a port range must be equally long",
     ],
   },
   {
-    name: "a file that no machine has",
+    name: "a referenced file without file access",
     lines: "security_opt: [seccomp=unconfined, 'seccomp:./profile.json']",
     expected: [
       "c.yaml:4:40: `./profile.json` cannot be read here; files can only be read by the command line",
@@ -226,7 +226,7 @@ const cases: readonly {
     ],
   },
   {
-    name: "addresses that are none, whose ports must not be open to everybody",
+    name: "an invalid address is rejected instead of publishing on all addresses",
     lines: 'ports: ["127.0.0.256:80:80", "localhost:80:80", {target: 80, host_ip: lo}]',
     expected: [
       "c.yaml:4:13: `127.0.0.256:80:80` begins with no IP address; write one such as `127.0.0.1` or `[::1]`, or none for all",
@@ -257,7 +257,7 @@ const cases: readonly {
     expected: ["c.yaml:4:24: the port 80/tcp is taken already by `web`, at c.yaml:4"],
   },
   {
-    name: "constraints that cannot hold",
+    name: "invalid constraints",
     lines: 'deploy: {placement: {constraints: ["node.rack==manager", "node.hostnme == a", "a"]}}',
     expected: [
       "c.yaml:4:40: `node.rack` is not something to choose nodes by; use `node.id`, `node.hostname`, `node.platform.os`, `node.platform.arch` or `node.labels.NAME`",
@@ -266,7 +266,7 @@ const cases: readonly {
     ],
   },
   {
-    name: "two values for the same thing",
+    name: "conflicting short and long forms",
     lines: "scale: 2\nmem_limit: 8m\ndeploy: {replicas: 3, resources: {limits: {memory: 9m}}}",
     expected: [
       "c.yaml:4:12: `scale` is 2 and `deploy.replicas` is 3; keep one of them",
@@ -281,35 +281,35 @@ const cases: readonly {
     ],
   },
   {
-    name: "more reserved than allowed",
+    name: "a reservation above the limit",
     lines: "mem_limit: 8m\nmem_reservation: 9m",
     expected: [
       "c.yaml:3:5: more bytes of memory are reserved than the limit allows; raise the limit, or reserve less",
     ],
   },
   {
-    name: "a restart policy that is none",
+    name: "an unknown restart policy",
     lines: "restart: allways",
     expected: [
       'c.yaml:4:14: `restart` must be `no`, `always`, `on-failure`, `on-failure:ATTEMPTS` or `unless-stopped`, not the text "allways"; did you mean `always`?',
     ],
   },
   {
-    name: "a restart policy that YAML takes for a boolean",
+    name: "a restart policy that YAML reads as a boolean",
     lines: "restart: false",
     expected: [
       'c.yaml:4:14: `restart` must be `no`, `always`, `on-failure`, `on-failure:ATTEMPTS` or `unless-stopped`, not false; write `"no"`',
     ],
   },
   {
-    name: "a health check of the image that is to do what engines do not",
+    name: "x-keep-unhealthy on an image's health check",
     lines: "healthcheck: {interval: 5s, x-keep-unhealthy: true}",
     expected: [
       "c.yaml:4:51: `x-keep-unhealthy` has no effect on the check of an image; write a `test` beside it, or leave it out",
     ],
   },
   {
-    name: "two health checks, and one of a strange kind",
+    name: "two health checks, one of them invalid",
     lines: "healthcheck: {test: a}\nx-healthcheck: {http: healthz}",
     expected: [
       "c.yaml:5:20: `healthcheck` and `x-healthcheck` cannot both be there; keep the one that tells best whether the service works",
@@ -317,14 +317,14 @@ const cases: readonly {
     ],
   },
   {
-    name: "a health check that does not say what to run",
+    name: "a health check without a valid command",
     lines: 'healthcheck: {test: ["curl", "localhost"]}',
     expected: [
       'c.yaml:4:25: `healthcheck.test` does not say what to run; write a line for the shell, `["CMD", program, argument…]`, `["CMD-SHELL", line]` or `["NONE"]`',
     ],
   },
   {
-    name: "ingress rules that cannot route",
+    name: "invalid ingress rules",
     lines: 'x-ingress: ["a_b.example.com:80", "a.example.com", {path: /x}, "a.example.com/x y:80"]',
     expected: [
       "c.yaml:4:17: `a_b.example.com` is not a host name; write a name such as `shop.example.com:8080`",
@@ -334,14 +334,14 @@ const cases: readonly {
     ],
   },
   {
-    name: "a host name with TCP in uncloud's words is refused",
+    name: "a TCP host name in x-ports is rejected",
     lines: 'x-ports: ["a.example.com:80/tcp"]',
     expected: [
       "c.yaml:4:15: `x-ports: a.example.com:80/tcp` is not supported yet; write `HOST:PORT/http`, or use `ports` and `x-ingress`",
     ],
   },
   {
-    name: "mounts that cannot be made",
+    name: "invalid mounts",
     lines: 'volumes: ["data:/data", "~ab:/x", "/a:/b:Z", "/a:/d:or", "/a:b"]',
     expected: [
       "c.yaml:4:15: the volume `data` is not declared; add `data:` under the top-level `volumes:`",
@@ -351,7 +351,7 @@ const cases: readonly {
     ],
   },
   {
-    name: "variables, labels, words and names that cannot be",
+    name: "invalid variables, labels, commands and names",
     lines:
       'environment: {a=b: 1}\nlabels: [skein.x=1]\ncommand: a "b\nimage2: x\nhostname: a b\nstop_signal: stop!\ncap_add: [no way]',
     expected: [
@@ -365,7 +365,7 @@ const cases: readonly {
     ],
   },
   {
-    name: "a word where a map of conditions is expected",
+    name: "a string where a map of conditions is expected",
     lines: "depends_on: {db: healthy}",
     expected: ['c.yaml:4:22: `depends_on.db` holds the text "healthy" where a map is expected'],
   },
@@ -379,7 +379,7 @@ const cases: readonly {
     ],
   },
   {
-    name: "a map, or nothing, where a list belongs",
+    name: "a map or null where a list is expected",
     lines: "volumes: {v: /x}\nports: {80: 80}\ncap_add: {a: b}\ndns:",
     expected: [
       "c.yaml:4:14: `volumes` must be a list of `[SOURCE:]TARGET[:ro]` or maps, not a map",
@@ -389,7 +389,7 @@ const cases: readonly {
     ],
   },
   {
-    name: "an item that is no text",
+    name: "a list item that is not a string",
     lines: "cap_add: [{a: 1}]\nports: [[80]]\ncommand: [a, [b]]",
     expected: [
       "c.yaml:4:15: `cap_add` holds a map where text is expected",
@@ -438,7 +438,7 @@ const files: readonly {
     ],
   },
   {
-    name: "an image that cannot be",
+    name: "invalid image names",
     text: "services: {a: {image: Web}, b: {image: 'a b'}, c: {image: ''}}",
     expected: [
       'c.yaml:1:23: `image` must be the name of an image such as `example/web:1.2`, not the text "Web"; write `web`: the name of an image is in lower case, only its tag may differ',
@@ -447,7 +447,7 @@ const files: readonly {
     ],
   },
   {
-    name: "names that no service can have",
+    name: "invalid service names",
     text: `services: {_web: {image: a}, -: {image: a}, ${"a".repeat(64)}: {image: a}, a/b: {image: a}}`,
     expected: [
       "c.yaml:1:12: `_web` cannot be the name of a service: names are at most 63 letters, digits, `.`, `_` and `-`, of which the first is a letter or digit; write `web`",
@@ -457,7 +457,7 @@ const files: readonly {
     ],
   },
   {
-    name: "a project name that cannot be",
+    name: "an invalid project name",
     text: "name: '+++'\nservices: {a: {image: a}}",
     expected: [
       'c.yaml:1:7: `name` must be at most 63 lower-case letters, digits, `-` and `_`, not the text "+++"',
@@ -476,7 +476,7 @@ const files: readonly {
     ],
   },
   {
-    name: "a key that stands twice",
+    name: "a duplicate key",
     text: "services:\n  web:\n    image: a\n    image: b\n",
     expected: ["c.yaml:4:5: the key `image` stands here twice; the first time in line 3"],
   },
@@ -486,17 +486,17 @@ const files: readonly {
     expected: ["c.yaml:2:1: a tab cannot indent YAML; use spaces"],
   },
   {
-    name: "a quote that is not closed is placed where it opens",
+    name: "an unclosed quote is reported at its start",
     text: 'services:\n  web:\n    image: "a\n',
     expected: ["c.yaml:3:12: the quote is not closed"],
   },
   {
-    name: "a quote that is not closed before others, of which nothing is said",
+    name: "an unclosed quote suppresses follow-up errors",
     text: 'services:\n  web:\n    image: "a\n    command: ["x"]\n    user: "b"\n',
     expected: ["c.yaml:3:12: the quote is not closed"],
   },
   {
-    name: "a text that YAML takes for a key and its value",
+    name: "an unquoted value that contains a colon and a space",
     text: "services:\n  web:\n    command: echo it's: so # yes\n",
     expected: [
       "c.yaml:3:14: a text with `: ` in it needs quotes; put it into single quotes, and write each of its own twice",
@@ -524,7 +524,7 @@ const files: readonly {
     ],
   },
   {
-    name: "a text in quotes that goes on too far to the left",
+    name: "a quoted value whose continuation is not indented enough",
     text: "services:\n  web:\n    command: 'a\n    b'\n    image: a\n",
     expected: [
       "c.yaml:3:14: the quote is not closed; the line in which it goes on must be indented further than its key",
@@ -538,7 +538,7 @@ const files: readonly {
     ],
   },
   {
-    name: "a key without a space behind its colon",
+    name: "a key without a space after its colon",
     text: "services:\n  web:\n    image:a\n    init: true\n",
     expected: ["c.yaml:3:5: `image: …` is not a key and its value; write a space behind the colon"],
   },
@@ -548,7 +548,7 @@ const files: readonly {
     expected: ["c.yaml:4:5: `ports` is not a key and its value; write `ports:`"],
   },
   {
-    name: "any other syntax error, and no place behind the end of the file",
+    name: "another syntax error is reported within the file",
     text: "services:\n  web: [a\n\n",
     expected: [
       "c.yaml:2:10: this is not valid YAML: Flow sequence in block collection must be sufficiently indented and end with a ]",
@@ -568,7 +568,7 @@ const files: readonly {
     ],
   },
   {
-    name: "an alias without its anchor, one inside itself, and a merge of no map",
+    name: "an undefined alias, a recursive alias, and a merge of a scalar",
     text: "services:\n  a: {image: *b}\n  c: &c {image: a, x-c: *c}\n  d: {<<: 3, image: a}",
     expected: [
       "c.yaml:2:14: no anchor of this name stands before it; put a text that begins with `*` into quotes",
@@ -577,7 +577,7 @@ const files: readonly {
     ],
   },
   {
-    name: "variables: a missing one that must be there, and one without a name",
+    name: "a missing required variable, and a variable without a name",
     text:
       'services:\n  web:\n    image: "a:$' +
       '{TAG:?say which}"\n    user: |\n      a $$ b $1\n      c $' +
@@ -603,7 +603,7 @@ t.test("Problems of a file", async (t) => {
 });
 
 t.test(
-  "A NUL byte is refused where it stands, in whatever key, as no process can have it",
+  "A NUL byte in any key or value is rejected at its position",
   async (t) => {
     for (const [lines, place] of [
       [String.raw`command: "sleep \0 1"`, "c.yaml:4:14: `sleep \\0 1`"],
@@ -632,7 +632,7 @@ t.test("Bounds", async (t) => {
     t.strictSame(problemsOf(text), ["c.yaml:1:1: the file is larger than 1 MiB"]);
   });
 
-  t.test("aliases of aliases do not grow without bound", async (t) => {
+  t.test("nested aliases are limited", async (t) => {
     const levels = Array.from({ length: 9 }, (_, level) => {
       const aliases = Array.from({ length: 10 }, () => `*l${level}`).join(",");
       return `x-l${level + 1}: &l${level + 1} [${aliases}]`;
@@ -642,26 +642,26 @@ t.test("Bounds", async (t) => {
     ]);
   });
 
-  t.test("neither do merged maps", async (t) => {
+  t.test("merge keys are limited", async (t) => {
     const keys = Array.from({ length: 2_000 }, (_, index) => `k${index}: 1`).join(", ");
     const merges = Array.from({ length: 100 }, (_, index) => `x-m${index}: {<<: *m}`).join("\n");
     const [problem] = problemsOf(`x-m: &m {${keys}}\n${merges}`);
     t.match(problem, /holds more than 100000 values once its aliases are followed/);
   });
 
-  t.test("nor variables", async (t) => {
+  t.test("interpolation is limited", async (t) => {
     const text = webFile(`user: "${"$BIG".repeat(1_000)}"`);
     t.strictSame(problemsOf(text, { environment: { BIG: "x".repeat(10_000) } }), [
       "c.yaml:4:428: the text with its variables is longer than 1 MiB",
     ]);
   });
 
-  t.test("nor the list of variables that are missing", async (t) => {
+  t.test("notices about missing variables are limited", async (t) => {
     const { notices } = valid(webFile(`user: "a${"$A ".repeat(300_000)}"`));
     t.equal(notices.length, 100);
   });
 
-  t.test("a hint is looked for only where it is shown", async (t) => {
+  t.test("a hint is computed only if it is shown", async (t) => {
     const diagnostics = new Diagnostics({ allowIgnored: false });
     let looked = 0;
     const hint = () => `hint ${++looked}`;
@@ -673,7 +673,7 @@ t.test("Bounds", async (t) => {
     t.match(diagnostics.problems()[0], { message: "wrong", hint: "hint 1" });
   });
 
-  t.test("many long names that are misspelt take little time", async (t) => {
+  t.test("suggestions for many long misspelt names are fast", async (t) => {
     const nameOf = (seed: number) =>
       Array.from({ length: 50 }, (_, at) =>
         String.fromCharCode(97 + ((seed * (at + 7) ** 2) % 26)),
@@ -693,12 +693,12 @@ t.test("Bounds", async (t) => {
     t.strictSame(problemsOf(text), ["c.yaml:1:56: values are nested more than 50 deep"]);
   });
 
-  t.test("values nested so deeply that the YAML parser gives up are refused", async (t) => {
+  t.test("nesting beyond the YAML parser's own limit is rejected", async (t) => {
     const text = `x-a: ${"[".repeat(5_000)}${"]".repeat(5_000)}`;
     t.match(problemsOf(text)[0], /values are nested more than 50 deep$/);
   });
 
-  t.test("as many files can be given as a project may be made of", async (t) => {
+  t.test("100 files are accepted, and 101 are rejected", async (t) => {
     const given = (count: number) => ({
       files: Array.from({ length: count }, (_, n) => ({
         name: `${n}.yaml`,

@@ -9,7 +9,7 @@ import { projects } from "./projects.ts";
 const accepted = projects.filter(({ refusal }) => refusal === undefined);
 
 t.test(
-  "95 % of 150 projects are accepted without an option, the others told why not",
+  "95 % of 150 projects are accepted without options, and the rest get a reason",
   async (t) => {
     t.ok(projects.length >= 150 && accepted.length >= 0.95 * projects.length);
     for (const { name, text, refusal } of projects) {
@@ -27,12 +27,12 @@ type Saving = (text: string) => string | Buffer;
 
 const harmless: Readonly<Record<string, Saving>> = {
   "a byte-order mark": (text) => `\ufeff${text}`,
-  "line ends of Windows": (text) => text.replaceAll("\n", "\r\n"),
-  "line ends of old Macs": (text) => text.replaceAll("\n", "\r"),
-  "mixed line ends": (text) => text.replaceAll(":\n", ":\r\n"),
-  "spaces at the ends, and no last line end": (text) => text.trimEnd().replaceAll("\n", " \t\n"),
+  "CRLF line endings": (text) => text.replaceAll("\n", "\r\n"),
+  "CR line endings": (text) => text.replaceAll("\n", "\r"),
+  "mixed line endings": (text) => text.replaceAll(":\n", ":\r\n"),
+  "trailing whitespace, and no final newline": (text) => text.trimEnd().replaceAll("\n", " \t\n"),
   "comments in other scripts": (text) => `---\n# Größe 設定 🐳\n${text}`,
-  "truth in capitals": (text) => text.replaceAll(": true", ": True"),
+  "capitalised booleans": (text) => text.replaceAll(": true", ": True"),
 };
 
 const harmful: readonly (readonly [Saving, RegExp])[] = [
@@ -47,7 +47,7 @@ const harmful: readonly (readonly [Saving, RegExp])[] = [
   [(text) => text.replace(/image:|build:/, (key) => key.toUpperCase()), /mean `(image|build)`/],
 ];
 
-t.test("however ten of them are saved, they mean the same or the cause is named", async (t) => {
+t.test("re-encoded projects parse identically, or the error names the cause", async (t) => {
   const path = join(t.testdir(), "Compose.YML");
   const read = (saved: string | Buffer) => {
     writeFileSync(path, saved);

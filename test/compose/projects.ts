@@ -3,10 +3,10 @@ import { readdirSync, readFileSync } from "node:fs";
 const folder = `${import.meta.dirname}/projects`;
 
 /**
- * Made-up projects in the proportions of those that people publish: half for servers, a quarter
- * each for Swarm and for development. Most are one of 37 applications, with habits such as
- * `container_name` or `driver_opts` dealt out about as often as public files have them. One that
- * cannot run says why in its first line: `# refused: WORDS OF THE MESSAGE`.
+ * Synthetic projects in the proportions of published ones: half for servers, and a quarter each for
+ * Swarm and for development. Most are one of 37 applications, with keys such as `container_name` or
+ * `driver_opts` about as frequent as in public files. A project that cannot run gives the reason in
+ * its first line: `# refused: PART OF THE MESSAGE`.
  */
 export const projects = readdirSync(folder).map((name) => {
   const text = readFileSync(`${folder}/${name}`, "utf8");

@@ -2,7 +2,7 @@ import t from "tap";
 import { formatProblem } from "../../src/compose/load/diagnostics.ts";
 import { parseManifest } from "../../src/compose/parse-manifest.ts";
 
-/** Wherever a value may be secret there is this one. */
+/** Used for every value that may be secret. */
 const secret = "hunter2";
 const file = `services:
   web:
@@ -23,7 +23,7 @@ const file = `services:
 `;
 const variables = `A=${secret}\nB ${secret}\n${secret} x\nC='${secret}\n`;
 
-/** What is said of a file; of what stands in a broken line nobody can tell whether it is secret. */
+/** Returns all problems and notices. Any part of a malformed line may be a secret. */
 function saidOf(text: string): string {
   const files = [{ name: "c.yaml", text }];
   const parsed = parseManifest({ files, environment: {}, readFile: () => variables });
@@ -31,7 +31,7 @@ function saidOf(text: string): string {
   return [...problems, ...parsed.notices].map(formatProblem).join("\n");
 }
 
-t.test("No message about a slip in a file repeats a value that may be secret", async (t) => {
+t.test("No syntax error quotes a value that may be secret", async (t) => {
   t.notMatch(saidOf(file), secret);
   const slips = [":", " ", "\n", "- ", "\t", "'", '"', "{", "}", "[", "]", "#"];
   const starts = ["&", "*", "!", "|", ">", "%", "@", "`", "=", "$", "${", "\\", "?"];
@@ -51,7 +51,7 @@ t.test("No message about a slip in a file repeats a value that may be secret", a
   t.strictSame(leaks, []);
 });
 
-t.test("A password with a dollar sign is not taken for the name of a variable", async (t) => {
+t.test("A password with a dollar sign is not quoted as a variable name", async (t) => {
   const said = saidOf(`services: {web: {image: a, environment: {A: 'pa$${secret}', B: $NONE}}}`);
   t.match(said, /the variable behind this `\$` is not set; .*; a dollar sign is written `\$\$`/);
   t.match(said, /the variable `NONE` is not set/);

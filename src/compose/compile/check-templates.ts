@@ -14,7 +14,7 @@ const someTask = {
   platform: { os: "linux", arch: "amd64" },
 };
 
-/** Fills in Swarm's templates for a task that is made up, so that no real one fails of them. */
+/** Validates Swarm template expressions against a sample task, so that they cannot fail later. */
 export function checkTemplates(spec: ServiceSpec, section: Section): void {
   const { diagnostics } = section;
   const { environment, hostname, mounts } = spec.template;
@@ -24,7 +24,7 @@ export function checkTemplates(spec: ServiceSpec, section: Section): void {
     if (typeof filled === "string") return filled;
     diagnostics.problem(
       section.positionOf(key),
-      `\`${key}\` cannot be filled in: ${filled.message}`,
+      `cannot expand the template in \`${key}\`: ${filled.message}`,
     );
     return undefined;
   };
@@ -35,13 +35,13 @@ export function checkTemplates(spec: ServiceSpec, section: Section): void {
     if (typeof filled === "string") continue;
     diagnostics.notice(
       written.get(key)?.position ?? section.positionOf("env_file"),
-      `the container gets \`${key}\` as it stands, since Swarm could not fill it in: ${filled.message}`,
+      `\`${key}\` is passed to the container unchanged, because it is not a valid Swarm template: ${filled.message}`,
     );
   }
   fillTexts(mounts, (text) => mustFill("volumes", text) ?? text);
   const name = hostname && mustFill("hostname", hostname);
   if (hostname && name && !/^(?=.{1,63}$)[A-Za-z0-9](?:[A-Za-z0-9._-]*[A-Za-z0-9])?$/.test(name)) {
-    const hint = holdsSwarmTemplate(hostname) ? `filled in, it is like \`${name}\`` : undefined;
+    const hint = holdsSwarmTemplate(hostname) ? `it expands to a name like \`${name}\`` : undefined;
     section.reject("hostname", "a host name of at most 63 letters, digits, `-`, `_` and `.`", hint);
   }
 }

@@ -6,12 +6,12 @@ import type { CompiledService } from "./compile-service.ts";
 
 type Owner = { readonly name: string; readonly position: Position; readonly isOnHost?: boolean };
 
-/** A port of all nodes, and a route without a weight, can belong to one service only. */
+/** Rejects published ports and unweighted routes that more than one service claims. */
 export function checkUnique(services: readonly CompiledService[], diagnostics: Diagnostics): void {
   const claims = new PortClaims<Owner>();
   const routes = new Map<string, Owner & RouteClaim>();
   const refuse = (at: Position, what: string, { name, position: { file, line } }: Owner) =>
-    diagnostics.problem(at, `the ${what} is taken already by \`${name}\`, at ${file}:${line}`);
+    diagnostics.problem(at, `the ${what} is already used by \`${name}\`, at ${file}:${line}`);
   for (const { spec, ports, rules } of services) {
     const { name } = spec;
     for (const { port, position } of ports) {

@@ -1,11 +1,13 @@
+// Compiles `x-external`: DNS names for hosts outside the cluster.
+
 import type { Section } from "../load/section.ts";
 import { shortened } from "../schema/tree.ts";
 
 const ipv4 = /^(?:(?:25[0-5]|2[0-4]\d|1\d\d|[1-9]?\d)(?:\.(?!$)|$)){4}$/;
-/** Its last label is no number: that would be an address. */
+/** The last label must not be numeric, since that would be an IP address. */
 const hostName = /^(?=.{1,253}$)(?:\w[\w-]{0,62}\.)*(?!\d+\.?$)\w[\w-]{0,62}\.?$/;
 
-/** `x-external`. `taken`: the names of the file's services in lower case, and whose each is. */
+/** `taken` maps each lower-case DNS name of the manifest's services to its service. */
 export function compileExternals(
   top: Section,
   taken: ReadonlyMap<string, string>,
@@ -17,19 +19,19 @@ export function compileExternals(
     const key = `\`x-external.${shortened(written)}\``;
     if (!hostName.test(name)) {
       const hint = "use letters, digits, `-`, `_` and `.`";
-      diagnostics.problem(position, `\`${shortened(written)}\` cannot be a host name`, hint);
+      diagnostics.problem(position, `\`${shortened(written)}\` is not a valid host name`, hint);
     } else if (taken.has(name)) {
       const what = `${key} is also a name of the service \`${taken.get(name)}\``;
       diagnostics.problem(position, what, "remove or rename one of them");
     } else if (externals.has(name)) {
-      const what = `${key} is there twice, since letter case does not count in host names`;
+      const what = `${key} is defined twice, since host names are case-insensitive`;
       diagnostics.problem(position, what, "remove one of them");
     } else if (!hostName.test(target) && !ipv4.test(target)) {
-      // What stands there may be a URL with a password.
+      // Do not quote the value: it may be a URL with a password.
       const what = `${key} must be a host name or an IPv4 address`;
       diagnostics.problem(position, what, "write it like `db.example.com`, without a port");
     } else if (taken.has(target.toLowerCase())) {
-      const what = `${key} stands for \`${target}\`, which is not outside of the cluster`;
+      const what = `${key} points to \`${target}\`, which is inside the cluster`;
       diagnostics.problem(position, what, "give that service `aliases` under its `networks`");
     }
     externals.set(name, target);

@@ -1,3 +1,6 @@
+// Compiles the keys that refer to other services: `depends_on`, `network_mode`, `x-pod` and
+// `volumes_from`.
+
 import { didYouMean } from "../../lib/nearest.ts";
 import type { DependencySpec, Position, TaskTemplate } from "../../model/spec/service-spec.ts";
 import type { Placed, Section } from "../load/section.ts";
@@ -7,27 +10,27 @@ import { writtenReplicas } from "./deploy/compile-deploy.ts";
 
 /** An entry of `depends_on`. */
 export type Dependency = Omit<DependencySpec, "service"> & {
-  /** Of the service as the file names it. */
+  /** The service's name in the manifest. */
   readonly name: string;
   readonly position: Position;
 };
 
-/** Another container whose mounts are taken over. */
+/** An entry of `volumes_from`: a container whose mounts are inherited. */
 export type MountSource = {
   readonly name: string;
   readonly readOnly: boolean;
-  /** Whether both become one pod for it, though the file does not say so. */
+  /** Whether the two containers implicitly form a pod. */
   readonly makesPod: boolean;
   readonly position: Position;
 };
 
-/** What a service says about others of its file. */
+/** A service's references to other services in its manifest. */
 export type Relations = {
   readonly dependsOn: readonly Dependency[];
-  /** The service on whose network it is. */
+  /** The service whose network namespace it joins. */
   readonly networkOf?: Placed;
   readonly networkMode?: TaskTemplate["networkMode"];
-  /** A network of another file that `network_mode` names. */
+  /** An external network named by `network_mode`. */
   readonly network?: string;
   /** The pod that it belongs to. */
   readonly pod: Placed | undefined;
@@ -42,7 +45,7 @@ const conditions: Readonly<
   service_completed_successfully: "completed",
 };
 
-/** Those of a network: a container on another's has none of its own. */
+/** Keys that a container cannot set if it joins another's network namespace. */
 export const networkKeys = [
   "hostname",
   "domainname",
@@ -77,7 +80,7 @@ function compileNetworkMode(
   all: Services,
 ): Pick<Relations, "networkOf" | "networkMode" | "network"> {
   const text = section.text("network_mode");
-  // The engine's own network is what a container has anyway.
+  // The engine's default network needs no setting.
   if (text === undefined || text === "bridge" || text === "default") return {};
   if (text === "host" || text === "none") return { networkMode: text };
   const position = section.positionOf("network_mode");
@@ -86,7 +89,7 @@ function compileNetworkMode(
   if (name) return { networkOf: { text: name, position } };
   const slip = didYouMean(text, ["host", "none", "bridge"]);
   if (slip === undefined && /^\w[\w.-]*$/.test(text)) return { network: text };
-  // It may be what keeps a container behind another's VPN.
+  // Never ignore this key: it may keep the container behind another container's VPN.
   section.diagnostics.neverIgnored(
     position,
     `\`network_mode: ${shortened(text)}\` is not supported yet`,
@@ -117,7 +120,7 @@ function mountSourceOf(
     .split(":");
   const name = text.startsWith("container:") ? serviceCalled(written, all) : written;
   if (name === undefined || rest.length > 0 || (access !== "ro" && access !== "rw")) {
-    const what = `\`${shortened(text)}\` names no service of this file`;
+    const what = `\`${shortened(text)}\` does not refer to a service in this file`;
     section.diagnostics.problem(position, what, "write `NAME` or `NAME:ro`");
     return undefined;
   }
@@ -126,7 +129,10 @@ function mountSourceOf(
   return { name, readOnly: access === "ro", position, makesPod };
 }
 
-/** A pod must open no network to either, and ends with a container that only holds data. */
+/**
+ * An implicit pod must not give either container access to more networks, and must not include a
+ * data-only container, whose exit would end the pod.
+ */
 function suitOnePod(user: Section, source: Section): boolean {
   const networksOf = (each: Section) =>
     each

@@ -1,3 +1,5 @@
+// Compiles one Compose service into a service spec.
+
 import { builtImageName } from "../../model/spec/images/build-spec.ts";
 import { isImageName, lowerCaseImageName } from "../../model/spec/images/image-name.ts";
 import { serviceNameRule, servicePattern } from "../../model/spec/service-name.ts";
@@ -45,15 +47,15 @@ const maxPathLength = 1_024;
 export type ServiceContext = EnvironmentContext & {
   readonly namespace: string;
   readonly volumes: Volumes;
-  /** Undefined for a service that is left out: another file may declare what it uses. */
+  /** Undefined for a service of an inactive profile, whose files may be declared elsewhere. */
   readonly declaredFiles: DeclaredFiles | undefined;
   /** Whether other services wait for this one to complete. */
   readonly isAwaited: boolean;
-  /** That of its whole pod. */
+  /** The network mode of its whole pod. */
   readonly networkMode: TaskTemplate["networkMode"];
 };
 
-/** A service with the places of what must be unique in the manifest. */
+/** A service spec, with the source positions of the ports and routes that must be unique. */
 export type CompiledService = {
   readonly spec: ServiceSpec;
   readonly ports: readonly PlacedPort[];
@@ -62,7 +64,7 @@ export type CompiledService = {
   readonly position: Position;
 };
 
-/** Compiles one service, with every default filled in. Its problems are in `diagnostics`. */
+/** Compiles one service and fills in every default. Reports errors to `diagnostics`. */
 export function compileService(
   service: { readonly name: string; readonly position: Position; readonly section: Section },
   context: ServiceContext,
@@ -87,7 +89,7 @@ export function compileService(
     isAwaited: context.isAwaited,
     diagnostics,
   });
-  // A job has at least one completion, so one that is switched off becomes an empty service.
+  // A job has at least one completion, so a disabled job becomes a service with no replicas.
   const isJobOff = declared === "replicated-job" && writtenReplicas(section) === 0;
   const kind = isJobOff ? "replicated" : declared;
   const { restart, retries } = compileRestarts(section, deploy, { kind, diagnostics });
@@ -103,7 +105,7 @@ export function compileService(
     ...(networkMode && { networkMode }),
   };
   if ((engine?.memorySwapBytes ?? 0) > 0 && template.limits.memoryBytes === undefined) {
-    section.reject("memswap_limit", "together with a limit of memory", "add `mem_limit`");
+    section.reject("memswap_limit", "used together with a memory limit", "add `mem_limit`");
   }
   const { position } = service;
   const mode = compileMode(section, deploy, { retries, kind, diagnostics });
@@ -133,7 +135,7 @@ export function compileService(
   return { spec, ports, rules, section, position };
 }
 
-/** A job counts its retries itself; anything else is started again on its node. */
+/** A job has its own retry count. Other services are restarted on their node. */
 function compileRestarts(
   section: Section,
   deploy: Section | undefined,
@@ -151,12 +153,12 @@ function compileRestarts(
     const hint = "write `deploy: {mode: replicated-job}`, or remove `x-job`";
     diagnostics.problem(section.positionOf("x-job"), what, hint);
   }
-  // To Docker 0 attempts are no bound.
+  // In Docker, 0 attempts means unlimited.
   const { maxAttempts, ...unbounded } = policy;
   return { restart: maxAttempts === 0 ? unbounded : policy, retries: 0 };
 }
 
-/** The daemon must reach what it checks. */
+/** Returns the port of an HTTP or TCP health check, which the daemon must be able to reach. */
 function checkPort(container: Pick<TaskTemplate, "healthCheck">): readonly number[] {
   const test = container.healthCheck?.test;
   return test === undefined || test.kind === "command" ? [] : [test.port];
@@ -209,7 +211,7 @@ function checkName(name: string, position: Position, diagnostics: Diagnostics): 
     .slice(0, 63);
   diagnostics.problem(
     position,
-    `\`${shortened(name)}\` cannot be the name of a service: ${serviceNameRule}`,
+    `\`${shortened(name)}\` is not a valid service name: ${serviceNameRule}`,
     serviceName.test(better) ? `write \`${better}\`` : undefined,
   );
 }
@@ -227,19 +229,19 @@ function compileImage(
     return "";
   }
   if (image === undefined) return "";
-  // The process runtime runs programs and directories of the machine, named by their path.
+  // For the process runtime, the image is the path of a program or directory on the host.
   const isPath = image.startsWith("/") && image.length <= maxPathLength;
   if (!isPath && !isImageName(image)) {
     const better = lowerCaseImageName(image);
     const hint =
       better &&
-      `write \`${better}\`: the name of an image is in lower case, only its tag may differ`;
+      `write \`${better}\`: image names must be lower case, except for the tag`;
     section.reject("image", "the name of an image such as `example/web:1.2`", hint);
   }
   return image;
 }
 
-/** In the spelling `SIGTERM`; numbers stay numbers. */
+/** Normalises a signal name to the form `SIGTERM`. Numbers are kept. */
 function compileStopSignal(section: Section): string | undefined {
   const signal = section.text("stop_signal")?.toUpperCase();
   if (signal === undefined) return undefined;
@@ -250,7 +252,7 @@ function compileStopSignal(section: Section): string | undefined {
   return signal.startsWith("SIG") ? signal : `SIG${signal}`;
 }
 
-/** Without `CAP_`, sorted: another spelling or order makes no other container. */
+/** Strips `CAP_` and sorts, so that spelling and order do not change the spec. */
 function capabilities(
   section: Section,
   key: "cap_add" | "cap_drop",

@@ -1,3 +1,5 @@
+// Merges Compose services into pods and resolves the dependencies between the resulting services.
+
 import { isJobMode, isSwitchedOff } from "../../model/spec/service-queries.ts";
 import type { DependencySpec } from "../../model/spec/service-spec.ts";
 import type { Diagnostics } from "../load/diagnostics.ts";
@@ -9,14 +11,14 @@ import { startOrder } from "./start-order.ts";
 
 type Member = Related & { readonly compiled: CompiledService };
 
-/** A service of the cluster, and the services of the file that it is made of. */
+/** A cluster service, and the Compose services that it consists of. */
 type Composed = {
   readonly group: PodGroup;
   readonly members: readonly Member[];
   readonly service: CompiledService;
 };
 
-/** The services, by the file's names, that others than those of their own pod wait for to end. */
+/** Returns the Compose services whose completion a service outside their pod waits for. */
 export function awaitedServices(
   groups: readonly PodGroup[],
   services: readonly Related[],
@@ -33,7 +35,7 @@ export function awaitedServices(
   );
 }
 
-/** Makes services of the cluster of those of the file, and says which of them come first. */
+/** Builds one cluster service per pod group, with its `dependsOn`. */
 export function composeServices(
   groups: readonly PodGroup[],
   members: readonly Member[],
@@ -87,7 +89,7 @@ function checkNames(composed: readonly Composed[], diagnostics: Diagnostics): vo
     const said = [...each.members, ...other.members].find(({ relations }) => relations.pod);
     const position = said?.relations.pod?.position ?? each.service.position;
     const what = `\`${name}\` is the name of a pod and of a service that is not in it`;
-    diagnostics.problem(position, what, "name the pod otherwise");
+    diagnostics.problem(position, what, "rename the pod");
   }
 }
 
@@ -109,7 +111,7 @@ function dependenciesOf(
     const before = found.get(service);
     found.set(service, {
       service,
-      // Of two containers of a pod, the one that waits for more decides.
+      // If two containers of a pod share a dependency, the stricter condition wins.
       condition: further(condition, before?.condition ?? condition),
       isRequired: isRequired || (before?.isRequired ?? false),
       restart: restart || (before?.restart ?? false),
@@ -139,11 +141,11 @@ function reportMissing(
     reportUnknown({ text: name, position }, known, diagnostics);
     return;
   }
-  const what = `the service \`${name}\` is left out, because its profile is not asked for`;
-  diagnostics.problem(position, what, "ask for it with `--profile`, or write `required: false`");
+  const what = `the service \`${name}\` belongs to an inactive profile`;
+  diagnostics.problem(position, what, "activate it with `--profile`, or write `required: false`");
 }
 
-/** What is waited for to end must be a job. */
+/** Only a job can satisfy `service_completed_successfully`. */
 function checkCompletion(
   { condition, name, position }: Dependency,
   { service }: Composed,
@@ -151,11 +153,11 @@ function checkCompletion(
 ): void {
   if (condition !== "completed" || isJobMode(service.spec.mode) || isSwitchedOff(service.spec))
     return;
-  const what = `\`${name}\` runs all the time, so it never completes`;
-  diagnostics.problem(position, what, "write `deploy: {mode: replicated-job}` at it");
+  const what = `\`${name}\` is a long-running service, so it never completes`;
+  diagnostics.problem(position, what, "give it `deploy: {mode: replicated-job}`");
 }
 
-/** Who waits for health must be able to see it. Whether an image has a check only engines know. */
+/** `service_healthy` needs a health check, but only the engine knows if the image has one. */
 function checkHealthChecks({ members }: Composed, byName: ReadonlyMap<string, Member>): void {
   for (const { relations, diagnostics } of members) {
     for (const { name, condition, position } of relations.dependsOn) {
@@ -164,8 +166,8 @@ function checkHealthChecks({ members }: Composed, byName: ReadonlyMap<string, Me
       const { healthCheck, isHealthCheckDisabled } = target.compiled.spec.template;
       if (healthCheck !== undefined || isSwitchedOff(target.compiled.spec)) continue;
       if (isHealthCheckDisabled) {
-        const what = `the health check of \`${name}\` is switched off, so it never becomes healthy`;
-        diagnostics.problem(position, what, "switch it on, or wait for `service_started`");
+        const what = `the health check of \`${name}\` is disabled, so it never becomes healthy`;
+        diagnostics.problem(position, what, "enable it, or wait for `service_started`");
       } else {
         const what = `\`${name}\` has no \`healthcheck\`: unless its image has one, it counts as healthy once it runs`;
         diagnostics.remark(position, what);
@@ -186,7 +188,7 @@ function checkCircles(
   if (order.kind === "ordered") return;
   const podOf = podsByMember(composed.map(({ group }) => group));
   const related = composed.flatMap(({ group, members }) =>
-    // As the circle names pods, so have the places to be found by their names.
+    // The cycle consists of pod names, so positions must be looked up by those names too.
     members.map((each) => ({
       ...each,
       name: group.name,

@@ -1,9 +1,11 @@
+// Topological sort with cycle detection, for the start order of services, containers and builds.
+
 export type StartOrder =
   | { readonly kind: "ordered"; readonly items: readonly string[] }
-  /** Each comes after the next one, and the last after the first. */
+  /** Each item depends on the next, and the last on the first. */
   | { readonly kind: "circle"; readonly items: readonly string[] };
 
-/** Puts `items` in their own order, save that each comes after what has to be `before` it. */
+/** Keeps the order of `items`, except that each comes after its dependencies. */
 export function startOrder(
   items: readonly string[],
   before: (item: string) => readonly string[],
@@ -11,7 +13,7 @@ export function startOrder(
   const known = new Set(items);
   const ordered = new Set<string>();
   const path = new Set<string>();
-  /** Returns the circle that the item is in, if any. */
+  /** Returns a cycle that is reachable from the item, if any. */
   const visit = (item: string): readonly string[] | undefined => {
     if (ordered.has(item) || !known.has(item)) return undefined;
     if (path.has(item)) {

@@ -1,7 +1,9 @@
+// Normalises the YAML tree of a `build` key for merging.
+
 import { isLocalContext } from "../../model/spec/images/build-spec.ts";
 import { type MapEntry, pairsOf, type Tree } from "../schema/tree.ts";
 
-/** `build: PATH` as the map that it stands for, so that another file can add to it. */
+/** Expands `build: PATH` to its map form, so that another file can add to it. */
 export function longBuild(tree: Tree): Tree {
   if (tree.kind !== "scalar" || tree.type === "null") return tree;
   const { position } = tree;
@@ -12,7 +14,7 @@ export function longBuild(tree: Tree): Tree {
   };
 }
 
-/** A `build` with all its paths moved, also the context that it has by saying none. */
+/** Rebases all paths of a `build`, including its implicit default context. */
 export function rebaseBuild(tree: Tree, move: (path: string) => string): Tree {
   const build = longBuild(tree);
   if (build.kind !== "map") return tree;

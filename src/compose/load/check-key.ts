@@ -1,10 +1,12 @@
+// Checks manifest keys against the key schema, and suggests corrections.
+
 import { didYouMean, slips } from "../../lib/nearest.ts";
 import type { KeyRule, SectionName, ValueType } from "../schema/key-rule.ts";
 import { keyTable } from "../schema/key-table.ts";
 import { type MapEntry, shortened, type Tree } from "../schema/tree.ts";
 import type { Diagnostics } from "./diagnostics.ts";
 
-/** `Object.hasOwn`, because a file may well say `constructor: 1`. */
+/** Uses `Object.hasOwn`, because a file may contain a key such as `constructor`. */
 export function ruleOf(section: SectionName, key: string): KeyRule | undefined {
   return Object.hasOwn(keyTable[section], key) ? keyTable[section][key] : undefined;
 }
@@ -15,14 +17,14 @@ const keeping: ReadonlySet<SectionName> = new Set([
 ]);
 
 /**
- * Whether `skein config` and `skein export` give back the keys of a section that start with `x-`
- * and mean nothing to Skein. They write the other sections anew, some only where they are needed.
+ * Whether `skein config` and `skein export` preserve a section's unknown `x-` keys. The other
+ * sections are regenerated, some only when needed.
  */
 export function keepsExtensions(section: SectionName): boolean {
   return keeping.has(section);
 }
 
-/** Reports a key that its section does not know, or that is not acted on. */
+/** Reports a key that is unknown in its section, unsupported, or without effect. */
 export function checkKey(
   key: string,
   { keyPosition: position, value }: MapEntry,
@@ -37,7 +39,7 @@ export function checkKey(
   const rule = ruleOf(section, key);
   if (rule !== undefined && rule.status !== "supported") {
     if (asksForNothing(value, rule.defaults)) return;
-    // The first sentence of a note says what the key is; what follows says what to do instead.
+    // The first sentence of a note describes the key. The rest gives the alternative.
     const advice = /[.;] (.+)\.$/.exec(rule.note)?.[1];
     const hint = advice && `${advice.charAt(0).toLowerCase()}${advice.slice(1)}`;
     const name = `\`${prefix}${key}\``;
@@ -54,20 +56,20 @@ export function checkKey(
       const hint = `did you mean \`${meant}\`?`;
       diagnostics.notice(position, `\`${prefix}${key}\` has no effect`, hint);
     } else if (!keepsExtensions(section)) {
-      const what = `\`${prefix}${key}\` has no effect, and \`skein config\` and \`skein export\` leave it out`;
+      const what = `\`${prefix}${key}\` has no effect, and \`skein config\` and \`skein export\` omit it`;
       diagnostics.remark(position, what);
     }
   } else if (rule === undefined) {
-    // What follows a space is rather a value that has lost its key.
+    // Text after a space is probably a value that lost its key, so do not quote it.
     const what = `unknown key \`${shortened(key.replace(/(?<=\S)\s.*/s, " …"))}\` ${where}`;
     diagnostics.problem(position, what, () => hintForKey(section, key));
   }
 }
 
-/** What has no effect in these is said by the key that names them, the mount, or `checkNetworkKeys`. */
+/** Ignored keys in these sections are reported with their mount, or by `checkNetworkKeys`. */
 const toldElsewhere: ReadonlySet<SectionName> = new Set(["network", "attachment", "bind"] as const);
 
-/** Whether leaving the key out would be the same. */
+/** Whether the value is equivalent to omitting the key. */
 export function asksForNothing(value: Tree, defaults: readonly (string | boolean)[]): boolean {
   if (value.kind === "list") return value.items.length === 0;
   if (value.kind === "map") return value.entries.size === 0;
@@ -78,7 +80,7 @@ function isSlipOfExtension(key: string, ours: string): boolean {
   return ours.startsWith("x-") && slips(key.slice(2).toLowerCase(), ours.slice(2), 2) <= 2;
 }
 
-/** What to write in place of `words`, where that can be guessed. */
+/** Suggests a correction for an invalid value, if one can be guessed. */
 export function hintFor(type: ValueType, words: string): string | undefined {
   if (type.kind === "duration" && /^\d+(?:\.\d+)?$/.test(words)) {
     return `write the unit: \`${words}s\``;
@@ -86,8 +88,8 @@ export function hintFor(type: ValueType, words: string): string | undefined {
   return type.kind === "choice" ? didYouMean(words, type.values) : undefined;
 }
 
-/** Where keys belong that people put into another section. */
-const homes: readonly (readonly [SectionName, place: string])[] = [
+/** The sections to search for a key that was put in the wrong one. */
+const homes: readonly (readonly [SectionName, location: string])[] = [
   ["service", "in a service"],
   ["top", "at the top level"],
   ["deploy", "in `deploy`"],

@@ -1,18 +1,20 @@
+// Collects and formats the errors and notices of a manifest.
+
 import type { ManifestProblem, Position } from "../../model/spec/service-spec.ts";
 
-/** More than this nobody reads; the rest shows once these are mended. */
+/** Further problems are dropped. They appear once these are fixed. */
 const maxProblems = 100;
 
-/** One line for people: `compose.yaml:7:5: unknown key …; did you mean …?` */
+/** Formats one line: `compose.yaml:7:5: unknown key …; did you mean …?` */
 export function formatProblem(problem: ManifestProblem): string {
   const hint = problem.hint === undefined ? "" : `; ${problem.hint}`;
   return `${placeOf(problem.position)}: ${problem.message}${hint}`;
 }
 
-/** What to write instead. One that takes time to find is a function, called only if it is shown. */
+/** A suggested fix. An expensive one is a function, which is called only if the hint is shown. */
 type Hint = string | (() => string | undefined);
 
-/** Collects what is wrong with a manifest, and what is worth knowing of one that is accepted. */
+/** Collects problems, which reject a manifest, and notices, which do not. */
 export class Diagnostics {
   readonly #allowIgnored: boolean;
   readonly #isLeftOut: boolean;
@@ -23,7 +25,7 @@ export class Diagnostics {
 
   constructor(options: {
     readonly allowIgnored: boolean;
-    /** Of what is not deployed: it must be written well, but needs nothing that Skein cannot do. */
+    /** For parts that are not deployed: they must be well-formed, but may be unsupported. */
     readonly isLeftOut?: boolean;
     readonly withRemarks?: boolean;
   }) {
@@ -37,22 +39,22 @@ export class Diagnostics {
     add(this.#problems, { position, message, hint });
   }
 
-  /** Keeps silent from now on about a value whose real trouble has been reported. */
+  /** Suppresses further problems for a value whose root cause has been reported. */
   markBroken(position: Position): void {
     this.#broken.add(placeOf(position));
   }
 
-  /** What has no effect, or another one than people expect. */
+  /** Reports a setting that has no effect, or a surprising one. */
   notice(position: Position, message: string, hint?: Hint): void {
     add(this.#notices, { position, message, hint });
   }
 
-  /** A notice of what is most likely meant so, or does no harm: nobody has to act on it. */
+  /** Reports a low-priority notice about a setting that is probably intended or harmless. */
   remark(position: Position, message: string, hint?: Hint): void {
     if (this.#withRemarks) this.notice(position, message, hint);
   }
 
-  /** A problem, unless the user asked to have what is not supported yet ignored. */
+  /** Reports an unsupported setting: as a problem, or as a notice with `allowIgnored`. */
   notYet(position: Position, message: string, hint?: Hint): void {
     if (this.#isLeftOut) return;
     if (this.#allowIgnored) this.notice(position, `${message}, and is ignored`, hint);
@@ -60,8 +62,8 @@ export class Diagnostics {
   }
 
   /**
-   * What is not supported yet and protects data or access: without it something would be open or
-   * lost, so it is a problem whatever the user asked to have ignored.
+   * Reports an unsupported setting that protects data or access. Ignoring it could expose or lose
+   * data, so it is a problem even with `allowIgnored`.
    */
   neverIgnored(position: Position, message: string, hint?: Hint): void {
     if (this.#isLeftOut) return;
@@ -69,12 +71,12 @@ export class Diagnostics {
     this.problem(position, message + why, hint);
   }
 
-  /** Whether further notices would not be kept, so that placing them is wasted. */
+  /** Whether further notices would be dropped, so that callers can skip locating them. */
   get hasEnoughNotices(): boolean {
     return this.#notices.size >= maxProblems;
   }
 
-  /** In the order of the files, lines and columns. */
+  /** Sorted by file, line and column. */
   problems(): readonly ManifestProblem[] {
     return inOrder(this.#problems);
   }
@@ -93,7 +95,7 @@ function add(
   { position, message, hint }: Omit<ManifestProblem, "hint"> & { readonly hint: Hint | undefined },
 ): void {
   const id = formatProblem({ position, message });
-  // What an anchor holds is read once for each alias, and would be reported as often.
+  // An anchor's content is read once per alias, and would be reported each time.
   if (target.size >= maxProblems || target.has(id)) return;
   const found = typeof hint === "function" ? hint() : hint;
   target.set(id, { position, message, ...(found !== undefined && { hint: found }) });

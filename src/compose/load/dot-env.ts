@@ -1,3 +1,5 @@
+// Reads a project's `.env` files.
+
 import type { ManifestProblem } from "../../model/spec/service-spec.ts";
 import { Diagnostics } from "./diagnostics.ts";
 import { readDotEnv } from "./env-file.ts";
@@ -6,12 +8,12 @@ export type ReadDotEnv =
   | {
       readonly kind: "valid";
       readonly values: Readonly<Record<string, string>>;
-      /** Variables that the files use and nobody sets. */
+      /** Variables that the files use but that are not set. */
       readonly notices: readonly ManifestProblem[];
     }
   | { readonly kind: "invalid"; readonly problems: readonly ManifestProblem[] };
 
-/** The variables in a project's `.env` files. `environment` is what their lines may use. */
+/** Returns the files' variables. `environment` is available to them for interpolation. */
 export function readDotEnvFiles(
   files: readonly { readonly name: string; readonly text: string }[],
   environment: Readonly<Record<string, string>>,

@@ -1,30 +1,35 @@
+// Parser for the env file format of Compose.
+
 import type { Position } from "../../model/spec/service-spec.ts";
 import { holdsNul } from "../schema/tree.ts";
 import type { Diagnostics } from "./diagnostics.ts";
 import { interpolate, missingVariable } from "./interpolate.ts";
 
 const maxEnvFileLength = 2 ** 20;
-/** Enough for certificates; each line more reads the value once more. */
+/** Enough for certificates. Limited because each additional line rescans the value. */
 const maxLinesPerValue = 200;
 
 const assignment = /^\s*(?:export\s+)?([^\s=:#"']+)\s*(?:[=:](.*))?$/s;
-/** As the engine itself reads files: a colon belongs to the key. */
+/** The engine's own format, in which a colon is part of the key. */
 const rawAssignment = /^\s*(?:export\s+)?([^\s=#"']+)\s*(?:=(.*))?$/s;
 
 /**
- * Reads `KEY=value` or `KEY: value` lines as Compose does: `#` starts a comment, `export` may go
- * before a key, single quotes keep everything, double quotes know `\n`, and what is not in single
- * quotes may use variables of the environment, which go first, and of the lines before. A key
- * alone takes its value from the environment. The result has what the files before say, too.
+ * Parses `KEY=value` and `KEY: value` lines as Compose does.
+ * - `#` starts a comment, and `export` may precede a key.
+ * - Single quotes are literal, and double quotes support escapes such as `\n`.
+ * - Outside single quotes, variables come from the environment, then from earlier lines.
+ * - A bare key takes its value from the environment.
  */
 export function readEnvFile(
   file: { readonly name: string; readonly text: string },
   options: {
     readonly environment: Readonly<Record<string, string>>;
     readonly diagnostics: Diagnostics;
-    /** What the files before this one say: its lines may use that, and replace it. */
+    /**
+     * The variables of earlier files, which this one may use and override. Included in the result.
+     */
     readonly before?: ReadonlyMap<string, string>;
-    /** Takes values as they stand: quotes and dollar signs mean nothing. */
+    /** Reads values literally, without quoting or interpolation. */
     readonly isRaw?: boolean;
   },
 ): ReadonlyMap<string, string> {
@@ -42,7 +47,7 @@ export function readEnvFile(
       line: before.length,
       column: (before.at(-1) ?? "").length + 1,
     };
-    diagnostics.problem(position, `the file ${holdsNul}`, "save it as text in UTF-8");
+    diagnostics.problem(position, `the file ${holdsNul}`, "save it as UTF-8 text");
     return values;
   }
   // One object for all lines: copying it for each would take quadratic time.
@@ -58,8 +63,8 @@ export function readEnvFile(
     const parts = (options.isRaw ? rawAssignment : assignment).exec(lines[index] ?? "");
     if (/^\s*(?:#|$)/.test(lines[index] ?? "")) continue;
     if (parts === null) {
-      // Not repeated: it may be a line of a key that lacks its quotes.
-      const hint = "put a value of several lines into quotes";
+      // Do not quote the line: it may be part of an unquoted private key.
+      const hint = "put quotes around a multi-line value";
       diagnostics.problem(position, "this is not a `KEY=value` line", hint);
       continue;
     }
@@ -74,9 +79,9 @@ export function readEnvFile(
       continue;
     }
     let raw = written.replace(/^[ \t]+/, "");
-    // Before a comment stands a space; without one it is a value, such as a colour.
+    // A comment needs a space before it. Otherwise it is a value, such as a colour.
     if (raw.startsWith("#") && raw !== written) raw = "";
-    // A quoted value may go on over several lines.
+    // A quoted value may span several lines.
     const lastIndex = Math.min(lines.length - 1, index + maxLinesPerValue - 1);
     while (index < lastIndex && isOpen(raw)) {
       index += 1;
@@ -89,7 +94,7 @@ export function readEnvFile(
   return values;
 }
 
-/** A project's own `.env`, or the files instead of it, as variables for its manifest. */
+/** Reads a project's `.env`, or the files that replace it, as interpolation variables. */
 export function readDotEnv(
   files: readonly { readonly name: string; readonly text: string }[],
   options: {
@@ -104,7 +109,7 @@ export function readDotEnv(
 
 const closedDouble = /^"((?:[^"\\]|\\.)*)"[ \t]*(?:#.*)?$/s;
 const closedSingle = /^'([^']*)'[ \t]*(?:#.*)?$/s;
-/** The same with `\'` in it; a path that ends with a backslash is no such text. */
+/** A single-quoted value that contains `\'`. Does not match a path that ends in a backslash. */
 const closedEscaped = /^'((?:[^'\\]|\\.)*)'[ \t]*(?:#.*)?$/s;
 
 const open = /^(?:"(?:[^"\\]|\\.)*|'(?:[^'\\]|\\.)*)\\?$/s;
@@ -134,8 +139,8 @@ function readValue(
   if (single !== undefined) return single;
   const double = closedDouble.exec(raw)?.[1];
   if (double === undefined && /^["']/.test(raw)) {
-    const hint = "put it into the quotes, or on a line of its own";
-    diagnostics.problem(position, "something stands behind the closing quote", hint);
+    const hint = "move it inside the quotes, or to its own line";
+    diagnostics.problem(position, "unexpected text after the closing quote", hint);
     return "";
   }
   const text = double === undefined ? raw.replace(/\s#.*$/, "").trim() : unescaped(double);
@@ -163,7 +168,7 @@ const escapes: Readonly<Record<string, string>> = {
   "\\": "\\",
 };
 
-/** What is no escape stays as it is: patterns and paths have backslashes of their own. */
+/** Keeps unknown escapes, since patterns and paths contain backslashes. */
 function unescaped(text: string): string {
   return text.replace(/\\(.)/gs, (all, letter: string) => escapes[letter] ?? all);
 }

@@ -1,3 +1,5 @@
+// Resolves the `extends` key of services.
+
 import { didYouMean } from "../../lib/nearest.ts";
 import type { Position } from "../../model/spec/service-spec.ts";
 import { type MapEntry, type MapTree, shortened, type Tree } from "../schema/tree.ts";
@@ -10,14 +12,14 @@ const maxChain = 50;
 export type ExtendsContext = {
   readonly diagnostics: Diagnostics;
   readonly budget: MergeBudget;
-  /** The manifest behind a path, or `undefined` when it cannot be read, which is reported. */
+  /** Loads a manifest. If it cannot be read, reports that and returns `undefined`. */
   readonly load: (path: string, position: Position) => MapTree | undefined;
 };
 
 type File = { readonly name: string; readonly services: ReadonlyMap<string, MapEntry> };
 type Service = { readonly file: File; readonly name: string };
 
-/** Lays every service over the one that it `extends`, in this file or another one. */
+/** Merges each service over the one that it extends, in the same file or another. */
 export class ExtendsResolver {
   readonly #context: ExtendsContext;
   readonly #files = new Map<string, File | undefined>();
@@ -27,7 +29,7 @@ export class ExtendsResolver {
     this.#context = context;
   }
 
-  /** `undefined` when another file cannot be read, so that nothing can be said of the rest. */
+  /** Returns `undefined` if a referenced file cannot be read, since the result is then unknown. */
   resolve(name: string, tree: MapTree): MapTree | undefined {
     const given = tree.entries.get("services");
     if (given?.value.kind !== "map") return tree;
@@ -56,7 +58,7 @@ export class ExtendsResolver {
     const base = this.#base(entry, { service, chain: [...chain, id] });
     const type = { kind: "section", section: "service" } as const;
     const result = base === undefined ? rest : mergeTrees(base, rest, type, this.#context.budget);
-    // A result without its base is not what the service is; the problem is reported anyway.
+    // Do not cache a result that lacks its base. The problem has been reported.
     if (base !== undefined) this.#resolved.set(id, result);
     return result;
   }
@@ -83,7 +85,7 @@ export class ExtendsResolver {
         diagnostics.problem(
           given.position,
           "`extends` has no `service`",
-          "name the service to take over",
+          "name the service to extend",
         );
       }
       return undefined;
@@ -98,7 +100,7 @@ export class ExtendsResolver {
     const id = `${file.name}: ${name}`;
     if (at.chain.includes(id) || at.chain.length >= maxChain) {
       const what = at.chain.includes(id)
-        ? "services extend each other in a circle"
+        ? "services extend each other in a cycle"
         : `more than ${maxChain} services extend each other`;
       const shown = [...at.chain.slice(-4), id].join(" -> ");
       diagnostics.problem(given.position, `${what}: ${shown}`);

@@ -6,8 +6,8 @@ import { keepsExtensions, ruleOf } from "./check-key.ts";
 type Keys = Readonly<Record<string, Json>>;
 
 /**
- * Keys that start with `x-` and mean nothing to Skein; those of an inner map such as `deploy`
- * stand under its name.
+ * Collects the `x-` keys that Skein does not interpret. Those of a nested map, such as `deploy`,
+ * are nested under its name.
  */
 export function extensionsIn(tree: MapTree, section: SectionName): Record<string, Json> {
   const found: Record<string, Json> = {};
@@ -23,7 +23,7 @@ export function extensionsIn(tree: MapTree, section: SectionName): Record<string
   return found;
 }
 
-/** Puts extensions back to where they stood. */
+/** Merges extensions back into their original sections. */
 export function withExtensions(keys: Keys, extensions: Keys): Keys {
   const together: Record<string, Json> = { ...keys };
   for (const [key, value] of Object.entries(extensions)) {

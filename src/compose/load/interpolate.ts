@@ -1,4 +1,6 @@
-/** Nothing that people write is longer, and nothing that grows by itself gets longer. */
+// Variable interpolation, as defined by the Compose Specification.
+
+/** Far above any hand-written value. Stops runaway expansion. */
 const maxResultLength = 2 ** 20;
 const maxNesting = 20;
 const variableName = /[A-Za-z_][A-Za-z0-9_]*/y;
@@ -7,7 +9,7 @@ export type Interpolation =
   | {
       readonly kind: "text";
       readonly text: string;
-      /** Variables that have no value and no default, with the number of their `$` in the text. */
+      /** Variables without a value or default, each with the index of its `$`. */
       readonly missing: readonly { readonly name: string; readonly dollar: number }[];
     }
   | {
@@ -19,9 +21,9 @@ export type Interpolation =
 
 /**
  * Replaces `$NAME`, `${NAME}`, `${NAME:-default}`, `${NAME-default}`, `${NAME:?message}`,
- * `${NAME?message}`, `${NAME:+other}`, `${NAME+other}` and `$$` as the Compose
- * Specification says; any other `$` stays. Places in the text are told by counting dollar signs from zero,
- * because these stand in the file as they stand in the value, however it is quoted.
+ * `${NAME?message}`, `${NAME:+other}`, `${NAME+other}` and `$$`. Any other `$` is kept. Positions
+ * are zero-based indexes of dollar signs, which are the same in the file and in the parsed value,
+ * however it is quoted.
  */
 export function interpolate(
   text: string,
@@ -41,13 +43,13 @@ export function interpolate(
 }
 
 /**
- * What is said of a variable without a value, and what helps. A name that is not in the capitals of
- * variables may be the rest of a password with a dollar sign in it, so it is not repeated.
+ * Returns the message and hint for an unset variable. A name that is not upper case is not quoted,
+ * since it may be the rest of a password that contains a dollar sign.
  */
 export function missingVariable(name: string): readonly [message: string, hint?: string] {
-  const end = "is not set; an empty text stands for it";
+  const end = "is not set and defaults to an empty string";
   if (/^[A-Z_][A-Z0-9_]*$/.test(name)) return [`the variable \`${name}\` ${end}`];
-  return [`the variable behind this \`$\` ${end}`, "a dollar sign is written `$$`"];
+  return [`the variable after this \`$\` ${end}`, "write `$$` for a literal dollar sign"];
 }
 
 /** Unwinds the recursion; never leaves this file. */
@@ -78,10 +80,10 @@ class Interpolator {
     return this.#readUntilEnd({ nesting: 0, isUsed: true });
   }
 
-  /** `isUsed` is false in a default that is not taken: it must be well formed, no more. */
+  /** `isUsed` is false inside an unused default, which only has to be well-formed. */
   #readUntilEnd(context: { readonly nesting: number; readonly isUsed: boolean }): string {
     let result = "";
-    // Those of a text such as `{"a": 1}` belong to it.
+    // Balanced braces, as in `{"a": 1}`, are part of the text.
     let openBraces = 0;
     while (this.#offset < this.#text.length) {
       const character = this.#text.charAt(this.#offset);
@@ -95,7 +97,7 @@ class Interpolator {
         this.#offset += 1;
       }
       if (result.length > maxResultLength) {
-        throw new Failure(this.#dollars - 1, "the text with its variables is longer than 1 MiB");
+        throw new Failure(this.#dollars - 1, "the value is longer than 1 MiB after interpolation");
       }
     }
     return result;
@@ -145,8 +147,8 @@ class Interpolator {
     const after = this.#text.charAt(this.#offset);
     if (after !== "}") {
       if (after === "") throw new Failure(dollar, "`${` is not closed with `}`");
-      const hint = "only `}`, `-`, `?`, `+`, or one of these three after a `:`, may stand there";
-      throw new Failure(dollar, `the name behind \`\${\` is followed by \`${after}\``, hint);
+      const hint = "expected `}`, `-`, `?`, `+`, `:-`, `:?` or `:+`";
+      throw new Failure(dollar, `the name after \`\${\` is followed by \`${after}\``, hint);
     }
     this.#offset += 1;
 

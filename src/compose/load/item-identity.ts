@@ -2,9 +2,8 @@ import type { ValueType } from "../schema/key-rule.ts";
 import type { Tree } from "../schema/tree.ts";
 
 /**
- * What makes two items of two lists the same one: a port by its numbers and protocol, a
- * mount or device by where it appears in the container, an address by its host, a route by host
- * and path, anything else by its whole text.
+ * Returns the key by which list items are merged across files: a port's numbers and protocol, a
+ * mount's or device's target, a host entry's name, a route's host and path, or else the whole text.
  */
 export function itemIdentity(item: Tree, type: ValueType): string {
   const identity = type.kind === "items" ? type.identity : undefined;
@@ -42,7 +41,7 @@ function targetOf(text: string): string {
   return trimmed(second?.startsWith("/") ? second : first);
 }
 
-/** The target of a config or secret, without the directory that it has anyway. */
+/** Returns the target of a config or secret without its default directory. */
 function fileOf(target: string): string {
   return target.replace(/^\/(?:run\/secrets\/)?/, "");
 }
@@ -51,7 +50,7 @@ function trimmed(path: string): string {
   return path.replace(/(?<=.)\/+$/, "");
 }
 
-/** The value without its places, for comparing. */
+/** Strips positions and sorts keys, so that trees can be compared. */
 export function plainOf(tree: Tree): unknown {
   switch (tree.kind) {
     case "scalar":

@@ -1,3 +1,5 @@
+// Loads a project's Compose files into one YAML tree, resolving `extends`, `include` and overrides.
+
 import type { Position } from "../../model/spec/service-spec.ts";
 import { directoryOf, joinPath } from "../../model/spec/storage/posix-paths.ts";
 import { type MapEntry, type MapTree, pairsOf, type Tree } from "../schema/tree.ts";
@@ -11,7 +13,7 @@ import { Section } from "./section.ts";
 import { type ManifestFile, maxValues, TooLarge, tooManyValues } from "./tree-builder.ts";
 import { readYaml } from "./yaml-tree.ts";
 
-/** Files that one project may be made of, however they name each other. */
+/** Maximum number of files in a project, including extended and included ones. */
 const maxFiles = 100;
 const maxIncludeDepth = 20;
 
@@ -21,22 +23,21 @@ type Environment = Readonly<Record<string, string>>;
 
 export type LoadedManifest = {
   readonly tree: MapTree;
-  /** The variables of what is included, with those of its own project: `services.web`, `secrets.db`. */
+  /**
+   * The variables of each included definition's own project, by path: `services.web`, `secrets.db`.
+   */
   readonly environments: ReadonlyMap<string, Environment>;
 };
 
 type Place = {
   readonly environment: Environment;
-  /** Of the manifest, seen from the project's directory; empty for that itself. */
+  /** The manifest's directory, relative to the project's. Empty for the project itself. */
   readonly directory: string;
   /** The files that include this one, outermost first. */
   readonly chain: readonly string[];
 };
 
-/**
- * Reads files into one tree: extended services are taken over, included manifests are taken
- * in, and later files are laid over earlier ones. `undefined` when a file cannot be read.
- */
+/** Later files override earlier ones. Returns `undefined` if a file cannot be read. */
 export function loadManifest(
   files: readonly ManifestFile[],
   context: LoadContext,
@@ -67,7 +68,7 @@ class Loader {
 
   load(files: readonly ManifestFile[], place: Place): MapTree | undefined {
     const trees = files.map((file) => this.#loadOne(file, place));
-    // What a file that cannot be read would add or replace is unknown, so the rest is not judged.
+    // An unreadable file could add or replace anything, so the rest is not validated.
     if (!trees.every((tree) => tree !== undefined)) return undefined;
     const [first, ...others] = trees;
     if (first === undefined) return undefined;
@@ -97,13 +98,13 @@ class Loader {
     const tree = readYaml(file, { environment, diagnostics: this.#context.diagnostics });
     if (this.#filesRead > maxFiles) {
       const start: Position = { file: file.name, line: 1, column: 1 };
-      throw new TooLarge(start, `the manifest is made of more than ${maxFiles} files`);
+      throw new TooLarge(start, `the manifest consists of more than ${maxFiles} files`);
     }
     const rebased = tree && rebasePaths(tree, top, directory);
     return rebased?.kind === "map" ? rebased : undefined;
   }
 
-  /** A file that `extends` names. */
+  /** Loads a file referenced by `extends`. */
   #extended(path: string, position: Position, place: Place): MapTree | undefined {
     const file = readNamedFile({ path, position }, this.#context);
     if (file === undefined) return undefined;
@@ -154,7 +155,7 @@ class Loader {
     for (const group of ["services", "configs", "secrets"]) {
       for (const name of namesOf(group, included?.entries.get(group)?.value)?.entries.keys() ??
         []) {
-        // What this project includes itself has its variables already.
+        // Definitions from nested includes already have their variables.
         this.environments.getOrInsert(`${group}.${name}`, environment);
       }
     }
@@ -168,12 +169,12 @@ class Loader {
     const what =
       again === undefined
         ? "files include each other too deeply"
-        : "files include each other in a circle";
+        : "files include each other in a cycle";
     this.#context.diagnostics.problem(position, `${what}: ${shown}`);
     return false;
   }
 
-  /** What is set where the command runs wins over the included project's own `.env`. */
+  /** The caller's environment takes precedence over the included project's `.env`. */
   #environment(
     envFiles: ReturnType<Section["texts"]>,
     at: { readonly position: Position; readonly directory: string; readonly place: Place },
@@ -181,7 +182,7 @@ class Loader {
     const { position, directory, place } = at;
     const named = envFiles.map((file) => ({ path: file.text, position: file.position }));
     const usual = { path: joinPath(directory, ".env"), position, isRequired: false };
-    // That of the first manifest's directory is known already.
+    // The `.env` of the first manifest's directory is already loaded.
     const wanted = named.length > 0 || directory === "" ? named : [usual];
     const files = wanted.flatMap((file) => readNamedFile(file, this.#context) ?? []);
     const { environment } = place;
@@ -200,8 +201,8 @@ class Loader {
         if (own !== undefined && !isSame(own.value, entry.value)) {
           this.#context.diagnostics.problem(
             own.keyPosition,
-            `\`${group}.${name}\` is defined here and, differently, in the included ${entry.keyPosition.file}:${entry.keyPosition.line}`,
-            "rename one of them, or change it in a file of its own given with `-f`",
+            `\`${group}.${name}\` conflicts with its definition in the included ${entry.keyPosition.file}:${entry.keyPosition.line}`,
+            "rename one of them, or override it in a separate file with `-f`",
           );
         } else merged.set(name, entry);
       }
@@ -217,7 +218,7 @@ class Loader {
 
 const top = { kind: "section", section: "top" } as const;
 
-/** What a top-level key holds by name; `x-external` may be written as a list. */
+/** Returns a top-level key's value as a map. `x-external` may be written as a list. */
 function namesOf(group: string, tree: Tree | undefined): MapTree | undefined {
   if (tree === undefined || tree.kind === "map") return tree;
   return group === "x-external" ? pairsOf(tree) : undefined;
@@ -227,7 +228,7 @@ function isSame(left: Tree, right: Tree): boolean {
   return JSON.stringify(plainOf(left)) === JSON.stringify(plainOf(right));
 }
 
-/** What services take over from others counts for each of them. */
+/** Values inherited through `extends` count once for each service. */
 function checkSize(tree: MapTree): void {
   const sizes = new Map<Tree, number>();
   const sizeOf = (node: Tree): number => {

@@ -1,3 +1,5 @@
+// Merges the YAML trees of Compose files.
+
 import type { SectionName, ValueType } from "../schema/key-rule.ts";
 import { keyTable } from "../schema/key-table.ts";
 import {
@@ -15,7 +17,7 @@ import { TooLarge } from "./tree-builder.ts";
 
 const maxMergedValues = 1_000_000;
 
-/** Merging copies; what a few short files ask to have copied must not take minutes. */
+/** Limits the values that merging copies, so that a few small files cannot take minutes. */
 export class MergeBudget {
   #left = maxMergedValues;
 
@@ -24,20 +26,20 @@ export class MergeBudget {
     if (this.#left < 0) {
       throw new TooLarge(
         at.position,
-        `merging all that is extended, included and overridden here makes more than ${maxMergedValues} values`,
+        `merging the extended, included and overriding files produces more than ${maxMergedValues} values`,
       );
     }
   }
 }
 
 /**
- * Lays one manifest over another by the rules of the Compose Specification: maps merge,
- * lists append, anything else is replaced. An item of a list that stands for the same thing
- * as one before (a port, a mount point) is put in its place. `!reset` and `!override` are obeyed.
+ * Follows the Compose Specification: maps merge, lists append, and other values are replaced. A
+ * list item replaces an earlier one with the same identity, such as a port or mount target. Honours
+ * `!reset` and `!override`.
  */
 export function mergeTrees(base: Tree, over: Tree, type: ValueType, budget: MergeBudget): Tree {
   if (over.tag === "override") return over;
-  // A key that says nothing changes nothing; a command, and a variable, may be taken back so.
+  // An empty value changes nothing, except that it can unset a command or a variable.
   const isEmpty = over.kind === "scalar" && (over.type === "null" || over.isImplied);
   if (isEmpty && type.kind !== "command" && type.kind !== "any") return base;
   switch (type.kind) {
@@ -46,7 +48,7 @@ export function mergeTrees(base: Tree, over: Tree, type: ValueType, budget: Merg
       if (type.section === "build") {
         return mergeMaps(longBuild(base), longBuild(over), (key) => ruleType("build", key), budget);
       }
-      // The options of one log driver mean nothing to another.
+      // The options of one log driver do not apply to another.
       if (type.section === "logging" && hasOtherDriver(base, over)) return over;
       return mergeMaps(base, over, (key) => ruleType(type.section, key), budget);
     case "named":
@@ -70,7 +72,7 @@ export function mergeTrees(base: Tree, over: Tree, type: ValueType, budget: Merg
   }
 }
 
-/** Such as what stands behind an extension key: nothing is known of it but its form. */
+/** Merges values of unknown type, such as extensions, by their structure. */
 function mergeAnything(base: Tree, over: Tree, budget: MergeBudget): Tree {
   if (base.kind !== "list" || over.kind !== "list") {
     return mergeMaps(base, over, () => anything, budget);
@@ -136,8 +138,8 @@ function listOf(tree: Tree): ListTree | undefined {
 }
 
 /**
- * Takes away what `!reset` stands at, where there was nothing to take it away from. Parts
- * that aliases share are visited once.
+ * Removes the `!reset` values that had nothing to reset. Subtrees shared by aliases are visited
+ * once.
  */
 export function withoutResets<Kind extends Tree>(tree: Kind, seen = new Map<Tree, Tree>()): Kind {
   const known = seen.get(tree);

@@ -1,56 +1,58 @@
+// Reads the files that a manifest refers to, such as `env_file` and `include`.
+
 import type { ManifestProblem, Position } from "../../model/spec/service-spec.ts";
 import { joinPath } from "../../model/spec/storage/posix-paths.ts";
 import { shortened } from "../schema/tree.ts";
 import type { Diagnostics } from "./diagnostics.ts";
 import type { ManifestFile } from "./tree-builder.ts";
 
-/** The text of a file; `undefined` when there is no such file. */
+/** Returns a file's text, or `undefined` if it does not exist. */
 export type ReadFile = (path: string) => string | UnreadableFile | undefined;
 
 /** The relative paths of everything below a directory; `undefined` when it cannot be listed. */
 export type ListFiles = (directory: string) => readonly string[] | undefined;
 
-/** What is there, and has no text: it cannot be read at all, or it has something else in it. */
+/** A file that exists, but cannot be read or does not contain text. */
 export type UnreadableFile =
   | { readonly kind: "unreadable"; readonly reason: string }
   | { readonly kind: "no_text"; readonly problem: ManifestProblem };
 
 export type FileContext = {
   readonly readFile: ReadFile | undefined;
-  /** The directory of the project, as it is called where the command runs. */
+  /** The path of the project directory, as seen from the working directory. */
   readonly projectPath: string;
   readonly diagnostics: Diagnostics;
 };
 
 /**
- * Reads a file that a manifest names, or reports there why it cannot be read. It is called by its
- * path from where the command runs, so that who reads a message can open it.
+ * Reads a file, or reports why it cannot be read. Messages give its path from the working
+ * directory, so that the user can open it.
  */
 export function readNamedFile(
   file: {
-    /** Seen from the directory of the project. */
+    /** Relative to the project directory. */
     readonly path: string;
     readonly position: Position;
     readonly isRequired?: boolean;
-    /** What to do when it does not exist. */
+    /** The hint to show if the file does not exist. */
     readonly hint?: string;
   },
   { readFile, projectPath, diagnostics }: FileContext,
 ): ManifestFile | undefined {
   const { path, position, isRequired = true, hint } = file;
   if (path === "") {
-    diagnostics.problem(position, "the name of a file is empty");
+    diagnostics.problem(position, "the file name is empty");
     return undefined;
   }
   const name = joinPath(projectPath, path);
   const shown = shortened(name);
   if (/^[a-z]+:\/\/|^git@|^oci:/.test(path)) {
-    const what = `\`${shortened(path)}\` is not a file, and is not supported yet`;
-    diagnostics.problem(position, what, "fetch it first and name the file");
+    const what = `the remote resource \`${shortened(path)}\` is not supported yet`;
+    diagnostics.problem(position, what, "download it and use the local path");
     return undefined;
   }
   if (readFile === undefined) {
-    const why = "files can only be read by the command line";
+    const why = "only the CLI can read files";
     diagnostics.problem(position, `\`${shown}\` cannot be read here`, why);
     return undefined;
   }

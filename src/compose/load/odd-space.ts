@@ -1,4 +1,6 @@
-/** What looks like a space and is none to YAML; it comes with text copied from a web page. */
+// Detects Unicode spaces that break YAML syntax.
+
+/** Characters that look like spaces but are not YAML whitespace. Common in text from web pages. */
 const oddSpace = /[\u00a0\u1680\u2000-\u200b\u202f\u205f\u2060\u3000\ufeff]/;
 const asIndent = new RegExp(`^(?:- )?(${oddSpace.source})`);
 const afterColon = new RegExp(`^[^\\s:]+:(${oddSpace.source})`);
@@ -10,7 +12,7 @@ const names: Readonly<Record<string, string>> = {
   "\ufeff": "byte-order mark",
 };
 
-/** The invisible cause, where a key, or a line that should be one, has such a character in it. */
+/** Describes such a character in the indentation of a key, or after its colon. */
 export function oddSpaceProblem(
   text: string,
 ): { readonly message: string; readonly hint: string } | undefined {
@@ -20,7 +22,7 @@ export function oddSpaceProblem(
   const where = asIndent.test(text) ? "before" : "after the colon of";
   const word = text.replace(asIndent, "").split(":")[0]?.trim();
   return {
-    message: `${where} \`${word}\` stands a ${names[found] ?? "strange space"} (U+${code}), which is no space to YAML`,
-    hint: "type a space in its place",
+    message: `there is a ${names[found] ?? "Unicode space"} (U+${code}) ${where} \`${word}\`, which YAML does not treat as a space`,
+    hint: "replace it with a normal space",
   };
 }

@@ -5,8 +5,8 @@ import type { MapEntry, Tree } from "../schema/tree.ts";
 import { rebaseBuild } from "./build-tree.ts";
 
 /**
- * Makes the paths of a manifest in another directory relative to the first manifest's, so
- * that it does not matter any more where each was written.
+ * Makes the paths in a manifest from another directory relative to the first manifest's, so that
+ * later steps need not know which file each came from.
  */
 export function rebasePaths(tree: Tree, type: ValueType, directory: string): Tree {
   if (directory === "") return tree;
@@ -30,7 +30,7 @@ export function rebasePaths(tree: Tree, type: ValueType, directory: string): Tre
   return { ...tree, entries };
 }
 
-/** The source of a mount is a path only where it is not the name of a volume. */
+/** Rebases a mount's source only if it is a path, not a volume name. */
 function rebaseMount(tree: Tree, directory: string): Tree {
   const rebased = (path: string) => localPath(directory, path);
   if (tree.kind === "scalar") return { ...tree, text: tree.text.replace(/^\.[^:]*(?=:)/, rebased) };

@@ -1,3 +1,5 @@
+// Typed, validating access to one YAML map of a manifest.
+
 import { assert } from "../../lib/index.ts";
 import { parseBytes } from "../../lib/units.ts";
 import type { Json, Position } from "../../model/spec/service-spec.ts";
@@ -33,14 +35,14 @@ import { checkKey, hintFor, ruleOf } from "./check-key.ts";
 import type { Diagnostics } from "./diagnostics.ts";
 import { extensionsIn } from "./extensions.ts";
 
-/** A text and where it stands. */
+/** A string with its source position. */
 export type Placed = { readonly text: string; readonly position: Position };
 
 export type SectionOptions = {
   readonly section: SectionName;
-  /** For "unknown key … in …": `` in `deploy` ``. */
+  /** The location in messages, such as `` in `deploy` ``. */
   readonly where: string;
-  /** Goes before keys in messages: `deploy.`. */
+  /** The prefix of keys in messages, such as `deploy.`. */
   readonly prefix: string;
   readonly diagnostics: Diagnostics;
 };
@@ -50,18 +52,17 @@ export function openSection(tree: Tree, options: SectionOptions): Section | unde
   if (tree.kind === "map") return new Section(tree, options);
   options.diagnostics.problem(
     tree.position,
-    `what stands ${options.where} must be a map, not ${describeKind(tree)}`,
+    `the value ${options.where} must be a map, not ${describeKind(tree)}`,
   );
   return undefined;
 }
 
 /**
- * One map of a manifest, read by the key table. Every reader returns `undefined` both for
- * a key that is absent and for one that is wrong; the latter is reported.
+ * Reads a map according to the key table. Each reader returns `undefined` for an absent or invalid
+ * key, and reports an invalid one.
  */
 export class Section {
   readonly position: Position;
-  /** Where the readers of this section report to. */
   readonly diagnostics: Diagnostics;
   readonly #tree: MapTree;
   readonly #options: SectionOptions;
@@ -74,12 +75,12 @@ export class Section {
     for (const [key, entry] of tree.entries) checkKey(key, entry, options);
   }
 
-  /** All its keys, also those that are not acted on. */
+  /** All entries, including ignored keys. */
   get entries(): MapTree["entries"] {
     return this.#tree.entries;
   }
 
-  /** The same section with other keys. */
+  /** Returns a copy of the section with different entries. */
   withEntries(entries: MapTree["entries"]): Section {
     return new Section({ ...this.#tree, entries }, this.#options);
   }
@@ -88,18 +89,18 @@ export class Section {
     return this.tree(key) !== undefined;
   }
 
-  /** The value of a supported key, as it stands. */
+  /** Returns the raw value of a supported key. */
   tree(key: string): Tree | undefined {
     this.#rule(key);
     return this.#entry(key)?.value;
   }
 
-  /** Where the value stands, or the section where the key is absent. */
+  /** Returns the position of a key's value, or of the section if the key is absent. */
   positionOf(key: string): Position {
     return this.#entry(key)?.value.position ?? this.position;
   }
 
-  /** Reports that the value of `key` is not what it must be. */
+  /** Reports an invalid value as "KEY must be `mustBe`, not ACTUAL". */
   reject(key: string, mustBe: string, hint?: string): void {
     const tree = this.#entry(key)?.value;
     const actually = tree === undefined ? "absent" : this.#describe(key, tree);
@@ -110,14 +111,14 @@ export class Section {
     );
   }
 
-  /** Of what may hold a password only the kind is told. */
+  /** Describes only the kind of a value that may contain a password. */
   #describe(key: string, tree: Tree): string {
     const { kind } = this.#rule(key).type;
     const isPrivate = kind === "pairs" || kind === "command";
     return isPrivate ? describeKind(tree) : describeTree(tree);
   }
 
-  /** Text that is not empty; a number counts as text. */
+  /** Reads a non-empty string. Numbers count as strings. */
   text(key: string): string | undefined {
     return this.#read(key, "text", (_type, tree) =>
       tree.type === "boolean" || tree.text === "" ? undefined : tree.text,
@@ -150,7 +151,7 @@ export class Section {
     );
   }
 
-  /** One of the words that the key table lists for the key. */
+  /** Reads one of the values that the key table allows. */
   choice<const Word extends string>(key: string, words: readonly Word[]): Word | undefined {
     return this.#read(key, "choice", ({ aliases = {} }, { text, position }) => {
       const meant = Object.hasOwn(aliases, text) ? aliases[text] : undefined;
@@ -163,7 +164,7 @@ export class Section {
     });
   }
 
-  /** A list of texts, each with its place; one text counts as a list of one. */
+  /** Reads a list of strings with their positions. A single string counts as a list. */
   texts(key: string): readonly Placed[] {
     const placed: Placed[] = [];
     for (const item of this.#listItems(key)) {
@@ -173,7 +174,7 @@ export class Section {
     return placed;
   }
 
-  /** A map of texts, or a list of `KEY=value`. Null is passed on as `undefined`. */
+  /** Reads a map of strings, or a list of `KEY=value`. Null becomes `undefined`. */
   pairs(key: string): ReadonlyMap<string, { readonly position: Position; readonly text?: string }> {
     const pairs = new Map<string, { readonly position: Position; readonly text?: string }>();
     const tree = this.tree(key);
@@ -193,7 +194,7 @@ export class Section {
     return pairs;
   }
 
-  /** The section behind a key. */
+  /** Opens a nested section. */
   child(key: string): Section | undefined {
     const { type } = this.#rule(key);
     assert(type.kind === "section", `\`${key}\` is a section`);
@@ -204,12 +205,12 @@ export class Section {
     return undefined;
   }
 
-  /** See {@link extensionsIn}. */
+  /** See {@link collectExtensions}. */
   extensions(): Record<string, Json> {
     return extensionsIn(this.#tree, this.#options.section);
   }
 
-  /** Text in the key's short form, or the section that it stands for. */
+  /** Reads a key that has a short string form and a long map form. */
   short(key: string): Placed | Section | undefined {
     const { type } = this.#rule(key);
     assert(type.kind === "short", `\`${key}\` has a short form`);
@@ -221,7 +222,7 @@ export class Section {
     return undefined;
   }
 
-  /** A map of names behind a key, each with text in the short form or a section. */
+  /** Reads a map from names to values in short or long form. */
   namedOrShort(
     key: string,
   ): readonly { readonly name: string; readonly value: Placed | Section }[] {
@@ -239,12 +240,12 @@ export class Section {
       if (isText(value)) found.push({ name, value });
       else if (value.kind === "map") {
         found.push({ name, value: this.#open(value, { section: type.section, path }) });
-      } else this.#wrongItem(path, value, "text or a map");
+      } else this.#wrongItem(path, value, "a string or a map");
     }
     return found;
   }
 
-  /** The names that a list holds, or a map with a section for each. */
+  /** Reads a list of names, or a map from names to sections. */
   references(key: string): readonly {
     readonly name: string;
     readonly position: Position;
@@ -261,7 +262,7 @@ export class Section {
     }
     return [...map.entries].flatMap(([name, { keyPosition, value }]) => {
       const path = `${key}.${name}`;
-      // `front:` alone is a network with nothing to say about it; of a dependency more is asked.
+      // A bare `front:` is a network without options, but a dependency needs a map.
       const isBare = isNull(value) && type.section !== "depends_on";
       const map = isBare ? { ...noEntries, position: keyPosition } : value;
       if (map.kind === "map") {
@@ -273,7 +274,7 @@ export class Section {
     });
   }
 
-  /** `HOST=ADDRESS` texts, each with its place. */
+  /** Reads `HOST=ADDRESS` entries with their positions. */
   hosts(key: string): readonly Placed[] {
     const tree = this.tree(key);
     if (tree === undefined || isNull(tree)) return [];
@@ -289,7 +290,7 @@ export class Section {
     });
   }
 
-  /** The items of a list: texts as they stand, and maps opened as the section of the key. */
+  /** Reads a list whose items are strings, or maps opened as sections. */
   items(key: string): readonly (Placed | Section)[] {
     const { type } = this.#rule(key);
     assert(type.kind === "items", `\`${key}\` is a list of items`);
@@ -303,7 +304,7 @@ export class Section {
     return items;
   }
 
-  /** The sections of a map of names, e.g. `services`. */
+  /** Opens each value of a map of names, such as `services`, as a section. */
   named(
     key: string,
     where: (name: string) => string,
@@ -319,7 +320,7 @@ export class Section {
     }
     return [...tree.entries].flatMap(([name, { keyPosition, value }]) => {
       const diagnostics = diagnosticsFor(value, name);
-      // `data:` alone is a volume with nothing to say about it.
+      // A bare `data:` is a volume without options.
       const map = isNull(value) ? { ...noEntries, position: keyPosition } : value;
       const options = { section: type.section, where: where(name), prefix: "", diagnostics };
       const section = openSection(map, options);
@@ -338,7 +339,7 @@ export class Section {
     return isUnset ? undefined : entry;
   }
 
-  /** Those of a list, or one text as a list of one. */
+  /** Returns a list's items. A single string counts as a list. */
   #listItems(key: string): readonly Tree[] {
     const tree = this.tree(key);
     if (tree === undefined) return [];
@@ -374,7 +375,7 @@ export class Section {
 
   #rule(key: string): KeyRule {
     const rule = ruleOf(this.#options.section, key);
-    // What is not acted on yet may be read all the same, to say what is wrong with it.
+    // An unsupported key may still be read, to explain what is wrong with it.
     assert(rule !== undefined && rule.type.kind !== "any", `the key table knows \`${key}\``);
     return rule;
   }
@@ -386,9 +387,9 @@ export class Section {
       const { diagnostics, prefix } = this.#options;
       const what = `\`${prefix}${key}: ${shortened(words)}\` is not supported yet`;
       const inPod = words.startsWith("service:")
-        ? `, or this beside \`network_mode: ${shortened(words)}\``
+        ? `, or combine it with \`network_mode: ${shortened(words)}\``
         : "";
-      const hint = `only ${expected(type)} is${inPod}`;
+      const hint = `use ${expected(type)}${inPod}`;
       if (type.isProtective) diagnostics.neverIgnored(tree.position, what, hint);
       else diagnostics.notYet(tree.position, what, hint);
       return;
@@ -396,7 +397,7 @@ export class Section {
     this.reject(key, expected(type), hintFor(type, words));
   }
 
-  /** No pairs at all, or a list with other items than `KEY=value`, such as `- KEY: value`. */
+  /** Reports a value that is not a list, or list items such as `- KEY: value`. */
   #wrongPairs(key: string, tree: Tree): void {
     if (tree.kind !== "list") {
       this.#wrong(key, tree);
@@ -412,8 +413,8 @@ export class Section {
     }
   }
 
-  #wrongItem(key: string, item: Tree, wanted = "text", hint?: string): void {
-    const what = `\`${this.#options.prefix}${key}\` holds ${describeTree(item)} where ${wanted} is expected`;
+  #wrongItem(key: string, item: Tree, wanted = "a string", hint?: string): void {
+    const what = `\`${this.#options.prefix}${key}\` contains ${describeTree(item)} where ${wanted} is expected`;
     this.#options.diagnostics.problem(item.position, what, hint);
   }
 }

@@ -7,13 +7,13 @@ import { type ManifestFile, positionAt } from "./tree-builder.ts";
 
 type Slip = { readonly offset: number; readonly message: string; readonly hint?: string };
 
-/** Why a file is not YAML that can be read; empty where it is. */
+/** Converts the YAML parser's errors to readable problems. Empty if the file is valid. */
 export function syntaxProblems(
   file: ManifestFile,
   { document, lines }: { readonly document: Document.Parsed; readonly lines: LineCounter },
 ): readonly ManifestProblem[] {
   const { errors, warnings } = document;
-  // One slip makes many errors, of which the first tells.
+  // One mistake causes many errors, and only the first is useful.
   const [main] = errors;
   const shown = main === undefined ? warnings.filter(isUnknownTag) : [main];
   const end = file.text.trimEnd().length;
@@ -24,43 +24,43 @@ export function syntaxProblems(
 }
 
 /**
- * The parser does not know the tags of the Compose Specification; the builder does. Some tools
- * write the one of `<<` out.
+ * The parser does not know the Compose tags, which the tree builder handles. Some tools also write
+ * the tag of `<<` explicitly.
  */
 function isUnknownTag({ message }: YAMLError): boolean {
   return !/^Unresolved tag: (?:!(?:reset|override)|tag:yaml\.org,2002:merge)$/.test(message);
 }
 
-/** The commonest slips in plain words, and the rest in those of the parser. */
+/** Explains the most common mistakes. Other errors keep the parser's message. */
 function explain({ code, message, pos }: YAMLError, text: string, document: Document.Parsed): Slip {
   const [offset] = pos;
   const line = lineAt(text, offset);
   const invisible = oddSpaceProblem(line);
   if (invisible !== undefined) return { offset, ...invisible };
   if (line.startsWith("```")) {
-    const hint = "remove the line, and the one behind the text";
-    return { offset, message: "a line of Markdown is not YAML", hint };
+    const hint = "remove the opening and closing fence";
+    return { offset, message: "a Markdown code fence is not valid YAML", hint };
   }
   switch (code) {
     case "TAB_AS_INDENT":
-      return { offset, message: "a tab cannot indent YAML", hint: "use spaces" };
+      return { offset, message: "YAML cannot be indented with tabs", hint: "use spaces" };
     case "MULTIPLE_DOCS": {
       const hint = "split it into several files";
-      return { offset, message: "the file holds several YAML documents", hint };
+      return { offset, message: "the file contains several YAML documents", hint };
     }
     case "TAG_RESOLVE_FAILED": {
-      // Any other may be a text, which is not repeated.
+      // Any other tag may really be an unquoted secret, so do not quote it.
       const tag = /^Unresolved tag: tag:yaml\.org,2002:(\w+)$/.exec(message)?.[1];
       if (tag !== undefined) return { offset, message: `the tag \`!!${tag}\` is not supported` };
-      const hint = "put a text that begins with `!` into quotes";
+      const hint = "quote a value that starts with `!`";
       return { offset, message: "this tag is not supported", hint };
     }
     case "BLOCK_AS_IMPLICIT_KEY": {
       if (line.startsWith(" ")) return misindented(text, offset);
       // A line that is indented too far is reported at the value before it.
       if (!/:\s/.test(line)) return misindented(text, offset + line.length);
-      const hint = "put it into single quotes, and write each of its own twice";
-      return { offset, message: "a text with `: ` in it needs quotes", hint };
+      const hint = "put it in single quotes, and double any single quote inside it";
+      return { offset, message: "a value that contains `: ` needs quotes", hint };
     }
     case "MULTILINE_IMPLICIT_KEY":
       return { offset, ...withoutColon(line) };
@@ -69,7 +69,7 @@ function explain({ code, message, pos }: YAMLError, text: string, document: Docu
   }
 }
 
-/** What the parser tells apart by its words only. */
+/** Explains the errors that differ only in the parser's message. */
 function explainMessage(
   message: string,
   at: {
@@ -86,10 +86,10 @@ function explainMessage(
     const opening = openingQuote(document, offset);
     const [, next = ""] = /^\s*(.*)/.exec(text.slice(offset)) ?? [];
     const goesOn = next.includes(text.charAt(opening)) && !/^[^\s:]+:\s/.test(next);
-    const hint = "the line in which it goes on must be indented further than its key";
+    const hint = "indent its continuation line further than its key";
     return { offset: opening, message: "the quote is not closed", ...(goesOn && { hint }) };
   }
-  // Behind another colon the parser repeats what stands there.
+  // After a colon, the parser's message quotes the input.
   return { offset, message: `this is not valid YAML: ${message.replace(/:.*/s, "")}` };
 }
 
@@ -98,22 +98,22 @@ function lineAt(text: string, offset: number): string {
   return /.*?(?=(?<!\s)\s+#|$)/m.exec(text.slice(offset))?.[0] ?? "";
 }
 
-/** What follows `start`, and is not indented like the lines before it. */
+/** Reports the indentation of the first content after `start`. */
 function misindented(text: string, start: number): Slip {
   const offset = start + (/^(?:\s|#.*)*/.exec(text.slice(start))?.[0].length ?? 0);
   const what = `\`${withoutValue(lineAt(text, offset))}\` is not indented like the lines before it`;
-  return { offset, message: what, hint: "indent what belongs together alike" };
+  return { offset, message: what, hint: "indent sibling entries equally" };
 }
 
-/** `image:web`, or `ports` alone, where a key and its value belong. */
+/** Reports `image:web`, or a bare `ports`, where a key and value are expected. */
 function withoutColon(line: string): Omit<Slip, "offset"> {
   const isKey = Object.values(keyTable).some((rules) => Object.hasOwn(rules, line));
-  const message = `\`${isKey ? line : withoutValue(line)}\` is not a key and its value`;
-  if (/^[^\s:]+:\S/.test(line)) return { message, hint: "write a space behind the colon" };
+  const message = `\`${isKey ? line : withoutValue(line)}\` is not a key-value pair`;
+  if (/^[^\s:]+:\S/.test(line)) return { message, hint: "add a space after the colon" };
   return { message, ...(isKey && { hint: `write \`${line}:\`` }) };
 }
 
-/** The parser reports an open quote where the text ends; what helps is where it was opened. */
+/** The parser reports an unclosed quote at the end of the value, but its start is more useful. */
 function openingQuote(document: Document.Parsed, end: number): number {
   let opening = end;
   visit(document, {

@@ -1,3 +1,6 @@
+// Builds a manifest's tree from parsed YAML: resolves aliases and merge keys, interpolates
+// variables and enforces size limits.
+
 import {
   type Alias,
   isAlias,
@@ -25,9 +28,9 @@ import { interpolate, missingVariable } from "./interpolate.ts";
 import { oddSpaceProblem } from "./odd-space.ts";
 
 export const maxDepth = 50;
-/** Values in a manifest, each alias counted with all that it stands for. */
+/** Maximum number of values in a manifest, with aliases expanded. */
 export const maxValues = 100_000;
-/** All texts of a file together, with their variables replaced. */
+/** Maximum total length of a file's strings after interpolation. */
 const maxInterpolatedLength = 4 * 2 ** 20;
 
 export type ManifestFile = { readonly name: string; readonly text: string };
@@ -37,7 +40,7 @@ export function positionAt(file: ManifestFile, lines: LineCounter, offset: numbe
   return { file: file.name, line: Math.max(line, 1), column: Math.max(col, 1) };
 }
 
-/** Ends the reading of a file; `readYaml` reports it. */
+/** Aborts loading a file that exceeds a limit. `readYaml` reports it. */
 export class TooLarge extends Error {
   readonly position: Position;
 
@@ -53,11 +56,11 @@ export class TreeBuilder {
   readonly #lines: LineCounter;
   readonly #environment: Readonly<Record<string, string>>;
   readonly #diagnostics: Diagnostics;
-  /** What stands behind each anchor; `undefined` while it is being built. */
+  /** The value of each anchor, or `undefined` while it is being built. */
   readonly #anchors = new Map<string, Tree | undefined>();
-  /** How many values each tree stands for, aliases followed. */
+  /** The number of values in each tree, with aliases expanded. */
   readonly #sizes = new WeakMap<Tree, number>();
-  /** Values copied by merge keys, which are work even where they are shared. */
+  /** Counts the values copied by merge keys, which cost time even if they are shared. */
   #mergedValues = 0;
   #interpolatedLength = 0;
 
@@ -132,7 +135,7 @@ export class TreeBuilder {
       if (first !== undefined) {
         this.#diagnostics.problem(
           keyPosition,
-          `the key \`${key}\` stands here twice; the first time in line ${first.keyPosition.line}`,
+          `duplicate key \`${key}\`, first defined on line ${first.keyPosition.line}`,
         );
       }
       entries.set(key, { keyPosition, value });
@@ -145,7 +148,7 @@ export class TreeBuilder {
     );
   }
 
-  /** `<<`: takes over the keys of another map, or of several, that are not there yet. */
+  /** Applies `<<`: adds the keys of one or more maps, unless they are already present. */
   #merge(entries: Map<string, MapEntry>, source: Tree, keyPosition: Position): void {
     const sources = source.kind === "list" ? source.items : [source];
     for (const tree of sources) {
@@ -168,7 +171,7 @@ export class TreeBuilder {
       this.#refuseOddSpace(node, position);
       return key;
     }
-    this.#diagnostics.problem(position, "a key must be text");
+    this.#diagnostics.problem(position, "a key must be a string");
     return "";
   }
 
@@ -178,9 +181,9 @@ export class TreeBuilder {
     if (this.#anchors.has(alias.source)) {
       this.#diagnostics.problem(position, `the anchor \`&${alias.source}\` contains itself`);
     } else {
-      // Its name may be a text that happens to begin with a star, and is not repeated.
-      const what = "no anchor of this name stands before it";
-      this.#diagnostics.problem(position, what, "put a text that begins with `*` into quotes");
+      // Do not quote the name: it may be a secret that happens to start with `*`.
+      const what = "this alias has no preceding anchor";
+      this.#diagnostics.problem(position, what, "quote a value that starts with `*`");
     }
     this.#diagnostics.markBroken(position);
     return nothing(position);
@@ -206,14 +209,14 @@ export class TreeBuilder {
     return { kind: "scalar", type, text: node.source ?? String(value), position };
   }
 
-  /** Wherever it stands: programs and engines would get what comes before it, or nothing. */
+  /** Rejects NUL in any string, since processes and engines would truncate or drop the value. */
   #refuseNul(text: string, position: Position): void {
     if (!text.includes("\0")) return;
     this.#diagnostics.problem(position, `\`${shortened(text)}\` ${holdsNul}`, "remove it");
     this.#diagnostics.markBroken(position);
   }
 
-  /** In quotes and in blocks of text it may well be meant. */
+  /** Checks only plain scalars. In quoted and block scalars, the character may be intended. */
   #refuseOddSpace({ type, source = "" }: Scalar, position: Position): void {
     const problem = type === "PLAIN" ? oddSpaceProblem(source) : undefined;
     if (problem === undefined) return;
@@ -233,18 +236,18 @@ export class TreeBuilder {
       return value;
     }
     for (const { name, dollar } of result.missing) {
-      // Finding each place reads the file, which must not happen as often as the file is long.
+      // Locating each variable scans the file, which would take quadratic time without a limit.
       if (this.#diagnostics.hasEnoughNotices) break;
       this.#diagnostics.notice(this.#dollarPosition(node, dollar), ...missingVariable(name));
     }
     this.#interpolatedLength += result.text.length;
     if (this.#interpolatedLength > maxInterpolatedLength) {
-      throw new TooLarge(this.#position(node), "the file with its variables is larger than 4 MiB");
+      throw new TooLarge(this.#position(node), "the file is larger than 4 MiB after interpolation");
     }
     return result.text;
   }
 
-  /** Where the n-th dollar sign of a value stands, whatever quotes and indentation surround it. */
+  /** Locates the n-th dollar sign of a value in the file, regardless of quoting and indentation. */
   #dollarPosition(node: Scalar, dollar: number): Position {
     const [start, end] = node.range ?? [0, 0];
     let offset = start - 1;
@@ -269,7 +272,7 @@ export class TreeBuilder {
 }
 
 export const tooDeep = `values are nested more than ${maxDepth} deep`;
-export const tooManyValues = `this holds more than ${maxValues} values once its aliases are followed`;
+export const tooManyValues = `this contains more than ${maxValues} values with its aliases expanded`;
 
 function nothing(position: Position): ScalarTree {
   return { kind: "scalar", type: "null", text: "", position };

@@ -1,3 +1,5 @@
+// Rejects oversized or deeply nested YAML before it is fully parsed.
+
 import { CST, Lexer, LineCounter, Parser } from "yaml";
 import type { ManifestProblem } from "../../model/spec/service-spec.ts";
 import {

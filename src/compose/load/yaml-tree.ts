@@ -8,7 +8,7 @@ import { findExcess } from "./yaml-limits.ts";
 
 export const maxFileLength = 2 ** 20;
 
-/** Reads one file, or reports why it cannot be read. */
+/** Parses one YAML file into a tree, or reports why it cannot be parsed. */
 export function readYaml(
   saved: ManifestFile,
   options: {
@@ -17,7 +17,7 @@ export function readYaml(
   },
 ): MapTree | undefined {
   const { diagnostics } = options;
-  // YAML ends a line at a carriage return too; the parser does not.
+  // YAML also allows a bare carriage return as a line break, but the parser does not.
   const file = saved.text.includes("\n")
     ? saved
     : { ...saved, text: saved.text.replaceAll("\r", "\n") };
@@ -39,7 +39,7 @@ export function readYaml(
   const document = parseDocument(file.text, {
     lineCounter: lines,
     prettyErrors: false,
-    // The builder looks for them itself: the parser's way takes quadratic time.
+    // The tree builder finds duplicate keys, because the parser's check takes quadratic time.
     uniqueKeys: false,
     resolveKnownTags: false,
     logLevel: "error",
@@ -54,7 +54,7 @@ export function readYaml(
   try {
     const tree = new TreeBuilder({ file, lines, ...options }).build(document.contents);
     if (tree.kind === "map") return tree;
-    diagnostics.problem(tree.position, "a manifest is a map of keys such as `services:`");
+    diagnostics.problem(tree.position, "a manifest must be a map with keys such as `services:`");
   } catch (error) {
     if (!(error instanceof TooLarge)) throw error;
     diagnostics.problem(error.position, error.message);

@@ -2,7 +2,7 @@ import { bytesLiteral } from "../../lib/units.ts";
 import { present } from "../../model/spec/diff/render-values.ts";
 import type { EngineOptions, Json } from "../../model/spec/service-spec.ts";
 
-/** What the engine is told, as the keys of a service. */
+/** Renders container engine options as Compose service keys. */
 export function renderEngine(engine: EngineOptions | undefined): Readonly<Record<string, Json>> {
   if (engine === undefined) return {};
   const rates = (list: EngineOptions["blockReads"], isBytes: boolean) =>

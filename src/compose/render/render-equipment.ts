@@ -1,7 +1,7 @@
 import { present } from "../../model/spec/diff/render-values.ts";
 import type { Json, TaskTemplate } from "../../model/spec/service-spec.ts";
 
-/** As keys of `deploy.resources.reservations`. */
+/** Renders device requests and generic resources as keys of `deploy.resources.reservations`. */
 export function renderEquipment(template: TaskTemplate): Record<string, Json> {
   return present({
     devices: template.deviceRequests?.map(({ capabilities, driver, count, ids, options }) =>

@@ -1,3 +1,5 @@
+// Renders configs and secrets as Compose keys.
+
 import { present, unless } from "../../model/spec/diff/render-values.ts";
 import type { FileSpec, Json, Manifest } from "../../model/spec/service-spec.ts";
 import type { ValueUse } from "../../model/spec/storage/value-spec.ts";
@@ -6,7 +8,7 @@ import type { DeclaredFiles } from "../compile/storage/compile-files.ts";
 
 type Keys = Record<string, Json>;
 
-/** Those that services use. Of what only the cluster has nothing but the name is told. */
+/** Lists the configs and secrets in use. Those that only the cluster has become external. */
 export function filesToRender(
   manifest: Pick<Manifest, "services" | "builds"> & Partial<DeclaredFiles>,
 ): DeclaredFiles {
@@ -28,7 +30,7 @@ export function filesToRender(
   return { configs: used("config"), secrets: used("secret") };
 }
 
-/** The top-level `configs` and `secrets`. */
+/** Renders the top-level `configs` and `secrets`. */
 export function renderFiles({ configs, secrets }: DeclaredFiles, namespace: string): Keys {
   const render = (files: readonly FileSpec[]) =>
     Object.fromEntries(files.map((file) => [file.key, renderFile(file, namespace)]));
@@ -47,7 +49,7 @@ function renderFile({ key, name, source, labels, isTemplate }: FileSpec, namespa
   });
 }
 
-/** `configs` and `secrets` of one container. */
+/** Renders the `configs` and `secrets` of one container. */
 export function renderValueUses(uses: readonly ValueUse[], files: DeclaredFiles): Keys {
   const render = ({ kind, name, target, mode, uid, gid }: ValueUse) => {
     const source = files[`${kind}s`].find((each) => each.name === name)?.key ?? name;

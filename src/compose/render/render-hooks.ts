@@ -1,6 +1,7 @@
 import { present } from "../../model/spec/diff/render-values.ts";
 import type { HookSpec, Json, TaskTemplate } from "../../model/spec/service-spec.ts";
 
+/** Renders the `post_start` and `pre_stop` lifecycle hooks. */
 export function renderHooks({ postStart, preStop }: TaskTemplate): Record<string, Json> {
   return present({ post_start: postStart?.map(renderHook), pre_stop: preStop?.map(renderHook) });
 }

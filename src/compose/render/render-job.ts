@@ -1,3 +1,5 @@
+// Renders a service's mode and its job settings as Compose keys.
+
 import { durationLiteral } from "../../lib/units.ts";
 import { present, unless } from "../../model/spec/diff/render-values.ts";
 import { isJobMode } from "../../model/spec/service-queries.ts";
@@ -6,7 +8,7 @@ import { defaultRetries } from "../compile/deploy/compile-job.ts";
 
 type Keys = Readonly<Record<string, Json>>;
 
-/** `deploy.mode` and how often. */
+/** Renders `deploy.mode` and `deploy.replicas`. */
 export function renderMode(mode: ServiceSpec["mode"]): Keys {
   switch (mode.kind) {
     case "replicated":
@@ -18,7 +20,7 @@ export function renderMode(mode: ServiceSpec["mode"]): Keys {
   }
 }
 
-/** `x-job` and `x-schedule`. */
+/** Renders `x-job` and `x-schedule`. */
 export function renderJob({ mode, schedule }: ServiceSpec): Keys {
   const parallelism =
     mode.kind === "replicated-job" ? unless(mode.parallelism, mode.completions) : undefined;
@@ -35,7 +37,7 @@ export function renderJob({ mode, schedule }: ServiceSpec): Keys {
   };
 }
 
-/** `deploy.restart_policy` of a job: its retries, which are no restarts on the node. */
+/** Renders a job's retries as `deploy.restart_policy`, although each creates a new task. */
 export function renderRetries({ mode, template }: ServiceSpec): Keys | undefined {
   if (!isJobMode(mode)) return undefined;
   const delay = unless(template.restart.delayMs, 0, durationLiteral);

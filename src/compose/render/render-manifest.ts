@@ -12,9 +12,8 @@ export type RenderedManifest = Pick<Manifest, "namespace" | "services"> &
   >;
 
 /**
- * The Compose file that means the same: parsed again, it gives equal services. It keeps to
- * what `docker-compose` has known since its version 1.29; what that does not know stands
- * under keys that start with `x-`. Defaults are left out.
+ * Renders service specs as a Compose file that parses back to the same specs. The output is valid
+ * for `docker-compose` 1.29: newer settings use `x-` keys. Defaults are omitted.
  */
 export function renderManifest(manifest: RenderedManifest): Readonly<Record<string, Json>> {
   const { namespace, services, containerNames, extensions = {} } = manifest;
@@ -43,12 +42,12 @@ function renderBuild({ builds }: RenderedManifest, name: string): Record<string,
   return build === undefined ? {} : { build: present(build.keys) };
 }
 
-/** What the writer leaves without quotes, or in a block, though readers of YAML 1.1 misread it. */
+/** Strings that the serializer would not quote, but that YAML 1.1 parsers misread. */
 const misread = /^(?:=|.*\t.*)$|^\s+\n/;
-/** By YAML 1.1 these end a line, or may not stand in a file; some turn the order of a line around. */
+/** Characters that YAML 1.1 forbids or treats as line breaks, and bidirectional controls. */
 const unprintable = /[\x7f-\x9f\u2028-\u202e\u2066-\u2069\ufeff\ufffe\uffff]/g;
 
-/** The same as text, which readers of YAML 1.1 and of 1.2 understand alike. */
+/** Renders the manifest as text that YAML 1.1 and 1.2 parsers read identically. */
 export function renderManifestText(manifest: RenderedManifest): string {
   const document = new Document(renderManifest(manifest), {
     compat: "yaml-1.1",
@@ -66,7 +65,7 @@ export function renderManifestText(manifest: RenderedManifest): string {
     .replace(unprintable, (sign) => `\\u${sign.charCodeAt(0).toString(16).padStart(4, "0")}`);
 }
 
-/** A dollar sign would be read as the beginning of a variable. */
+/** Escapes dollar signs, which would otherwise start a variable. */
 function escaped(text: string): string {
   return text.replaceAll("$", "$$$$");
 }

@@ -7,7 +7,7 @@ import { defaultKeptExports } from "../schema/volume-keys.ts";
 
 type Keys = Readonly<Record<string, Json>>;
 
-/** The volumes of some services, and their mounts, as a manifest has them. */
+/** Renders the volumes and mounts of a set of services as Compose keys. */
 export class RenderedVolumes {
   readonly #declared = new Map<string, { readonly key: string; readonly keys: Keys }>();
 
@@ -18,7 +18,7 @@ export class RenderedVolumes {
     const byName = Map.groupBy(named, ({ source = "" }) => source);
     const taken = new Set<string>();
     for (const name of [...byName.keys()].sort()) {
-      // Short where its name is made of the namespace and a key.
+      // Strip the namespace prefix to recover the manifest key.
       const short = name.startsWith(`${namespace}_`) ? name.slice(namespace.length + 1) : name;
       let key = short.replace(/[^A-Za-z0-9._-]/g, "-") || "volume";
       while (taken.has(key)) key += "-";
@@ -34,7 +34,7 @@ export class RenderedVolumes {
     return present({ volumes: Object.fromEntries(volumes) });
   }
 
-  /** `volumes` and `tmpfs` of a service with one container. */
+  /** Renders the `volumes` and `tmpfs` of a single-container service. */
   mountsOf({ template, requiredPaths = [] }: ServiceSpec): Keys {
     const mounts = mountsAsWritten(template.mounts);
     return {

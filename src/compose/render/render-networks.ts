@@ -5,10 +5,10 @@ import type { Json, ServiceSpec } from "../../model/spec/service-spec.ts";
 
 type Keys = Readonly<Record<string, Json>>;
 
-/** The networks of some services of a namespace, as one file says them. */
+/** Renders the networks of a namespace's services as the keys of one Compose file. */
 export class RenderedNetworks {
   readonly #services: ReadonlyMap<string, ServiceSpec>;
-  /** By {@link identityOf}. */
+  /** Manifest keys by {@link networkIdentity}. */
   readonly #keys = new Map<string, string>();
   readonly #declared = new Map<string, Keys>();
 
@@ -18,7 +18,7 @@ export class RenderedNetworks {
     const subnets = new Map(all.filter((on) => on.subnet).map((on) => [identityOf(on), on.subnet]));
     for (const network of all) {
       if (this.#keys.has(identityOf(network))) continue;
-      // Services that came in different files may mean different networks by one key.
+      // Services from different files may use the same key for different networks.
       let { key } = network;
       while (this.#declared.has(key)) key += "-";
       this.#keys.set(identityOf(network), key);
@@ -47,7 +47,7 @@ export class RenderedNetworks {
     });
   }
 
-  /** The keys of a service, or of the main container of its pod. */
+  /** Renders the network keys of a service, or of its pod's main container. */
   of(spec: ServiceSpec): Keys {
     const { namespace, network, template } = spec;
     const allow = network?.allow?.map((name) =>
@@ -76,7 +76,7 @@ export class RenderedNetworks {
     return keys.every((key) => key === usualAttachment.key) ? undefined : keys;
   }
 
-  /** Under `links` only what the service waits for, since that key says so too. */
+  /** `links` implies a dependency, so links without one are rendered as `external_links`. */
   #links({ network, dependsOn = [] }: ServiceSpec): Keys {
     const links: string[] = [];
     const others: string[] = [];

@@ -1,3 +1,5 @@
+// Renders a service or pod as Compose services, one per container.
+
 import { present } from "../../model/spec/diff/render-values.ts";
 import { stopsFirst } from "../../model/spec/exclusive.ts";
 import { containersOf } from "../../model/spec/pod.ts";
@@ -14,7 +16,7 @@ import { type RenderContext, renderService } from "./render-service.ts";
 
 type Keys = Readonly<Record<string, Json>>;
 type Entry = readonly [name: string, keys: Keys];
-/** As `depends_on` has it, by the names of a file. */
+/** A `depends_on` entry, with the Compose service's name. */
 type Dependency = Omit<DependencySpec, "service"> & { readonly name: string };
 
 const conditions: Readonly<Record<DependencySpec["condition"], string>> = {
@@ -23,7 +25,6 @@ const conditions: Readonly<Record<DependencySpec["condition"], string>> = {
   completed: "service_completed_successfully",
 };
 
-/** A service as the services of a file that make it: one for each container. */
 export function renderServices(
   spec: ServiceSpec,
   all: readonly ServiceSpec[],
@@ -124,7 +125,7 @@ function after(
   return { name, condition, isRequired: true, restart: false };
 }
 
-/** The container as a service that says nothing beyond it. */
+/** Renders a container as a Compose service without pod-level keys. */
 function renderContainer(
   spec: ServiceSpec,
   container: PodContainer,
@@ -169,7 +170,7 @@ function renderContainer(
   };
 }
 
-/** The name of a service in the file: that of the container of its pod which is waited for. */
+/** Returns the Compose service to depend on. For a pod, that is the awaited container. */
 function nameInFile(
   all: readonly ServiceSpec[],
   service: string,
@@ -183,7 +184,7 @@ function nameInFile(
   return checked?.name ?? template.pod.main;
 }
 
-/** Under another name where older tools would refuse what it says. */
+/** Uses `x-depends-on` for options that older tools reject. */
 function renderDependsOn(dependencies: readonly Dependency[]): Keys {
   if (dependencies.length === 0) return {};
   const isNew = dependencies.some(({ isRequired, restart }) => !isRequired || restart);

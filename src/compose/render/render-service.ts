@@ -37,7 +37,7 @@ export type RenderContext = {
   readonly volumes: RenderedVolumes;
 };
 
-/** One service with one container as the keys of a manifest; what is the default is left out. */
+/** Renders a single-container service as Compose keys, omitting defaults. */
 export function renderService(spec: ServiceSpec, context: RenderContext): Keys {
   const { template } = spec;
   const deploy = renderDeploy(spec);
@@ -85,7 +85,7 @@ export function renderService(spec: ServiceSpec, context: RenderContext): Keys {
     ...renderJob(spec),
     ...(Object.keys(deploy).length > 0 && { deploy }),
   });
-  // As they were written: nobody knows what an empty one means.
+  // Extensions are kept verbatim, since an empty one may be meaningful.
   return withExtensions(keys, spec.extensions ?? {});
 }
 
@@ -114,7 +114,7 @@ function renderDeploy(spec: ServiceSpec): Keys {
 
 type Restart = ServiceSpec["template"]["restart"];
 
-/** `restart`, where that can say it. */
+/** Renders `restart`, if that key can express the policy. */
 function plainRestart(restart: Restart): string | undefined {
   const { condition, maxAttempts } = restart;
   if (!isPlain(restart) || condition === "any") return undefined;
@@ -148,7 +148,7 @@ function renderPort(port: PortSpec): Json {
   const { target, published, among, count, address, protocol, mode, appProtocol } = port;
   // The long form has no range of targets.
   if (count !== undefined) return portText(port);
-  // docker-compose 1.29 knows an address or a range in the short form only.
+  // docker-compose 1.29 accepts an address or a range only in the short form.
   const fitsShort =
     mode === "ingress" && appProtocol === "auto" && (published ?? among) !== undefined;
   if (fitsShort && !port.isSticky && !port.proxyProtocol && (address ?? among) !== undefined)
@@ -165,7 +165,7 @@ function renderPort(port: PortSpec): Json {
   });
 }
 
-/** Ports that nothing else of the service names. */
+/** Lists the exposed ports that no other key implies. */
 function renderExpose({ template, ports, ingress }: ServiceSpec): readonly string[] {
   const test = template.healthCheck?.test;
   const named = new Set([

@@ -1,3 +1,5 @@
+// Key schema of `x-autoscale`.
+
 import { maxAutoscaled } from "../../model/spec/limits.ts";
 import { duration, integer, type SectionRules, supported, text } from "./key-rule.ts";
 
@@ -7,33 +9,33 @@ export const xAutoscaleKeys: SectionRules = {
   min: supported(
     integer(0, maxAutoscaled),
     "2",
-    "The fewest replicas. Default 1. With 0 the service sleeps while nobody uses it.",
+    "The minimum number of replicas. Default 1. With 0, an idle service scales to zero.",
   ),
   max: supported(
     integer(1, maxAutoscaled),
     "8",
-    "The most replicas. Required. A quota counts so many.",
+    "The maximum number of replicas, which also counts towards the quota. Required.",
   ),
   cpu: supported(
     text,
     "60%",
-    "How busy a replica should be: a share of the CPUs that it reserves, else of its limit, else of one CPU.",
+    "Target CPU utilisation per replica, relative to its reservation, else its limit, else one CPU.",
   ),
   concurrency: supported(
     integer(1, 1_000_000),
     "50",
-    "How many requests, or connections that are not read as HTTP, a replica should have at a time.",
+    "Target number of concurrent requests, or non-HTTP connections, per replica.",
   ),
-  window: supported(time, "30s", "Load is a mean over this time. Default 10s, at most 1h."),
+  window: supported(time, "30s", "Load is averaged over this period. Default 10s, at most 1h."),
   cooldown: supported(
     time,
     "5m",
-    "Replicas go when they have not been needed for this time. Default 1m, at least `window`, at most 1h.",
+    "Replicas are removed after being unneeded for this long. Default 1m, at least `window`, at most 1h.",
   ),
   idle: supported(
     time,
     "30m",
-    "With `min: 0`: the time without a request or an open connection after which it falls asleep. Default 5m.",
+    "With `min: 0`: scales to zero after this long without a request or an open connection. Default 5m.",
   ),
   hold: supported(
     time,

@@ -1,3 +1,5 @@
+// Key schema of `build` and the pull policy.
+
 import {
   boolean,
   bytes,
@@ -11,22 +13,22 @@ import {
   texts,
 } from "./key-rule.ts";
 
-/** The keys of a service that say where its image comes from. */
+/** The service keys that determine where its image comes from. */
 export const imageSourceKeys: SectionRules = {
   build: supported(
     { kind: "short", section: "build", shape: "PATH" },
     "./web",
-    "How the image is built, by the `docker` command of the machine where `skein` runs. Without `image` it is called `NAMESPACE-SERVICE`.",
+    "How to build the image, using `docker` on the host where `skein` runs. Without `image`, it is named `NAMESPACE-SERVICE`.",
   ),
   pull_policy: supported(
     optionalText,
     "always",
-    "When `up` asks the registry what the tag stands for: `missing` (default; also `if_not_present`), `always`, `daily`, `weekly`, `every_12h` and the like, `refresh`, `never`; or `build`, to build each time.",
+    "When `up` resolves the tag at the registry: `missing` (default; also `if_not_present`), `always`, `daily`, `weekly`, an interval such as `every_12h`, `refresh` or `never`. `build` builds every time.",
   ),
   pull_refresh_after: supported(
     duration(),
     "12h",
-    "The time for `pull_policy: refresh`, which is then the default.",
+    "The interval for `pull_policy: refresh`, which is then the default.",
   ),
 };
 
@@ -36,30 +38,30 @@ export const buildKeys: SectionRules = {
     "./web",
     "A directory, or the URL of a Git repository. Default: `.`.",
   ),
-  dockerfile: supported(optionalText, "web.Dockerfile", "Seen from the context."),
-  dockerfile_inline: supported(text, "FROM scratch", "The Dockerfile itself."),
+  dockerfile: supported(optionalText, "web.Dockerfile", "The path of the Dockerfile, relative to the context."),
+  dockerfile_inline: supported(text, "FROM scratch", "The content of the Dockerfile."),
   args: supported(
     pairs,
     "{VERSION: 2}",
-    "Values for `ARG`. A name alone takes the variable of that name, where it is set.",
+    "Values for `ARG`. A bare name takes its value from the environment, if set.",
   ),
   target: supported(optionalText, "release", "The stage to build."),
   labels: supported(pairs, "{team: shop}", "Labels of the image."),
-  tags: supported(texts, "[example/web:next]", "More names, on the machine that builds."),
+  tags: supported(texts, "[example/web:next]", "Additional tags on the build host."),
   platforms: supported(
     texts,
     "[linux/arm64]",
-    "One is built: the service's `platform`, else the engine's own if it is listed, else the first.",
+    "Only one is built: the service's `platform`, else the engine's own if it is listed, else the first.",
   ),
-  pull: supported(boolean, "true", "Whether base images are pulled although they are there."),
-  no_cache: supported(boolean, "true", "Whether every step is made anew."),
-  no_cache_filter: supported(texts, "[assets]", "Stages that are made anew. Needs buildx."),
-  cache_from: supported(texts, "[example/web:cache]", "Where finished steps are looked for."),
-  cache_to: supported(texts, "[type=inline]", "Where they are left. Passed over without buildx."),
+  pull: supported(boolean, "true", "Pulls base images even if they are present."),
+  no_cache: supported(boolean, "true", "Disables the build cache."),
+  no_cache_filter: supported(texts, "[assets]", "Stages to build without the cache. Needs buildx."),
+  cache_from: supported(texts, "[example/web:cache]", "Sources of the build cache."),
+  cache_to: supported(texts, "[type=inline]", "Destinations of the build cache. Ignored without buildx."),
   additional_contexts: supported(
     pairs,
     "{assets: ../assets}",
-    "More contexts by name: directories, URLs, or `service:NAME` for the image that another service builds. Needs buildx.",
+    "Named contexts: directories, URLs, or `service:NAME` for the image that another service builds. Needs buildx.",
   ),
   secrets: supported(
     { kind: "items", section: "build_secret", shape: "NAME" },
@@ -71,26 +73,26 @@ export const buildKeys: SectionRules = {
   extra_hosts: supported(
     { kind: "hosts" },
     '["mirror=10.0.0.9"]',
-    "More lines of their `/etc/hosts`.",
+    "Additional `/etc/hosts` entries for `RUN` steps.",
   ),
-  shm_size: supported(bytes(), "128m", "The size of their `/dev/shm`."),
+  shm_size: supported(bytes(), "128m", "The size of `/dev/shm` in `RUN` steps."),
   ulimits: supported(
     { kind: "named", section: "ulimit", shape: "NUMBER" },
     "{nofile: 2048}",
-    "Their limits.",
+    "The ulimits of `RUN` steps.",
   ),
-  isolation: supported(optionalText, "default", "How the engine isolates them."),
+  isolation: supported(optionalText, "default", "The isolation technology of `RUN` steps."),
   privileged: supported(boolean, "true", "The same as the entitlement `security.insecure`."),
-  entitlements: supported(texts, "[network.host]", "What steps may ask for. Needs buildx."),
+  entitlements: supported(texts, "[network.host]", "Extra privileges that steps may request. Needs buildx."),
   provenance: supported(
     texts,
     "mode=max",
-    "An attestation, which stays on the machine that builds. Passed over without buildx.",
+    "Adds a provenance attestation, which stays on the build host. Ignored without buildx.",
   ),
-  sbom: supported(texts, "true", "Likewise."),
+  sbom: supported(texts, "true", "Adds an SBOM attestation, with the same limits as `provenance`."),
 };
 
-const saidByDockerfile = noEffect("Of the secret's file in a build. Say it in `RUN --mount`.");
+const saidByDockerfile = noEffect("An attribute of the secret's file in a build. Set it in `RUN --mount`.");
 
 export const buildSecretKeys: SectionRules = {
   source: supported(text, "other", "One of the top-level `secrets`. Required."),

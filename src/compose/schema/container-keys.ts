@@ -11,7 +11,7 @@ import {
   texts,
 } from "./key-rule.ts";
 
-/** Keys of a service that the container engine acts on, as it is told. */
+/** Key schema of the service keys that are passed through to the container engine. */
 
 export const ipcModes = ["host", "private", "shareable", "none"] as const;
 export const cgroupModes = ["host", "private"] as const;
@@ -57,9 +57,9 @@ export const containerKeys: SectionRules = {
     "95000",
     "Real-time CPU time in each period, in microseconds.",
   ),
-  cpu_shares: supported(integer(2, 262_144), "512", "The weight among containers. Default 1024."),
+  cpu_shares: supported(integer(2, 262_144), "512", "The CPU weight relative to other containers. Default 1024."),
   cpuset: supported(text, '"0-1"', "The CPUs that may be used, such as `0-3` or `0,1`."),
-  device_cgroup_rules: supported(texts, '["c 1:3 mr"]', "Rules for devices."),
+  device_cgroup_rules: supported(texts, '["c 1:3 mr"]', "Device cgroup rules."),
   devices: supported(
     {
       kind: "items",
@@ -68,60 +68,60 @@ export const containerKeys: SectionRules = {
       identity: "target",
     },
     '["/dev/null:/dev/xnull:r"]',
-    "Devices of the node.",
+    "Host devices to add to the container.",
   ),
   dns: supported(texts, "9.9.9.9", "DNS servers for names outside the cluster, by address."),
   dns_opt: supported(texts, '["ndots:2"]', "Options of the resolver."),
-  dns_search: supported(texts, "example.com", "Domains to search."),
+  dns_search: supported(texts, "example.com", "DNS search domains."),
   domainname: supported(text, "example.com", "The container's domain name."),
   extra_hosts: supported(
     { kind: "hosts" },
     '["db.example.com=10.0.0.5"]',
-    "More names in `/etc/hosts`; `host-gateway` stands for the node's address.",
+    "Additional `/etc/hosts` entries; `host-gateway` resolves to the node's address.",
   ),
-  group_add: supported(texts, '["44"]', "More groups of the user."),
+  group_add: supported(texts, '["44"]', "Supplementary groups of the user."),
   ipc: supported(
     choice(ipcModes, ["service:*", "container:*"]),
     "host",
-    "The IPC namespace; also `service:NAME`, beside the same `network_mode`. Default: the engine's.",
+    "The IPC namespace. `service:NAME` requires the same `network_mode`. Default: the engine's.",
   ),
   logging: supported(
     section("logging"),
     '{driver: local, options: {max-size: "10m"}}',
-    "The engine's log driver. Default: the engine's; where that is `json-file` without a limit, three files of 10 MB are kept. `skein logs` reads all but `none`: of one that cannot be read, the engine keeps a copy, unless `cache-disabled` is set.",
+    "The engine's log driver. Default: the engine's; if that is `json-file` without a limit, three files of 10 MB are kept. `skein logs` works with every driver except `none`: the engine caches the logs of write-only drivers, unless `cache-disabled` is set.",
   ),
   mem_swappiness: supported(
     integer(0, 100),
     "0",
-    "How readily memory is swapped, where the kernel can tell it for one container.",
+    "The container's swappiness, if the kernel supports setting it per container.",
   ),
   memswap_limit: supported(
     text,
     "512m",
-    "Memory and swap together; `-1` means unlimited swap. Needs a limit of memory.",
+    "The limit for memory plus swap; `-1` means unlimited swap. Needs a memory limit.",
   ),
   oom_kill_disable: supported(
     boolean,
     "true",
-    "Keeps the container from being killed for want of memory, with control groups v1 only. Default false.",
+    "Disables the OOM killer for the container, on cgroup v1 only. Default false.",
   ),
   oom_score_adj: supported(
     integer(-1_000, 1_000),
     "500",
-    "How soon it is killed for want of memory, compared with others. Default 0.",
+    "Adjusts how likely the OOM killer is to choose the container. Default 0.",
   ),
   pid: supported(
     choice(hostOnly, ["service:*", "container:*"]),
     "host",
-    "`host` shows it the node's processes; `service:NAME`, beside the same `network_mode`, those of that service.",
+    "The PID namespace: `host`, or `service:NAME` together with the same `network_mode`.",
   ),
   pids_limit: supported(
     integer(-1, 2 ** 22),
     "100",
     "The same as `deploy.resources.limits.pids`; -1 means no limit.",
   ),
-  privileged: supported(boolean, "true", "Gives it all privileges of the node. Default false."),
-  runtime: supported(text, "runc", "Another OCI runtime that the nodes' engines know."),
+  privileged: supported(boolean, "true", "Runs the container in privileged mode. Default false."),
+  runtime: supported(text, "runc", "An alternative OCI runtime that is configured in the nodes' engines."),
   security_opt: supported(
     texts,
     '["no-new-privileges:true"]',
@@ -131,26 +131,26 @@ export const containerKeys: SectionRules = {
   stdin_open: supported(boolean, "true", "Keeps standard input open. Default false."),
   storage_opt: supported(pairs, "{size: 1G}", "Options of the engine's storage driver."),
   sysctls: supported(pairs, "{net.core.somaxconn: 1024}", "Kernel parameters."),
-  tty: supported(boolean, "true", "Gives it a terminal. Default false."),
+  tty: supported(boolean, "true", "Allocates a TTY. Default false."),
   ulimits: supported(
     { kind: "named", section: "ulimit", shape: "NUMBER" },
     "{nproc: 65535, nofile: {soft: 1024, hard: 2048}}",
-    "Limits of its processes.",
+    "Resource limits of the container's processes.",
   ),
-  userns_mode: supported(choice(hostOnly), "host", "`host` switches user namespaces off."),
-  uts: supported(choice(hostOnly), "host", "`host` gives it the node's host name."),
+  userns_mode: supported(choice(hostOnly), "host", "`host` disables user namespaces."),
+  uts: supported(choice(hostOnly), "host", "`host` uses the node's host name."),
 };
 
 const limit = integer(-1, Number.MAX_SAFE_INTEGER);
 
 export const ulimitKeys: SectionRules = {
-  soft: supported(limit, "1024", "What a process starts with. Required."),
-  hard: supported(limit, "4096", "How far it may raise that. Required."),
+  soft: supported(limit, "1024", "The initial limit. Required."),
+  hard: supported(limit, "4096", "The maximum to which a process may raise it. Required."),
 };
 
 export const deviceKeys: SectionRules = {
-  source: supported(text, "/dev/zero", "The device of the node. Required."),
-  target: supported(text, "/dev/xzero", "Where it appears. Default: as on the node."),
+  source: supported(text, "/dev/zero", "The device's path on the host. Required."),
+  target: supported(text, "/dev/xzero", "Its path in the container. Default: `source`."),
   permissions: supported(text, "r", "Any of `r`, `w` and `m`. Default `rwm`."),
 };
 
@@ -160,12 +160,12 @@ export const loggingKeys: SectionRules = {
 };
 
 export const blkioKeys: SectionRules = {
-  weight: supported(weight, "300", "The share of block input and output, 10 to 1000."),
-  weight_device: supported(weights, "[{path: /dev/sda, weight: 400}]", "The same for a device."),
-  device_read_bps: supported(rates, '[{path: /dev/sda, rate: "12mb"}]', "Bytes read a second."),
-  device_write_bps: supported(rates, '[{path: /dev/sda, rate: "1mb"}]', "Bytes written a second."),
-  device_read_iops: supported(rates, "[{path: /dev/sda, rate: 120}]", "Reads a second."),
-  device_write_iops: supported(rates, "[{path: /dev/sda, rate: 30}]", "Writes a second."),
+  weight: supported(weight, "300", "The relative block I/O weight, 10 to 1000."),
+  weight_device: supported(weights, "[{path: /dev/sda, weight: 400}]", "Weights per device."),
+  device_read_bps: supported(rates, '[{path: /dev/sda, rate: "12mb"}]', "Limits bytes read per second."),
+  device_write_bps: supported(rates, '[{path: /dev/sda, rate: "1mb"}]', "Limits bytes written per second."),
+  device_read_iops: supported(rates, "[{path: /dev/sda, rate: 120}]", "Limits reads per second."),
+  device_write_iops: supported(rates, "[{path: /dev/sda, rate: 30}]", "Limits writes per second."),
 };
 
 export const blkioWeightKeys: SectionRules = {
@@ -175,5 +175,5 @@ export const blkioWeightKeys: SectionRules = {
 
 export const blkioRateKeys: SectionRules = {
   path: supported(text, "/dev/sdb", "The device. Required."),
-  rate: supported(bytes(), "24mb", "Per second. Required."),
+  rate: supported(bytes(), "24mb", "The limit per second. Required."),
 };

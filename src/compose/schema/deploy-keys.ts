@@ -1,3 +1,5 @@
+// Key schema of `deploy`, `x-schedule`, `x-job` and `x-placement`.
+
 import { reservedEquipmentKeys } from "./equipment-keys.ts";
 import {
   boolean,
@@ -15,7 +17,7 @@ import {
 } from "./key-rule.ts";
 
 export const maxReplicas = 10_000;
-/** Container engines refuse to run a container with less. */
+/** Container engines reject a lower memory limit. */
 export const minMemoryLimitBytes = 6 * 2 ** 20;
 
 export const modes = ["replicated", "global", "replicated-job", "global-job"] as const;
@@ -30,13 +32,13 @@ export const deployKeys: SectionRules = {
   mode: supported(
     choice(modes),
     "global",
-    "`replicated` (the default) runs `replicas` tasks; `global` runs one on every node; `replicated-job` runs to its end `replicas` times, `global-job` once on every node. With `x-schedule` the default is `replicated-job`.",
+    "`replicated` (the default) runs `replicas` tasks; `global` runs one on every node; `replicated-job` runs to completion `replicas` times, `global-job` once on every node. With `x-schedule` the default is `replicated-job`.",
   ),
-  replicas: supported(integer(0, maxReplicas), "3", "How many tasks run. Default 1."),
+  replicas: supported(integer(0, maxReplicas), "3", "The number of tasks. Default 1."),
   endpoint_mode: supported(
     choice(endpointModes),
     "vip",
-    "`vip` (the default): one stable address for the service. `dnsrr` is read as that, with a notice: `tasks.NAME` gives the addresses of all tasks.",
+    "`vip` (the default): one stable address for the service. `dnsrr` is read as `vip`, with a notice: `tasks.NAME` resolves to the addresses of all tasks.",
   ),
   labels: supported(
     pairs,
@@ -51,12 +53,12 @@ export const deployKeys: SectionRules = {
   restart_policy: supported(
     section("restart_policy"),
     "{condition: none}",
-    "When an ended container is started again. Overrides `restart`.",
+    "When to restart a container that has exited. Overrides `restart`.",
   ),
   resources: supported(
     section("resources"),
     "{limits: {memory: 256M}}",
-    "What a task may use, and what is kept free for it.",
+    "A task's resource limits and reservations.",
   ),
   placement: supported(
     section("placement"),
@@ -66,7 +68,7 @@ export const deployKeys: SectionRules = {
   rollback_config: supported(
     section("rollback_config"),
     "{parallelism: 0}",
-    "How an older revision is brought back. What it leaves out is as in `update_config`.",
+    "How a rollback proceeds. Omitted keys default to those of `update_config`.",
   ),
 };
 
@@ -80,22 +82,22 @@ export const updateKeys: SectionRules = {
   order: supported(
     choice(updateOrders),
     "stop-first",
-    "Default `start-first`: the new task is healthy before the old one stops. A service with a named volume, a writable directory of the machine, a generic resource, `network_mode: host` or a fixed port in mode `host` defaults to `stop-first`, because two tasks cannot hold these at once. A task with a volume without a name always stops first, unless the update is blue-green.",
+    "Default `start-first`: the new task is healthy before the old one stops. A service with a named volume, a writable host directory, a generic resource, `network_mode: host` or a fixed port in mode `host` defaults to `stop-first`, because two tasks cannot hold these at once. A task with an anonymous volume always stops first, unless the update is blue-green.",
   ),
   monitor: supported(
     duration(),
     "20s",
-    "How long a new task is watched for failures: the first batch before anything else is replaced, the others meanwhile. Default 5s.",
+    "How long a new task is monitored for failures. The rollout waits this long after the first batch, and monitors later batches as it continues. Default 5s.",
   ),
   failure_action: supported(
     choice(failureActions),
     "pause",
-    "What happens when too many new tasks fail. Default `rollback`: the version before is put back, and the command says why. With `pause` the old tasks that are left go on. (Docker's default is `pause`.)",
+    "What happens when too many new tasks fail. Default `rollback`: restores the previous revision, and the command reports why. With `pause`, the remaining old tasks keep running. (Docker's default is `pause`.)",
   ),
   max_failure_ratio: supported(
     { kind: "number", minimum: 0, maximum: 1 },
     "0.5",
-    "The share of new tasks that may fail. Default 0.",
+    "The fraction of new tasks that may fail. Default 0.",
   ),
 };
 
@@ -106,7 +108,7 @@ export const restartPolicyKeys: SectionRules = {
       aliases: { always: "any", "unless-stopped": "any", no: "none" },
     },
     "on-failure",
-    "When to start it again. Default `any`.",
+    "When to restart. Default `any`.",
   ),
   delay: supported(
     duration(),
@@ -116,21 +118,21 @@ export const restartPolicyKeys: SectionRules = {
   max_attempts: supported(
     integer(0, 1_000_000),
     "3",
-    "How often a task is restarted on its node before it counts as failed. Default, and 0: no bound. It also counts as failed after six runs in a row that failed within 10s. In a job: how often it is tried again; default 3.",
+    "How often a task is restarted on its node before it counts as failed. The default and 0 mean unlimited. It also counts as failed after six consecutive runs that failed within 10s. For a job: the number of retries; default 3.",
   ),
   window: supported(
     duration(),
     "1m",
-    "After a container has run for so long, `max_attempts` counts anew. Default 0s: never.",
+    "Resets the count for `max_attempts` after a container has run for this long. Default 0s: never.",
   ),
 };
 
 export const resourcesKeys: SectionRules = {
-  limits: supported(section("limits"), "{memory: 256M}", "What a task may use at most."),
+  limits: supported(section("limits"), "{memory: 256M}", "The maximum resources that a task may use."),
   reservations: supported(
     section("reservations"),
     "{memory: 128M}",
-    "What a node must have free to be given a task.",
+    "The resources that a node must have free to run a task.",
   ),
 };
 
@@ -138,19 +140,19 @@ export const limitsKeys: SectionRules = {
   cpus: supported(
     cpus,
     '"0.5"',
-    "CPU time, in CPUs; beyond it the container is slowed. A machine gives at least 0.01, and at most what it has. Default: no limit.",
+    "CPU time, in CPUs; beyond it the container is throttled. A node grants at least 0.01, and at most its own CPU count. Default: no limit.",
   ),
   memory: supported(
     bytes(minMemoryLimitBytes),
     "256M",
-    "Memory; beyond it the container is killed. Where the machine has swap, it may first use as much again of that, unless `memswap_limit` says otherwise. Default: no limit.",
+    "Memory; beyond it the container is killed. If the host has swap, the container may also use the same amount of swap, unless `memswap_limit` is set. Default: no limit.",
   ),
   pids: supported(integer(1, 2 ** 22), "100", "The number of processes. Default: no limit."),
 };
 
 export const reservationsKeys: SectionRules = {
-  cpus: supported(cpus, '"0.25"', "CPUs kept free on the node. Default none."),
-  memory: supported(bytes(), "128M", "Memory kept free on the node. Default none."),
+  cpus: supported(cpus, '"0.25"', "CPUs reserved on the node. Default none."),
+  memory: supported(bytes(), "128M", "Memory reserved on the node. Default none."),
   ...reservedEquipmentKeys,
 };
 
@@ -158,17 +160,17 @@ export const placementKeys: SectionRules = {
   constraints: supported(
     texts,
     '["node.labels.disk == ssd"]',
-    "All must hold. `key == value` or `key != value`, where key is `node.id`, `node.hostname`, `node.platform.os`, `node.platform.arch` or `node.labels.NAME`. `engine.labels.NAME` is read as that. What is said of `node.role` holds on every node: all are equal.",
+    "All must match. `key == value` or `key != value`, where key is `node.id`, `node.hostname`, `node.platform.os`, `node.platform.arch` or `node.labels.NAME`. `engine.labels.NAME` is read as a node label. `node.role` matches every node, since nodes have no roles.",
   ),
   max_replicas_per_node: supported(
     integer(1, maxReplicas),
     "1",
-    "The most tasks of this service on one node. Default: no bound.",
+    "The maximum number of this service's tasks on one node. Default: no limit.",
   ),
   preferences: supported(
     { kind: "items", section: "preference", shape: "spread=node.labels.NAME" },
     "[{spread: node.labels.zone}]",
-    "Tasks are spread evenly over the values of a label, before they are spread over nodes. Nodes without the label count as one value. The first preference weighs most.",
+    "Tasks are spread evenly over the values of a label, before they are spread over nodes. Nodes without the label count as one value. Earlier preferences take precedence.",
   ),
 };
 
@@ -189,14 +191,14 @@ export const xScheduleKeys: SectionRules = {
   timezone: supported(
     text,
     "Europe/Berlin",
-    "The zone whose clocks count. Default `UTC`. A time of day that they skip is due as much later; one that comes twice is due once, unless the job runs every hour.",
+    "The schedule's time zone. Default `UTC`. A time that a clock change skips is delayed by the same amount. A repeated time is due once, unless the job runs every hour.",
   ),
   overlap: supported(
     choice(overlapPolicies),
     "replace",
-    "What happens when the run before is still going on: `forbid` (the default) skips the new run, `allow` starts it as well, `replace` stops the old one.",
+    "What happens if the previous run is still active: `forbid` (the default) skips the new run, `allow` starts it as well, `replace` stops the old one.",
   ),
-  suspend: supported(boolean, "true", "Whether nothing is started for now. Default false."),
+  suspend: supported(boolean, "true", "Suspends the schedule. Default false."),
 };
 
 export const xJobKeys: SectionRules = {
@@ -211,6 +213,6 @@ export const xPlacementKeys: SectionRules = {
   strategy: supported(
     choice(placementStrategies),
     "pack",
-    "`spread` (the default) puts tasks where the fewest of the service, then the fewest of all are; `pack` fills the fewest nodes.",
+    "`spread` (the default) prefers the node with the fewest tasks of the service, then the fewest tasks overall; `pack` uses as few nodes as possible.",
   ),
 };

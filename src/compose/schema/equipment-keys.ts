@@ -1,3 +1,5 @@
+// Key schema of GPU, device and generic resource requests.
+
 import { integer, pairs, type SectionRules, section, supported, text, texts } from "./key-rule.ts";
 
 export const serviceEquipmentKeys: SectionRules = {
@@ -12,12 +14,12 @@ export const reservedEquipmentKeys: SectionRules = {
   devices: supported(
     { kind: "items", section: "device_request", shape: "{capabilities: […]}" },
     "[{capabilities: [gpu]}]",
-    "Devices such as GPUs. The task is placed where the engine has them; the tasks of a machine share them.",
+    "Devices such as GPUs. The task is placed on a node whose engine has them, and shares them with the other tasks there.",
   ),
   generic_resources: supported(
     { kind: "items", section: "generic_resource", shape: "{discrete_resource_spec: …}" },
     "[{discrete_resource_spec: {kind: gpu, value: 1}}]",
-    "Of what an engine counts (`node-generic-resources`), so many for each task alone. Updates then stop first by default.",
+    "Units of a resource that the engine advertises (`node-generic-resources`), reserved exclusively for each task. Updates then stop first by default.",
   ),
 };
 
@@ -25,12 +27,12 @@ export const deviceRequestKeys: SectionRules = {
   capabilities: supported(
     texts,
     "[gpu, video]",
-    "What the device must be able to do. Required, but not in `gpus` nor with `cdi`.",
+    "The capabilities that the device needs. Required, except in `gpus` or with `cdi`.",
   ),
   driver: supported(text, "nvidia", "`nvidia`, `amd` or `cdi`. Default: the engine chooses."),
-  count: supported(text, "2", "How many, or `all` (the default)."),
-  device_ids: supported(texts, '["0", "3"]', "Which ones, in place of `count`."),
-  options: supported(pairs, "{virtualization: off}", "Handed to the driver."),
+  count: supported(text, "2", "The number of devices, or `all` (the default)."),
+  device_ids: supported(texts, '["0", "3"]', "Specific devices, instead of `count`."),
+  options: supported(pairs, "{virtualization: off}", "Options for the driver."),
 };
 
 export const genericResourceKeys: SectionRules = {
@@ -42,6 +44,6 @@ export const genericResourceKeys: SectionRules = {
 };
 
 export const discreteResourceKeys: SectionRules = {
-  kind: supported(text, "fpga", "As the engine names it. Required."),
-  value: supported(integer(0, 2 ** 31), "2", "How many. Required."),
+  kind: supported(text, "fpga", "The resource's name in the engine. Required."),
+  value: supported(integer(0, 2 ** 31), "2", "The number of units. Required."),
 };

@@ -1,3 +1,5 @@
+// Key schema of the `post_start` and `pre_stop` lifecycle hooks.
+
 import {
   boolean,
   command,
@@ -14,19 +16,19 @@ export const serviceHookKeys: SectionRules = {
   post_start: supported(
     hooks,
     "[{command: ./warm-up.sh}]",
-    "Commands that run in the container after each start, in order. It gets no traffic until they have ended; one that fails, or takes more than ten minutes, fails the container.",
+    "Commands that run in the container after each start, in order. It gets no traffic until they finish. A command that fails, or takes more than ten minutes, fails the container.",
   ),
   pre_stop: supported(
     hooks,
     "[{command: ./flush.sh}]",
-    "Commands that run in the container before it gets `stop_signal`. Together they have a `stop_grace_period` of their own; one that fails is an event, and the stop goes on.",
+    "Commands that run in the container before it gets `stop_signal`. They share a separate `stop_grace_period`. A failure is recorded as an event, and the stop continues.",
   ),
 };
 
 export const hookKeys: SectionRules = {
-  command: supported(command, "./flush.sh --all", "What to run, without a shell. Required."),
-  user: supported(text, "root", "As whom. Default: the container's user."),
-  privileged: supported(boolean, "true", "With all capabilities. Default false."),
-  working_dir: supported(text, "/srv", "Where. Default: the container's directory."),
-  environment: supported(pairs, "{MODE: quick}", "Variables on top of the container's."),
+  command: supported(command, "./flush.sh --all", "The command to run, without a shell. Required."),
+  user: supported(text, "root", "The user to run it as. Default: the container's user."),
+  privileged: supported(boolean, "true", "Runs it with all capabilities. Default false."),
+  working_dir: supported(text, "/srv", "The working directory. Default: the container's."),
+  environment: supported(pairs, "{MODE: quick}", "Environment variables in addition to the container's."),
 };

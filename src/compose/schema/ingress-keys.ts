@@ -1,3 +1,5 @@
+// Key schema of `x-ingress` entries.
+
 import {
   boolean,
   bytes,
@@ -17,7 +19,7 @@ export const ingressKeys: SectionRules = {
   host: supported(
     text,
     "other.example.com",
-    "The host name, in any script, or `*.` and a domain. Required.",
+    "The host name, which may be internationalised, or a wildcard: `*.` and a domain. Required.",
   ),
   path: supported(text, "/api", "A prefix of the path, in whole segments. Default `/`."),
   port: supported(
@@ -28,78 +30,78 @@ export const ingressKeys: SectionRules = {
   sticky: supported(
     boolean,
     "true",
-    "A cookie keeps each client with its replica, on every machine.",
+    "Sticky sessions: a cookie pins each client to its replica, on every node.",
   ),
   weight: supported(
     integer(0, 10_000),
     "90",
-    "Services of one namespace may have the same host and path if each names a weight, by which they share the requests. 0: only while no other serves.",
+    "Splits traffic between services of one namespace that have the same host and path. Each must set a weight. With 0, a service gets requests only while no other is serving.",
   ),
   app_protocol: supported(
     choice(["http", ...h2cWords]),
     "h2c",
-    "`h2c` or `grpc`: the replicas are asked by HTTP/2 without TLS. Default `http`: only calls of gRPC are.",
+    "`h2c` or `grpc`: the proxy uses HTTP/2 without TLS to the replicas. Default `http`: it does so only for gRPC requests.",
   ),
   tls: supported(
     choice(["auto", "local", "off"]),
     "local",
-    "Who signs the [certificate](../how-to/serve-https.md) of the name: the cluster's issuer (default), its local authority, or nobody.",
+    "Who signs the host's [certificate](../how-to/serve-https.md): the cluster's issuer (default) or its local CA. `off` disables HTTPS.",
   ),
   certificate: supported(
     text,
     "first",
-    "A key of the top-level `secrets`: an own certificate with its chain, as PEM.",
+    "A key of the top-level `secrets`: your own certificate with its chain, as PEM.",
   ),
   key: supported(
     text,
     "motd",
-    "The same for its private key, where `certificate` does not hold it.",
+    "The secret with the private key, if `certificate` does not contain it.",
   ),
   https_redirect: supported(
     boolean,
     "false",
-    "Whether HTTP is redirected while the name has a valid certificate. Default: yes, but for one of the local authority, and for names that version 0.1 has routed.",
+    "Whether HTTP is redirected while the host has a valid certificate. Default true, except for certificates from the local CA and for hosts that version 0.1 routed.",
   ),
   strip_prefix: supported(
     boolean,
     "true",
-    "The replica is asked without `path`, which it is told in `X-Forwarded-Prefix`.",
+    "Removes `path` from the forwarded request, and passes it in `X-Forwarded-Prefix`.",
   ),
-  rewrite: supported(text, "/v2", "The replica is asked with this in the place of `path`."),
+  rewrite: supported(text, "/v2", "Replaces `path` with this prefix in the forwarded request."),
   redirect: supported(
     { kind: "short", section: "redirect", shape: "URL" },
     "https://example.com",
-    "Sends clients to another URL or path. No replica is asked, and no `port` is needed.",
+    "Redirects clients to another URL or path. Requests reach no replica, so no `port` is needed.",
   ),
   request_headers: supported(
     pairs,
     "{X-Tenant: shop}",
-    "Headers that the replica gets in the place of the client's. An empty value removes one.",
+    "Headers to set on requests, replacing the client's. An empty value removes a header.",
   ),
-  response_headers: supported(pairs, "{X-Frame-Options: DENY}", "The same for answers."),
+  response_headers: supported(pairs, "{X-Frame-Options: DENY}", "Headers to set or remove on responses."),
   max_body: supported(bytes(), "10M", "A larger request gets 413. Default: no limit."),
   timeout: supported(
     duration(1),
     "30s",
-    "From the end of a request to the beginning of its answer; then 504. Default: no limit.",
+    "Time allowed from the end of a request to the start of its response; then 504. Default: no limit.",
   ),
   idle_timeout: supported(
     duration(1),
     "5m",
-    "Ends a request, stream or WebSocket on which nothing has travelled for so long. Default: no limit.",
+    "Closes a request, stream or WebSocket that has been idle for this long. Default: no limit.",
   ),
   rate_limit: supported(
     { kind: "short", section: "rate_limit", shape: "REQUESTS/TIME" },
     "100/m",
-    "For each client address, on each machine; beyond it 429.",
+    "A limit per client address and node. Excess requests get 429.",
   ),
   basic_auth: supported(
     texts,
     '["ann:{SHA}5en6G6MezRroT3XKqkdPOmY/BfQ="]',
-    "Who alone gets in: `NAME:HASH` as `htpasswd -nB NAME` prints it, each `$` written `$$`. bcrypt up to cost 17, Argon2id, MD5 or SHA-1.",
+    "Users for HTTP basic authentication: `NAME:HASH` as `htpasswd -nB NAME` prints it, with each `$` written `$$`. bcrypt up to cost 17, Argon2id, MD5 or SHA-1.",
   ),
-  compress: supported(boolean, "true", "Brotli or gzip for answers of text from 1 KiB on."),
-  maintenance: supported(boolean, "true", "Every request gets 503; the replicas run on."),
+  compress: supported(boolean, "true", "Compresses text responses of 1 KiB or more with Brotli or gzip."),
+  maintenance: supported(boolean, "true", "Every request gets 503; the replicas keep running."),
   maintenance_page: supported(
     text,
     "<h1>Back soon</h1>",
@@ -108,12 +110,12 @@ export const ingressKeys: SectionRules = {
   hsts: supported(
     { kind: "short", section: "hsts", shape: "true" },
     "true",
-    "Answers over HTTPS tell browsers never to ask this host without it.",
+    "Adds `Strict-Transport-Security` to HTTPS responses.",
   ),
   trusted_proxies: supported(
     texts,
     "[10.0.0.0/8]",
-    "Addresses, networks or `private`: proxies whose `X-Forwarded-*` and `Forwarded` count here, besides those of `skein daemon --trusted-proxy`.",
+    "Addresses, networks or `private`: proxies whose `X-Forwarded-*` and `Forwarded` headers are trusted, in addition to those of `skein daemon --trusted-proxy`.",
   ),
 };
 
@@ -122,27 +124,27 @@ export const redirectKeys: SectionRules = {
   permanent: supported(
     boolean,
     "true",
-    "301 in the place of 302; for other methods than GET and HEAD, 308 in the place of 307.",
+    "Uses 301 instead of 302; for methods other than GET and HEAD, 308 instead of 307.",
   ),
   keep_path: supported(
     boolean,
     "false",
-    "Whether the query and what follows `path` are added to a `to` without `?` or `#`. Default true.",
+    "Whether the query and the rest of the path are appended to a `to` without `?` or `#`. Default true.",
   ),
 };
 
 export const rateLimitKeys: SectionRules = {
-  requests: supported(integer(1, 1_000_000_000), "20", "So many in the long run. Required."),
-  per: supported(duration(1), "1m", "In this time. Default 1s."),
-  burst: supported(integer(1, 1_000_000_000), "50", "So many at once. Default: `requests`."),
+  requests: supported(integer(1, 1_000_000_000), "20", "The sustained number of requests per period. Required."),
+  per: supported(duration(1), "1m", "The period. Default 1s."),
+  burst: supported(integer(1, 1_000_000_000), "50", "The maximum burst. Default: `requests`."),
 };
 
 export const hstsKeys: SectionRules = {
   max_age: supported(
     duration(),
     "24h",
-    "How long browsers remember it; `0s` makes them forget. Default: a year.",
+    "How long browsers cache the policy; `0s` clears it. Default: a year.",
   ),
-  include_subdomains: supported(boolean, "true", "It holds for all names below this one."),
-  preload: supported(boolean, "true", "Makers of browsers may build it in."),
+  include_subdomains: supported(boolean, "true", "Applies the policy to all subdomains."),
+  preload: supported(boolean, "true", "Allows browsers to add the host to their preload lists."),
 };

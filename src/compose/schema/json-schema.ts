@@ -9,22 +9,22 @@ import { unsetValues } from "./unset-values.ts";
 type Schema = { readonly [key: string]: Json };
 
 /**
- * The JSON Schema of a manifest, for editors, from the parser's own table. It judges the
- * structure; what only the parser can judge (a text's own syntax, names that must be
- * declared) it lets pass. Any text with a `$` may become what is needed.
+ * Generates the JSON Schema of a manifest, for editors, from the parser's key table. It checks only
+ * the structure, not the syntax of strings or references to names. Any string with a `$` is
+ * accepted, since interpolation may make it valid.
  */
 export function manifestSchema(): Schema {
   const names = Object.keys(keyTable) as SectionName[];
   return {
     $schema: "http://json-schema.org/draft-07/schema#",
     title: "Skein manifest",
-    description: "A file of the Compose Specification, as far as Skein acts on it.",
+    description: "The subset of the Compose Specification that Skein supports.",
     ...sectionSchema("top"),
     definitions: Object.fromEntries(names.map((name) => [name, sectionSchema(name)])),
   };
 }
 
-/** Keys without which the parser refuses a section, wherever it stands. */
+/** The keys that each section always requires. */
 const required: Partial<Record<SectionName, readonly string[]>> = {
   include: ["path"],
   extends: ["service"],
@@ -65,7 +65,7 @@ function ruleSchema(rule: KeyRule, unset: readonly string[]): Schema {
       return { ...orUnset(typeSchema(rule.type), unset), description: rule.note };
     case "no-effect": {
       const description = `Has no effect. ${rule.note}`;
-      // What is in there may be more than that.
+      // Its nested keys may have a different status.
       const isHolder = rule.type.kind === "named" || rule.type.kind === "references";
       return isHolder ? { ...typeSchema(rule.type), description } : { description };
     }
@@ -183,7 +183,7 @@ function typeSchema(type: ValueType): Schema {
   }
 }
 
-/** `front:` alone is a network with nothing to say about it. */
+/** A bare `front:` is a network without options. */
 function referenced(section: SectionName): Schema {
   return section === "depends_on"
     ? reference(section)
@@ -204,7 +204,7 @@ function namedSchema({ section, shape }: Extract<ValueType, { kind: "named" }>):
   const value: Schema = {
     anyOf: [
       reference(section),
-      // `data:` alone is a volume with nothing to say about it; a service needs its image.
+      // A bare `data:` is a volume without options, but a service needs an image.
       ...(shape === undefined ? (section === "service" ? [] : [{ type: "null" }]) : [scalar]),
     ],
   };

@@ -1,9 +1,9 @@
 /**
- * What the key table says about one key of a manifest. The parser reads by these rules and
- * the reference page is written from them, so the two cannot drift apart.
+ * Types and builders for the schema of a manifest key. The parser and the reference page both use
+ * these schemas, so they cannot drift apart.
  */
 
-/** The groups of keys that a manifest is made of. */
+/** The kinds of map that a manifest consists of. */
 export type SectionName =
   | "top"
   | "include"
@@ -61,13 +61,13 @@ export type SectionName =
   | "config"
   | "secret";
 
-/** What may stand behind a key, and by that how several files merge: see `mergeTrees`. */
+/** The type of a key's value. It also determines how files are merged: see `mergeTrees`. */
 export type ValueType =
-  /** `isPath`: a file, seen from the directory of the manifest that names it. */
+  /** `isPath`: a file path, relative to the manifest that contains it. */
   | {
       readonly kind: "text";
       readonly isPath?: true;
-      /** Empty text is as good as no key, as where a variable stands that may be empty. */
+      /** An empty string counts as absent, which allows an empty variable as the value. */
       readonly mayBeEmpty?: true;
     }
   | { readonly kind: "boolean" }
@@ -80,38 +80,38 @@ export type ValueType =
       readonly kind: "choice";
       readonly values: readonly string[];
       /**
-       * Words of the Compose Specification that Skein does not act on yet; a `*` at the end
-       * stands for whatever follows.
+       * Values from the Compose Specification that Skein does not support yet. A trailing `*` is a
+       * wildcard.
        */
       readonly notYet: readonly string[];
-      /** Other words for some of the values, as other tools take them. */
+      /** Alternative spellings that other tools accept. */
       readonly aliases?: Readonly<Record<string, string>>;
-      /** Without one of those words data would be lost or opened: they are never ignored. */
+      /** Ignoring a `notYet` value could lose or expose data, so it is always an error. */
       readonly isProtective?: true;
     }
-  /** Text or a list of texts, replaced as a whole. */
+  /** A string or a list of strings, replaced as a whole when merging. */
   | { readonly kind: "command" }
-  /** A list of texts, or one text. */
+  /** A list of strings, or a single string. */
   | { readonly kind: "texts"; readonly isPath?: true }
-  /** A map of texts, or a list of `KEY=value`. */
+  /** A map of strings, or a list of `KEY=value`. */
   | { readonly kind: "pairs" }
   /** A map from host names to addresses, or a list of `HOST:ADDRESS`. */
   | { readonly kind: "hosts" }
   /** A map with the keys of a section. */
   | { readonly kind: "section"; readonly section: SectionName; readonly mayBeEmpty?: true }
-  /** Text (`shape` shows how), or a map with the keys of a section. */
+  /** A string in the format `shape`, or a map with the keys of a section. */
   | { readonly kind: "short"; readonly section: SectionName; readonly shape: string }
-  /** A map from names to maps with the keys of a section; with `shape`, or to texts. */
+  /** A map from names to sections, or also to strings if `shape` is set. */
   | { readonly kind: "named"; readonly section: SectionName; readonly shape?: string }
   /** A list of names, or a map from names to maps with the keys of a section. */
   | { readonly kind: "references"; readonly section: SectionName }
-  /** A list whose items are texts (`shape` shows how), or maps with the keys of a section. */
+  /** A list of strings in the format `shape`, or of maps with the keys of a section. */
   | {
       readonly kind: "items";
       readonly section?: SectionName;
       readonly shape: string;
       readonly isPath?: true;
-      /** What makes two items of two files the same one; by default their whole text. */
+      /** How items from different files are matched when merging. Default: by their whole text. */
       readonly identity?: "port" | "target" | "file";
     }
   | { readonly kind: "any" };
@@ -119,12 +119,10 @@ export type ValueType =
 type ChoiceType = Extract<ValueType, { kind: "choice" }>;
 
 /**
- * - `supported`: acted on.
- * - `no-effect`: accepted with a notice, because nothing is lost without it.
- * - `not-yet`: a key of the Compose Specification that Skein does not act on, and without which
- *   the service is another one: an error, unless the user asks to have such keys ignored.
- * - `never-ignored`: the same, but without it data or access would be open or lost: always an
- *   error.
+ * - `supported`: implemented.
+ * - `no-effect`: harmless to ignore, so it is accepted with a notice.
+ * - `not-yet`: ignoring it would change the service. An error, except with `--allow-ignored`.
+ * - `never-ignored`: ignoring it could lose data or open access. Always an error.
  */
 export type KeyRule =
   | {
@@ -137,9 +135,9 @@ export type KeyRule =
   | {
       readonly status: "no-effect" | "not-yet" | "never-ignored";
       readonly type: ValueType;
-      /** What it is; what follows the first sentence says what to do instead. */
+      /** The first sentence describes the key. The rest is shown as the hint. */
       readonly note: string;
-      /** Values that are accepted in silence, because they ask for what happens anyway. */
+      /** Values that match Skein's behaviour, and are therefore accepted silently. */
       readonly defaults: readonly (string | boolean)[];
     };
 
@@ -173,7 +171,7 @@ export function choice(values: readonly string[], notYet: readonly string[] = []
   return { kind: "choice", values, notYet };
 }
 
-/** A choice of which `notYet` is never ignored. */
+/** Creates a choice whose `notYet` values are never ignored. */
 export function protectiveChoice(values: readonly string[], notYet: readonly string[]): ChoiceType {
   return { kind: "choice", values, notYet, isProtective: true };
 }
@@ -187,7 +185,7 @@ export function supported(type: ValueType, example: string, note: string): KeyRu
 }
 
 type Passed = {
-  /** With a type, what stands behind the key is checked although it is not acted on. */
+  /** Validates the value even though the key is not implemented. */
   readonly type?: ValueType;
   readonly defaults?: readonly (string | boolean)[];
 };
@@ -204,7 +202,7 @@ export function neverIgnored(note: string, { type = any, defaults = [] }: Passed
   return { status: "never-ignored", type, note, defaults };
 }
 
-/** Whether a choice is one of the Compose Specification that is not acted on yet. */
+/** Whether a value is in the Compose Specification but not supported yet. */
 export function isNotYet(
   { notYet }: { readonly notYet: readonly string[] },
   word: string,
@@ -214,11 +212,11 @@ export function isNotYet(
   );
 }
 
-/** What a value must be, as the middle of a sentence. */
+/** Describes a type as a noun phrase, such as "a list of strings". */
 export function expected(type: ValueType): string {
   switch (type.kind) {
     case "text":
-      return "text";
+      return "a string";
     case "boolean":
       return "true or false";
     case "integer":
@@ -238,9 +236,9 @@ export function expected(type: ValueType): string {
     case "choice":
       return oneOf(type.values);
     case "command":
-      return "text, or a list of texts";
+      return "a string, or a list of strings";
     case "texts":
-      return "a list of texts";
+      return "a list of strings";
     case "pairs":
       return "a map, or a list of `KEY=value`";
     case "hosts":

@@ -1,3 +1,5 @@
+// The table of all manifest keys, which drives the parser, the JSON Schema and the reference page.
+
 import { xAutoscaleKeys } from "./autoscale-keys.ts";
 import { xBalanceKeys } from "./balance-keys.ts";
 import { buildKeys, buildSecretKeys } from "./build-keys.ts";
@@ -70,78 +72,77 @@ const topKeys: SectionRules = {
   volumes: supported(
     { kind: "named", section: "volume" },
     "{data: {}}",
-    "Volumes that outlive containers. Each node has its own of that name.",
+    "Volumes that outlive containers. Each node has its own copy of a volume.",
   ),
   version: noEffect("Obsolete."),
   include: supported(
     { kind: "items", section: "include", shape: "PATH", isPath: true },
     "[./other.yaml]",
-    "Other manifests, whose services, networks, volumes, configs and secrets are taken in. Their paths are seen from their own directories.",
+    "Other manifests whose services, networks, volumes, configs and secrets are added. Their paths are relative to their own directories.",
   ),
   "x-namespace": supported(
     text,
     "shop",
-    "The same as `name`, for files that tools read which do not know `name`.",
+    "The same as `name`, for compatibility with tools that do not know `name`.",
   ),
   configs: supported(
     { kind: "named", section: "config" },
     "{motd: {content: hello}}",
-    "Files that the cluster keeps for containers, at most 2 MiB each. A change rolls their users.",
+    "Files that the cluster stores for containers, at most 2 MiB each. A change updates the services that use them.",
   ),
   models: notYet(modelsNote),
   networks: supported(
     { kind: "named", section: "network" },
     "{default: {internal: true}}",
-    "Which services reach each other. `default` need not be declared.",
+    "Networks determine which services can reach each other. `default` need not be declared.",
   ),
   secrets: supported(
     { kind: "named", section: "secret" },
     "{motd: {environment: MOTD}}",
-    "The same, encrypted, at most 500 KiB each.",
+    "Like `configs`, but encrypted, and at most 500 KiB each.",
   ),
   "x-context": supported(
     text,
     "prod",
-    "The cluster that the manifest is for, by its name or id. In any other, commands that read the file change nothing.",
+    "The name or id of the target cluster. In any other cluster, commands that read the file change nothing.",
   ),
   "x-ingress-from": supported(
     choice(["traefik"]),
     "traefik",
-    "Routes by [Traefik's labels](../how-to/bring-a-compose-file.md#traefiks-labels), and switches off the file's own Traefik service.",
+    "Routes by [Traefik's labels](../how-to/bring-a-compose-file.md#traefiks-labels), and disables the file's own Traefik service.",
   ),
   "x-external": supported(
     pairs,
     "{db: db.example.com}",
-    "Names by which the services of the namespace call what is outside of the cluster: a host name or an IPv4 address each.",
+    "DNS names for hosts outside the cluster, visible to the namespace's services. Each maps to a host name or an IPv4 address.",
   ),
 };
 
-/** As files wrote it before `name` stood beside `external`. */
+/** The legacy form `external: {name: …}`. */
 const externalKeys: SectionRules = {
-  name: supported(text, "shared", "The same as `name` beside `external: true`. Required."),
+  name: supported(text, "shared", "The same as `name` with `external: true`. Required."),
 };
 
 const includeKeys: SectionRules = {
   path: supported(
     { kind: "texts", isPath: true },
     "./other.yaml",
-    "The manifest, or several that are laid over each other. Required.",
+    "The manifest, or a list of manifests to merge. Required.",
   ),
   project_directory: supported(
     path,
     "./elsewhere",
-    "Where its paths are seen from. Default: the directory that it is in.",
+    "The base of its relative paths. Default: the manifest's directory.",
   ),
   env_file: supported(
     { kind: "texts", isPath: true },
     "./other.env",
-    "Variables for it. Default: the file `.env` of its directory.",
+    "Files with its interpolation variables. Default: `.env` in its directory.",
   ),
 };
 
 /**
- * Keys that other readers of Compose files do not know may be written with `x-` in front, so
- * that these accept the file.
+ * Keys that may also be written with an `x-` prefix, so that older Compose tools accept the file.
  */
 const alsoExtensions: readonly (readonly [SectionName, string])[] = [
   ["service", "cgroup"],
@@ -153,7 +154,7 @@ const alsoExtensions: readonly (readonly [SectionName, string])[] = [
   ["healthcheck", "start_interval"],
 ];
 
-/** The other name of such a key: `x-app-protocol` for `app_protocol`. */
+/** Returns the alias of such a key: `x-app-protocol` for `app_protocol`. */
 export function extensionName(section: SectionName, key: string): string | undefined {
   const isOne = alsoExtensions.some(([where, name]) => where === section && name === key);
   return isOne ? `x-${key.replaceAll("_", "-")}` : undefined;
@@ -167,13 +168,13 @@ function withExtensions(
     const rule = table[section][key];
     const name = extensionName(section, key);
     if (rule === undefined || name === undefined) continue;
-    const note = `The same as \`${key}\`, for files that other tools read which do not know that.`;
+    const note = `The same as \`${key}\`, for compatibility with tools that do not know that key.`;
     table[section] = { ...table[section], [name]: { ...rule, note } };
   }
   return table;
 }
 
-/** Every key that a manifest may have: the one table behind the parser and the reference page. */
+/** The schema of every key that a manifest may have, by section. */
 export const keyTable: Readonly<Record<SectionName, SectionRules>> = withExtensions({
   top: topKeys,
   include: includeKeys,

@@ -1,3 +1,5 @@
+// Key schema of networks, DNS aliases and network policy.
+
 import {
   boolean,
   noEffect,
@@ -10,37 +12,37 @@ import {
   texts,
 } from "./key-rule.ts";
 
-/** The keys of a service that say what it is called, and whom it meets. */
+/** The network keys of a service. */
 export const serviceNetworkKeys: SectionRules = {
   networks: supported(
     { kind: "references", section: "attachment" },
     "{default: {aliases: [store]}}",
-    "The networks that it is on. Two services find and reach each other, on any machine, only where they have one in common. Default: `default`.",
+    "The networks to join. Two services can resolve and reach each other, across nodes, only if they share one. Default: `default`.",
   ),
   network_mode: supported(
     text,
     "service:api",
-    "`host`: the network of its machine, where `ports` have no effect and the old task stops first. `none`: no network. `service:NAME`, or `container:NAME` with a `container_name` of the file: the container becomes part of the pod of that service. `bridge` and `default` are as good as no key. Any other word names an external network.",
+    "`host`: the host's network; `ports` have no effect, and updates stop the old task first. `none`: no network. `service:NAME`, or `container:NAME` with a `container_name` in the file: the container joins that service's pod. `bridge` and `default` are the same as omitting the key. Any other value is the name of an external network.",
   ),
   container_name: supported(
     optionalText,
     "shop-front",
-    "One more name of the service, on all of its networks. `skein ps` shows it; several replicas are `NAME-1`, `NAME-2`, which resolve too. The engine has other names for the containers.",
+    "An additional DNS name of the service, on all its networks. `skein ps` shows it; several replicas are `NAME-1`, `NAME-2`, which resolve too. The containers have different names in the engine.",
   ),
   links: supported(
     texts,
     "[api:backend]",
-    "`SERVICE` or `SERVICE:NAME`: that service starts first, and this one knows it by that name too. They need a network in common.",
+    "`SERVICE` or `SERVICE:NAME`: that service starts first, and this one can also resolve it as `NAME`. They must share a network.",
   ),
   external_links: supported(
     texts,
     "[db.billing:ledger]",
-    "`OTHER:NAME`: a name of this service's own for a service of another file. They need a network in common.",
+    "`OTHER:NAME`: an alias, visible only to this service, for a service in another file. They must share a network.",
   ),
   "x-network": supported(
     section("x-network"),
     "{allow: [api]}",
-    "Who of those on its networks may call the service.",
+    "Network policy: which services on its networks may connect to it.",
   ),
 };
 
@@ -48,57 +50,57 @@ export const xNetworkKeys: SectionRules = {
   allow: supported(
     texts,
     "[api, billing/report]",
-    "Only these services and its own tasks: `NAME` of this file, or `NAMESPACE/NAME`. Its `ports` and `x-ingress` stay open to all. Default: all on its networks.",
+    "Allows only these services and its own tasks: `NAME` in this file, or `NAMESPACE/NAME`. Its `ports` and `x-ingress` stay public. Default: all services on its networks.",
   ),
 };
 
-const unlessNamed = "Refused where a service names one in its settings.";
+const unlessNamed = "Rejected if a service's settings refer to it.";
 
 export const networkKeys: SectionRules = {
   name: supported(
     optionalText,
     "shared",
-    "What the cluster calls it: services of all namespaces that name the same are on one network. Default: `NAMESPACE_KEY`.",
+    "Its name in the cluster. Services in any namespace that use the same name share the network. Default: `NAMESPACE_KEY`.",
   ),
   external: supported(
     { kind: "short", section: "external", shape: "true or false" },
     "true",
-    "Whether it is shared with other files: its name is then the key as it stands. Nobody has to create it. `host` and `none` stand for that `network_mode`, as in Swarm.",
+    "Whether it is shared with other files. Its name is then the key, without a prefix, and it need not be created first. `host` and `none` select that `network_mode`, as in Swarm.",
   ),
   internal: supported(
     boolean,
     "true",
-    "A service that is on such networks only has no way out of the cluster. Default false.",
+    "A service that is only on internal networks cannot connect out of the cluster. Default false.",
   ),
-  labels: supported(pairs, "{team: shop}", "Labels, which `skein export` gives back."),
+  labels: supported(pairs, "{team: shop}", "Labels, which `skein export` preserves."),
   attachable: noEffect("Whether other containers may join. They always may.", {
     defaults: [true],
   }),
-  driver: noEffect("The kind of network. `macvlan`, `ipvlan`, `host` and `null` are refused.", {
+  driver: noEffect("The network driver. `macvlan`, `ipvlan`, `host` and `null` are rejected.", {
     type: optionalText,
     defaults: ["default", "bridge", "overlay"],
   }),
-  driver_opts: noEffect("Options of the driver. Those that close something are refused.", {
+  driver_opts: noEffect("Options of the driver. Those that restrict traffic are rejected.", {
     type: pairs,
   }),
   ipam: noEffect(
-    "The addresses that it has. A service on this network alone that names the subnet in its settings is told the cluster's range; other mentions are refused.",
+    "The network's subnets. If a service is only on this network, the subnet in its settings is replaced by the cluster's range; other references are rejected.",
   ),
-  enable_ipv4: noEffect("Services always have addresses of that kind.", { defaults: [true] }),
-  enable_ipv6: noEffect("Services have no addresses of that kind.", { defaults: [false] }),
+  enable_ipv4: noEffect("Services always have IPv4 addresses.", { defaults: [true] }),
+  enable_ipv6: noEffect("Services have no IPv6 addresses.", { defaults: [false] }),
 };
 
-/** What a service says of a network that it is on. */
+/** The options of a service's attachment to a network. */
 export const attachmentKeys: SectionRules = {
-  aliases: supported(texts, "[store]", "More names of the service, for those on this network."),
+  aliases: supported(texts, "[store]", "Additional DNS names of the service on this network."),
   ipv4_address: noEffect(
-    "An address of one's choice. In `environment`, `command`, `entrypoint`, `dns` and `extra_hosts` it is replaced by the one that the cluster gives.",
+    "A static address. In `environment`, `command`, `entrypoint`, `dns` and `extra_hosts` it is replaced by the address that the cluster assigns.",
   ),
-  ipv6_address: noEffect(`An address of one's choice. ${unlessNamed}`),
-  link_local_ips: noEffect(`More addresses. ${unlessNamed}`),
+  ipv6_address: noEffect(`A static address. ${unlessNamed}`),
+  link_local_ips: noEffect(`Additional addresses. ${unlessNamed}`),
   interface_name: noEffect(`The name of the interface. ${unlessNamed}`, { defaults: ["eth0"] }),
-  priority: noEffect("Which network comes first."),
-  gw_priority: noEffect("Which network leads out."),
+  priority: noEffect("The order in which networks are attached."),
+  gw_priority: noEffect("Selects the network of the default gateway."),
   driver_opts: noEffect("Options of the driver."),
   mac_address: noEffect("A fixed MAC address."),
 };

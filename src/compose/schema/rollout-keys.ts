@@ -1,3 +1,5 @@
+// Key schema of `x-update` and `deploy.rollback_config`.
+
 import {
   boolean,
   choice,
@@ -8,7 +10,7 @@ import {
   text,
 } from "./key-rule.ts";
 
-/** How a roll-back that fails goes on: never by going back once more. */
+/** A failed rollback cannot itself be rolled back. */
 export const rollbackFailureActions = ["pause", "continue"] as const;
 
 export const updateStrategies = ["rolling", "blue-green", "canary"] as const;
@@ -17,53 +19,53 @@ export const xUpdateKeys: SectionRules = {
   strategy: supported(
     choice(updateStrategies),
     "canary",
-    "`rolling` (the default): batch by batch. `blue-green`: all new tasks start beside the old ones, get no traffic until all are healthy and every proxy knows them, and then all of it in one step. `canary`: some tasks first, the rest when they have stayed healthy. Required.",
+    "`rolling` (the default): batch by batch. `blue-green`: all new tasks start beside the old ones; once all are healthy and every proxy knows them, traffic switches in one step. `canary`: some tasks first, the rest when those have stayed healthy. Required.",
   ),
   keep: supported(
     duration(),
     "10m",
-    "Of `blue-green`: how long the old tasks stay beside the new ones, so that `skein rollback` moves the traffic back in one step. Default 5m.",
+    "For `blue-green`: how long the old tasks keep running, so that `skein rollback` can switch traffic back in one step. Default 5m.",
   ),
   canary: supported(
     text,
     '"25%"',
-    "Of `canary`: how many tasks are updated first, a number or a share of all. Default 1.",
+    "For `canary`: the number or percentage of tasks to update first. Default 1.",
   ),
   weight: supported(
     text,
     '"5%"',
-    "Of `canary`: the share of the requests from outside that they get. Default: the share that they have of the tasks.",
+    "For `canary`: their percentage of external requests. Default: their percentage of the tasks.",
   ),
   bake: supported(
     duration(),
     "10m",
-    "Of `canary`: how long they must stay healthy before the rest follows. Default 1m.",
+    "For `canary`: how long they must stay healthy before the rollout continues. Default 1m.",
   ),
   pause: supported(
     boolean,
     "true",
-    "Of `canary`: whether the rest then waits for `skein rollout resume`. Default false.",
+    "For `canary`: whether the rollout then waits for `skein rollout resume`. Default false.",
   ),
 };
 
-/** `deploy.rollback_config`; what it leaves out is as in `update_config`. */
+/** Omitted keys default to those of `update_config`. */
 export const rollbackKeys: SectionRules = {
-  parallelism: supported(integer(0, 10_000), "2", "How many tasks are put back at a time; 0: all."),
+  parallelism: supported(integer(0, 10_000), "2", "How many tasks are rolled back at a time; 0 means all at once."),
   delay: supported(duration(), "10s", "The pause between two batches."),
-  order: supported(choice(["start-first", "stop-first"]), "stop-first", "What comes first."),
+  order: supported(choice(["start-first", "stop-first"]), "stop-first", "Whether a replacement starts before or after the old task stops."),
   monitor: supported(
     duration(),
     "20s",
-    "How long a task is watched for failures: the first batch before anything else is put back, the others meanwhile.",
+    "How long a restored task is monitored for failures. The rollback waits this long after the first batch, and monitors later batches as it continues.",
   ),
   failure_action: supported(
     { ...choice(rollbackFailureActions), aliases: { rollback: "pause" } },
     "continue",
-    "What happens when too many of the tasks that were put back fail. Default `pause`, or `continue` where `update_config` says that.",
+    "What happens when too many restored tasks fail. Default `pause`, or `continue` if `update_config` sets that.",
   ),
   max_failure_ratio: supported(
     { kind: "number", minimum: 0, maximum: 1 },
     "0.5",
-    "The share of them that may fail.",
+    "The fraction of restored tasks that may fail.",
   ),
 };

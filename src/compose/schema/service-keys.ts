@@ -1,3 +1,5 @@
+// Key schema of a service, and of its ports, mounts, health checks and dependencies.
+
 import { maxPriority } from "../../model/spec/limits.ts";
 import { imageSourceKeys } from "./build-keys.ts";
 import { containerKeys } from "./container-keys.ts";
@@ -38,40 +40,40 @@ const supportedServiceKeys: SectionRules = {
   image: supported(
     text,
     "example/web:2",
-    "The image to run. Required without `build`. With the process runtime: a command or an absolute path of the machine.",
+    "The image to run. Required without `build`. With the process runtime: a command or an absolute path on the host.",
   ),
   command: supported(
     command,
     '["serve", "--verbose"]',
-    "Replaces the image's command. Text is split as a shell would split words, but no shell runs it.",
+    "Replaces the image's command. A string is split into words as a shell would, but no shell runs it.",
   ),
-  entrypoint: supported(command, "/bin/tini --", "Replaces the image's entrypoint. As `command`."),
+  entrypoint: supported(command, "/bin/tini --", "Replaces the image's entrypoint. Same syntax as `command`."),
   environment: supported(
     pairs,
     "{MESSAGE: hello}",
-    "Overrides `env_file`. A key without a value takes it from the environment of the command that reads the file. Numbers are passed on as they are written: `1.10` stays `1.10`.",
+    "Environment variables, which override `env_file`. A key without a value inherits it from the CLI's environment. Numbers are passed as written: `1.10` stays `1.10`.",
   ),
   env_file: supported(
     { kind: "items", section: "env_file", shape: "PATH", isPath: true },
     "./web.env",
-    "Files of `KEY=value` or `KEY: value` lines, read by the command that reads the manifest; later ones override earlier ones.",
+    "Files of `KEY=value` or `KEY: value` lines, read by the CLI. Later files override earlier ones.",
   ),
   working_dir: supported(optionalText, "/srv", "The directory in which the command runs."),
   user: supported(optionalText, '"1000:1000"', "The user, or `user:group`, that runs the command."),
   hostname: supported(
     optionalText,
     "web-host",
-    "The container's own host name, and one more name of the service.",
+    "The container's host name, which is also a DNS name of the service.",
   ),
   extends: supported(
     { kind: "short", section: "extends", shape: "SERVICE" },
     "{service: base, file: ./base.yaml}",
-    "Another service, of this file or another one, that this one is laid over by the rules for several files.",
+    "A base service, in this file or another. This service is merged over it like an override file.",
   ),
   profiles: supported(
     texts,
     "[debug]",
-    "The service is left out unless one of these is asked for, by `--profile` or `COMPOSE_PROFILES`.",
+    "The service is deployed only if `--profile` or `COMPOSE_PROFILES` activates one of these.",
   ),
   label_file: supported(
     { kind: "texts", isPath: true },
@@ -81,7 +83,7 @@ const supportedServiceKeys: SectionRules = {
   labels: supported(
     pairs,
     "{team: shop}",
-    "Labels of the container. Keys that start with `skein.` are taken.",
+    "Labels of the container. Keys that start with `skein.` are reserved.",
   ),
   ports: supported(
     {
@@ -91,7 +93,7 @@ const supportedServiceKeys: SectionRules = {
       identity: "port",
     },
     '["8080:80"]',
-    "`8080:80` answers on port 8080 of every node and is balanced over all tasks. `80` alone gives each task a free port of its own node. Ranges (`8000-8002:80-82`) are allowed, and `8000-8010:80` takes a free one. `127.0.0.1:8080:80` answers on that address only. See [publish ports](../how-to/publish-ports.md).",
+    "`8080:80` publishes port 8080 on every node, balanced over all tasks. `80` alone gives each task a free port on its own node. Ranges (`8000-8002:80-82`) are allowed, and `8000-8010:80` picks a free port. `127.0.0.1:8080:80` listens on that address only. See [publish ports](../how-to/publish-ports.md).",
   ),
   expose: supported(
     texts,
@@ -101,7 +103,7 @@ const supportedServiceKeys: SectionRules = {
   volumes: supported(
     { kind: "items", section: "mount", shape: "[SOURCE:]TARGET[:ro]", identity: "target" },
     '["/srv/data:/data:ro"]',
-    "A source that starts with `/` is a directory of the node; one that starts with `.`, `~` or `$PWD` is delivered from where `skein up` runs; another one is a volume declared under the top-level `volumes`; without a source the volume has no name, and passes to the replica's next task on that node.",
+    "A source that starts with `/` is a directory on the node. One that starts with `.`, `~` or `$PWD` is synced from where `skein up` runs. Any other is a volume declared under the top-level `volumes`. Without a source the volume is anonymous, and passes to the replica's next task on that node.",
   ),
   tmpfs: supported(
     { kind: "items", shape: "PATH[:OPTIONS]", identity: "target" },
@@ -111,46 +113,46 @@ const supportedServiceKeys: SectionRules = {
   healthcheck: supported(
     section("healthcheck"),
     '{test: ["CMD", "true"]}',
-    "A command, run inside the container, that says whether it is healthy. Default: that of the image, where it has one.",
+    "A health check command that runs inside the container. Default: the image's, if it has one.",
   ),
   "x-healthcheck": supported(
     section("x-healthcheck"),
     '{http: ":8080/healthz"}',
-    "A check by HTTP or TCP, made by the daemon, so that the image needs no tools.",
+    "An HTTP or TCP health check that the daemon runs, so the image needs no tools.",
   ),
   "x-ingress": supported(
     { kind: "items", section: "ingress", shape: "HOST[/PATH][:PORT]" },
     '["shop.example.com/api:8080"]',
-    "Routes requests for a host name, on the HTTP and HTTPS ports of every node, to a port of the container. `*.example.com` matches one label. The port may be left out when the service has only one.",
+    "Routes requests for a host name, on the HTTP and HTTPS ports of every node, to a port of the container. `*.example.com` matches one label. The port may be omitted if the service has only one.",
   ),
   "x-ports": supported(
     { kind: "items", shape: "HOST:PORT/http" },
     '["shop.example.com:8080/http"]',
-    "The same as `x-ingress` in the words of uncloud, with `/http` or `/https`; and `PUBLISHED:TARGET[/PROTOCOL]@host`, the same as a port in mode `host`.",
+    "uncloud's syntax for `x-ingress`, with `/http` or `/https`. `PUBLISHED:TARGET[/PROTOCOL]@host` is a port in mode `host`.",
   ),
   "x-machines": supported(
     texts,
     "[n1, n2]",
-    "In the words of uncloud: the machines, by name, that may run the service's tasks.",
+    "uncloud's syntax for the names of the nodes that may run the service's tasks.",
   ),
   depends_on: supported(
     { kind: "references", section: "depends_on" },
     "[api]",
-    "Services that come first: a new revision of this one is not started before they run, or are as far as `condition` says. Later restarts wait for nothing. In a pod: containers that start first.",
+    "Services that start first: a new revision of this one waits until they run, or meet `condition`. Later restarts do not wait. In a pod: containers that start first.",
   ),
   ...serviceNetworkKeys,
   volumes_from: supported(
     texts,
     "[api:ro]",
-    "Services whose mounts this one has as well, with the volumes of their images: `NAME`, or `NAME:ro` to read only. It runs on their node.",
+    "Services whose mounts this one shares, including the volumes of their images: `NAME`, or `NAME:ro` for read-only access. It runs on their node.",
   ),
   "x-pod": supported(
     text,
     "shop",
-    "Services with the same name here are the containers of one pod of that name: always on one node, on one network, started and stopped together.",
+    "Services with the same value form a pod of that name: they share a node and a network, and start and stop together.",
   ),
   deploy: supported(
-    // As people leave it when they take out what was in it.
+    // Users often leave an empty `deploy:` after deleting its content.
     { kind: "section", section: "deploy", mayBeEmpty: true },
     "{replicas: 3}",
     "How many tasks run, where, and how they are updated.",
@@ -163,32 +165,32 @@ const supportedServiceKeys: SectionRules = {
   "x-balance": supported(
     section("x-balance"),
     "{slow_start: 1m}",
-    "How what comes from outside is spread over the replicas.",
+    "How external traffic is balanced over the replicas.",
   ),
   "x-autoscale": supported(
     section("x-autoscale"),
     "{max: 5, concurrency: 20}",
-    "As many replicas as the load needs. `deploy.replicas` is then the number to begin with.",
+    "Scales the replicas with the load. `deploy.replicas` is then the initial count.",
   ),
   "x-failover": supported(
     section("x-failover"),
     "{after: 1m}",
-    "When tasks of a lost node start elsewhere, and what happens when it comes back.",
+    "When the tasks of a failed node start elsewhere, and what happens when it returns.",
   ),
   "x-update": supported(
     section("x-update"),
     "{strategy: blue-green}",
-    "How a new revision comes to be everywhere, beyond `deploy.update_config`.",
+    "The rollout strategy, in addition to `deploy.update_config`.",
   ),
   "x-priority": supported(
     integer(-maxPriority, maxPriority),
     "100",
-    "Where not everything fits, tasks of a lower priority make room for those of a higher one, and wait. Default 0.",
+    "If capacity runs out, tasks of a higher priority preempt those of a lower one, which become pending. Default 0.",
   ),
   "x-schedule": supported(
     { kind: "short", section: "x-schedule", shape: "MINUTE HOUR DAY MONTH WEEKDAY" },
     '"0 3 * * *"',
-    "Makes the service a job that runs at these times, each time once in the whole cluster.",
+    "Makes the service a cron job, which runs once per due time in the whole cluster.",
   ),
   "x-job": supported(
     section("x-job"),
@@ -204,21 +206,21 @@ const supportedServiceKeys: SectionRules = {
   stop_signal: supported(
     optionalText,
     "SIGINT",
-    "The signal that asks the process to end. Default: the image's.",
+    "The signal that stops the process. Default: the image's.",
   ),
   stop_grace_period: supported(
     duration(),
     "30s",
-    "How long it may take to end before it is killed. Before that, requests under way have as long to end, and at least 10s. Default 10s.",
+    "How long the process may take to stop before it is killed. Before that, in-flight requests get the same time to finish, and at least 10s. Default 10s.",
   ),
-  init: supported(boolean, "true", "Runs a small init process as the first one. Default false."),
+  init: supported(boolean, "true", "Runs a small init process as PID 1. Default false."),
   read_only: supported(
     boolean,
     "true",
     "Makes the container's root file system read-only. Default false.",
   ),
   cap_add: supported(texts, "[NET_ADMIN]", "Linux capabilities to add."),
-  cap_drop: supported(texts, "[ALL]", "Linux capabilities to take away."),
+  cap_drop: supported(texts, "[ALL]", "Linux capabilities to drop."),
   ...containerKeys,
   ...serviceHookKeys,
   ...serviceEquipmentKeys,
@@ -248,12 +250,12 @@ export const serviceKeys: SectionRules = {
 };
 
 export const envFileKeys: SectionRules = {
-  path: supported(path, "./other.env", "The file, seen from the manifest. Required."),
+  path: supported(path, "./other.env", "The file's path, relative to the manifest. Required."),
   required: supported(boolean, "false", "Whether it must exist. Default true."),
   format: supported(
     choice(["raw"]),
     "raw",
-    "`raw` takes values as they stand, with their quotes and dollar signs.",
+    "`raw` reads values literally, including quotes and dollar signs.",
   ),
 };
 
@@ -262,34 +264,34 @@ export const portKeys: SectionRules = {
   published: supported(
     text,
     '"8081"',
-    "The port that answers; 0 means a free one, a range a free one of these. Default: a free port of the task's node; in mode `ingress` one from 30000 to 32767.",
+    "The published port. 0 picks a free port, and a range picks a free one within it. Default: a free port on the task's node; in mode `ingress`, one from 30000 to 32767.",
   ),
   protocol: supported(choice(protocols), "udp", "Default `tcp`."),
   mode: supported(
     choice(portModes),
     "host",
-    "`ingress` answers on every node and is balanced; `host` is bound on the node of each task. Default: `ingress` where `published` is there and not 0, else `host`.",
+    "`ingress` listens on every node and is balanced; `host` is bound on the node of each task. Default: `ingress` if `published` is set and not 0, else `host`.",
   ),
   "x-sticky": supported(
     boolean,
     "true",
-    "All that comes from one client address goes to one replica, the same on every machine. For TCP in mode `ingress`.",
+    "Sends all connections from one client address to the same replica, on every node. For TCP in mode `ingress`.",
   ),
   app_protocol: supported(
     text,
     "http",
-    "What travels: `http` is read request by request, and so is `h2c` or `grpc`, whose replicas speak HTTP/2; `tcp`, and any other word, is passed on unread. Default `auto`: who speaks first on a connection tells, and one on which nobody does for a minute is closed.",
+    "The application protocol. `http` is proxied request by request, as are `h2c` and `grpc`, which use HTTP/2 to the replicas. `tcp`, or any other value, is forwarded as raw bytes. Default `auto`: detected from the first bytes that either side sends; a connection without any is closed after a minute.",
   ),
   "x-proxy-protocol": supported(
     choice(proxyProtocols),
     "v2",
-    "Each connection to a replica begins with a header of the PROXY protocol, which names the client, and is passed on unread. For TCP in mode `ingress`.",
+    "Starts each connection to a replica with a PROXY protocol header that holds the client's address, and forwards it as raw bytes. For TCP in mode `ingress`.",
   ),
-  name: noEffect("A name for people."),
+  name: noEffect("A display name."),
   host_ip: supported(
     text,
     "127.0.0.1",
-    "The only address on which it answers, on the machines that have it. Default: all.",
+    "The only address to listen on, on the nodes that have it. Default: all.",
   ),
 };
 
@@ -297,24 +299,24 @@ export const mountKeys: SectionRules = {
   type: supported(
     protectiveChoice(mountKinds, ["npipe", "cluster"]),
     "tmpfs",
-    "What is mounted. Required. An `image` is read-only, and needs Docker 28.",
+    "The mount type. Required. An `image` is read-only, and needs Docker 28.",
   ),
   source: supported(
     text,
     "/srv/other",
     "The node's directory, or the name of the volume or image.",
   ),
-  target: supported(text, "/other", "Where it appears in the container. Required."),
+  target: supported(text, "/other", "The path in the container. Required."),
   read_only: supported(boolean, "true", "Default false."),
   "x-shared": supported(
     boolean,
     "true",
     "Declares that all nodes see the same files at the absolute path of a bind mount, as on NFS, so that it ties a task to no node. Default false.",
   ),
-  consistency: noEffect("A hint for desktop machines."),
+  consistency: noEffect("A hint for Docker Desktop."),
   bind: supported(section("bind"), "{propagation: rslave}", "Options of a bind mount."),
   volume: supported(section("mount_volume"), "{nocopy: true}", "Options of a volume mount."),
-  tmpfs: supported(section("mount_tmpfs"), "{size: 64m}", "Options of a mount in memory."),
+  tmpfs: supported(section("mount_tmpfs"), "{size: 64m}", "Options of a tmpfs mount."),
   image: supported(section("mount_image"), "{subpath: usr}", "Options of an image mount."),
 };
 
@@ -327,24 +329,24 @@ export const propagations = [
   "slave",
 ] as const;
 
-export const selinuxRemedy = "where SELinux is on, label the directory on the nodes, with `chcon`";
+export const selinuxRemedy = "if SELinux is enabled, label the directory on the nodes with `chcon`";
 
 export const bindKeys: SectionRules = {
   propagation: supported(
     choice(propagations),
     "rslave",
-    "Whether mounts inside are passed on. Default: the engine's.",
+    "The mount propagation mode. Default: the engine's.",
   ),
   create_host_path: supported(
     boolean,
     "true",
-    "Whether a missing directory is made. Default: only while no machine that could run the task has it; in a global mode always.",
+    "Whether a missing directory is created. Default: only if no eligible node has it; always in a global mode.",
   ),
   selinux: noEffect(`SELinux labels; ${selinuxRemedy}.`),
   recursive: supported(
     choice(recursions),
     "disabled",
-    "What becomes of mounts inside. Default `enabled`; `readonly` needs Docker 25.",
+    "How submounts are handled. Default `enabled`; `readonly` needs Docker 25.",
   ),
 };
 
@@ -352,28 +354,28 @@ export const mountVolumeKeys: SectionRules = {
   nocopy: supported(
     boolean,
     "true",
-    "Leaves a new volume empty, rather than copying what the image has there. Default false.",
+    "Leaves a new volume empty instead of copying the image's files into it. Default false.",
   ),
-  labels: supported(pairs, "{team: shop}", "Given to the volume when it is made."),
+  labels: supported(pairs, "{team: shop}", "Labels set when the volume is created."),
   subpath: supported(
     text,
     "logs",
-    "An existing path in the volume, to mount in place of all of it. Needs Docker 26.",
+    "An existing path in the volume to mount instead of its root. Needs Docker 26.",
   ),
 };
 
 export const mountTmpfsKeys: SectionRules = {
-  size: supported(bytes(), "64m", "How much it may hold. Default: half the node's memory."),
+  size: supported(bytes(), "64m", "The size limit. Default: half the node's memory."),
   mode: supported(text, "0o1777", "Its permissions, an octal number. Default `1777`."),
 };
 
 export const extendsKeys: SectionRules = {
-  service: supported(text, "base", "The service to take over. Required."),
-  file: supported(path, "./base.yaml", "The manifest that it is in. Default: this one."),
+  service: supported(text, "base", "The service to extend. Required."),
+  file: supported(path, "./base.yaml", "The manifest that defines it. Default: this one."),
 };
 
 const timingKeys: SectionRules = {
-  interval: supported(duration(1), "10s", "Between two checks. Default 30s."),
+  interval: supported(duration(1), "10s", "The time between checks. Default 30s."),
   timeout: supported(duration(1), "3s", "How long one check may take. Default 30s."),
   retries: supported(
     integer(1, 1_000_000),
@@ -388,26 +390,26 @@ const timingKeys: SectionRules = {
   start_interval: supported(
     duration(1),
     "1s",
-    "Between two checks during the start period. Default 5s.",
+    "The time between checks during the start period. Default 5s.",
   ),
 };
 
 const keepUnhealthy = supported(
   boolean,
   "true",
-  "Leaves an unhealthy container as it is, without traffic, for somebody to look at, instead of starting it again. Default false.",
+  "Keeps an unhealthy container running without traffic, for debugging, instead of restarting it. Default false.",
 );
 
 export const healthcheckKeys: SectionRules = {
   test: supported(
     command,
     '["CMD", "/healthy"]',
-    '`["CMD", program, argument…]`, `["CMD-SHELL", line]` or a line for `/bin/sh -c`; exit status 0 is healthy. `["NONE"]` or `disable` switches the check off, also that of the image. Absent: the check of the image, with the times that are said here, except `start_interval`.',
+    '`["CMD", program, argument…]`, `["CMD-SHELL", line]` or a line for `/bin/sh -c`; exit status 0 is healthy. `["NONE"]` disables the check, including that of the image. Default: the check of the image, with the timing set here, except `start_interval`.',
   ),
   disable: supported(
     boolean,
     "true",
-    "Switches the check off, also that of the image. Default false.",
+    "Disables the check, including that of the image. Default false.",
   ),
   ...timingKeys,
   "x-keep-unhealthy": keepUnhealthy,
@@ -423,7 +425,7 @@ export const dependsOnKeys: SectionRules = {
   condition: supported(
     choice(dependencyConditions),
     "service_healthy",
-    "`service_started` (the default), `service_healthy`, or `service_completed_successfully`, which makes a job of that service unless its mode is `global`.",
+    "`service_started` (the default), `service_healthy`, or `service_completed_successfully`, which turns that service into a job unless its mode is `global`.",
   ),
   restart: supported(
     boolean,
@@ -435,11 +437,11 @@ export const dependsOnKeys: SectionRules = {
 
 export const daemonHealthcheckKeys: SectionRules = {
   http: supported(text, '":9000/healthz"', "`:PORT/PATH`; any status from 200 to 399 is healthy."),
-  tcp: supported(text, '":5432"', "`:PORT`; healthy when it takes a connection."),
+  tcp: supported(text, '":5432"', "`:PORT`; healthy if it accepts a connection."),
   host: supported(
     text,
     "shop.example.com",
-    "The host name that `http` asks for. Default: the first of `x-ingress` without `*`, those of its port first; else one with `www` for `*`; else `localhost`.",
+    "The `Host` header of an `http` check. Default: the first `x-ingress` host without `*`, preferring those of the checked port; else one with `www` for `*`; else `localhost`.",
   ),
   ...timingKeys,
   "keep-unhealthy": keepUnhealthy,

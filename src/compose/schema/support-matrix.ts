@@ -1,7 +1,9 @@
+// Generates the manifest reference page from the key table.
+
 import { expected, type KeyRule, type SectionName } from "./key-rule.ts";
 import { keyTable } from "./key-table.ts";
 
-/** In the order of the page. */
+/** Section headings, in display order. */
 const chapters: readonly (readonly [SectionName, string])[] = [
   ["top", "Top level"],
   ["include", "Entries of `include`"],
@@ -63,29 +65,26 @@ const chapters: readonly (readonly [SectionName, string])[] = [
 const preface = `# The manifest
 
 A manifest is a file of the [Compose Specification](https://github.com/compose-spec/compose-spec/blob/main/spec.md).
-This page is generated from the table by which the parser reads a manifest.
+This page is generated from the parser's key table.
 
-- **Unknown keys are errors**, with the nearest key that exists.
-- **Keys and values of the specification that Skein does not act on yet are errors** too: a manifest
-  that is accepted is obeyed. \`--allow-ignored\` lists them and goes on without them.
-- **What protects data or access is never ignored**, whatever is asked for: the network of
-  another container, another isolation.
-- Keys without which a service does what it should are accepted, with a notice.
-- Keys that start with \`x-\` are accepted everywhere. Those that this page does not name have no effect.
-  \`skein config\` and \`skein export\` give back those of the top level, of a service, and of its
-  \`deploy\` (with \`resources\`), \`healthcheck\` and \`logging\`; of others a notice says that they do not.
-- As for Docker, \`yes\`, \`no\`, \`on\` and \`off\` are truth values, and a limit or a health check's time of 0 is not set.
+- **Unknown keys are errors**, and the message suggests the closest valid key.
+- **Keys and values of the specification that Skein does not support yet are errors** too, so nothing is silently dropped. \`--allow-ignored\` lists them and continues without them.
+- **Keys that protect data or access are never ignored**, such as another container's network or a different isolation technology.
+- Keys that are harmless to ignore are accepted, with a notice.
+- Keys that start with \`x-\` are accepted everywhere. Those that this page does not list have no effect.
+  \`skein config\` and \`skein export\` preserve those of the top level, of a service, and of its
+  \`deploy\` (with \`resources\`), \`healthcheck\` and \`logging\`; others get a notice.
+- As in Docker, \`yes\`, \`no\`, \`on\` and \`off\` are booleans, and 0 means unset for limits and health check timings.
 - Anchors, aliases and \`<<\` work.
-- Files are UTF-8. A file is at most 1 MiB; a project is made of at most 100 files and 1000 services, and
-  holds at most 100000 values once its aliases are followed and its services extended.
-- Editors can check a manifest by the [JSON Schema](manifest.schema.json), made from the same table.
+- Files are UTF-8. A file is at most 1 MiB; a project has at most 100 files and 1000 services, and
+  holds at most 100000 values after expanding aliases and \`extends\`.
+- Editors can validate a manifest with the [JSON Schema](manifest.schema.json), generated from the same table.
 
 ## Variables
 
-In every value, \`$NAME\` and \`\${NAME}\` stand for a variable of the environment; one that is not set
-stands for an empty text, with a warning. \`$$\` stands for a dollar sign.
+In every value, \`$NAME\` and \`\${NAME}\` are replaced by an environment variable. An unset variable becomes an empty string, with a warning. \`$$\` is a literal dollar sign.
 
-| Written | Stands for |
+| Syntax | Result |
 |---|---|
 | \`\${NAME:-default}\` | the default when the variable is not set or empty |
 | \`\${NAME-default}\` | the default when the variable is not set |
@@ -94,21 +93,19 @@ stands for an empty text, with a warning. \`$$\` stands for a dollar sign.
 | \`\${NAME:+other}\` | the other text when the variable is set and not empty |
 | \`\${NAME+other}\` | the other text when the variable is set |
 
-Defaults may hold variables themselves. Variables that the environment does not have are looked up in
+Defaults may contain variables. Variables that the environment does not have are looked up in
 the file \`.env\` beside the first manifest, or in the files that \`--env-file\` names.
 \`COMPOSE_PROJECT_NAME\` is the namespace, \`COMPOSE_PROFILES\` does what \`--profile\` does, and
 \`COMPOSE_FILE\` names the manifests where \`-f\` does not, with \`COMPOSE_PATH_SEPARATOR\` (\`:\`) between
-them. They may stand in \`.env\`, too.
+them. They may be set in \`.env\`, too.
 
 ## Several files
 
 Later files override earlier ones. Maps merge and lists append; any other value, \`command\`,
-\`entrypoint\` and \`healthcheck.test\` are replaced. In a list, a port, mount, device, config or secret replaces the
-one of an earlier file that stands for the same thing, and the addresses of a host those that it had.
-\`logging\` is replaced as a whole where its driver is another one. \`!reset\` before a value takes the key away,
-\`!override\` replaces what would be merged. \`extends\` lays a service over another by the same rules.
-Paths are seen from the directory of the first file, those of an included or extended file from its
-own.
+\`entrypoint\` and \`healthcheck.test\` are replaced. In a list, a port, mount, device, config or secret replaces the matching item of an earlier file, and a host's addresses replace its earlier ones.
+\`logging\` is replaced as a whole if its driver differs. \`!reset\` before a value removes the key, and
+\`!override\` replaces it instead of merging. \`extends\` merges a service over another by the same rules.
+Paths are relative to the directory of the first file; in an included or extended file, to that file's directory.
 
 ## Units
 
@@ -116,7 +113,7 @@ Durations are numbers with a unit: \`500ms\`, \`10s\`, \`1m30s\`, \`1h\`, \`1d\`
 with \`b\`, \`k\`, \`M\`, \`G\` or \`T\`, each 1024 times the one before.
 `;
 
-/** The reference page of the manifest, in Markdown, from the parser's own table. */
+/** Returns the reference as Markdown. */
 export function supportMatrix(): string {
   const described = chapters.map(([name, heading]) =>
     describeSection(heading, Object.entries(keyTable[name])),

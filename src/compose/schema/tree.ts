@@ -2,24 +2,24 @@ import type { Json, Position } from "../../model/spec/service-spec.ts";
 import type { SectionName } from "./key-rule.ts";
 
 /**
- * A YAML document without its syntax: aliases and merge keys are followed and variables
- * replaced, and each value still knows where it stands in which file.
+ * A parsed YAML value with its source position. Aliases and merge keys are resolved, and variables
+ * are interpolated.
  */
 export type Tree = (ScalarTree | ListTree | MapTree) & { readonly tag?: MergeTag };
 
 /**
- * What the Compose Specification lets a later file say about an earlier one: `!reset` takes
- * the key away, `!override` replaces it where it would be merged.
+ * The merge tags of the Compose Specification: `!reset` removes a key of an earlier file, and
+ * `!override` replaces its value instead of merging.
  */
 export type MergeTag = "reset" | "override";
 
 export type ScalarTree = {
   readonly kind: "scalar";
-  /** What the value is by its spelling in YAML; a quoted `"3"` is text. */
+  /** The YAML type. A quoted `"3"` is text. */
   readonly type: "text" | "number" | "boolean" | "null";
   /** As written (`1.10` stays `1.10`), with variables replaced; empty for null. */
   readonly text: string;
-  /** No file says it: it gives way to one that does. */
+  /** An implicit default, which does not override an explicit value when merging. */
   readonly isImplied?: true;
   readonly position: Position;
 };
@@ -38,7 +38,7 @@ export type MapTree = {
 
 export type MapEntry = { readonly keyPosition: Position; readonly value: Tree };
 
-/** What somebody wrote, as the end of "must be …, not …". */
+/** Describes a value for the end of "must be …, not …". */
 export function describeTree(tree: Tree): string {
   if (tree.kind !== "scalar") return tree.kind === "list" ? "a list" : "a map";
   switch (tree.type) {
@@ -49,32 +49,32 @@ export function describeTree(tree: Tree): string {
     case "number":
       return `the number ${tree.text}`;
     case "text":
-      return tree.text === "" ? "an empty text" : `the text "${shortened(tree.text)}"`;
+      return tree.text === "" ? "an empty string" : `the string "${shortened(tree.text)}"`;
   }
 }
 
-/** Of a text with a NUL byte: what is wrong with it. */
-export const holdsNul = "holds a NUL byte, which no process can be given";
+/** The message fragment for a string that contains NUL. */
+export const holdsNul = "contains a NUL byte, which cannot be passed to a process";
 
-/** A value in a message: one line of at most 60 characters that shows also a NUL byte. */
+/** Formats a value for a message: one line of at most 60 characters, with NUL escaped. */
 export function shortened(text: string): string {
   const line = text.replace(/\s+/g, " ").replaceAll("\0", "\\0");
   return line.length > 60 ? `${line.slice(0, 59)}…` : line;
 }
 
-/** The name with which a line begins that somebody wrote: all else in it may be a password. */
+/** Keeps only the key at the start of a source line, since the rest may be a password. */
 export function withoutValue(line: string): string {
   const [, start = ""] = /^((?:- *)?(?:[\w.-]{1,60} ?[:=])?)/.exec(line.trim()) ?? [];
   return start === "" ? "…" : `${start.trimEnd()} …`;
 }
 
-/** What kind of value it is, as the end of "must be …, not …". */
+/** Like `describeTree`, but does not quote the value. */
 export function describeKind(tree: Tree): string {
   if (tree.kind !== "scalar" || tree.text === "") return describeTree(tree);
-  return tree.type === "text" ? "a text" : `a ${tree.type}`;
+  return tree.type === "text" ? "a string" : `a ${tree.type}`;
 }
 
-/** `- KEY=value` items as the map they stand for; `undefined` when an item is no text. */
+/** Converts `- KEY=value` items to a map. Undefined if an item is not a string. */
 export function pairsOf(tree: Tree): MapTree | undefined {
   if (tree.kind === "map") return tree;
   if (tree.kind === "scalar") return undefined;
@@ -93,7 +93,7 @@ export function pairsOf(tree: Tree): MapTree | undefined {
   return { kind: "map", entries, position: tree.position };
 }
 
-/** `- NAME` items as the map that they stand for: in `depends_on` they say how to wait. */
+/** Converts `- NAME` items to a map. In `depends_on`, each gets the default condition. */
 export function namesAsMap(tree: Tree, section: SectionName): Tree {
   if (tree.kind !== "list") return tree;
   const entries = new Map<string, MapEntry>();
@@ -104,7 +104,7 @@ export function namesAsMap(tree: Tree, section: SectionName): Tree {
       keyPosition: position,
       value: { kind: "scalar", type, text, position },
     });
-    // Laid over another file, it takes back a condition, but not a `restart`.
+    // When merged over another file, this resets the condition, but not `restart`.
     const each = new Map<string, MapEntry>(
       section === "depends_on"
         ? [
@@ -121,7 +121,7 @@ export function namesAsMap(tree: Tree, section: SectionName): Tree {
   return { kind: "map", entries, position: tree.position };
 }
 
-/** `{host: address}` as the list of `HOST=ADDRESS` that it stands for: a host may have several. */
+/** Converts `{host: address}` to a list of `HOST=ADDRESS`. A host may have several addresses. */
 export function hostList(tree: Tree): Tree {
   if (tree.kind !== "map") return tree;
   const items = [...tree.entries].flatMap(([host, { value }]) =>
@@ -140,7 +140,7 @@ export function hostList(tree: Tree): Tree {
   return { kind: "list", items, position: tree.position };
 }
 
-/** The value without its places. */
+/** Converts a tree to JSON, dropping the positions. */
 export function jsonOf(tree: Tree): Json {
   if (tree.kind === "list") return tree.items.map(jsonOf);
   if (tree.kind === "map") {
@@ -161,7 +161,7 @@ export function jsonOf(tree: Tree): Json {
   }
 }
 
-/** The inverse of {@link jsonOf}, for a generated value. All its parts get one position. */
+/** The inverse of {@link treeToJson}, for a generated value. All its parts get one position. */
 export function treeOf(value: Json, position: Position): Tree {
   if (value === null) return { kind: "scalar", type: "null", text: "", position };
   if (typeof value === "string") return { kind: "scalar", type: "text", text: value, position };

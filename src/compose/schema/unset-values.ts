@@ -2,8 +2,8 @@ import type { SectionName } from "./key-rule.ts";
 import type { Tree } from "./tree.ts";
 
 /**
- * Values by which Docker means that a key is not set. Files have them where a variable stands
- * with a neutral default: `cpus: ${CPUS:-0}`.
+ * Values that Docker treats as "not set". They occur as neutral variable defaults, such as `cpus:
+ * ${CPUS:-0}`.
  */
 
 const empty = [""];

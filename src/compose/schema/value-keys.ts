@@ -1,3 +1,5 @@
+// Key schema of configs and secrets, and of a service's references to them.
+
 import { maxOwnerId } from "../../model/spec/storage/value-spec.ts";
 import {
   choice,
@@ -12,13 +14,12 @@ import {
 
 const uses = { kind: "items", section: "value_use", shape: "KEY", identity: "file" } as const;
 
-/** Of a service. */
 export const serviceValueKeys: SectionRules = {
-  configs: supported(uses, "[motd]", "Those of the top-level `configs` that it gets, as `/KEY`."),
+  configs: supported(uses, "[motd]", "The top-level `configs` to mount, at `/KEY`."),
   secrets: supported(
     uses,
     "[motd]",
-    "Those of the top-level `secrets` that it gets, as `/run/secrets/KEY`.",
+    "The top-level `secrets` to mount, at `/run/secrets/KEY`.",
   ),
 };
 
@@ -29,7 +30,7 @@ export const valueUseKeys: SectionRules = {
   target: supported(
     text,
     "/etc/motd",
-    "The read-only file in the container. A relative path begins at `/run/secrets` for a secret, at `/` for a config.",
+    "The path of the read-only file in the container. A relative path starts at `/run/secrets` for a secret, and at `/` for a config.",
   ),
   mode: supported(text, "0440", "Its permissions. Default: `0444`."),
   uid: supported(ownerId, '"70"', "Its owner. Default: the number in `user`, else 0."),
@@ -37,29 +38,29 @@ export const valueUseKeys: SectionRules = {
 };
 
 const sourceKeys: SectionRules = {
-  file: supported(path, "./motd", "A file beside the manifest."),
-  environment: supported(text, "MOTD", "A variable of the command that reads the manifest."),
+  file: supported(path, "./motd", "A file, relative to the manifest."),
+  environment: supported(text, "MOTD", "A variable in the CLI's environment."),
   external: supported(
     { kind: "short", section: "external", shape: "true or false" },
     "true",
-    "Whether it is in the cluster already: its name is then the key as it stands.",
+    "Whether it already exists in the cluster. Its name is then the key, without a prefix.",
   ),
   name: supported(text, "motd-1", "Its name in the cluster. Default: `NAMESPACE_KEY`."),
   labels: supported(pairs, "{team: shop}", "Labels; changing them restarts nothing."),
   template_driver: supported(
     choice(["golang"]),
     "golang",
-    "It is one of Swarm's templates, filled in for each container; with `env`, `secret` and `config`.",
+    "Treats the content as a Swarm template, expanded for each container. Supports `env`, `secret` and `config`.",
   ),
 };
 
 export const configKeys: SectionRules = {
   ...sourceKeys,
-  content: supported(text, "hello", "The text itself."),
+  content: supported(text, "hello", "The content, inline."),
 };
 
 export const secretKeys: SectionRules = {
   ...sourceKeys,
-  driver: noEffect("Where it is kept. Skein keeps secrets itself."),
+  driver: noEffect("An external secret store. Skein stores secrets itself."),
   driver_opts: noEffect("Options of the driver."),
 };

@@ -1,3 +1,5 @@
+// Key schema of the top-level `volumes` and their scheduled exports.
+
 import { boolean, integer, pairs, type SectionRules, supported, text } from "./key-rule.ts";
 
 export const defaultKeptExports = 7;
@@ -7,23 +9,23 @@ export const volumeKeys: SectionRules = {
   external: supported(
     { kind: "short", section: "external", shape: "true or false" },
     "true",
-    "Whether the volume is somebody else's: its name is then the key as it stands, and tasks go to a machine that has it. Where none has, an empty one is made, with a warning.",
+    "Whether the volume is managed outside the project. Its name is then the key, without a prefix, and tasks are placed on a node that has it. If none does, an empty one is created, with a warning.",
   ),
   driver: supported(
     { kind: "text", mayBeEmpty: true },
     "rclone",
-    "`local`, the default, or a plugin that the engines have.",
+    "`local`, the default, or a plugin installed in the engines.",
   ),
   driver_opts: supported(
     pairs,
     "{type: nfs, o: addr=192.0.2.7, device: ':/data'}",
     "Options of the driver. Those of `local` are `type`, `device` and `o`, as `mount` takes them, and `size`.",
   ),
-  labels: supported(pairs, "{team: shop}", "Given to the volume when it is made."),
+  labels: supported(pairs, "{team: shop}", "Labels set when the volume is created."),
   "x-shared": supported(
     boolean,
     "true",
-    "Says of a plugin's or an external volume that all machines see the same files in it, so that it ties a task to none.",
+    "Declares that all nodes see the same files in a plugin or external volume, so that it ties a task to no node.",
   ),
   "x-export": supported(
     { kind: "short", section: "x-export", shape: "CRON" },
@@ -33,21 +35,21 @@ export const volumeKeys: SectionRules = {
 };
 
 export const xExportKeys: SectionRules = {
-  cron: supported(text, "'30 2 * * *'", "When, as in `x-schedule`. Required."),
+  cron: supported(text, "'30 2 * * *'", "The schedule, as in `x-schedule`. Required."),
   timezone: supported(text, "Europe/Berlin", "Default `UTC`."),
   keep: supported(
     integer(1, 10_000),
     "30",
-    `How many archives a machine keeps of it. Default ${defaultKeptExports}.`,
+    `The number of archives that a node keeps. Default ${defaultKeptExports}.`,
   ),
   directory: supported(
     text,
     "/mnt/backups",
-    "An existing directory of the machine that has the volume. Default: `exports` in its daemon's data directory.",
+    "An existing directory on the volume's node. Default: `exports` in its daemon's data directory.",
   ),
-  stop: supported(boolean, "true", "Stops the tasks that use it meanwhile. Default false."),
+  stop: supported(boolean, "true", "Stops the volume's tasks during the export. Default false."),
 };
 
 export const mountImageKeys: SectionRules = {
-  subpath: supported(text, "usr/share", "A path in the image, to mount in place of all of it."),
+  subpath: supported(text, "usr/share", "A path in the image to mount instead of its root."),
 };

@@ -1,15 +1,17 @@
+// Converts Traefik routers to `x-ingress` entries.
+
 import { type Document, isPair, isScalar, stringify, visit } from "yaml";
 import { present } from "../../model/spec/diff/render-values.ts";
 import type { Json } from "../../model/spec/service-spec.ts";
 import { interpolate } from "../load/interpolate.ts";
 import type { Router } from "./traefik-routers.ts";
 
-/** One of `x-ingress`: as a report names it, and as it stands in the file. */
+/** An `x-ingress` entry: its route for reports, and its value for the manifest. */
 export type Entry = { readonly route: string; readonly written: Json };
 
 type Spell = (value: string) => string;
 
-/** Of the routers of one service. Those with and without TLS for one place become one entry. */
+/** Converts one service's routers. TLS and plain routers for the same host and path are merged. */
 export function entriesOf(routers: readonly Router[], spell: Spell): readonly Entry[] {
   const places = routers.flatMap(({ matches, keys, port, servesPlain }) =>
     matches.map(({ host = "", path = "/" }, i) => ({
@@ -46,7 +48,9 @@ export function entryLines({ written }: Entry): readonly string[] {
     .map((line) => `  ${line}`);
 }
 
-/** Gives a value as Traefik's labels in the file write it: `shop.${DOMAIN}`, `${USERS}`. */
+/**
+ * Creates a function that maps a value back to its source in the labels, such as `shop.${DOMAIN}`.
+ */
 export function speller(document: Document, environment: Readonly<Record<string, string>>): Spell {
   const spellings = new Map<string, string>();
   visit(document, (place, node, path) => {

@@ -1,3 +1,5 @@
+// Implements `skein convert`, which adds `x-ingress` entries for a manifest's Traefik labels.
+
 import { isMap, isNode, parseDocument, type YAMLMap } from "yaml";
 import { containersOf } from "../../model/spec/pod.ts";
 import type { Json, ServiceSpec } from "../../model/spec/service-spec.ts";
@@ -23,8 +25,8 @@ type Converted = {
 };
 
 /**
- * Adds `x-ingress` to the text of a manifest, where Traefik's labels say the same. Nothing else of
- * the text changes. `specs`: what it means, together with the files that override it.
+ * Inserts the entries and leaves the rest of the text unchanged. `specs` are the compiled services,
+ * including override files.
  */
 export function convertManifest(
   text: string,
@@ -100,11 +102,11 @@ export function convertibleEntries(
 }
 
 function whyNotAt(map: YAMLMap | undefined): string | undefined {
-  if (map === undefined) return "its service is not written out in this file";
-  return map.anchor && `others take over the keys of its service, by \`&${map.anchor}\``;
+  if (map === undefined) return "its service is not defined directly in this file";
+  return map.anchor && `other services inherit its service's keys through \`&${map.anchor}\``;
 }
 
-/** As the first key of the service, above the comments of the one that was. */
+/** Inserts `x-ingress` as the service's first key, above the comments of the current first key. */
 function insertion(
   text: string,
   map: YAMLMap | undefined,
@@ -119,7 +121,7 @@ function insertion(
   while (/^\s*(?:#|$)/.test(before.at(-1) ?? ".")) before.pop();
   const end = before.at(-1)?.endsWith("\r\n") ? "\r\n" : "\n";
   const lines = [
-    ...losses.map((loss) => `# Not taken over: ${loss.replace(/\s/g, " ")}.`),
+    ...losses.map((loss) => `# Not converted: ${loss.replace(/\s/g, " ")}.`),
     "x-ingress:",
     ...entries.flatMap(entryLines),
   ];

@@ -6,7 +6,7 @@ import type { Router } from "./traefik-routers.ts";
  */
 export function judgeRouters(
   routers: readonly Router[],
-  /** A further reason of the caller to refuse a router. */
+  /** Returns an additional reason to refuse a router. */
   veto: (router: Router) => string | undefined = () => undefined,
 ): {
   readonly accepted: readonly Router[];
@@ -36,7 +36,7 @@ export function judgeRouters(
   return { accepted, refused };
 }
 
-/** One that only sends people to HTTPS has nothing left to do where the route there does so. */
+/** A router that only redirects to HTTPS is redundant if an accepted route already does that. */
 function isTakenOver({ isRedirect, matches }: Router, fit: readonly Router[]): boolean {
   const secure = fit.flatMap((router) => (router.servesPlain === false ? router.matches : []));
   return (
@@ -47,12 +47,12 @@ function isTakenOver({ isRedirect, matches }: Router, fit: readonly Router[]): b
 
 function whyNot({ obstacle, isRedirect, matches, keys, port }: Router): string | undefined {
   if (obstacle !== undefined) return obstacle;
-  if (isRedirect) return "it redirects to HTTPS, where no converted router answers";
+  if (isRedirect) return "it redirects to HTTPS, which no converted router serves";
   if (matches.some(({ host, isNarrower }) => host === undefined || isNarrower)) {
-    return "its rule is not made of whole names in `Host`, and of `PathPrefix`";
+    return "its rule uses more than exact `Host` names and `PathPrefix`";
   }
   const needsPort = keys.some((each) => !("redirect" in each));
-  return needsPort && port === undefined ? "its port is not known: name it in `expose`" : undefined;
+  return needsPort && port === undefined ? "its port is unknown: add it to `expose`" : undefined;
 }
 
 /** An open `/` beside a guarded `/admin` would get the requests of both. */
@@ -63,7 +63,8 @@ function losesRequestsTo(other: Router, router: Router, isRefused: boolean): boo
   if (!isRefused && isSameService && doTheSame(other, router)) return false;
   if (!router.hasTls) return true;
   if (isRefused && listenApart(other, router)) return false;
-  // The usual pair: the same rule once more, to send plain HTTP on by a middleware of another file.
+  // A common pattern: a second router with the same rule redirects plain HTTP, using a middleware
+  // from another file.
   const isTwin =
     !other.hasTls &&
     other.priority <= router.priority &&

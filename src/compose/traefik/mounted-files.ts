@@ -1,3 +1,5 @@
+// Reads the project files that are mounted into a container, to find Traefik's configuration.
+
 import type { Manifest, TaskTemplate } from "../../model/spec/service-spec.ts";
 import { joinPath } from "../../model/spec/storage/posix-paths.ts";
 import type { ListFiles, ReadFile } from "../load/named-file.ts";

@@ -1,3 +1,5 @@
+// Implements `x-ingress-from: traefik`, which derives ingress routes from Traefik labels.
+
 import type { Json, Position } from "../../model/spec/service-spec.ts";
 import type { CompiledService } from "../compile/compile-service.ts";
 import type { PodGroup } from "../compile/pods/pod-groups.ts";
@@ -12,8 +14,8 @@ import { readTraefikLabels } from "./traefik-routers.ts";
 const assumedPort = 80;
 
 /**
- * Implements `x-ingress-from: traefik`. Returns the services that are to be compiled again, by name:
- * with the `x-ingress` that `skein convert` would write, and Traefik's own switched off.
+ * Returns the services to compile again, by name, with the `x-ingress` that `skein convert` would
+ * write. Traefik's own service is disabled.
  */
 export function routeByLabels(
   top: Section,
@@ -30,17 +32,17 @@ export function routeByLabels(
     ({ members }) => members.length > 1 && members.includes(config.service ?? ""),
   );
   const obstacle = isInPod
-    ? `\`${config.service}\` is part of a pod, and cannot be switched off alone`
+    ? `\`${config.service}\` is part of a pod, and cannot be disabled on its own`
     : config.obstacle;
   if (obstacle !== undefined) {
-    const hint = "copy what Traefik demands of requests to the labels, then remove its service";
+    const hint = "copy Traefik's access restrictions to the labels, then remove its service";
     diagnostics.problem(position, `Traefik's labels cannot be used: ${obstacle}`, hint);
     return new Map();
   }
   if (config.service === undefined) {
     const what =
       "Traefik is not in this file, so middlewares and TLS options of its entry points do not apply";
-    diagnostics.remark(position, what, "name those that protect a route in its labels");
+    diagnostics.remark(position, what, "add those that protect a route to its labels");
   }
 
   // Exposed ports are sorted, and Traefik too takes the lowest.
@@ -96,7 +98,7 @@ function routeService(service: CompiledService, routing: Routing): Section | und
   if (!routing.isTraefik) {
     return section.withEntries(new Map([...section.entries, ...entries({ "x-ingress": ingress })]));
   }
-  const what = `\`${spec.name}\` is not started and publishes no port: Skein's proxy takes the place of Traefik`;
+  const what = `\`${spec.name}\` is not started and publishes no port: Skein's proxy replaces Traefik`;
   section.diagnostics.remark(service.position, what);
   // It stays a service, so that `up` stops a Traefik that runs already and frees its ports.
   const { image } = spec.template;

@@ -1,3 +1,6 @@
+// Warns about routing labels for Traefik, Caddy or nginx-proxy, and suggests the equivalent
+// `x-ingress`.
+
 import type { Json, ServiceSpec } from "../../model/spec/service-spec.ts";
 import { readBoolean } from "../../model/spec/values.ts";
 import type { CompiledService } from "../compile/compile-service.ts";
@@ -6,11 +9,11 @@ import type { ProjectFiles } from "./mounted-files.ts";
 
 type Texts = Readonly<Record<string, string>>;
 
-/** A route as Traefik and Caddy read it from the engine, by the label that names its host. */
+/** Matches the Traefik and Caddy labels that define a route's host. */
 const routing =
   /^(?:traefik\.(?:(?:http|tcp)\.routers\..+|(?:.+\.)?frontend)\.rule|caddy(?:_\d+)?)$/i;
 
-/** Says of each service that another proxy would route to that Skein does not, and what to write. */
+/** Reports each service that another proxy would route to, but Skein does not. */
 export function noticeRoutingLabels(
   services: readonly CompiledService[],
   {
@@ -31,7 +34,7 @@ export function noticeRoutingLabels(
     const tell = (key: string, by: string, hint: string) =>
       section.diagnostics.notice(
         section.has(key) ? section.positionOf(key) : position,
-        `Skein routes nothing to \`${spec.name}\` by its ${by}`,
+        `Skein does not route to \`${spec.name}\` by its ${by}`,
         hint,
       );
     const labels = { ...spec.template.labels, ...spec.labels };
@@ -59,13 +62,13 @@ function isCaddy(label: string): boolean {
   return /^caddy/i.test(label);
 }
 
-/** `others`: settings that the entries do not cover, and that may be what keeps strangers out. */
+/** `others` are settings that the entries do not cover, and that may restrict access. */
 function writing(entries: readonly Json[], others: readonly string[] = []): string {
   const written = JSON.stringify(entries, undefined, 1)
     .replace(/\n */g, " ")
     .replace(/([[{]) | ([\]}])/g, "$1$2");
   const rest = others.map((name) => `\`${name}\``).join(", ");
-  return `write \`x-ingress: ${written}\`${rest && `, which leaves out ${rest}`}`;
+  return `write \`x-ingress: ${written}\`${rest && `, which omits ${rest}`}`;
 }
 
 function traefikHint(found: string, labels: Texts, entries: readonly Json[] | undefined): string {
@@ -81,15 +84,15 @@ function traefikHint(found: string, labels: Texts, entries: readonly Json[] | un
       others,
     );
   }
-  if (entries === undefined) return "`skein convert` tells what its `x-ingress` needs";
-  // Passwords and headers do not belong into the log of a CI job.
+  if (entries === undefined) return "`skein convert` explains what its `x-ingress` needs";
+  // Keep passwords and headers out of CI logs.
   if (/"(?:basic_auth|\w+_headers)":/.test(JSON.stringify(entries))) {
-    return "`skein convert` writes the `x-ingress` that says the same";
+    return "`skein convert` writes the equivalent `x-ingress`";
   }
   return `${writing(entries)}, or see \`skein convert\``;
 }
 
-/** As caddy-docker-proxy reads them: `caddy: HOST` and `caddy.reverse_proxy: "{{upstreams 80}}"`. */
+/** Reads caddy-docker-proxy labels: `caddy: HOST` and `caddy.reverse_proxy: "{{upstreams 80}}"`. */
 function caddyHint(labels: Texts): string {
   const names = Object.keys(labels);
   const entries = names
@@ -109,7 +112,7 @@ function caddyHint(labels: Texts): string {
   return writing([...new Set(entries)], [...new Set(directives)]);
 }
 
-/** nginx-proxy takes the only exposed port, and only the image may know that one. */
+/** nginx-proxy defaults to the only exposed port, which may be declared only in the image. */
 function nginxHint({ template: { environment, exposedPorts } }: ServiceSpec): string {
   const { VIRTUAL_HOST: hosts = "", VIRTUAL_PATH: path = "", VIRTUAL_PORT: named } = environment;
   const port = named || (exposedPorts.length === 1 ? exposedPorts[0] : "PORT");

@@ -11,22 +11,22 @@ import {
   type Setting,
 } from "./traefik-settings.ts";
 
-/** What a project's own Traefik service is configured with. Empty if it has none. */
+/** The configuration of a project's own Traefik service. Empty if it has none. */
 export type TraefikConfig = {
-  /** By its name in the file. */
+  /** The name of Traefik's Compose service. */
   readonly service?: string;
   /** The static configuration: flags, variables and `traefik.yml`. */
   readonly settings: Labels;
   /** The dynamic configuration of the file provider. */
   readonly dynamic: Labels;
   readonly entryPoints: readonly EntryPoint[];
-  /** Why it is unknown what Traefik demands of a request. */
+  /** Why Traefik's access restrictions cannot be determined. */
   readonly obstacle?: string | undefined;
 };
 
 export type EntryPoint = {
   readonly name: string;
-  /** Undefined unless it is as open to all as Skein's HTTP or HTTPS port. */
+  /** Undefined unless the entry point is public, like Skein's HTTP and HTTPS ports. */
   readonly scheme: "http" | "https" | undefined;
   readonly settings: Labels;
 };

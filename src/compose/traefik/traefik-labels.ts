@@ -1,11 +1,13 @@
-/** Without `traefik.`, and in lower case. */
+// Helpers for reading Traefik's dotted label keys.
+
+/** Keys are in lower case, without the `traefik.` prefix. */
 export type Labels = ReadonlyMap<string, string>;
 
 export function localName(name: string): string {
   return name.toLowerCase().replace(/@(?:docker|swarm)$/, "");
 }
 
-/** `KEY=a,b`, or `KEY[0]=a`. An empty name stays: a variable may have been meant to give it. */
+/** Reads `KEY=a,b` or `KEY[0]=a`. Keeps empty items, which may come from an unset variable. */
 export function listAt(labels: Labels, key: string): readonly string[] {
   return [...labels]
     .flatMap(([each, value]) => (each.startsWith(key) ? value.split(",") : []))

@@ -1,3 +1,5 @@
+// Translates Traefik middlewares to `x-ingress` options.
+
 import { present } from "../../model/spec/diff/render-values.ts";
 import { fieldValue, framingField, kindOfHash } from "../../model/spec/network/route-texts.ts";
 import type { Json } from "../../model/spec/service-spec.ts";
@@ -5,7 +7,7 @@ import { readBoolean } from "../../model/spec/values.ts";
 import { splitUsers } from "../compile/ingress/compile-route-rules.ts";
 import { type Labels, listAt, localName, namesIn, under } from "./traefik-labels.ts";
 
-/** Of an entry of `x-ingress`. */
+/** The options of an `x-ingress` entry. */
 export type Keys = Readonly<Record<string, Json>>;
 
 type Middleware = {
@@ -18,15 +20,15 @@ type Middleware = {
 type Place = { readonly host: string; readonly path: string; readonly hasTls: boolean };
 
 type Kind = {
-  /** The settings that `keys` goes by. */
+  /** The settings that `keys` translates. */
   readonly reads: RegExp;
-  /** Those that neither keep a request out nor change it. With any third it is not converted. */
+  /** Settings that neither block nor change a request. Any other setting prevents conversion. */
   readonly spares?: RegExp;
-  /** Undefined where none say the same. */
+  /** Returns undefined if there is no equivalent. */
   readonly keys: (settings: Labels, place: Place) => Keys | undefined;
 };
 
-/** Settings of `headers` that stand for one header of answers, and its value where they are switches. */
+/** `headers` settings that map to one response header, with the fixed value of boolean ones. */
 const namedHeaders: Readonly<Record<string, readonly [name: string, value?: string]>> = {
   framedeny: ["X-Frame-Options", "DENY"],
   customframeoptionsvalue: ["X-Frame-Options"],
@@ -71,7 +73,7 @@ const kinds = new Map(
 
 const maxChainDepth = 3;
 
-/** Those that a router or a chain names, with chains taken apart. `file`: the labels of all services. */
+/** Resolves the middlewares of a router or chain, and flattens chains. `file` has all labels. */
 export function middlewaresOf(owner: Labels, file: Labels, depth = 0): readonly Middleware[] {
   return listAt(owner, "middlewares").flatMap((name) => {
     const labels = under(file, `http.middlewares.${localName(name)}`);
@@ -83,7 +85,7 @@ export function middlewaresOf(owner: Labels, file: Labels, depth = 0): readonly 
   });
 }
 
-/** What says the same at one host and path, or the first middleware for which nothing does. */
+/** Returns the equivalent options for one host and path, or the first middleware that has none. */
 export function translate(
   middlewares: readonly Middleware[],
   place: Place,
@@ -100,7 +102,7 @@ export function translate(
     if (both === undefined)
       return {
         keys,
-        obstacle: `its middleware \`${name}\` (${kind})${origin} may keep requests out or change them`,
+        obstacle: `its middleware \`${name}\` (${kind})${origin} may block or change requests`,
       };
     keys = both;
   }
@@ -112,7 +114,7 @@ export function lossesOf({ name, kind = "", settings }: Middleware): readonly st
   return lost.map((key) => `\`${key}\` of the middleware \`${name}\``);
 }
 
-/** Requests pass middlewares from the first to the last, answers the other way. */
+/** Requests pass through middlewares in order, and responses in reverse order. */
 function joined(first: Keys, second: Keys): Keys | undefined {
   const names = [first, second].flatMap(Object.keys).filter((key) => !key.endsWith("_headers"));
   const concerns = names.map((key) => key.replace(/^(?:strip_prefix|redirect)$/, "rewrite"));
@@ -136,7 +138,7 @@ function stripKeys(settings: Labels, { path }: Place): Keys | undefined {
   return [prefix, `${prefix}/`].includes(path) ? { strip_prefix: true } : undefined;
 }
 
-/** Of patterns that look at the host alone and keep the rest, as from `www.` to the bare name. */
+/** Supports patterns that match only the host and keep the rest, such as removing `www.`. */
 function redirectKeys(settings: Labels, { host, path, hasTls }: Place): Keys | undefined {
   const pattern = settings.get("regex")?.replaceAll("\\/", "/") ?? "";
   const shape =
@@ -192,7 +194,7 @@ function headerKeys(settings: Labels): Keys | undefined {
   };
 }
 
-/** Lists stay whole: one may be the value of a variable. */
+/** Does not split lists, since a whole list may come from one variable. */
 function userKeys(settings: Labels): Keys | undefined {
   const lists = [...settings].flatMap(([key, value]) => (key.startsWith("users") ? value : []));
   const hashes = lists.flatMap(splitUsers).map((user) => /^[^:]+:(.*)/.exec(user)?.[1] ?? "");

@@ -15,38 +15,38 @@ import { type Match, readTraefikRule } from "./traefik-rule.ts";
 /** An HTTP router of Traefik 2 or 3, as labels describe it. */
 export type Router = {
   readonly name: string;
-  /** As the file calls it. */
+  /** The Compose service's name. */
   readonly service: string;
   readonly matches: readonly Match[];
-  /** What its middlewares and its service ask for, at each of the matches. */
+  /** The `x-ingress` options for each match, from its middlewares and its service. */
   readonly keys: readonly Keys[];
   readonly priority: number;
-  /** `PORT` stands in a hint, for its reader to fill in. */
+  /** `PORT` is a placeholder in hints. */
   readonly port: number | "PORT" | undefined;
   /** Empty if they are unknown. */
   readonly entryPoints: readonly string[];
   readonly hasTls: boolean;
-  /** Whether it answers in plain HTTP; undefined where only Traefik's own files could tell. */
+  /** Whether it serves plain HTTP. Undefined if that depends on Traefik's own files. */
   readonly servesPlain: boolean | undefined;
-  /** It only sends people on to HTTPS. */
+  /** Whether it only redirects to HTTPS. */
   readonly isRedirect: boolean;
   /** It has middlewares besides that redirect, which requests over HTTPS may pass. */
   readonly mayProtect: boolean;
-  /** Why `x-ingress` would not say the same, and might let in who should stay out. */
+  /** Why `x-ingress` would not be equivalent, and might allow unauthorized access. */
   readonly obstacle: string | undefined;
-  /** What `x-ingress` does without. */
+  /** The settings that the conversion drops. */
   readonly losses: readonly string[];
 };
 
 type Labelled = {
   readonly service: string;
   readonly labels: Labels;
-  /** Also those that are not Traefik's. */
+  /** Includes non-Traefik labels. */
   readonly allLabels: Labels;
   readonly ports: readonly number[];
 };
 type File = {
-  /** Of all services together. */
+  /** The merged labels of all services. */
   readonly labels: Labels;
   /** Labels to which services give different values. */
   readonly conflicts: readonly string[];
@@ -218,15 +218,15 @@ function obstacleAtEntry(
 ): string | undefined {
   const [first] = entryPoints;
   if (first !== undefined && entryPoints.every(({ scheme }) => scheme === undefined)) {
-    return `its entry point \`${first.name}\` may not be open to all`;
+    return `its entry point \`${first.name}\` may not be public`;
   }
-  if (router.has("tls.options")) return "its `tls.options` may ask for certificates of clients";
+  if (router.has("tls.options")) return "its `tls.options` may require client certificates";
   const strict = entryPoints.find(({ settings }) => settings.has("http.tls.options"));
   if (strict !== undefined) {
-    return `the TLS options of the whole entry point \`${strict.name}\` may ask for client certificates`;
+    return `the TLS options of the whole entry point \`${strict.name}\` may require client certificates`;
   }
   return hasOn(dynamic, "tls.options.default.clientauth")
-    ? "Traefik's default TLS options ask for client certificates"
+    ? "Traefik's default TLS options require client certificates"
     : undefined;
 }
 
@@ -254,7 +254,7 @@ function obstacleInConstraints(labels: Labels, config: TraefikConfig): string | 
   return isMet ? undefined : "Traefik's `constraints` may exclude its service";
 }
 
-/** Undefined where the router leads elsewhere than to the container that has its labels. */
+/** Undefined if the router's backend is not the container that has its labels. */
 function backendOf(router: Labels, labels: Labels): Labels | undefined {
   const names = namesIn(under(labels, "http.services"));
   const said = router.get("service");
@@ -264,7 +264,7 @@ function backendOf(router: Labels, labels: Labels): Labels | undefined {
 
 function obstacleAtBackend(backend: Labels | undefined): string | undefined {
   if (backend === undefined || backend.has("server.url"))
-    return "it does not lead to one port of this service";
+    return "it does not lead to a single port of this service";
   const scheme = backend.get("server.scheme") ?? "http";
   return ["http", "h2c"].includes(scheme) ? undefined : `the service speaks \`${scheme}\``;
 }

@@ -1,9 +1,11 @@
-/** One of the alternatives that a rule of Traefik joins by `||`. */
+// Parses a Traefik router rule into host and path matches.
+
+/** One alternative of a rule. Alternatives are joined by `||`. */
 export type Match = {
-  /** Absent: any. */
+  /** Absent means any host. */
   readonly host?: string;
   readonly path?: string;
-  /** It asks for more than host and prefix, so it takes only some of their requests. */
+  /** It has further conditions, so it matches only some requests for this host and prefix. */
   readonly isNarrower?: true;
 };
 
@@ -11,7 +13,7 @@ const unknown: readonly Match[] = [{ isNarrower: true }];
 const maxWords = 500;
 const maxMatches = 500;
 
-/** What cannot be read may match any request. */
+/** A rule that cannot be parsed is assumed to match any request. */
 export function readTraefikRule(rule: string): readonly Match[] {
   const words = [...(rule.match(/\w{1,20}\((?:`[^`]*`|"[^"]*"|[\s,])*\)|&&|\|\||\S/g) ?? [])];
   if (words.length > maxWords) return unknown;

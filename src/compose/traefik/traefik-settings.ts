@@ -1,3 +1,5 @@
+// Parses Traefik's configuration from flags, environment variables, YAML and TOML.
+
 import { parse } from "yaml";
 import type { TaskTemplate } from "../../model/spec/service-spec.ts";
 import type { Labels } from "./traefik-labels.ts";

@@ -22,7 +22,7 @@ secrets: {token: {environment: TOKEN}}
 `;
 const manifest = valid(project, { environment: { SET: "yes" } });
 
-t.test("builds are named, come after their bases, and are the same when rendered", async (t) => {
+t.test("builds get image names, follow their bases, and round-trip through rendering", async (t) => {
   t.strictSame(
     manifest.builds?.map(({ image }) => image),
     ["shop-base", "shop-web"],
@@ -30,7 +30,7 @@ t.test("builds are named, come after their bases, and are the same when rendered
   t.strictSame(valid(renderManifestText(manifest)), manifest);
 });
 
-t.test("a build is a command line with no secret in it", async (t) => {
+t.test("a build's command line contains no secret", async (t) => {
   const calls = (hasBuildx: boolean) =>
     (manifest.builds ?? []).map((build) =>
       buildCall(build, {
@@ -54,7 +54,7 @@ t.test("a build is a command line with no secret in it", async (t) => {
 });
 
 t.test(
-  "a context is seen from its own file, and outlasts an override that names none",
+  "a build context is relative to its file, and survives an override without one",
   async (t) => {
     const files: Record<string, string> = {
       "sub/a.yaml": "services: {a: {build: ./a}, b: {build: {}}, c: {build: 'git@example.com:c'}}",
@@ -74,7 +74,7 @@ t.test(
   },
 );
 
-t.test("a build that cannot be made is refused", async (t) => {
+t.test("an invalid build is rejected", async (t) => {
   for (const [lines, problem] of [
     ["build: {dockerfile: a, dockerfile_inline: b}", "has both"],
     ["build: {secrets: [none]}", "no value for the secret `none`"],
@@ -87,7 +87,7 @@ t.test("a build that cannot be made is refused", async (t) => {
   }
 });
 
-t.test("pull policies are times, and the default leaves no trace", async (t) => {
+t.test("pull policies map to refresh intervals, and the default is not stored", async (t) => {
   const seconds = (policy: string) =>
     Number(refreshAfterMs(web(`pull_policy: ${policy}`).template.pullPolicy)) / 1_000;
   t.strictSame(

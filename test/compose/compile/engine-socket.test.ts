@@ -9,7 +9,7 @@ volumes: {run: {driver_opts: {type: none, o: bind, device: /run}}}`);
   return notices.filter((each) => each.includes("sees only"));
 }
 
-t.test("every way to mount the engine's socket gets a notice of what it hides", async (t) => {
+t.test("every form of engine socket mount gets a notice about its limits", async (t) => {
   const mounts = [
     "/var/run/docker.sock:/var/run/docker.sock:ro",
     "//run/./docker.sock/:/s",

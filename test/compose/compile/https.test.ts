@@ -9,7 +9,7 @@ const withRule = (keys: string) =>
   key: { external: true }
 `;
 
-t.test("an own certificate names secrets that no container gets, and is rendered so", async (t) => {
+t.test("a custom certificate refers to secrets without mounting them, and round-trips", async (t) => {
   const manifest = valid(withRule("certificate: chain, key: key, https_redirect: false"));
   const [service] = manifest.services;
   t.strictSame(service?.ingress[0]?.https, {
@@ -21,7 +21,7 @@ t.test("an own certificate names secrets that no container gets, and is rendered
   t.strictSame(valid(JSON.stringify(renderManifest(manifest))).services, manifest.services);
 });
 
-t.test("the default is not stored, and uncloud's /https asks for the redirect", async (t) => {
+t.test("the default TLS mode is not stored, and uncloud's /https enables the redirect", async (t) => {
   const plain = { host: "a.test", path: "/", port: 80 };
   t.strictSame(valid(withRule("tls: auto")).services[0]?.ingress, [plain]);
   t.strictSame(web('x-ports: ["a.test:80/https"]').ingress, [

@@ -59,13 +59,13 @@ const valid: readonly {
 ];
 
 t.test(
-  "a job is compiled from the words of Compose, its retries from the restart policy",
+  "a job is compiled from Compose keys, with retries from its restart policy",
   async (t) => {
     for (const { service, mode, schedule } of valid) {
       const spec = specOf(service.startsWith("{") ? `<<: ${service}` : service);
       t.strictSame(spec.mode, mode, service);
       t.strictSame(spec.schedule, schedule, service);
-      t.equal(spec.template.restart.condition, "none", "its node does not start it again");
+      t.equal(spec.template.restart.condition, "none", "it is not restarted in place");
     }
   },
 );
@@ -90,7 +90,7 @@ const wrong: readonly (readonly [string, RegExp])[] = [
   ["deploy: {mode: replicated-job, replicas: 5000}", /from 1 to 1000 times, not 5000/],
 ];
 
-t.test("what no job can be is refused with its place", async (t) => {
+t.test("invalid job settings are rejected with their position", async (t) => {
   for (const [service, message] of wrong) {
     const parsed = parse(service);
     const text = parsed.kind === "invalid" ? parsed.problems.map(formatProblem).join("\n") : "";

@@ -1,8 +1,8 @@
 import t, { type Test } from "tap";
 import { problemsOf, valid, webFile } from "../parse.ts";
 
-/** Lines of `web`, what follows `db` in the file, and the one thing that is said. */
-type Case = readonly [lines: string, rest: string, said: RegExp];
+/** Lines of `web`, the text after `db`, and the one expected message. */
+type Case = readonly [lines: string, rest: string, expected: RegExp];
 
 const lenient = { allowIgnored: true };
 const file = (lines: string, rest: string) => `${webFile(lines)}  db: {image: db}\n${rest}`;
@@ -19,7 +19,7 @@ function check(t: Test, cases: readonly Case[], say: (text: string) => readonly 
   }
 }
 
-t.test("What cannot be, or would leave something open, is refused in any case", async (t) => {
+t.test("Invalid or unsafe network settings are rejected even with allowIgnored", async (t) => {
   const cases: readonly Case[] = [
     ["networks: [frnt]", "networks: {front: }", /4:16: .* not declared; did you mean `front`/],
     ["", usual("driver: macvlan"), /`driver: macvlan` gives .* LAN.*`network_mode: host`/],
@@ -62,7 +62,7 @@ t.test("What cannot be, or would leave something open, is refused in any case", 
 });
 
 t.test(
-  "An address that a service is told and that cannot be replaced is refused, unless somebody asks",
+  "A referenced static address that cannot be substituted is rejected without allowIgnored",
   async (t) => {
     const other = (keys: string) => `  a: {image: a, ${keys}}`;
     const cases: readonly Case[] = [
@@ -82,7 +82,7 @@ t.test(
   },
 );
 
-t.test("What is otherwise than it looks gets a notice", async (t) => {
+t.test("Network settings that behave differently than in Compose get a notice", async (t) => {
   const cases: readonly Case[] = [
     [`${fixed}\ndns: [10.5.0.22, 110.5.0.2]`, "", /`ipv4_address` has no effect/],
     ["command: default", subnet, /`ipam` has no effect/],

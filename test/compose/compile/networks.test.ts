@@ -4,7 +4,7 @@ import { renderManifestText } from "../../../src/compose/render/render-manifest.
 import { containersOf, describeDifference } from "../../../src/model/spec/index.ts";
 import { valid, web, webFile } from "../parse.ts";
 
-/** The services of a file by name, once it is seen that their export means the same. */
+/** Compiles a file, checks that it round-trips, and returns its services by name. */
 function compiled(text: string) {
   const manifest = valid(text, { projectName: "shop" });
   deepStrictEqual(valid(renderManifestText(manifest)).services, manifest.services);
@@ -16,7 +16,7 @@ function webWith(lines: string, top = "") {
   return compiled(`${webFile(lines)}  db: {image: db}\n${top}`).get("web");
 }
 
-t.test("What only says the default leaves a service as it was", async (t) => {
+t.test("Explicit network defaults do not change the spec", async (t) => {
   const top =
     "networks: {default: {name: shop_default, driver: overlay, internal: false}, unused: }";
   for (const lines of [
@@ -33,7 +33,7 @@ t.test("What only says the default leaves a service as it was", async (t) => {
   t.notOk("network" in web(""));
 });
 
-t.test("A service carries all that its file says of its networks", async (t) => {
+t.test("A service's spec includes the settings of its networks", async (t) => {
   const top = `
 networks:
   own: {internal: true, labels: [price=$$5]}
@@ -47,13 +47,13 @@ networks:
     { key: "own", isInternal: true, labels: { price: "$5" }, aliases: ["a", "b"] },
     { key: "proxy", name: "proxy", isExternal: true },
   ]);
-  t.strictSame(spec?.template, web("").template, "and its containers are the same");
+  t.strictSame(spec?.template, web("").template, "its template is unchanged");
   t.strictSame(webWith("", "networks: {default: {external: true, name: all}}")?.network, {
     attachments: [{ key: "default", name: "all", isExternal: true }],
   });
 });
 
-t.test("Other names, links and allowed callers are the service's", async (t) => {
+t.test("Aliases, links and allowed callers are compiled into the spec", async (t) => {
   const spec = webWith(
     "container_name: front\nlinks: ['db:sql']\nexternal_links: ['db.bank:ledger']\nx-network: {allow: [shop/later, db, bank/api]}",
     "x-external: {Mail: mail.example.com, old: 10.0.0.5}",
@@ -67,11 +67,11 @@ t.test("Other names, links and allowed callers are the service's", async (t) => 
   t.strictSame(
     webWith("x-network: {allow: []}")?.network,
     { allow: [] },
-    "nobody is not everybody",
+    "an empty list is preserved",
   );
 });
 
-t.test("A link waits for its service, unless that would be a circle", async (t) => {
+t.test("A link adds a dependency unless that would form a cycle", async (t) => {
   const services = compiled(`
 services:
   a: {image: a, links: [b, a]}
@@ -85,7 +85,7 @@ services:
   );
 });
 
-t.test("On its machine's network a service publishes nothing, and stops first", async (t) => {
+t.test("A service on the host network publishes no ports and updates stop-first", async (t) => {
   const spec = webWith("network_mode: host\nports: ['8080:80', '81']\nx-ingress: ['a.example:80']");
   t.equal(spec?.template.networkMode, "host");
   t.strictSame(
@@ -118,7 +118,7 @@ networks: {front: , back: }`);
   t.hasStrict(services.get("db")?.network, { links: { app: "site" }, allow: ["site"] });
 });
 
-t.test("What runs first in a pod without a network has none either", async (t) => {
+t.test("An init container inherits network_mode: none from its pod", async (t) => {
   const pod = compiled(`
 services:
   first: {image: a, x-pod: p, network_mode: none}
@@ -129,7 +129,7 @@ services:
   t.strictSame(pod?.ports, []);
 });
 
-t.test("A port is published for UDP beside TCP, and takes no requests", async (t) => {
+t.test("A UDP port can share a number with a TCP port, and is not the ingress default", async (t) => {
   const spec = webWith("ports: ['53:53', '53:5353/udp']\nx-ingress: [a.example]");
   t.strictSame(
     spec?.ports.map((port) => `${port.published}/${port.protocol} ${port.mode}`),
@@ -162,7 +162,7 @@ x-external: {mail: b.example}`,
 });
 
 t.test(
-  "Services of two files that mean different networks by one key are exported apart",
+  "Different networks with the same key are exported separately",
   async (t) => {
     const services = [
       ...compiled("services: {a: {image: a}}\nnetworks: {default: {name: common}}").values(),
@@ -176,7 +176,7 @@ t.test(
   },
 );
 
-t.test("A change of networks is told in the words of the file", async (t) => {
+t.test("A network change is described with the manifest's names", async (t) => {
   const after = webWith(
     "networks: {back: {aliases: [a]}}\ncontainer_name: b\nexternal_links: ['c:d']\nx-network: {allow: []}",
     "networks: {back: {internal: true, labels: {key: secret}}}\nx-external: {old: 10.0.0.5}",

@@ -3,7 +3,7 @@ import { renderManifestText } from "../../../src/compose/render/render-manifest.
 import { matchWhole } from "../../match-whole.ts";
 import { problemsOf, valid } from "../parse.ts";
 
-/** The services of a file, by name, and as they are when the file is exported and read again. */
+/** Returns the services of a file, before and after a round trip through export. */
 function read(services: string) {
   const { services: before, namespace, extensions } = valid(`name: shop\nservices:\n${services}`);
   const again = valid(renderManifestText({ namespace, services: before, extensions }));
@@ -12,7 +12,7 @@ function read(services: string) {
 
 const completed = "{condition: service_completed_successfully}";
 
-/** Where the problem stands, there is a `^` before it. */
+/** A `^` in `services` marks the position of the problem. */
 type Case = { readonly services: string; readonly problem: string };
 
 function check(t: Test, { services, problem }: Case): void {
@@ -24,7 +24,7 @@ function check(t: Test, { services, problem }: Case): void {
   });
 }
 
-t.test("Services on another's network are one pod with it", async (t) => {
+t.test("Services that share another's network form a pod with it", async (t) => {
   const { services, again } = read(`
   sidecar: {image: "sidecar:1", network_mode: "service:web", ports: ["9000:9000"], x-healthcheck: {tcp: ":9001"}, deploy: {resources: {reservations: {memory: 64M}}}}
   web: {image: "web:1", ports: ["8080:80", {target: 81, mode: host}], deploy: {replicas: 3, resources: {reservations: {memory: 128M}}}}
@@ -60,8 +60,8 @@ t.test("Services on another's network are one pod with it", async (t) => {
   t.strictSame(again, services);
 });
 
-t.test("Services with one `x-pod` are one pod", async (t) => {
-  t.test("those that others wait for run before all, in order", async (t) => {
+t.test("Services with the same `x-pod` form a pod", async (t) => {
+  t.test("awaited containers become init containers, in order", async (t) => {
     const { services, again } = read(`
   web: {image: "web:1", x-pod: app, depends_on: {second: {condition: service_completed_successfully}}}
   second: {image: "second:1", x-pod: app, restart: "no", depends_on: {first: {condition: service_completed_successfully}}}
@@ -96,7 +96,7 @@ t.test("Services with one `x-pod` are one pod", async (t) => {
     t.strictSame(again, services);
   });
 
-  t.test("what waits for another one starts after it, and is no main container", async (t) => {
+  t.test("a dependent container starts later and is not the main container", async (t) => {
     const { services, again } = read(`
   web: {image: "web:1", x-pod: app, depends_on: {proxy: {condition: service_healthy}}, deploy: {replicas: 2}}
   proxy: {image: "proxy:1", x-pod: app, healthcheck: {test: "true"}}
@@ -115,14 +115,14 @@ t.test("Services with one `x-pod` are one pod", async (t) => {
     t.strictSame(again, services);
   });
 
-  t.test("one alone is a service of that name", async (t) => {
+  t.test("a single container takes the pod's name", async (t) => {
     const { services, again } = read(`
   web: {image: "web:1", x-pod: app}`);
     t.match(services[0], { name: "app", template: { image: "web:1", pod: undefined } });
     t.strictSame(again, services);
   });
 
-  t.test("a job's companions need not run for ever", async (t) => {
+  t.test("a job's sidecars may exit", async (t) => {
     const { services, again } = read(`
   work: {image: "work:1", deploy: {mode: replicated-job}}
   always: {image: "a:1", network_mode: "service:work", restart: always}
@@ -144,7 +144,7 @@ volumes: {data: {}}`);
   });
 });
 
-t.test("`depends_on` names what comes first", async (t) => {
+t.test("`depends_on` defines the start order", async (t) => {
   const { services, again } = read(`
   web: {image: "web:1", depends_on: {db: {condition: service_healthy, restart: true}, cache: {required: false}, gone: {required: false}, migrate: {condition: service_completed_successfully}}}
   db: {image: "db:1", healthcheck: {test: "true"}}
@@ -164,11 +164,11 @@ t.test("`depends_on` names what comes first", async (t) => {
     { service: "db", condition: "started", ...plain },
   ]);
   t.strictSame(found["cache"]?.dependsOn, [{ service: "db", condition: "healthy", ...plain }]);
-  t.equal(found["migrate"]?.mode.kind, "replicated-job", "what has to complete is a job");
+  t.equal(found["migrate"]?.mode.kind, "replicated-job", "a service that must complete becomes a job");
   t.equal(found["db"]?.dependsOn, undefined);
   t.strictSame(again, services);
 
-  t.test("in several files they add up", async (t) => {
+  t.test("merges across files", async (t) => {
     const files = [
       "services: {web: {image: w, depends_on: [a]}, a: {image: a, healthcheck: {test: x}}, b: {image: b}}",
       "services: {web: {depends_on: {a: {condition: service_healthy}, b: {}}}}",
@@ -182,7 +182,7 @@ t.test("`depends_on` names what comes first", async (t) => {
     ]);
   });
 
-  t.test("may wait for the health that only the image has a check of, which is said", async (t) => {
+  t.test("allows service_healthy without a healthcheck, with a notice", async (t) => {
     const text =
       "services:\n  a: {image: w, depends_on: {b: {condition: service_healthy}}}\n  b: {image: w}";
     const { services, notices } = valid(text);
@@ -192,7 +192,7 @@ t.test("`depends_on` names what comes first", async (t) => {
     ]);
   });
 
-  t.test("is refused where it cannot be waited for", async (t) => {
+  t.test("is rejected if it cannot be satisfied", async (t) => {
     const cases: readonly Case[] = [
       {
         services: "web: {image: w, depends_on: [^dbb]}\n db: {image: d}",
@@ -238,7 +238,7 @@ t.test("`depends_on` names what comes first", async (t) => {
   });
 });
 
-t.test("What cannot be a pod is refused with its place", async (t) => {
+t.test("An invalid pod is rejected with its position", async (t) => {
   const cases: readonly Case[] = [
     {
       services: "web: {image: w, network_mode: ^'service:db'}",

@@ -3,7 +3,7 @@ import { renderManifestText } from "../../../src/compose/render/render-manifest.
 import { portText } from "../../../src/model/spec/index.ts";
 import { problemsOf, valid, web, webFile } from "../parse.ts";
 
-t.test("ports mean what they do in Compose, and read the same when rendered", async (t) => {
+t.test("ports are parsed as in Compose, and round-trip through rendering", async (t) => {
   const cases: Readonly<Record<string, string>> = {
     '"127.0.0.1:1:2", "[0:0::1]:1:2"': "127.0.0.1:1:2/tcp [::1]:1:2/tcp",
     '"::1:1:2/udp"': "[::1]:1:2/udp",
@@ -27,21 +27,21 @@ t.test("ports mean what they do in Compose, and read the same when rendered", as
   }
 });
 
-t.test("ranges are taken apart up to a thousand ports, and stay whole beyond", async (t) => {
+t.test("ranges are expanded up to a thousand ports, and kept as ranges beyond that", async (t) => {
   const exposed = (ports: string) => web(`ports: [${ports}]`).template.exposedPorts.length;
   t.equal(exposed('"1-600:1-600", "401-1000:401-1000"'), 1_000);
   t.equal(exposed('"1-601:1-601", "1001-1400:1001-1400"'), 400);
   t.match(problemsOf(webFile('ports: ["1-1001"]')).join(), "more than 1000 ports");
 });
 
-t.test("a port is taken by one on all addresses, and by a range around it", async (t) => {
+t.test("a port conflicts with a wildcard binding and with a range that contains it", async (t) => {
   const problem = (ports: string) => problemsOf(webFile(`ports: [${ports}]`)).join();
   t.match(problem('"80:1", "127.0.0.1:80:2"'), "port 127.0.0.1:80/tcp is taken");
   t.match(problem('"3000:1", "1000-3000:1000-3000"'), "port 1000-3000/tcp is taken");
   t.equal(problem('"3001:1", "3000:1/udp", "1000-3000:1000-3000"'), "");
 });
 
-t.test("who may trust private addresses is told that all clients have one", async (t) => {
+t.test("a server that may trust private addresses gets a notice about client addresses", async (t) => {
   const told = (port: string) => valid(webFile(`ports: [${port}]`)).notices.join();
   t.match(told('"2525:25"'), /mail server .* serves anybody.*mode: host/);
   t.match(told("{target: 8080, published: 80, mode: host}"), /X-Forwarded-For/);
@@ -50,7 +50,7 @@ t.test("who may trust private addresses is told that all clients have one", asyn
   }
 });
 
-t.test("a protocol in capitals and an empty `published` are read as by Compose", async (t) => {
+t.test("an upper-case protocol and an empty `published` are read as in Compose", async (t) => {
   t.strictSame(web("ports: [67:67/UDP]"), web("ports: [67:67/udp]"));
   t.strictSame(web("ports: [{target: 80, published: ''}]"), web("ports: [{target: 80}]"));
 });

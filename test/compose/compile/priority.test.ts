@@ -16,7 +16,7 @@ for (const [key, priority] of [
   ["x-priority: -1000", -1_000],
   ['x-priority: "7"', 7],
 ] as const) {
-  t.test(`the priority of "${key}" is ${priority ?? 0}, also of what is exported`, async (t) => {
+  t.test(`"${key}" compiles to priority ${priority ?? 0}, which is exported unless it is 0`, async (t) => {
     const parsed = parse(key);
     if (parsed.kind === "invalid") throw new Error("invalid");
     const [spec] = parsed.manifest.services;
@@ -32,7 +32,7 @@ for (const key of [
   "x-priority: high",
   "x-priority: 1.5",
 ]) {
-  t.test(`"${key}" is refused with its place`, async (t) => {
+  t.test(`"${key}" is rejected with its position`, async (t) => {
     const parsed = parse(key);
     const problems = parsed.kind === "invalid" ? parsed.problems.map(formatProblem) : [];
     matchWhole(t, problems, [/^c\.yaml:5:17: .*x-priority.*-1000 to 1000/]);

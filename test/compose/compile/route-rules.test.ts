@@ -8,14 +8,14 @@ import { problemsOf, valid, web, webFile } from "../parse.ts";
 
 const route = (keys: string) => `x-ingress: [{host: a.test, port: 81, ${keys}}]`;
 
-t.test("names and paths in any script are stored as browsers send them", async (t) => {
+t.test("non-ASCII hosts and paths are stored as browsers send them", async (t) => {
   t.strictSame(web('x-ingress: ["*.Bücher.example/süß:80"]').ingress, [
     { host: "*.xn--bcher-kva.example", path: "/s%C3%BC%C3%9F", port: 80 },
   ]);
   matchWhole(t, problemsOf(webFile('x-ingress: ["ü@a.test:80"]')), [/is not a host name/]);
 });
 
-t.test("what is wrong with a rule is told", async (t) => {
+t.test("invalid middleware options are rejected", async (t) => {
   const cases: readonly (readonly [string, RegExp])[] = [
     ["rewrite: v2", /must be a path/],
     ["rewrite: /v2, strip_prefix: true", /keep one/],
@@ -34,10 +34,10 @@ t.test("what is wrong with a rule is told", async (t) => {
   matchWhole(t, problemsOf(webFile("ports: [{target: 25, mode: host, x-proxy-protocol: v1}]")), [
     /mode `ingress`/,
   ]);
-  t.notOk(routeOptionsSpec.safeParse({ rewrite: "/\r\n" }).success, "also by the API");
+  t.notOk(routeOptionsSpec.safeParse({ rewrite: "/\r\n" }).success, "the API rejects them too");
 });
 
-t.test("what other proxies would read otherwise is pointed out", async (t) => {
+t.test("rules that behave differently in other proxies get a notice", async (t) => {
   const cases: readonly (readonly [string, ...RegExp[]])[] = [
     ['path: "/*"', /no wildcard.*write `\/`/],
     ['redirect: "https://a.test"', /redirects to itself.*https_redirect/],
@@ -53,7 +53,7 @@ t.test("what other proxies would read otherwise is pointed out", async (t) => {
     matchWhole(t, valid(webFile(route(keys))).notices, told, keys);
 });
 
-t.test("a port in `host` is not answered with an example that has one", async (t) => {
+t.test("the hint for a port in `host` points to the `port` key", async (t) => {
   matchWhole(t, problemsOf(webFile('x-ingress: [{host: "a.test:81"}]')), [/`port` and `path`/]);
 });
 
@@ -62,7 +62,7 @@ t.test("a redirect adds no port to the container", async (t) => {
   t.ok(sameTemplate(web("").template, moved.template));
 });
 
-t.test("another file changes the route of the same host and path, and no other", async (t) => {
+t.test("an override file replaces only the route with the same host and path", async (t) => {
   const texts = [
     "x-ingress: [{host: a.test, port: 81}, {host: b.test, path: /x, port: 81}]",
     "x-ingress: [{host: a.test, port: 81, maintenance: true}, {host: c.test, path: /x, port: 81}]",

@@ -14,7 +14,7 @@ const where = {
 const facts = templateFacts(web("deploy: {labels: {tier: front, a.b: c}}"), where);
 const nodeId = `${"x".repeat(24)}z`;
 
-t.test("a template is read as Go reads it", async (t) => {
+t.test("templates are expanded as in Go", async (t) => {
   const cases = {
     "{{.Service.Name}}/{{ .Task.Slot }}@{{.Node.Hostname}}": "default_web/2@n3",
     "{{.Task.Name}} {{.Node.ID}}": `default_web.2.abcdefgh2345 ${nodeId}`,
@@ -39,7 +39,7 @@ t.test("a template is read as Go reads it", async (t) => {
   t.equal(fillTemplate('{{env "A"}}{{or ("B" | env) 5}}', facts, { env }), "{{.Task.Slot}}5");
 });
 
-t.test("one that cannot be filled in says where and why, and none runs away", async (t) => {
+t.test("an invalid template reports its line and cause, and expansion is bounded", async (t) => {
   const cases = {
     "a\n{{.Task.Slot": /line 2 .* not closed/,
     "{{if 1}}\n{{1}}": /line 1 .* `if` has no `end`/,
@@ -57,7 +57,7 @@ t.test("one that cannot be filled in says where and why, and none runs away", as
   for (const [text, why] of Object.entries(cases)) t.throws(() => fillTemplate(text, facts), why);
 });
 
-t.test("environment, host name and mounts are filled in, and nothing else", async (t) => {
+t.test("templates are expanded only in the environment, host name and mounts", async (t) => {
   const slot = "{{.Task.Slot}}";
   const lines = `hostname: 'h${slot}'\nenvironment: ['A=${slot}']\ncommand: ['${slot}']
 labels: {a: '${slot}'}\nvolumes: ['/srv/${slot}:/a/${slot}', 'data:/b']`;
@@ -74,7 +74,7 @@ labels: {a: '${slot}'}\nvolumes: ['/srv/${slot}:/a/${slot}', 'data:/b']`;
   t.equal(templateFacts(web("deploy: {mode: global}"), where).Task.Slot, nodeId);
 });
 
-t.test("templates of other programs stay text", async (t) => {
+t.test("templates of other programs are left unchanged", async (t) => {
   const environment = {
     ALERT: "{{ range .Alerts }}{{ .Labels.job }}{{ end }}",
     JINJA: "{{ name | upper }} {{ 1 }}",
@@ -89,7 +89,7 @@ t.test("templates of other programs stay text", async (t) => {
   );
 });
 
-t.test("a host name or mount that no task could have is refused", async (t) => {
+t.test("an invalid template in a host name or mount is rejected", async (t) => {
   const refusal = (lines: string) => problemsOf(webFile(lines)).join("\n");
   t.match(refusal("hostname: '{{.Node.HostName}}'"), /4:15: `hostname` cannot .* `HostName`/);
   t.match(refusal("hostname: '{{.Node.ID}}{{.Node.ID}}{{.Node.ID}}'"), /at most 63.*filled in/);
@@ -97,7 +97,7 @@ t.test("a host name or mount that no task could have is refused", async (t) => {
 });
 
 t.test(
-  "a volume named after its slot or node has a home, one named after its task none",
+  "a volume named by slot or node has a location, but one named by task has none",
   async (t) => {
     const homes = (name: string) =>
       valid(`${webFile("volumes: ['v:/a']")}volumes: {v: {name: '${name}'}}`).services.flatMap(

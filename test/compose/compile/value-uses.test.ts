@@ -15,7 +15,7 @@ configs:
 const file = (lines: string) => webFile(lines) + declared;
 const usesOf = (lines: string) => valid(file(lines)).services[0]?.template.values;
 
-t.test("Configs and secrets lie where Compose puts them", async (t) => {
+t.test("Configs and secrets are mounted at Compose's paths", async (t) => {
   const lines = `secrets: [db, db, {source: tls, target: a/key, uid: "7", gid: 8}, {source: db, target: /etc//db}]
 configs: [motd, {source: blank, target: etc/blank}]`;
   t.strictSame(usesOf(lines), [
@@ -35,7 +35,7 @@ t.test("A mode is read in each of its spellings", async (t) => {
   t.match(valid(file("secrets: [{source: db, mode: 400}]")).notices.join(), "write `0400`");
 });
 
-t.test("What cannot be meant is refused with the remedy", async (t) => {
+t.test("An invalid config or secret reference is rejected with a hint", async (t) => {
   for (const [lines, words] of [
     ["configs: [mtod]", "is not declared; did you mean `motd`"],
     ["secrets: [{target: a}]", "`secrets.source` must be"],
@@ -49,7 +49,7 @@ t.test("What cannot be meant is refused with the remedy", async (t) => {
   }
 });
 
-t.test("A later file replaces what has the same target", async (t) => {
+t.test("A later file replaces the reference with the same target", async (t) => {
   const files = [
     { name: "a.yaml", text: file("secrets: [db]") },
     { name: "b.yaml", text: webFile("secrets: [{source: tls, target: /run/secrets/db}]") },
@@ -60,7 +60,7 @@ t.test("A later file replaces what has the same target", async (t) => {
   );
 });
 
-t.test("What is rendered reads the same, also of a pod and without the sources", async (t) => {
+t.test("Configs and secrets round-trip, in a pod and without their sources", async (t) => {
   const main = webFile("secrets: [db, {source: tls, mode: 0, uid: 0}]");
   const side =
     "  side: {image: a, network_mode: 'service:web', configs: [blank, {source: motd, mode: 0644}]}\n";

@@ -19,7 +19,7 @@ function serviceOf(...parts: Parameters<typeof file>) {
   return service;
 }
 
-t.test("all that is said of volumes and mounts is exported, and read again the same", async (t) => {
+t.test("all volume and mount options round-trip through export", async (t) => {
   const manifest = valid(`
 services:
   web:
@@ -58,13 +58,13 @@ t.test(
   },
 );
 
-t.test("a directory that is written as a volume is treated as a directory", async (t) => {
+t.test("a volume that binds a directory is treated as a bind mount", async (t) => {
   const bound = (device: string) => `{driver_opts: {type: none, o: bind, device: ${device}}}`;
   t.strictSame(serviceOf(bound("./files")), serviceOf("{}", "'./files:/data'"));
   matchWhole(t, valid(file(bound("/etc"))).notices, [/has power over its machine: `\/etc`/]);
 });
 
-t.test("what no engine would take is refused where it stands", async (t) => {
+t.test("invalid volume and mount options are rejected", async (t) => {
   for (const [text, problem] of [
     [file("{driver_opts: {type: nfs}}"), "needs both `type` and `device`"],
     [file("{driver_opts: {type: nfs, device: ':/a', addr: b}}"), "has no option `addr`"],
@@ -81,7 +81,7 @@ t.test("what no engine would take is refused where it stands", async (t) => {
   }
 });
 
-t.test("what Compose passes over is told of", async (t) => {
+t.test("mount mistakes that Compose ignores get a notice", async (t) => {
   t.strictSame(serviceOf("{}", "/a:/a:roz"), serviceOf("{}", "/a:/a:ro"));
   const { notices, services } = valid(file("{}", "'/a:/a:rwz', '/b:/a/'"));
   matchWhole(t, notices, ["no mount option `rwz`", "takes the place of the mount at `/a`"]);
@@ -91,7 +91,7 @@ t.test("what Compose passes over is told of", async (t) => {
   );
 });
 
-t.test("a password among the options is in no view and no plan", async (t) => {
+t.test("a password in driver options is hidden in views and plans", async (t) => {
   for (const options of [
     { o: "username=u,password=sesame,,; sesame,vers=3" },
     { o: "user=u%sesame" },
@@ -107,7 +107,7 @@ t.test("a password among the options is in no view and no plan", async (t) => {
   }
 });
 
-t.test("labels for SELinux are advised only for paths of the nodes", async (t) => {
+t.test("the SELinux notice applies only to host paths", async (t) => {
   const long = (source: string) =>
     `{type: bind, source: ${source}, target: /a, bind: {selinux: z}}`;
   const notices = (mount: string) =>
@@ -118,7 +118,7 @@ t.test("labels for SELinux are advised only for paths of the nodes", async (t) =
 });
 
 t.test(
-  "two versions write to a directory of the machine only where that is asked for",
+  "a writable host directory makes updates stop-first unless overridden",
   async (t) => {
     for (const [lines, order] of [
       ["volumes: [/srv/db:/data]", "stop-first"],
@@ -135,7 +135,7 @@ t.test(
 );
 
 t.test(
-  "the mode of a tmpfs that a tool has written in decimal is not misread in silence",
+  "a decimal tmpfs mode is either recognised or gets a notice",
   async (t) => {
     const read = (mode: string) =>
       valid(webFile(`volumes: [{type: tmpfs, target: /t, tmpfs: {mode: ${mode}}}]`));

@@ -59,7 +59,7 @@ AFTER=$SET
     });
   });
 
-  t.test("takes a colon for the equals sign, unless it takes values as they stand", async (t) => {
+  t.test("accepts a colon as the separator, except in raw format", async (t) => {
     const text = "A: 1\nB : 'two words' # comment\nC:\nD:a=b\nE=a:b\nexport F: \"$A\"";
     t.strictSame(environmentOf(text), {
       A: "1",
@@ -86,7 +86,7 @@ AFTER=$SET
     t.strictSame(service.template.environment, { A: "a", B: "b", C: "c" });
   });
 
-  t.test("may use what is set outside, then `environment`, then the files before", async (t) => {
+  t.test("interpolates from the shell, then `environment`, then earlier files", async (t) => {
     const files: Readonly<Record<string, string>> = {
       "a.env": "OUTER=a\nOWN=a\nEARLIER=a\nREPLACED=a\nKEPT=a",
       "b.env": "REPLACED=b\nALL=$OUTER-$OWN-$EARLIER-$REPLACED-$UNSET\nKEPT\nOWN",
@@ -117,20 +117,20 @@ AFTER=$SET
     );
   });
 
-  t.test("a file with a NUL byte is refused, with the place of the byte", async (t) => {
+  t.test("a NUL byte is rejected at its position", async (t) => {
     const readFile = () => 'A=1\nB="x\n  \0"';
     t.strictSame(problemsOf(webFile("env_file: a.env"), { readFile }), [
       "a.env:3:3: the file holds a NUL byte, which no process can be given; save it as text in UTF-8",
     ]);
   });
 
-  t.test("is a problem where no files can be read", async (t) => {
+  t.test("is rejected without file access", async (t) => {
     t.strictSame(problemsOf(webFile("env_file: a.env")), [
       "c.yaml:4:15: `a.env` cannot be read here; files can only be read by the command line",
     ]);
   });
 
-  t.test("holds one variable in a line, and nothing behind a quoted one", async (t) => {
+  t.test("rejects text after a closing quote", async (t) => {
     const readFile = () => `A="x" B=2\nB='y'z\nC="\n"`;
     t.strictSame(problemsOf(webFile("env_file: a.env"), { readFile }), [
       "a.env:1:1: something stands behind the closing quote; put it into the quotes, or on a line of its own",
@@ -138,7 +138,7 @@ AFTER=$SET
     ]);
   });
 
-  t.test("names the line of the file that is wrong", async (t) => {
+  t.test("reports the line of each error", async (t) => {
     const readFile = () => 'A=1\nnot a line\nB=${\nC="open\n';
     t.strictSame(problemsOf(webFile("env_file: a.env"), { readFile }), [
       "a.env:2:1: this is not a `KEY=value` line; put a value of several lines into quotes",
@@ -149,7 +149,7 @@ AFTER=$SET
 });
 
 t.test("environment", async (t) => {
-  t.test("takes a key without a value from the environment, where it is there", async (t) => {
+  t.test("inherits a key without a value from the environment, if it is set", async (t) => {
     const lines = "environment: {A: , B: , C: ''}";
     const { services, notices } = valid(webFile(lines), { environment: { A: "1" } });
     t.strictSame(services[0]?.template.environment, { A: "1", C: "" });
@@ -158,7 +158,7 @@ t.test("environment", async (t) => {
     ]);
   });
 
-  t.test("knows the name of the project, as the rest of the manifest does", async (t) => {
+  t.test("can inherit COMPOSE_PROJECT_NAME", async (t) => {
     const { template } = web("environment: [COMPOSE_PROJECT_NAME]", { directory: "shop" });
     t.strictSame(template.environment, { COMPOSE_PROJECT_NAME: "shop" });
   });

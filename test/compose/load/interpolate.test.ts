@@ -36,7 +36,7 @@ t.test("interpolate", async (t) => {
     });
   }
 
-  t.test("tells what is missing, and the number of its dollar sign", async (t) => {
+  t.test("reports missing variables with the index of their dollar sign", async (t) => {
     t.strictSame(interpolate("$$ $SET $NONE ${GONE}", environment), {
       kind: "text",
       text: "$ set  ",
@@ -47,15 +47,15 @@ t.test("interpolate", async (t) => {
     });
   });
 
-  t.test("does not miss what a default that is not taken would need", async (t) => {
+  t.test("does not report variables in an unused default", async (t) => {
     matchWhole(t, interpolate("${SET:-$NONE}", environment), { kind: "text", missing: [] });
   });
 
-  t.test("does not take what every object inherits for a variable", async (t) => {
+  t.test("does not treat inherited object properties as variables", async (t) => {
     t.match(interpolate("${constructor:-none}", environment), { text: "none" });
   });
 
-  t.test("leaves a dollar sign alone that begins nothing", async (t) => {
+  t.test("keeps a dollar sign that starts no variable", async (t) => {
     t.match(interpolate("awk '{print $2}' 5$ $SET $", environment), {
       text: "awk '{print $2}' 5$ set $",
     });
@@ -78,7 +78,7 @@ t.test("interpolate", async (t) => {
     });
   }
 
-  t.test("refuses defaults nested without bound", async (t) => {
+  t.test("rejects deeply nested defaults", async (t) => {
     const text = `${"${A:-".repeat(1_000)}${"}".repeat(1_000)}`;
     t.match(interpolate(text, environment), { message: "variables are nested more than 20 deep" });
   });

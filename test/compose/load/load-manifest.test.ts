@@ -27,7 +27,7 @@ t.test("A later file", async (t) => {
     "services: {web: {image: 'w:1', environment: {A: '1', B: '1'}, ports: ['80:80'], command: [a], deploy: {replicas: 2, labels: {a: b}}}, old: {image: 'o:1'}}";
   const merged = (over: string) => servicesOf("", {}, several(base, over));
 
-  t.test("adds to what extension keys hold, whatever that is", async (t) => {
+  t.test("merges extension keys by their structure", async (t) => {
     const first = "services: {web: {image: w, x-l: [1]}}\nx-c: {a: 1, b: 1, d: {e: 1}}";
     const second = "services: {web: {x-l: [2]}}\nx-c: {b: 2, d: {f: 1}}";
     const { services, extensions } = valid("", several(first, second));
@@ -35,7 +35,7 @@ t.test("A later file", async (t) => {
     t.strictSame(services[0]?.extensions, { "x-l": [1, 2] });
   });
 
-  t.test("takes a key away with !reset", async (t) => {
+  t.test("removes a key with !reset", async (t) => {
     const web = merged(
       "services: {web: {ports: !reset [], command: !reset null, environment: {A: !reset}, deploy: {labels: !reset {}}}, old: !reset {}}",
     );
@@ -47,7 +47,7 @@ t.test("A later file", async (t) => {
     t.match(web.get("web")?.mode, { replicas: 2 });
   });
 
-  t.test("replaces what would be merged with !override", async (t) => {
+  t.test("replaces instead of merging with !override", async (t) => {
     const web = merged(
       "services: {web: {ports: !override ['81:81'], environment: !override {C: '3'}, deploy: !override {replicas: 5}}}",
     ).get("web");
@@ -58,7 +58,7 @@ t.test("A later file", async (t) => {
     t.match(web?.mode, { replicas: 5 });
   });
 
-  t.test("takes back a command with nothing, and leaves all else as it is", async (t) => {
+  t.test("unsets a command with null, but no other key", async (t) => {
     const text = (command: string, restart: string, deploy: string) =>
       `services: {web: {image: 'w:1', command: ${command}, restart: ${restart}, deploy: ${deploy}}}`;
     for (const command of ["[echo, hi]", "echo hi"]) {
@@ -69,7 +69,7 @@ t.test("A later file", async (t) => {
     }
   });
 
-  t.test("has no condition of those that its list waits for", async (t) => {
+  t.test("resets a dependency's condition with the list form", async (t) => {
     const text = (dependsOn: string) =>
       `services: {db: {image: 'd:1', healthcheck: {test: x}}, web: {image: 'w:1', depends_on: ${dependsOn}}}`;
     const conditionOf = (...texts: readonly string[]) =>
@@ -79,7 +79,7 @@ t.test("A later file", async (t) => {
     t.equal(conditionOf("[db]", healthy), conditionOf(healthy));
   });
 
-  t.test("keeps what else is said of those that its list waits for", async (t) => {
+  t.test("keeps a dependency's `restart` with the list form", async (t) => {
     const text = (dependsOn: string) =>
       `services: {db: {image: 'd:1', healthcheck: {test: x}}, web: {image: 'w:1', depends_on: ${dependsOn}}}`;
     const before = text("{db: {condition: service_healthy, required: false, restart: true}}");
@@ -87,7 +87,7 @@ t.test("A later file", async (t) => {
     matchWhole(t, web?.dependsOn, [{ condition: "started", isRequired: true, restart: true }]);
   });
 
-  t.test("leaves a list in its order where it repeats something of it", async (t) => {
+  t.test("keeps a list's order when it repeats an item", async (t) => {
     const text = (lists: string) => `services: {web: {image: 'w:1', ${lists}}}`;
     const before = text(
       "dns: [1.1.1.1, 8.8.8.8], dns_search: [a, b], env_file: [a.env, b.env], extra_hosts: ['a:10.0.0.1', 'b:10.0.0.2'], ports: ['80:80', '81:81']",
@@ -109,7 +109,7 @@ t.test("A later file", async (t) => {
     );
   });
 
-  t.test("says with !reset of what is not there nothing", async (t) => {
+  t.test("drops a !reset value that has nothing to reset", async (t) => {
     const web = servicesOf(
       "services: {web: {image: 'w:1', labels: !reset {a: b}, dns: [!reset 9.9.9.9, 8.8.8.8]}}",
     );
@@ -117,7 +117,7 @@ t.test("A later file", async (t) => {
     t.strictSame(web.get("web")?.template.engine, { dnsServers: ["8.8.8.8"] });
   });
 
-  t.test("adds nothing to what the one before took away itself", async (t) => {
+  t.test("does not merge with a value that the earlier file reset", async (t) => {
     const text = (ports: string) => `services: {web: {image: 'w:1', ports: ${ports}}}`;
     const files = several(text("!reset ['80:80']"), text("['81:81']"));
     const published = servicesOf("", {}, files)
@@ -126,7 +126,7 @@ t.test("A later file", async (t) => {
     t.strictSame(published, [81]);
   });
 
-  t.test("replaces the mount, device and port that stand for the same thing", async (t) => {
+  t.test("replaces a mount, device or port with the same identity", async (t) => {
     const text = (source: string) =>
       `services: {web: {image: 'w:1', volumes: ['${source}:/x'], devices: ['${source}:/dev/x'], ports: [{target: 80, published: '80', name: ${source.slice(1)}}]}}`;
     const { template, ports } =
@@ -138,7 +138,7 @@ t.test("A later file", async (t) => {
     t.equal(ports?.length, 1);
   });
 
-  t.test("takes over the options of logging with the same driver only", async (t) => {
+  t.test("merges logging options only for the same driver", async (t) => {
     const loggingOf = (before: string, after: string) => {
       const text = (logging: string) => `services: {web: {image: 'w:1', logging: ${logging}}}`;
       const web = servicesOf("", {}, several(text(before), text(after))).get("web");
@@ -176,7 +176,7 @@ t.test("extends", async (t) => {
     "a.env": "A=here",
   };
 
-  t.test("lays a service over another, over several steps", async (t) => {
+  t.test("merges a service over its base, transitively", async (t) => {
     const services = servicesOf(
       "services: {a: {image: 'a:1', environment: {X: '1', Y: '1'}, ports: ['80']}, b: {extends: {service: a}, environment: {Y: '2'}, ports: ['81:80']}, c: {extends: b, image: 'c:1', ports: !override ['82:80']}}",
     );
@@ -188,7 +188,7 @@ t.test("extends", async (t) => {
     );
   });
 
-  t.test("finds services in other files, whose paths are seen from there", async (t) => {
+  t.test("finds a base in another file, with paths relative to that file", async (t) => {
     const text =
       "services: {web: {extends: {file: ./sub/base.yaml, service: leaf}, labels: {own: x}}}";
     const web = servicesOf(text, files).get("web")?.template;
@@ -238,7 +238,7 @@ t.test("extends", async (t) => {
     });
   }
 
-  t.test("needs the volumes of another file to be declared in its own", async (t) => {
+  t.test("requires inherited volumes to be declared in the extending file", async (t) => {
     const there = "services: {a: {image: a, volumes: ['data:/x']}}\nvolumes: {data: {}}";
     const text = "services: {b: {extends: {file: d.yaml, service: a}}}";
     t.strictSame(problemsOf(text, reading({ "d.yaml": there })), [
@@ -246,13 +246,13 @@ t.test("extends", async (t) => {
     ]);
   });
 
-  t.test("refuses a circle over two files", async (t) => {
+  t.test("rejects a cycle across two files", async (t) => {
     const there = "services: {a: {extends: {file: c.yaml, service: b}}}";
     const here = "services: {b: {image: b, extends: {file: d.yaml, service: a}}}";
     matchWhole(t, problemsOf(here, reading({ "d.yaml": there, "c.yaml": here })), [/in a circle/]);
   });
 
-  t.test("of much by many is bounded", async (t) => {
+  t.test("limits the total number of inherited values", async (t) => {
     const values = Array.from({ length: 2_000 }, (_, n) => `E${n}: x`).join(", ");
     const many = Array.from(
       { length: 900 },
@@ -277,21 +277,21 @@ t.test("include", async (t) => {
   };
   const web = "services: {web: {image: 'w:1'}}";
 
-  t.test("takes in services and volumes, with their own .env and directory", async (t) => {
+  t.test("adds services and volumes, with their own .env and directory", async (t) => {
     const services = servicesOf(`name: shop\ninclude: [./infra/compose.yaml]\n${web}`, files);
     const db = services.get("db");
     t.match(db, { namespace: "shop", template: { image: "db:7", environment: { A: "infra" } } });
     matchWhole(t, db?.template.mounts, [{ source: "shop_data" }]);
   });
 
-  t.test("lays several files over each other, and takes other variables", async (t) => {
+  t.test("merges several files, and accepts an env_file", async (t) => {
     const long = "include: [{path: [infra/compose.yaml, infra/prod.yaml], env_file: special.env}]";
     const services = servicesOf(`${long}\n${web}`, files, { environment: { SET: "yes" } });
     t.match(services.get("db")?.template, { image: "db:8", labels: { prod: "yes" } });
   });
 
   t.test(
-    "takes variables from several files, of which later ones may use the others",
+    "reads several env files, of which later ones may use earlier ones",
     async (t) => {
       const long = "include: [{path: infra/compose.yaml, env_file: [special.env, more.env]}]";
       const more = { ...files, "more.env": "OLD=$TAG\nTAG=9\nTAG=$OLD.$TAG" };
@@ -299,13 +299,13 @@ t.test("include", async (t) => {
     },
   );
 
-  t.test("works over several steps, alone, and twice of the same", async (t) => {
+  t.test("can be nested, the only key, or repeated", async (t) => {
     t.strictSame([...servicesOf("include: [nested.yaml]", files).keys()], ["db", "mid"]);
     const twice = `include: [infra/compose.yaml, nested.yaml]\n${web}`;
     t.strictSame([...servicesOf(twice, files).keys()], ["db", "mid", "web"]);
   });
 
-  t.test("gives way to a later file, but not to the same one", async (t) => {
+  t.test("can be overridden by a later file, but not by the including one", async (t) => {
     const over = "services: {db: {image: 'mine:1'}}";
     const both = servicesOf("", files, several(`include: [infra/compose.yaml]\n${web}`, over));
     t.equal(both.get("db")?.template.image, "mine:1");
@@ -314,7 +314,7 @@ t.test("include", async (t) => {
     ]);
   });
 
-  t.test("refuses circles, missing files and entries without a path", async (t) => {
+  t.test("rejects cycles, missing files and entries without a path", async (t) => {
     matchWhole(t, problemsOf(`include: [circle.yaml]\n${web}`, reading(files)), [
       /^circle2\.yaml:1:11: files include each other in a circle: `circle\.yaml` includes `circle2\.yaml` includes `circle\.yaml`$/,
     ]);
@@ -330,7 +330,7 @@ t.test("include", async (t) => {
     matchWhole(t, problemsOf(`include: [a.yaml]\n${web}`), [/cannot be read here/]);
   });
 
-  t.test("of many files is bounded", async (t) => {
+  t.test("limits the number of files", async (t) => {
     const many = Object.fromEntries(
       Array.from({ length: 150 }, (_, n) => [`f${n}.yaml`, `services: {s${n}: {image: a}}`]),
     );
@@ -346,14 +346,14 @@ t.test("Profiles", async (t) => {
     ...servicesOf(text, {}, { profiles, allowIgnored: true }).keys(),
   ];
 
-  t.test("leave services out unless they are asked for", async (t) => {
+  t.test("omit a service unless one of its profiles is active", async (t) => {
     t.strictSame(names([]), ["web"]);
     t.strictSame(names(["debug"]), ["debug", "web"]);
     t.strictSame(names(["y"]), ["both", "web"]);
     t.strictSame(names(["*"]), ["both", "debug", "web"]);
   });
 
-  t.test("what is left out must be written well, but may need what is not supported", async (t) => {
+  t.test("an inactive service must be well-formed, but may use unsupported keys", async (t) => {
     t.strictSame(problemsOf(text), []);
     matchWhole(t, problemsOf(text, { profiles: ["debug"] }), [
       /`use_api_socket` is not supported yet/,
@@ -366,14 +366,14 @@ t.test("Profiles", async (t) => {
     ]);
   });
 
-  t.test("a manifest of which nothing is left is refused", async (t) => {
+  t.test("a manifest with no active service is rejected", async (t) => {
     matchWhole(t, problemsOf("services: {d: {image: a, profiles: [d]}}"), [
       /every service belongs to a profile/,
     ]);
   });
 });
 
-t.test("Files of labels and raw variables", async (t) => {
+t.test("label_file and raw env files are read", async (t) => {
   const files = { "l.labels": "a=file\nb='two'", "r.env": "A='$X'\nB=\"q\" # no comment\nC= c" };
   const text =
     "services: {web: {image: 'w:1', label_file: l.labels, labels: {a: own}, env_file: [{path: r.env, format: raw}]}}";
@@ -404,7 +404,7 @@ t.test("Configs and secrets have one source each", async (t) => {
   t.match(empty[0], /must have one of/);
 });
 
-t.test("A secret of an included project has that project's variable", async (t) => {
+t.test("A secret in an included project reads that project's variables", async (t) => {
   const files = {
     "sub/c.yaml": "{services: {db: {image: d, secrets: [s]}}, secrets: {s: {environment: S}}}",
     "sub/.env": "S=sesame",

@@ -11,7 +11,7 @@ function rendered(text: string) {
   return { before: services, after: valid(file), namespace, file };
 }
 
-t.test("A rendered manifest means the same", async (t) => {
+t.test("A rendered manifest parses to the same specs", async (t) => {
   for (const [key, rule] of Object.entries(keyTable.service)) {
     const isFile = ["env_file", "label_file", "extends", "profiles"].includes(key);
     if (rule.status !== "supported" || isFile) continue;
@@ -40,12 +40,12 @@ t.test("A rendered manifest means the same", async (t) => {
   const cases: readonly { readonly name: string; readonly lines: string }[] = [
     { name: "dollar signs", lines: "environment: {A: '$$X $$$$ ${B:-c}'}\ncommand: echo $$HOME" },
     {
-      name: "texts that look like something else",
+      name: "strings that look like other types",
       lines:
         'environment: {A: "yes", B: "1.10", C: "0o17", D: "1:30", E: "null", F: "", G: "2026-01-01", on: "off", H: " x ", I: "a\\nb", J: "=", K: "~"}',
     },
     {
-      name: "texts that other versions of YAML read differently",
+      name: "strings that YAML versions read differently",
       lines: String.raw`command: ["=", "a\tb", "a\u2028b\nc", "\x85", "<<", " \n"]
 environment: {"<<": "0o7"}
 labels: {"=": "=", "a\u2029": "\x7f\t\n\ufeff"}`,
@@ -66,8 +66,8 @@ labels: {"=": "=", "a\u2029": "\x7f\t\n\ufeff"}`,
       lines:
         "healthcheck: {test: curl -f x, interval: 1s, timeout: 500ms, retries: 9, start_period: 1m, start_interval: 2s}",
     },
-    { name: "no check at all", lines: "healthcheck: {disable: true}" },
-    { name: "a host to check", lines: 'x-healthcheck: {http: ":80/", host: "a.example:81"}' },
+    { name: "a disabled health check", lines: "healthcheck: {disable: true}" },
+    { name: "a health check host", lines: 'x-healthcheck: {http: ":80/", host: "a.example:81"}' },
     { name: "an HTTP check", lines: 'x-healthcheck: {http: ":80/h?a=$$b", start_interval: 1s}' },
     ...["any", "none", "on-failure"].flatMap((condition) =>
       ["", ", delay: 1s", ", max_attempts: 3", ", window: 1m"].map((more) => ({
@@ -95,7 +95,7 @@ labels: {"=": "=", "a\u2029": "\x7f\t\n\ufeff"}`,
         'deploy: {replicas: 4, labels: {a: $$b}, update_config: {parallelism: 0, delay: 1s, order: stop-first, monitor: 0s, failure_action: continue, max_failure_ratio: 0.25}, rollback_config: {parallelism: 2, delay: 3s, order: start-first, monitor: 1s, failure_action: pause, max_failure_ratio: 0.5}, resources: {limits: {cpus: "0.125", memory: 6291457b, pids: 9}, reservations: {cpus: "0.1", memory: 1k}}, placement: {constraints: ["node.labels.a == b", "node.hostname != c"], max_replicas_per_node: 2}}',
     },
     {
-      name: "keys of others with nothing in them",
+      name: "empty extension keys",
       lines: "x-app-protocol: []\nx-note: {}\nx-none:",
     },
     {
@@ -107,14 +107,14 @@ labels: {"=": "=", "a\u2029": "\x7f\t\n\ufeff"}`,
       lines: "ports: [{published: 81, target: 80, host_ip: 10.0.0.1, x-sticky: true}]",
     },
     { name: "a canary's weight", lines: "x-update: {strategy: canary, weight: 0.5%}" },
-    { name: "a fence", lines: "x-failover: {after: 90s, fence: true}" },
-    { name: "an original to keep", lines: "x-failover: {reconnect: keep-original}" },
+    { name: "fencing", lines: "x-failover: {after: 90s, fence: true}" },
+    { name: "keep-original", lines: "x-failover: {reconnect: keep-original}" },
     {
-      name: "unhealthy containers that are kept",
+      name: "x-keep-unhealthy",
       lines: "healthcheck: {test: curl -f x, x-keep-unhealthy: true}",
     },
     {
-      name: "containers kept that a probe finds unhealthy",
+      name: "keep-unhealthy in x-healthcheck",
       lines: 'x-healthcheck: {tcp: ":80", keep-unhealthy: true}',
     },
     { name: "blue-green", lines: "x-update: {strategy: blue-green, keep: 90s}" },
@@ -122,16 +122,16 @@ labels: {"=": "=", "a\u2029": "\x7f\t\n\ufeff"}`,
       name: "a canary in full",
       lines: "x-update: {strategy: canary, canary: 12.5%, bake: 0s, pause: true}",
     },
-    { name: "a canary of some", lines: "x-update: {strategy: canary, canary: 3}" },
-    { name: "platform and machines", lines: "platform: linux/arm64/v8\nx-machines: [b, a]" },
-    { name: "other keys of its own", lines: "x-mine: {a: [1, true, null, $$x]}\nx-more: text" },
+    { name: "a canary count", lines: "x-update: {strategy: canary, canary: 3}" },
+    { name: "platform and x-machines", lines: "platform: linux/arm64/v8\nx-machines: [b, a]" },
+    { name: "extension keys", lines: "x-mine: {a: [1, true, null, $$x]}\nx-more: text" },
     {
-      name: "other keys of its own within others",
+      name: "nested extension keys",
       lines:
         "deploy: {x-a: {b: $$x}, replicas: 3, resources: {x-b: 1, limits: {x-c: [1], memory: 9m}}}\nhealthcheck: {test: a, x-d: 2}\nlogging: {driver: local, x-e: 3}",
     },
     {
-      name: "nothing but keys of its own within others",
+      name: "sections that have only extension keys",
       lines: "deploy: {x-a: 1}\nhealthcheck: {disable: true, x-d: 2}",
     },
   ];
@@ -153,12 +153,12 @@ labels: {"=": "=", "a\u2029": "\x7f\t\n\ufeff"}`,
   });
 });
 
-t.test("What ends a line by YAML 1.1 only is written as an escape", async (t) => {
+t.test("YAML 1.1 line breaks are escaped", async (t) => {
   const { file } = rendered(String.raw`services: {web: {image: a, command: ["a\u2028b\nc\x85"]}}`);
   t.match(file, String.raw`"a\u2028b\nc\u0085"`);
 });
 
-t.test("Keys that mean nothing to Skein stay where they stood", async (t) => {
+t.test("Extension keys are rendered in their original sections", async (t) => {
   const text =
     "services: {web: {image: 'web:1', healthcheck: {test: [CMD, a], x-a: 1}, deploy: {x-b: {c: 2}, resources: {limits: {x-d: 3}}}}}";
   const { services } = parse(rendered(text).file);
@@ -182,7 +182,7 @@ t.test("Volumes keep their names, whatever these are", async (t) => {
   );
 });
 
-t.test("The rendered file is the same whatever the order of the keys was", async (t) => {
+t.test("Rendering does not depend on the order of keys", async (t) => {
   const render = (text: string) => {
     const parsed = parseManifest({ files: [{ name: "c.yaml", text }], environment: {} });
     return parsed.kind === "valid" ? renderManifestText(parsed.manifest) : parsed.problems;

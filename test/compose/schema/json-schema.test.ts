@@ -15,7 +15,7 @@ function isSchema(value: Json | undefined): value is { [key: string]: Json } {
   return typeof value === "object" && value !== null && !Array.isArray(value);
 }
 
-/** As much of a validator as the schema needs; a keyword that it does not know is a mistake. */
+/** A minimal JSON Schema validator. Throws on an unknown keyword. */
 function accepts(schema: Schema, value: unknown): boolean {
   return Object.entries(schema).every(([keyword, given]) => {
     const check = keywords[keyword];
@@ -106,19 +106,20 @@ function problems(text: string): readonly string[] {
   return parsed.kind === "valid" ? [] : parsed.problems.map(formatProblem);
 }
 
-/** What stands in a file's structure; the rest only the parser sees. */
+/** Matches structural problems. Only the parser detects the others. */
 const structural =
   /unknown key|is not supported yet$|is not supported yet; |must be (?:a whole number|a number|a duration|an amount|true or false|a map|a list|one|`)|has no `|manifest has no services|cannot be the name of a service|holds a (?:map|list) where/;
 
-/** The syntax of one text. */
+/** Matches problems in the syntax of a single string. */
 const withinText = /option|`x-ports: |`network_mode: /;
 
-t.test("The JSON Schema judges the corpus as the parser does", async (t) => {
+t.test("The JSON Schema and the parser agree on the corpus", async (t) => {
   const folder = new URL("../corpus/", import.meta.url);
   let refused = 0;
   for (const name of readdirSync(folder)) {
     const text = readFileSync(new URL(name, folder), "utf8");
-    // What is no YAML by itself is none for an editor either; profiles and pods the schema does not see.
+    // Skip files that are not valid on their own, and profiles and pods, which the schema cannot
+    // check.
     if (/-circle|duplicate-key|spec-include|spec-ipc-of|spec-profiles/.test(name)) continue;
     const said = problems(text);
     const isRefused = said.some((line) => structural.test(line) && !withinText.test(line));

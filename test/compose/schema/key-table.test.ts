@@ -15,7 +15,7 @@ function service(values: Values): Values {
   return { services: { api: { image: "api:1" }, web }, ...declared };
 }
 
-/** Around the keys of each section: the least that makes a valid manifest. */
+/** Wraps the keys of each section in a minimal valid manifest. */
 const manifests: Readonly<Record<SectionName, (values: Values) => Values>> = {
   top: (values) => ({ services: { api: { image: "api:1" } }, ...values }),
   include: (values) => ({ include: [{ path: "./base.yaml", ...values }], ...service({}) }),
@@ -136,19 +136,19 @@ const manifests: Readonly<Record<SectionName, (values: Values) => Values>> = {
   secret: (values) => ({ ...service({}), secrets: { motd: source(values) } }),
 };
 
-/** Some keys mean something with one strategy only. */
+/** Some keys apply only to the canary strategy. */
 function inCanary(values: Values): Values {
   const isOne = ["canary", "weight", "bake", "pause"].some((key) => key in values);
   return isOne ? { strategy: "canary", ...values } : values;
 }
 
-/** Each has one source. */
+/** A config or secret needs exactly one source. */
 function source(values: Values): Values {
   const isSource = ["file", "environment", "content", "external"].some((key) => key in values);
   return isSource ? values : { file: "./first", ...values };
 }
 
-/** Their only value is the default, so that naming them changes nothing. */
+/** The examples of these keys do not change the result. */
 const onlyDefaults = [
   "deploy.endpoint_mode",
 
@@ -173,7 +173,7 @@ function parsed(section: SectionName, values: Values, allowIgnored = false): Par
     files: [{ name: "c.yaml", text }],
     environment: {},
     allowIgnored,
-    // With `required: false` a missing file is passed over, which is what has to be seen.
+    // Hide the file, so that `required: false` has a visible effect.
     readFile: (path) =>
       section === "env_file" && "required" in values ? undefined : envFiles[path],
   });
@@ -183,7 +183,7 @@ function problemsOf(manifest: ParsedManifest): readonly string[] {
   return manifest.kind === "invalid" ? manifest.problems.map(formatProblem) : [];
 }
 
-/** Any that is well formed: what stands behind some keys is read although they are not acted on. */
+/** Returns a well-formed value, since some unsupported keys are still validated. */
 function anyValueOf(section: SectionName, key: string): unknown {
   if (section === "network" && key === "driver_opts") return { mtu: 1400 };
   if (section !== "top") return "x";
@@ -202,14 +202,14 @@ t.test("The key table", async (t) => {
 
   for (const { section, key, rule } of rules) {
     if (rule.status === "supported") {
-      t.test(`${section}.${key} does something`, async (t) => {
+      t.test(`${section}.${key} affects the result`, async (t) => {
         const withKey = parsed(section, { [key]: parse(rule.example) });
         t.strictSame(problemsOf(withKey), []);
         const isDefault = onlyDefaults.includes(`${section}.${key}`);
         t.equal(canonical(withKey) === canonical(parsed(section, {})), isDefault);
       });
     } else {
-      t.test(`${section}.${key} is ${rule.status}, and not silently`, async (t) => {
+      t.test(`${section}.${key} is reported as ${rule.status}`, async (t) => {
         const values = { [key]: anyValueOf(section, key) };
         const [strict, lenient] = [parsed(section, values), parsed(section, values, true)];
         const end = rule.status === "no-effect" ? "has no effect" : "and is ignored";

@@ -7,7 +7,7 @@ const environment = { DOMAIN: "example.com", USERS: `ann:${hash},bob:${hash}` };
 const convert = (text: string) =>
   convertManifest(text, valid(text, { environment }).services, environment);
 
-/** Of a service on port 80, whose labels begin with `traefik.http.`. */
+/** Converts a service on port 80. Each label gets the prefix `traefik.http.`. */
 function withLabels(labels: readonly string[], more = "") {
   const list = JSON.stringify(labels.map((each) => `traefik.http.${each}`));
   const { text, left } = convert(webFile(`expose: [80]\nlabels: ${list}\n${more}`));
@@ -26,7 +26,7 @@ const using = (...settings: string[]) => [
   ...settings.map((each) => `middlewares.m.${each}`),
 ];
 
-t.test("only lines are added: comments, variables and line ends stay", async (t) => {
+t.test("convert only adds lines, and preserves comments, variables and line endings", async (t) => {
   const head = "# The shop\nservices:\n   web:   # in front\n";
   const added = `      x-ingress:
         - host: "shop.\${DOMAIN}"
@@ -42,7 +42,7 @@ t.test("only lines are added: comments, variables and line ends stay", async (t)
   for (const end of ["\n", "\r\n"]) {
     const { text } = convert(`\ufeff${head}${rest}`.replaceAll("\n", end));
     t.equal(text, `\ufeff${head}${added}${rest}`.replaceAll("\n", end));
-    t.equal(convert(text).text, text, "and a second time nothing");
+    t.equal(convert(text).text, text, "it is idempotent");
   }
   const web = { image: "a", expose: [1], labels: [`traefik.http.${open}`] };
   t.strictSame(JSON.parse(convert(JSON.stringify({ services: { web } })).text).services.web, {
@@ -51,7 +51,7 @@ t.test("only lines are added: comments, variables and line ends stay", async (t)
   });
 });
 
-t.test("hosts and prefixes are multiplied out", async (t) => {
+t.test("each combination of host and prefix becomes a route", async (t) => {
   const rule = "routers.a.rule=(Host(`a.test`, `B.test`)) && PathPrefix(`/x`) || Host(`c.test`)";
   t.strictSame(withLabels([rule]).routes, ["a.test/x:80", "b.test/x:80", "c.test/:80"]);
   const pair = [
@@ -63,7 +63,7 @@ t.test("hosts and prefixes are multiplied out", async (t) => {
   t.strictSame(withLabels(pair).routes, ["a.test/:80"]);
 });
 
-t.test("no route is made that lets in more than Traefik did", async (t) => {
+t.test("no converted route admits more than Traefik did", async (t) => {
   const guarded = [auth, "routers.b.middlewares=auth"];
   const cases: readonly (readonly [readonly string[], RegExp, string?])[] = [
     [[auth, "routers.a.middlewares=auth@docker"], /`auth@docker` \(basicauth\)/],
@@ -101,7 +101,7 @@ t.test("no route is made that lets in more than Traefik did", async (t) => {
     "routers.a.middlewares=auth",
     "routers.b.rule=Host(`a.test`) && PathPrefix(`/hook`)",
   ];
-  t.strictSame(withLabels(hook).routes, ["a.test/hook:80"], "what was open stays open");
+  t.strictSame(withLabels(hook).routes, ["a.test/hook:80"], "an unprotected route is still converted");
   t.strictSame(withLabels([...hook, "routers.a.priority=99"]).routes, []);
 });
 
@@ -115,7 +115,7 @@ t.test("labels of other kinds are listed", async (t) => {
 const rulesOf = (entries: string) =>
   webOf(`expose: [80]\nx-ingress: [${entries}]`, { environment }).ingress;
 
-t.test("middlewares become the keys that say the same", async (t) => {
+t.test("middlewares become equivalent x-ingress options", async (t) => {
   const written = hash.split("$").join("$$");
   const cases: readonly (readonly [labels: readonly string[], keys: string])[] = [
     [using("stripPrefix.prefixes=/y,/x"), "strip_prefix: true"],
@@ -149,7 +149,7 @@ t.test("middlewares become the keys that say the same", async (t) => {
   }
 });
 
-t.test("passwords stay in their variable, and guard no less", async (t) => {
+t.test("basic auth keeps its variable, and protects at least the same paths", async (t) => {
   const beside = (path: string) =>
     withLabels([
       `${open} && PathPrefix(\`${path}\`)`,
@@ -166,7 +166,7 @@ t.test("passwords stay in their variable, and guard no less", async (t) => {
   t.strictSame(beside("/admin").routes, ["a.test/admin:80"]);
 });
 
-t.test("redirects to HTTPS and to another host are taken over", async (t) => {
+t.test("redirects to HTTPS and to another host are converted", async (t) => {
   const pair = [
     open,
     "routers.a.entrypoints=web",

@@ -55,7 +55,7 @@ function converted(setup: Setup) {
 
 const rulesOf = ({ services }: Manifest) => services.flatMap(({ ingress }) => ingress);
 
-t.test("the opt-in line routes as `convert` does, and switches Traefik off", async (t) => {
+t.test("x-ingress-from routes as `convert` does, and disables Traefik", async (t) => {
   const setup = { labels: ["routers.a.entrypoints=tls", "routers.a.middlewares=login", login] };
   const manifest = deployed(setup);
   const [proxy, web] = manifest.services;
@@ -126,7 +126,7 @@ t.test("protection that cannot be honoured leaves no route, also in `convert`", 
       },
       /of the router `b`/,
     ],
-    // `c` takes `b` with it on another host, and `b` then takes `a`.
+    // Refusing `c` refuses `b` on another host, which in turn refuses `a`.
     [
       {
         labels: [
@@ -172,7 +172,7 @@ t.test("configuration that restricts nothing keeps the route", async (t) => {
   for (const setup of setups) matchWhole(t, rulesOf(deployed(setup)), [{ host: "a.test" }]);
 });
 
-t.test("configuration that cannot be read refuses the file", async (t) => {
+t.test("unreadable Traefik configuration rejects the manifest", async (t) => {
   const setups: readonly Setup[] = [
     { flags: ["--configFile=/other.yml"] },
     { flags: ["--providers.file.directory=/rules"] },

@@ -4,7 +4,7 @@ import { type Check, m1, m2, m3 } from "./stack.ts";
 export const balancer: Check = async (t, stack) => {
   const allAnswer = async (slots: readonly number[]) => {
     for (const [name, machine] of Object.entries({ m1, m2, m3 })) {
-      // Port 80 stays the proxy's in mode host, so that its address follows that of the client.
+      // The proxy keeps port 80 even in mode host, so its address follows the client's.
       const lines = slots.map((slot) => `Hello ${neighbour.address}.* from web${slot} by ${name}`);
       await stack.says(`curl '${machine}/[1-10]' | sort -u`, new RegExp(lines.join("\n")));
     }
@@ -13,7 +13,7 @@ export const balancer: Check = async (t, stack) => {
   await allAnswer([1, 2, 3]);
 
   stack.edit("site.conf", "listen", "lisen");
-  await t.rejects(stack.up(), /lisen/, "a mistake in a config is told in the words of nginx");
+  await t.rejects(stack.up(), /lisen/, "an invalid config fails with the error from nginx");
   await allAnswer([1, 2, 3]);
 
   // The config has been rolled back too: a new task starts.

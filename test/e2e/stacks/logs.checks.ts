@@ -4,7 +4,7 @@ export const logs: Check = async (_t, stack) => {
   await stack.up();
 
   for (const [name, machine] of Object.entries({ m1, m2, m3 })) {
-    // Each machine's engine sends these to its own loopback.
+    // Each host's engine sends these to its own loopback address.
     await stack.says(`curl ${machine}:8080/heartbeat.log`, `${name} is alive`);
     for (const protocol of ["udp", "tcp"]) {
       const line = `by ${protocol} to ${name}`;

@@ -20,7 +20,7 @@ export const monitoring: Check = async (t, stack) => {
   t.match(
     await stack.outside(query(`count(node_meta @ ${before.seconds})`)),
     '"3"',
-    "samples stay",
+    "earlier samples are kept",
   );
-  t.strictSame(await stack.containers("node-exporter"), before.tasks, "the agents are left alone");
+  t.strictSame(await stack.containers("node-exporter"), before.tasks, "the agents are not restarted");
 };

@@ -13,7 +13,7 @@ export const queue: Check = async (t, stack) => {
   await enqueue();
   await status({ came: 4, left: 0, sum, worked: 4, workers: 4 });
 
-  // Workers that leave finish their jobs first.
+  // Workers finish their jobs before they stop.
   await enqueue();
   await stack.skein("scale", "worker=2");
   await status({ came: 4, left: 2, sum: 2 * sum, worked: 4, workers: 2 });

@@ -9,7 +9,7 @@ export const registry: Check = async (t, stack) => {
     await stack.outside(`htpasswd -Bbc ${stack.path("users")} ada ${password}`);
     await stack.skein("secret", "set", "registry-users", "users");
   };
-  await t.rejects(stack.up(), /registry-users/, "the secret that is missing is named");
+  await t.rejects(stack.up(), /registry-users/, "the error names the missing secret");
   await setPassword("first");
   await stack.up();
 

@@ -11,10 +11,10 @@ export const sensors: Check = async (t, stack) => {
   await stack.skein("restart", "mosquitto");
   await stack.says(`${measure}; ${heating}`, "on at 17");
 
-  // The user that was added in the container outlives a change to the file beside it.
+  // The user added in the container survives a local change to a neighbouring file.
   stack.edit("mosquitto/config/mosquitto.conf", "persistence true", "$&\nlog_type all");
   await stack.up();
   await stack.says(heating, "on at 17");
   const log = await stack.skein("exec", "mosquitto", "cat", "/mosquitto/log/mosquitto.log");
-  t.match(log, /not authorised.*Received SUBSCRIBE/s, "one log, of the old and the new settings");
+  t.match(log, /not authorised.*Received SUBSCRIBE/s, "the log spans the old and the new settings");
 };

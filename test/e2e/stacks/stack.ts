@@ -12,7 +12,7 @@ export const m1 = "10.98.0.1";
 export const m2 = "10.98.0.2";
 export const m3 = "10.98.0.3";
 
-/** Brings a stack up and uses it. */
+/** Deploys a stack and tests it. */
 export type Check = (t: Test, stack: Stack) => Promise<void>;
 
 /** Cron takes up to a minute. */
@@ -22,12 +22,12 @@ const clientDefaults = `
   curl() { command curl --fail --silent --show-error --max-time 120 "$@"; }
   dig() { command dig +short +tries=1 "$@"; }`;
 
-/** A project on the first machine, with its owner at the command line and a user outside. */
+/** A Compose project on the first host, managed by the CLI and tested from an external client. */
 export class Stack {
   readonly cluster: Cluster;
   readonly #t: Test;
   readonly #project: string;
-  /** Of the user outside. */
+  /** The external client's home directory. */
   readonly #home: string;
 
   constructor(t: Test, cluster: Cluster, project: string) {
@@ -37,19 +37,19 @@ export class Stack {
     this.#home = mkdtempSync(join(cluster.directory, "home-"));
   }
 
-  /** Into /run, which the other machines do not see: what they need has to be sent to them. */
+  /** Copies a project into /run, which other hosts cannot see, so its files must be synced. */
   static copy(t: Test, cluster: Cluster, name: string): Stack {
     const stack = new Stack(t, cluster, join("/run", name));
     execFileSync("cp", ["--recursive", join(import.meta.dirname, name), stack.path(".")]);
     return stack;
   }
 
-  /** Another project, in a folder of this one. */
+  /** Returns the project in a subdirectory of this one. */
   below(folder: string): Stack {
     return new Stack(this.#t, this.cluster, join(this.#project, folder));
   }
 
-  /** Where this process and the user outside see a file of the project. */
+  /** Returns a project file's path as this process and the external client see it. */
   path(file: string): string {
     return this.cluster.machines.pathOf(1, join(this.#project, file));
   }
@@ -67,7 +67,7 @@ export class Stack {
     return join(path, "cert.pem");
   }
 
-  /** The command line, in the project's directory; throws when it fails. */
+  /** Runs the CLI in the project's directory. Throws if it fails. */
   async skein(...args: readonly string[]): Promise<string> {
     return await this.cluster.run(1, "env", `--chdir=${this.#project}`, skein, ...args);
   }
@@ -81,7 +81,7 @@ export class Stack {
     await this.skein("down");
   }
 
-  /** All machines lose power, and boot again. */
+  /** Cuts the power of all hosts and boots them again. */
   async blackout(): Promise<void> {
     const { machines } = this.cluster;
     await this.outside(`cp --archive ${this.path(".")} project`);
@@ -101,14 +101,14 @@ export class Stack {
     return [...new Set(tasks.map(({ node }) => Number(node.slice(1))))].sort();
   }
 
-  /** What a shell script prints on the machines' neighbour; throws when it fails. */
+  /** Runs a shell script on the external client and returns its output. Throws if it fails. */
   async outside(script: string): Promise<string> {
     const { status, stdout, stderr } = await this.#run(script);
-    if (status !== 0) throw new Error(`${script} ended with ${status}: ${stdout}${stderr}`);
+    if (status !== 0) throw new Error(`${script} exited with ${status}: ${stdout}${stderr}`);
     return stdout.trim();
   }
 
-  /** Runs such a script until it prints this: without a health check, `up` waits for no program. */
+  /** Retries a client script until its output matches, since `up` only waits for health checks. */
   async says(script: string, wanted: string | RegExp): Promise<void> {
     const from = performance.now();
     for (;;) {
@@ -117,11 +117,11 @@ export class Stack {
         typeof wanted === "string" ? stdout.includes(wanted) : wanted.test(stdout.trim());
       if (status === 0 && isSaid) break;
       if (performance.now() - from > allowedMs(patienceMs)) {
-        throw new Error(`${script} does not say ${wanted}, but: ${stdout.slice(-2_000)}${stderr}`);
+        throw new Error(`${script} did not print ${wanted}, but: ${stdout.slice(-2_000)}${stderr}`);
       }
       await sleep(pollMs);
     }
-    this.#t.pass(`says ${JSON.stringify(String(wanted))}`);
+    this.#t.pass(`prints ${JSON.stringify(String(wanted))}`);
   }
 
   async #tasks(service: string) {

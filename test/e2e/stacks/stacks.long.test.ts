@@ -24,8 +24,8 @@ import { webapp } from "./webapp.checks.ts";
 import { wiki } from "./wiki.checks.ts";
 
 /**
- * The folders of stacks/ are projects for Docker Compose or Swarm, and know nothing of Skein: where
- * one fails, mend Skein. `SKEIN_STACKS=blog,mail` runs only these.
+ * The folders in stacks/ are plain Docker Compose or Swarm projects. If one fails, fix Skein, not
+ * the project. `SKEIN_STACKS=blog,mail` selects which to run.
  */
 
 const skip = notLong ?? clusterUnavailable() ?? longPackagesMissing() ?? false;
@@ -34,27 +34,27 @@ const timeout = 1_800_000;
 const stacks: Readonly<Record<string, readonly [Check, string]>> = {
   blog: [blog, "WordPress keeps posts in MariaDB, and uploads in a directory"],
   files: [files, "a WebDAV server has its users in Postgres, a cache, and cron on its files"],
-  monitoring: [monitoring, "Prometheus finds an agent on each machine, and raises an alert"],
+  monitoring: [monitoring, "Prometheus discovers an agent on each node, and raises an alert"],
   webapp: [webapp, "an application is built from source, migrated, rebuilt and rolled back"],
-  mail: [mail, "Postfix and Dovecot take and hand out mail on seven ports, beside a name server"],
-  queue: [queue, "workers come and go with their hooks, and lose no job"],
-  git: [git, "what is pushed over SSH is shown by cgit"],
-  gateway: [gateway, "nginx has ports 80 and 443, before the site of another project"],
-  dns: [dns, "dnsmasq filters what Unbound answers"],
-  sensors: [sensors, "Mosquitto keeps users and messages for a client on a machine's network"],
-  wiki: [wiki, "DokuWiki's pages are changed by visitors and beside the Compose file"],
-  database: [database, "Postgres answers on loopback only, is pooled, backed up and moved"],
+  mail: [mail, "Postfix and Dovecot serve mail on seven ports, alongside a DNS server"],
+  queue: [queue, "workers scale up and down with their hooks, and lose no job"],
+  git: [git, "cgit shows commits pushed over SSH"],
+  gateway: [gateway, "nginx on ports 80 and 443 proxies to another project's site"],
+  dns: [dns, "dnsmasq filters Unbound's answers"],
+  sensors: [sensors, "Mosquitto keeps users and messages for a client on the host network"],
+  wiki: [wiki, "DokuWiki's pages are edited both by visitors and locally"],
+  database: [database, "Postgres listens on loopback only, and is pooled, backed up and moved"],
   registry: [registry, "a registry has its certificate and changing users from secrets"],
   logs: [logs, "rsyslog collects from engines and from outside"],
-  balancer: [balancer, "HAProxy on each machine finds the replicas, and outlives a bad config"],
+  balancer: [balancer, "HAProxy on each node discovers the replicas, and survives a bad config"],
 };
 
 t.setTimeout(timeout);
 
-t.test("[D10] [M12] whole stacks run unchanged on three machines", { skip, timeout }, async (t) => {
+t.test("[D10] [M12] whole stacks run unchanged on three nodes", { skip, timeout }, async (t) => {
   const chosen = (process.env["SKEIN_STACKS"]?.split(",") ?? Object.keys(stacks)).map((name) => {
     const stack = stacks[name];
-    if (!stack) throw new Error(`SKEIN_STACKS: ${name} is none of ${Object.keys(stacks)}`);
+    if (!stack) throw new Error(`SKEIN_STACKS: ${name} is not one of ${Object.keys(stacks)}`);
     return [name, ...stack] as const;
   });
   const cluster = await Cluster.start(t, { firstDaemon: [] });
@@ -79,7 +79,7 @@ t.test("[D10] [M12] whole stacks run unchanged on three machines", { skip, timeo
   }
 });
 
-/** On the first machine only; the others get them from there. */
+/** Loads the images on the first host only. The others fetch them from there. */
 async function loadImages(cluster: Cluster, names: readonly string[]): Promise<void> {
   const files = globSync(
     names.map((name) => join(import.meta.dirname, name, "**/{*compose.*,Dockerfile}")),

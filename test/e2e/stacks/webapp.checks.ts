@@ -6,14 +6,14 @@ export const webapp: Check = async (t, stack) => {
 
   await stack.says(replicasOf("Links 1.0"), /^3$/);
   await stack.outside(`curl ${m1}/links -d url=wool.test`);
-  t.strictSame(await stack.machinesOf("app"), [1, 2, 3], "what one machine built runs on all");
+  t.strictSame(await stack.machinesOf("app"), [1, 2, 3], "an image built on one node runs on all");
 
   const database = await stack.containers("db");
   stack.edit("app/app.py", "Links", "Bookmarks");
   await stack.skein("up", "--build");
   await stack.says(replicasOf("Bookmarks 1.0"), /^3$/);
   t.equal(await stack.outside(`curl ${m3}/links`), '["wool.test"]');
-  t.strictSame(await stack.containers("db"), database, "the database is left alone");
+  t.strictSame(await stack.containers("db"), database, "the database is not restarted");
 
   await stack.skein("rollback", "app");
   await stack.says(replicasOf("Links 1.0"), /^3$/);

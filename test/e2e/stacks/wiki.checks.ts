@@ -11,9 +11,9 @@ export const wiki: Check = async (t, stack) => {
   stack.edit("data/pages/rules.txt", "noon", "one");
   await stack.up();
   await stack.says(read("rules"), "Lunch is at one");
-  t.match(await stack.outside(read("start")), "Mind the step", "what a visitor wrote is kept");
+  t.match(await stack.outside(read("start")), "Mind the step", "a visitor's edit is kept");
 
   stack.edit("data/pages/start.txt", "workshop", "mill");
-  await t.rejects(stack.up(), /pages\/start\.txt/, "what both have changed is refused by name");
+  await t.rejects(stack.up(), /pages\/start\.txt/, "a conflicting edit is rejected with the file's name");
   await stack.says(read("start"), "Mind the step");
 };

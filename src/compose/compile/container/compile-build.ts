@@ -1,3 +1,5 @@
+// Compiles the `build` key of services.
+
 import { type BuildSpec, serviceOfContext } from "../../../model/spec/images/build-spec.ts";
 import { isImageName } from "../../../model/spec/images/image-name.ts";
 import { isPinned } from "../../../model/spec/images/image-reference.ts";
@@ -12,11 +14,11 @@ type Service = {
   readonly name: string;
   readonly section: Section;
   readonly compiled: CompiledService;
-  /** The variables of the file that it stands in. */
+  /** The interpolation variables of the file that defines it. */
   readonly environment: Readonly<Record<string, string>>;
 };
 
-/** The builds of these services, each after those whose images it is made of. */
+/** Returns the services' builds, each after those whose images it uses. */
 export function compileBuilds(services: readonly Service[], top: Section): readonly BuildSpec[] {
   const builds = new Map<string, BuildSpec>();
   for (const service of services.toSorted((a, b) => (a.name < b.name ? -1 : 1))) {
@@ -32,10 +34,10 @@ export function compileBuilds(services: readonly Service[], top: Section): reado
   for (const { name, section } of services) {
     const report = (what: string) => section.diagnostics.problem(section.positionOf("build"), what);
     for (const base of basesOf(name).filter((each) => !builds.has(each))) {
-      report(`the context \`service:${shortened(base)}\` names no service that has \`build\``);
+      report(`the context \`service:${shortened(base)}\` does not refer to a service with \`build\``);
     }
     if (order.kind !== "ordered" && order.items[0] === name) {
-      report(`these builds need each other's images: ${order.items.join(", ")}`);
+      report(`these builds depend on each other's images: ${order.items.join(", ")}`);
     }
   }
   return order.items.flatMap((name) => builds.get(name) ?? []);
@@ -52,7 +54,7 @@ function compileKeys(
   if (build === undefined) return undefined;
   const { image } = compiled.spec.template;
   if (isPinned(image) || image.startsWith("/")) {
-    section.reject("image", "a name that a build can be given, such as `example/web:1.2`");
+    section.reject("image", "a valid name for a built image, such as `example/web:1.2`");
   }
   if (build.has("dockerfile") && build.has("dockerfile_inline")) {
     const what = "`build` has both `dockerfile` and `dockerfile_inline`";
@@ -79,7 +81,7 @@ function compileKeys(
     secrets: compileSecrets(build, top),
     ssh: [...build.pairs("ssh")].map(([id, { text }]) => (text ? `${id}=${text}` : id)),
     network: build.text("network"),
-    // Every version of the command takes the colon.
+    // All versions of `docker build` accept the colon form.
     extra_hosts: build.hosts("extra_hosts").map(({ text }) => text.replace("=", ":")),
     shm_size: build.bytes("shm_size"),
     ulimits: compileUlimits(build, diagnostics) ?? {},
@@ -109,7 +111,7 @@ function valuesOf(
 function compileTags(build: Section): string[] {
   return build.texts("tags").map(({ text, position }) => {
     if (!isImageName(text) || isPinned(text)) {
-      const what = `\`${shortened(text)}\` cannot be the name of an image`;
+      const what = `\`${shortened(text)}\` is not a valid image tag`;
       build.diagnostics.problem(position, what, "write one such as `example/web:1.2`");
     }
     return text;

@@ -1,3 +1,6 @@
+// Compiles the engine options that need their own parsing, such as `extra_hosts`, `ulimits`,
+// `devices` and `blkio_config`.
+
 import { parseBytes } from "../../../lib/units.ts";
 import type { EngineOptions } from "../../../model/spec/service-spec.ts";
 import { readInteger } from "../../../model/spec/values.ts";
@@ -20,7 +23,7 @@ export function compileExtraHosts(
         .split(/\s+/)
         .map((name) => ({ host: name, address }));
     }
-    const what = `\`${shortened(text)}\` is not a host and its address`;
+    const what = `\`${shortened(text)}\` is not a valid \`extra_hosts\` entry`;
     diagnostics.problem(position, what, "write for example `db.example.com=10.0.0.5`");
     return [];
   });
@@ -35,7 +38,7 @@ export function compileUlimits(
   const limits: Record<string, { soft: number; hard: number }> = {};
   for (const { name, value } of service.namedOrShort("ulimits")) {
     if (!/^[a-z]{2,20}$/.test(name)) {
-      const what = `\`${shortened(name)}\` is not a limit of a process`;
+      const what = `\`${shortened(name)}\` is not a valid ulimit name`;
       diagnostics.problem(value.position, what, "write a name such as `nofile`");
     }
     if (value instanceof Section) {
@@ -88,13 +91,13 @@ export function compileDevices(
   return distinct(devices);
 }
 
-/** The values in their order, each once, as the schema of Compose wants it; undefined for none. */
+/** Removes duplicates, as the Compose schema requires. Undefined if the list is empty. */
 function distinct<Value>(values: readonly Value[]): Value[] | undefined {
   const byText = new Map(values.map((value) => [JSON.stringify(value), value]));
   return byText.size === 0 ? undefined : [...byText.values()];
 }
 
-/** `memswap_limit`, where `-1` lifts the limit. */
+/** Compiles `memswap_limit`, where `-1` means unlimited. */
 export function compileSwap(service: Section): number | undefined {
   const text = service.text("memswap_limit");
   if (text === undefined) return undefined;
@@ -107,7 +110,7 @@ export function compileSwap(service: Section): number | undefined {
   if (bytes > 0 && memory !== undefined && memory > bytes) {
     service.reject(
       "memswap_limit",
-      "at least as much as `mem_limit`, because it counts memory too",
+      "at least `mem_limit`, because it includes memory",
     );
   }
   return bytes;
@@ -121,7 +124,7 @@ export function compilePidsLimit(
   const short = service.integer("pids_limit");
   const long = context.deploy?.child("resources")?.child("limits")?.integer("pids");
   if (short !== undefined && long !== undefined && short !== long) {
-    const what = "`pids_limit` and `deploy.resources` do not say the same";
+    const what = "`pids_limit` conflicts with `deploy.resources`";
     context.diagnostics.problem(service.positionOf("pids_limit"), what, "keep one of them");
   }
   return long ?? short;
@@ -159,7 +162,7 @@ function onlySections(
 ): readonly Section[] {
   return (blkio?.items(key) ?? []).flatMap((item) => {
     if (item instanceof Section) return [item];
-    const what = `\`blkio_config.${key}\` holds text where a map is expected`;
+    const what = `the entries of \`blkio_config.${key}\` must be maps`;
     diagnostics.problem(item.position, what, "write `{path: /dev/sda, …}`");
     return [];
   });

@@ -16,7 +16,7 @@ import {
 } from "./compile-engine-parts.ts";
 import { compileSecurityOptions } from "./compile-security.ts";
 
-/** The keys that the engine acts on as they stand; `undefined` when there are none. */
+/** Compiles the keys that are passed through to the container engine. Undefined if none is set. */
 export function compileEngine(
   service: Section,
   context: FileContext & { readonly deploy: Section | undefined },
@@ -68,7 +68,7 @@ export function compileEngine(
 function cpuOptions(service: Section, diagnostics: Diagnostics) {
   for (const key of ["cpu_period", "cpu_quota"]) {
     if (!service.has(key) || !service.has("cpus")) continue;
-    const what = `\`${key}\` and \`cpus\` cannot both be there`;
+    const what = `\`${key}\` and \`cpus\` cannot both be set`;
     diagnostics.problem(service.positionOf(key), what, "keep `cpus`");
   }
   const cpuSet = service.text("cpuset");
@@ -94,7 +94,7 @@ function addresses(service: Section, diagnostics: Diagnostics): string[] | undef
   return list(service, "dns");
 }
 
-/** `service:NAME`: the processes, or the shared memory, of the main container of its pod. */
+/** Reads `service:NAME`, which joins the PID or IPC namespace of the pod's main container. */
 function sharedWith(service: Section, key: "pid" | "ipc"): string | undefined {
   const tree = service.tree(key);
   const isOfPod = tree?.kind === "scalar" && tree.text === service.text("network_mode");

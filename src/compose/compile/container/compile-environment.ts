@@ -1,3 +1,5 @@
+// Compiles a container's environment variables and labels.
+
 import type { Diagnostics } from "../../load/diagnostics.ts";
 import { readEnvFile } from "../../load/env-file.ts";
 import { type FileContext, readNamedFile } from "../../load/named-file.ts";
@@ -8,14 +10,14 @@ export type EnvironmentContext = FileContext & {
   readonly environment: Readonly<Record<string, string>>;
 };
 
-/** The environment of the container: `env_file`, then `environment` over it. */
+/** Merges `env_file` and `environment`. The latter takes precedence. */
 export function compileEnvironment(
   service: Section,
   context: EnvironmentContext,
 ): Readonly<Record<string, string>> {
   const own = ownVariables(service, context);
   const ownValues = [...own].filter((entry): entry is [string, string] => entry[1] !== undefined);
-  // What is set where the command runs wins here, though not in the container, as in Compose.
+  // As in Compose, the shell's variables win when interpolating, but not in the container.
   const environment = { ...Object.fromEntries(ownValues), ...context.environment };
   const values = new Map(readEnvFiles(service, { ...context, environment }));
   for (const [key, value] of own) {
@@ -25,7 +27,7 @@ export function compileEnvironment(
   return toRecord(values);
 }
 
-/** The `environment` of what has no `env_file`. */
+/** Compiles the `environment` of a section that has no `env_file`. */
 export function compileVariables(
   section: Section,
   context: EnvironmentContext,
@@ -36,7 +38,7 @@ export function compileVariables(
   return toRecord(values);
 }
 
-/** What `environment` says; `undefined` for what should come from outside, and is not set there. */
+/** Reads `environment`. A variable that should be inherited but is unset maps to `undefined`. */
 function ownVariables(
   service: Section,
   { environment, diagnostics }: EnvironmentContext,
@@ -46,13 +48,13 @@ function ownVariables(
     const inherited = Object.hasOwn(environment, key) ? environment[key] : undefined;
     const value = text ?? inherited;
     if (/^$|=|^\s|\s$|:\s/.test(key)) {
-      const what = `\`${withoutValue(key)}\` is not a variable that a process can have`;
+      const what = `\`${withoutValue(key)}\` is not a valid environment variable name`;
       const hint = /\s/.test(key) ? "write `KEY=value`, without spaces" : undefined;
       diagnostics.problem(position, what, hint);
       continue;
     }
     if (value === undefined) {
-      const what = `the variable \`${key}\` is not set where the file is read, so the container does not get it`;
+      const what = `the variable \`${key}\` is not set in your environment, so the container does not get it`;
       diagnostics.remark(position, what);
     }
     own.set(key, value);
@@ -60,7 +62,7 @@ function ownVariables(
   return own;
 }
 
-/** What the files that `env_file` names say together. */
+/** Reads and merges the files listed in `env_file`. */
 function readEnvFiles(service: Section, context: EnvironmentContext): ReadonlyMap<string, string> {
   let values: ReadonlyMap<string, string> = new Map();
   for (const item of service.items("env_file")) {
@@ -78,7 +80,7 @@ function readEnvFiles(service: Section, context: EnvironmentContext): ReadonlyMa
   return values;
 }
 
-/** The labels in the files that `label_file` names; later ones win. */
+/** Reads the files listed in `label_file`. Later files take precedence. */
 export function compileLabelFiles(
   service: Section,
   context: EnvironmentContext,
@@ -88,11 +90,11 @@ export function compileLabelFiles(
     const file = readNamedFile({ path, position }, context);
     for (const [key, value] of file === undefined ? [] : readEnvFile(file, context)) {
       if (key.startsWith("skein.")) {
-        const what = `the label \`${shortened(key)}\` in ${shortened(path)} is taken`;
+        const what = `the label \`${shortened(key)}\` in ${shortened(path)} is reserved`;
         context.diagnostics.problem(
           position,
           what,
-          "labels that start with `skein.` are Skein's own",
+          "use a name that does not start with `skein.`",
         );
       } else labels.set(key, value);
     }
@@ -100,7 +102,7 @@ export function compileLabelFiles(
   return toRecord(labels);
 }
 
-/** The labels behind a key; those that Skein uses itself are refused. */
+/** Compiles a section's `labels`, and rejects those reserved for Skein. */
 export function compileLabels(
   section: Section | undefined,
   diagnostics: Diagnostics,
@@ -108,8 +110,8 @@ export function compileLabels(
   const labels = new Map<string, string>();
   for (const [key, { text, position }] of section?.pairs("labels") ?? []) {
     if (key === "" || key.startsWith("skein.")) {
-      const what = key === "" ? "a label needs a name" : `the label \`${shortened(key)}\` is taken`;
-      diagnostics.problem(position, what, "labels that start with `skein.` are Skein's own");
+      const what = key === "" ? "a label needs a name" : `the label \`${shortened(key)}\` is reserved`;
+      diagnostics.problem(position, what, "use a name that does not start with `skein.`");
     } else labels.set(key, text ?? "");
   }
   return toRecord(labels);

@@ -5,7 +5,7 @@ import type { Section } from "../../load/section.ts";
 import { shortened } from "../../schema/tree.ts";
 import { splitPort } from "../network/compile-ports.ts";
 
-/** The `healthcheck` or `x-healthcheck` of a service, with the defaults of Docker. */
+/** Compiles a service's `healthcheck` or `x-healthcheck`, with Docker's defaults. */
 export function compileHealthCheck(
   service: Section,
   diagnostics: Diagnostics,
@@ -15,8 +15,8 @@ export function compileHealthCheck(
   if (inside !== undefined && daemon !== undefined) {
     diagnostics.problem(
       daemon.position,
-      "`healthcheck` and `x-healthcheck` cannot both be there",
-      "keep the one that tells best whether the service works",
+      "`healthcheck` and `x-healthcheck` cannot both be set",
+      "keep the one that best shows whether the service works",
     );
   }
   const timing = (section: Section) => ({
@@ -41,7 +41,7 @@ export function compileHealthCheck(
   return test === undefined ? {} : { healthCheck: { test, ...rest } };
 }
 
-/** Without a `test` it is the engine that makes the check of the image, and does so its way. */
+/** Without a `test`, the engine runs the image's health check, and only its timing can be set. */
 function imageTiming(
   section: Section,
   diagnostics: Diagnostics,
@@ -50,8 +50,8 @@ function imageTiming(
     if (!section.has(key)) continue;
     diagnostics[key === "start_interval" ? "notice" : "problem"](
       section.positionOf(key),
-      `\`${key}\` has no effect on the check of an image`,
-      "write a `test` beside it, or leave it out",
+      `\`${key}\` has no effect on an image's built-in health check`,
+      "add a `test`, or remove this key",
     );
   }
   const timing = {
@@ -84,15 +84,15 @@ function insideTest(section: Section, diagnostics: Diagnostics): Test | "none" |
   const [line, ...others] = argv;
   if (kind === "CMD-SHELL" && line !== undefined) {
     if (others.length > 0) {
-      const what = `the shell runs \`${shortened(line)}\` alone; the words behind it are \`$0\` and so on`;
-      diagnostics.notice(tree.position, what, "write one line for the shell, or `CMD`");
+      const what = `the shell runs only \`${shortened(line)}\`; the remaining items become \`$0\` and so on`;
+      diagnostics.notice(tree.position, what, "write the command as one string, or use `CMD`");
     }
     return { kind: "command", argv: ["/bin/sh", "-c", ...argv] };
   }
   diagnostics.problem(
     tree.position,
-    "`healthcheck.test` does not say what to run",
-    'write a line for the shell, `["CMD", program, argument…]`, `["CMD-SHELL", line]` or `["NONE"]`',
+    "`healthcheck.test` has no valid command",
+    'write a shell command, `["CMD", program, argument…]`, `["CMD-SHELL", line]` or `["NONE"]`',
   );
   return undefined;
 }
@@ -101,7 +101,7 @@ function shell(line: string): Test {
   return { kind: "command", argv: ["/bin/sh", "-c", line] };
 }
 
-/** As it stands in the header of a request: a name or an address, and a port where it has one. */
+/** Matches a Host header: a name or an address, with an optional port. */
 const hostPattern = /^(?:[a-z0-9_](?:[a-z0-9._-]*[a-z0-9_])?|\[[0-9a-f:.]+\])(?::\d{1,5})?$/i;
 
 function daemonTest(section: Section, diagnostics: Diagnostics): Test | undefined {
@@ -114,8 +114,8 @@ function daemonTest(section: Section, diagnostics: Diagnostics): Test | undefine
   }
   if (tcp !== undefined) {
     if (section.has("host")) {
-      const what = "`host` has no effect on a check by `tcp`";
-      diagnostics.notice(section.positionOf("host"), what, "leave it out, or check by `http`");
+      const what = "`host` has no effect on a `tcp` check";
+      diagnostics.notice(section.positionOf("host"), what, "remove it, or use `http`");
     }
     const port = readPort(tcp.replace(/^:/, ""));
     if (port === undefined) section.reject("tcp", "a port such as `:5432`");

@@ -3,7 +3,7 @@ import { Section } from "../../load/section.ts";
 import { compileVariables, type EnvironmentContext } from "./compile-environment.ts";
 import { compileWords } from "./compile-words.ts";
 
-/** `post_start` and `pre_stop`. */
+/** Compiles the `post_start` and `pre_stop` lifecycle hooks. */
 export function compileHooks(
   service: Section,
   context: EnvironmentContext,

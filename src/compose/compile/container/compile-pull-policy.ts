@@ -1,7 +1,7 @@
 import { neverPulls, refreshAfterMs } from "../../../model/spec/images/pull-policy.ts";
 import type { Section } from "../../load/section.ts";
 
-/** Nothing for the default. */
+/** Compiles `pull_policy` and `pull_refresh_after`. Omits the default policy. */
 export function compilePullPolicy(service: Section): { readonly pullPolicy?: string } {
   const afterMs = service.durationMs("pull_refresh_after");
   const policy = service.text("pull_policy") ?? (afterMs === undefined ? "missing" : "refresh");
@@ -10,7 +10,7 @@ export function compilePullPolicy(service: Section): { readonly pullPolicy?: str
   if (!neverPulls(policy) && refreshAfterMs(policy) === undefined) {
     service.reject(
       "pull_policy",
-      "`missing`, `always`, `never`, `build`, `daily`, `weekly` or a time such as `every_12h`",
+      "`missing`, `always`, `never`, `build`, `daily`, `weekly` or an interval such as `every_12h`",
     );
   }
   return { pullPolicy: policy };

@@ -1,7 +1,7 @@
 import { type FileContext, readNamedFile } from "../../load/named-file.ts";
 import type { Placed, Section } from "../../load/section.ts";
 
-/** `security_opt`. In whatever order they stand, they make the same container. */
+/** Compiles `security_opt`, sorted so that its order does not change the spec. */
 export function compileSecurityOptions(
   service: Section,
   context: FileContext,
@@ -10,7 +10,7 @@ export function compileSecurityOptions(
   return options.length === 0 ? undefined : [...new Set(options)].sort();
 }
 
-/** The engine wants a seccomp profile itself, not the name of its file. */
+/** The engine expects the content of a seccomp profile, not its path. */
 function withProfile({ text, position }: Placed, context: FileContext): string | undefined {
   const path = /^seccomp[=:](?!(?:unconfined|builtin)$|\{)(.*)/.exec(text)?.[1];
   if (path === undefined) return text;
@@ -18,7 +18,7 @@ function withProfile({ text, position }: Placed, context: FileContext): string |
   try {
     return file && `seccomp=${JSON.stringify(JSON.parse(file.text.trim()))}`;
   } catch {
-    context.diagnostics.problem(position, `the seccomp profile \`${file?.name}\` is not JSON`);
+    context.diagnostics.problem(position, `the seccomp profile \`${file?.name}\` is not valid JSON`);
     return undefined;
   }
 }

@@ -2,7 +2,7 @@ import { splitWords } from "../../../model/spec/values.ts";
 import type { Diagnostics } from "../../load/diagnostics.ts";
 import type { Section } from "../../load/section.ts";
 
-/** `command` and `entrypoint`: words as a list, or a line to be split into them. */
+/** Compiles `command` or `entrypoint`: a list of arguments, or a string with shell quoting. */
 export function compileWords(
   section: Section,
   key: "command" | "entrypoint",
@@ -13,7 +13,7 @@ export function compileWords(
   if (tree.kind !== "scalar") return section.texts(key).map((word) => word.text);
   const split = splitWords(tree.text);
   if (split === undefined) {
-    diagnostics.problem(tree.position, `\`${key}\` has a quote that is not closed`);
+    diagnostics.problem(tree.position, `\`${key}\` has an unclosed quote`);
   }
   return split;
 }

@@ -1,3 +1,5 @@
+// Warns about services that mount the container engine's socket.
+
 import { isSwitchedOff } from "../../../model/spec/service-queries.ts";
 import type { MountSpec } from "../../../model/spec/service-spec.ts";
 import { joinPath } from "../../../model/spec/storage/posix-paths.ts";
@@ -9,7 +11,7 @@ const socketName = /(?:docker|podman)(?:\.raw)?\.sock(?:\.raw)?$/;
 const socketDirectory =
   /^\/(?:var|(?:var\/)?run(?:\/user(?:\/\d+)?)?(?:\/podman|\/docker)?)?$|\/\.docker\/(?:run|desktop)$/;
 
-/** What replaces well-known users of the socket, by image name. */
+/** Skein's replacements for well-known users of the socket, by image name. */
 const replacements: readonly (readonly [image: RegExp, hint: string])[] = [
   [/traefik/, "add the top-level line `x-ingress-from: traefik`, and Skein routes by the labels"],
   [/nginx-proxy|docker-gen|caddy|-companion/, "`x-ingress` routes requests and gets certificates"],

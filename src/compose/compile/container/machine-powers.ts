@@ -1,35 +1,37 @@
+// Warns about settings that give a container control of its host.
+
 import type { MountSpec, TaskTemplate } from "../../../model/spec/service-spec.ts";
 import { joinPath } from "../../../model/spec/storage/posix-paths.ts";
 import { machinePathOf } from "../../../model/spec/storage/volume-drivers.ts";
 import type { Diagnostics } from "../../load/diagnostics.ts";
 import type { CompiledService } from "../compile-service.ts";
 
-/** With one of these, root in a container is root of its machine. */
+/** Any of these makes root in the container equivalent to root on the host. */
 const powerfulCapabilities = ["ALL", "SYS_ADMIN", "SYS_MODULE", "SYS_RAWIO", "DAC_READ_SEARCH"];
 const engineSocket = /(?:docker|containerd|podman|crio)\.sock$/;
-/** Directories by whose content a machine, its engine or its daemon is ruled. */
+/** Write access to these directories gives control of the host, its engine or its daemon. */
 const rulingDirectories = [
   ...["/etc", "/root", "/home", "/boot", "/dev", "/proc", "/sys", "/usr", "/bin", "/sbin", "/lib"],
   ...["/usr/bin", "/usr/sbin", "/usr/local", "/usr/local/bin", "/usr/local/sbin"],
   ...["/run", "/var/run", "/var", "/var/lib"],
   ...["/var/lib/skein", "/run/skein", "/var/run/skein"],
 ];
-/** In which there are keys and sockets, so that to read them is enough. */
+/** These directories hold keys and sockets, so read access is enough. */
 const secretDirectories = [
   ...["/", "/etc", "/root", "/home", "/run", "/var/run", "/var", "/var/lib"],
   ...["/var/lib/skein", "/run/skein", "/var/run/skein"],
 ];
-/** Files and directories inside of those that are as good as the whole. */
+/** Paths inside those directories that are just as dangerous. */
 const rulingPath =
   /^\/(?:etc\/(?:passwd|shadow|sudoers|ssh|cron|systemd|docker)|proc\/1)|\/\.ssh(?:\/|$)/;
 const secretPath = /^\/(?:etc\/(?:shadow|ssh)|proc\/1)|\/\.ssh(?:\/|$)/;
-/** The engine's sockets, what it keeps of all containers, and logins to registries. */
+/** The engine's sockets, its container data, and registry credentials. */
 const enginePath =
   /^\/(?:(?:var\/)?run|var\/lib)\/(?:docker|containerd|podman)(?:\/|$)|\/\.docker(?:\/config\.json)?$/;
-/** Whole disks and the memory. */
+/** Raw disks and physical memory. */
 const rulingDevice = /^\/dev\/(?:[shv]d|xvd|nvme|mmcblk|dm-|mapper|loop|md|mem$|kmem$|port$)/;
 
-/** Says, in one line, by what a service could take its machine over, or read what is secret there. */
+/** Reports, in one line, the settings that let a service control its host or read its secrets. */
 export function noticePowers(
   { spec, section, position }: CompiledService,
   diagnostics: Diagnostics,
@@ -40,8 +42,8 @@ export function noticePowers(
   const list = new Intl.ListFormat("en").format(powers.map(({ words }) => words));
   diagnostics.remark(
     section.has(first.key) ? section.positionOf(first.key) : position,
-    `the service \`${spec.name}\` has power over its machine: ${list}`,
-    "give that only to what you trust with the whole machine",
+    `the service \`${spec.name}\` has privileged access to its host: ${list}`,
+    "grant this only to images that you trust with the whole host",
   );
 }
 
@@ -79,12 +81,12 @@ function powersOf({ engine, mounts, capAdd, postStart, preStop }: TaskTemplate):
       .filter(isRuling)
       .map(({ source, readOnly }) => {
         const isRead = readOnly && !engineSocket.test(source ?? "");
-        return { key: "volumes", words: `\`${source}\`${isRead ? " (to read)" : ""}` } as const;
+        return { key: "volumes", words: `\`${source}\`${isRead ? " (read-only)" : ""}` } as const;
       }),
   ];
 }
 
-/** A volume may be a directory of the machine, written the long way. */
+/** A volume's driver options can make it a bind mount of a host directory. */
 function asBind(mount: MountSpec): MountSpec {
   const source = machinePathOf(mount);
   return source === undefined ? mount : { ...mount, kind: "bind", source };
@@ -107,7 +109,7 @@ function isRuling({ kind, source = "", readOnly }: MountSpec): boolean {
     : rulingDirectories.includes(path) || rulingPath.test(path);
 }
 
-/** Its data directory may lie elsewhere; who may open its socket commands the cluster. */
+/** The data directory can be anywhere, and access to its socket gives control of the cluster. */
 function isOfSkein(path: string): boolean {
   return /^\/(?:var\/lib|run|var\/run)\/skein\/|\/\.local\/share\/skein(?:\/|$)|\/skein\.sock$/.test(
     path,

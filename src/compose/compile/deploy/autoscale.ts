@@ -1,3 +1,5 @@
+// Compiles and renders `x-autoscale`.
+
 import { durationLiteral } from "../../../lib/units.ts";
 import type { AutoscaleSpec } from "../../../model/spec/autoscale-spec.ts";
 import { present, unless } from "../../../model/spec/diff/render-values.ts";
@@ -16,7 +18,6 @@ const usualCooldownMs = (windowMs: number) => Math.max(60_000, windowMs);
 
 type Scaled = Pick<ServiceSpec, "mode" | "template">;
 
-/** `x-autoscale` */
 export function compileAutoscale(service: Section, scaled: Scaled): Pick<ServiceSpec, "autoscale"> {
   const section = service.child("x-autoscale");
   if (section === undefined) return {};
@@ -44,7 +45,7 @@ function readPercent(section: Section): number | undefined {
   if (text === undefined) return undefined;
   const percent = Number(/^(\d+) ?%?$/.exec(text)?.[1]);
   if (percent >= 1 && percent <= maxCpuPercent) return percent;
-  section.reject("cpu", `a share from 1% to ${maxCpuPercent}%`, "write one such as `50%`");
+  section.reject("cpu", `a percentage from 1% to ${maxCpuPercent}%`, "write one such as `50%`");
   return undefined;
 }
 
@@ -66,7 +67,7 @@ function checkKeys(section: Section, { min, max, windowMs, cooldownMs }: Autosca
     diagnostics.problem(
       position,
       "`x-autoscale` has no `max`",
-      "say how many replicas there may be",
+      "set the maximum number of replicas",
     );
   }
   if (max < min) section.reject("max", `at least \`min\`, ${min}`);
@@ -75,13 +76,13 @@ function checkKeys(section: Section, { min, max, windowMs, cooldownMs }: Autosca
   if (max > Math.max(1, min) && !section.has("cpu") && !section.has("concurrency")) {
     diagnostics.problem(
       position,
-      "`x-autoscale` does not say what to scale by",
+      "`x-autoscale` has no metric to scale by",
       "add `cpu: 50%`, `concurrency: 20`, or both",
     );
   }
   for (const key of ["idle", "hold"]) {
     if (min === 0 || !section.has(key)) continue;
-    const what = `\`x-autoscale.${key}\` has no effect on a service that never sleeps`;
+    const what = `\`x-autoscale.${key}\` has no effect unless the service scales to zero`;
     diagnostics.notice(section.positionOf(key), what, "write `min: 0`");
   }
 }
@@ -99,11 +100,11 @@ function checkService(
   const way = wayPastProxy(template);
   if (way === undefined) return;
   if (min === 0) {
-    const what = `with ${way} requests do not pass the proxy, so none could wake the service`;
+    const what = `with ${way}, requests bypass the proxy, so they cannot wake the service`;
     diagnostics.problem(section.positionOf("min"), what, "write `min: 1`");
   }
   if (concurrency !== undefined) {
-    const what = `with ${way} requests do not pass the proxy, which counts them`;
+    const what = `with ${way}, requests bypass the proxy, so concurrency cannot be measured`;
     diagnostics.problem(section.positionOf("concurrency"), what, "scale by `cpu`");
   }
 }

@@ -1,3 +1,5 @@
+// Compiles the `deploy` key: mode, update config, restart policy and placement.
+
 import { didYouMean } from "../../../lib/nearest.ts";
 import type { RolloutSpec, ServiceSpec, TaskTemplate } from "../../../model/spec/service-spec.ts";
 import { readInteger } from "../../../model/spec/values.ts";
@@ -19,7 +21,7 @@ type Restart = TaskTemplate["restart"];
 type Placement = ServiceSpec["placement"];
 type Constraint = Placement["constraints"][number];
 
-/** `deploy.mode` with `deploy.replicas` or `scale`. */
+/** Compiles `deploy.mode` with `deploy.replicas` or `scale`. */
 export function compileMode(
   service: Section,
   deploy: Section | undefined,
@@ -38,8 +40,8 @@ export function compileMode(
   if (deploy?.choice("endpoint_mode", endpointModes) === "dnsrr") {
     diagnostics.remark(
       deploy.positionOf("endpoint_mode"),
-      "`deploy.endpoint_mode: dnsrr` is read as `vip`: the name gives one address for all tasks",
-      "ask for `tasks.NAME` to get the address of each",
+      "`deploy.endpoint_mode: dnsrr` is read as `vip`: the service name resolves to one virtual address",
+      "resolve `tasks.NAME` to get the address of each task",
     );
   }
   if (replicas !== undefined && scale !== undefined && replicas !== scale) {
@@ -54,12 +56,12 @@ export function compileMode(
     return compileJobMode(service, { kind, replicas: replicas ?? scale, retries, diagnostics });
   }
   if ((replicas ?? scale) === 1) {
-    const what = `a number of replicas has no effect in mode \`${kind}\``;
+    const what = `the replica count has no effect in mode \`${kind}\``;
     diagnostics.remark(deploy?.positionOf("mode") ?? service.position, what);
   } else if (replicas !== undefined || scale !== undefined) {
     diagnostics.problem(
       deploy?.positionOf("mode") ?? service.position,
-      `a service in mode \`${kind}\` runs once on every node and has no number of replicas`,
+      `a service in mode \`${kind}\` runs once on every node and cannot have a replica count`,
       `remove \`replicas\`, or \`mode: ${kind}\``,
     );
   }
@@ -71,7 +73,9 @@ export function writtenReplicas(service: Section): number | undefined {
   return service.child("deploy")?.integer("replicas") ?? service.integer("scale");
 }
 
-/** The mode as it is named; a schedule, or who waits for it to complete, makes a job. */
+/**
+ * Reads `deploy.mode`. A service becomes a job if it has a schedule or others await its completion.
+ */
 export function compileModeKind(
   deploy: Section | undefined,
   {
@@ -86,7 +90,7 @@ export function compileModeKind(
 ): ServiceSpec["mode"]["kind"] {
   const said = deploy?.choice("mode", modes);
   if (!isScheduled) {
-    // Somebody may well write the default out.
+    // An explicit `replicated` is treated like the default.
     return isAwaited && said !== "global" && said !== "global-job"
       ? "replicated-job"
       : (said ?? "replicated");
@@ -94,14 +98,14 @@ export function compileModeKind(
   if (deploy !== undefined && (said === "replicated" || said === "global")) {
     diagnostics.problem(
       deploy.positionOf("mode"),
-      `a service with \`x-schedule\` is a job, and not \`${said}\``,
+      `a service with \`x-schedule\` is a job, so its mode cannot be \`${said}\``,
       "write `replicated-job` or `global-job`, or remove `mode`",
     );
   }
   return said === "global-job" ? said : "replicated-job";
 }
 
-/** `deploy.update_config`. `stopsFirst`: two of its tasks cannot stand beside each other. */
+/** Compiles `deploy.update_config`. `stopsFirst` means that two tasks cannot run side by side. */
 export function compileUpdate(
   deploy: Section | undefined,
   options: { readonly stopsFirst: boolean },
@@ -118,7 +122,7 @@ export function compileUpdate(
   };
 }
 
-/** `deploy.restart_policy`, or else `restart`. */
+/** Compiles `deploy.restart_policy`, falling back to `restart`. */
 export function compileRestart(service: Section, deploy: Section | undefined): Restart {
   const plain = plainRestart(service);
   const policy = deploy?.child("restart_policy");
@@ -136,7 +140,7 @@ function plainRestart(service: Section): Restart {
   const words = "`no`, `always`, `on-failure`, `on-failure:ATTEMPTS` or `unless-stopped`";
   const any: Restart = { condition: "any", delayMs: 0, windowMs: 0 };
   const tree = service.tree("restart");
-  // YAML 1.1 readers, and so many people's files, take an unquoted `no` for `false`.
+  // YAML 1.1 tools read an unquoted `no` as `false`, so many files contain that.
   if (tree?.kind === "scalar" && tree.type === "boolean") {
     service.reject("restart", words, 'write `"no"`');
     return any;
@@ -155,7 +159,7 @@ function plainRestart(service: Section): Restart {
   return any;
 }
 
-/** `deploy.placement`. */
+/** Compiles `deploy.placement`, `x-placement` and `x-priority`. */
 export function compilePlacement(
   service: Section,
   deploy: Section | undefined,
@@ -174,7 +178,7 @@ export function compilePlacement(
     constraints,
     ...(maxReplicasPerNode !== undefined && { maxReplicasPerNode }),
     ...(preferences.length > 0 && { preferences }),
-    // Only what differs from the default is kept, so that naming the default changes nothing.
+    // Omit defaults, so that writing one explicitly does not change the spec.
     ...(strategy === "pack" && { strategy }),
     ...(priority !== 0 && { priority }),
   };
@@ -191,13 +195,13 @@ function compilePreferences(
     const key = attributeKey(spread ?? "");
     if (isNodeAttribute(key)) preferences.push({ spread: key });
     else if (/^node\.role|[=!]=/.test(key)) {
-      // Swarm passes over these as well.
-      const what = `to spread over \`${shortened(key)}\` has no effect`;
+      // Swarm ignores these too.
+      const what = `spreading over \`${shortened(key)}\` has no effect`;
       diagnostics.notice(item.position, what, "write `spread: node.labels.NAME`");
     } else if (item instanceof Section && item.has("spread")) {
       item.reject("spread", attributeWords);
     } else {
-      const what = "a preference must name what to spread over";
+      const what = "a placement preference needs `spread`";
       diagnostics.problem(item.position, what, "write `spread: node.labels.NAME`");
     }
   }
@@ -218,7 +222,7 @@ function readConstraint(item: Placed, diagnostics: Diagnostics): Constraint | un
   const [, written = "", operator = "", value = ""] = match ?? [];
   const key = attributeKey(written);
   if (match === null) {
-    const what = `\`${shortened(item.text)}\` is not a constraint`;
+    const what = `\`${shortened(item.text)}\` is not a valid constraint`;
     diagnostics.problem(item.position, what, "write `key == value` or `key != value`");
     return undefined;
   }
@@ -229,7 +233,7 @@ function readConstraint(item: Placed, diagnostics: Diagnostics): Constraint | un
   if (!isNodeAttribute(key)) {
     diagnostics.problem(
       item.position,
-      `\`${shortened(key)}\` is not something to choose nodes by`,
+      `\`${shortened(key)}\` is not a supported node attribute`,
       didYouMean(key, constraintKeys) ??
         "use `node.id`, `node.hostname`, `node.platform.os`, `node.platform.arch` or `node.labels.NAME`",
     );
@@ -237,19 +241,21 @@ function readConstraint(item: Placed, diagnostics: Diagnostics): Constraint | un
   }
   if (/^engine\./i.test(written)) {
     const what = `\`${shortened(written)}\` is read as \`${shortened(key)}\``;
-    // Until then no machine has the label, so that `!=` keeps the service away from none.
-    diagnostics.notice(item.position, what, "give the machines that label with `skein node label`");
+    // Until a node has the label, `!=` excludes no node.
+    diagnostics.notice(item.position, what, "add that label to the nodes with `skein node label`");
   }
   return { key, operator: operator === "==" ? "==" : "!=", value: platformWord(key, value) };
 }
 
-/** As in Swarm, letter case counts in a label's own name only. */
+/** As in Swarm, only the name of a label is case-sensitive. */
 function attributeKey(written: string): string {
   const label = /^(?:node|engine)\.labels\.(.+)$/i.exec(written)?.[1];
   return label === undefined ? written.toLowerCase() : `node.labels.${label}`;
 }
 
-/** Swarm has managers and workers; here every machine is both, so either role chooses all. */
+/**
+ * Swarm has managers and workers. In Skein every node is both, so either role matches all nodes.
+ */
 function checkRole(
   { position }: Placed,
   {
@@ -259,16 +265,16 @@ function checkRole(
   }: { readonly operator: string; readonly value: string; readonly diagnostics: Diagnostics },
 ): void {
   const constraint = `\`node.role ${operator} ${shortened(value)}\``;
-  const hint = "to choose machines, label them and write `node.labels.NAME == value`";
+  const hint = "to select nodes, label them and write `node.labels.NAME == value`";
   if (!/^(?:manager|worker)$/i.test(value)) {
     diagnostics.problem(
       position,
-      `${constraint} names no role: there are \`manager\` and \`worker\``,
+      `${constraint} has an unknown role: use \`manager\` or \`worker\``,
     );
   } else {
     diagnostics.notice(
       position,
-      `${constraint} holds on every machine, because all are equal`,
+      `${constraint} matches every node, because Skein has no node roles`,
       hint,
     );
   }

@@ -8,13 +8,13 @@ import { readInteger } from "../../../model/spec/values.ts";
 import { type Placed, Section } from "../../load/section.ts";
 import { shortened } from "../../schema/tree.ts";
 
-/** `gpus`, and the `devices` and `generic_resources` of `deploy.resources.reservations`. */
+/** Compiles `gpus`, and `devices` and `generic_resources` in `deploy.resources.reservations`. */
 export function compileEquipment(
   service: Section,
   reservations: Section | undefined,
 ): Pick<TaskTemplate, "deviceRequests" | "genericResources"> {
   const refuse = ({ text, position }: Placed, key: string, better: string) => {
-    const what = `\`${shortened(text)}\` is not an entry of \`${key}\``;
+    const what = `\`${shortened(text)}\` is not a valid entry of \`${key}\``;
     service.diagnostics.problem(position, what, `write ${better}`);
     return [];
   };
@@ -45,7 +45,9 @@ export function compileEquipment(
   };
 }
 
-/** Of an entry of a service's `devices` that is no path, but such as `nvidia.com/gpu=all`. */
+/**
+ * Returns the CDI name of a `devices` entry, such as `nvidia.com/gpu=all`. Undefined for a path.
+ */
 export function cdiNameOf(item: Placed | Section): string | undefined {
   const name = item instanceof Section ? item.text("source") : item.text;
   return /^[a-z][\w.-]*\/[\w.-]+=[\w.:-]+$/i.exec(name ?? "")?.[0];
@@ -64,7 +66,7 @@ function compileRequest(request: Section, implied: readonly string[]): DeviceReq
     request.diagnostics.problem(request.positionOf("count"), what, "keep one of them");
   }
   const options = [...request.pairs("options")].map(([name, { text = "" }]) => [name, text]);
-  // As `count: ${GPUS:-0}` says on a machine without any.
+  // Allows `count: ${GPUS:-0}` on hosts without GPUs.
   if (count === 0) return [];
   return [
     {
@@ -77,7 +79,7 @@ function compileRequest(request: Section, implied: readonly string[]): DeviceReq
   ];
 }
 
-/** Undefined for all that there are. */
+/** Undefined means all devices. */
 function compileCount(request: Section): number | undefined {
   const text = request.text("count")?.toLowerCase() ?? "all";
   if (text === "all" || text === "-1") return undefined;

@@ -5,7 +5,7 @@ import type { Diagnostics } from "../../load/diagnostics.ts";
 import type { Section } from "../../load/section.ts";
 import { reconnectPolicies } from "../../schema/failover-keys.ts";
 
-/** `x-failover`; nothing for what is usual. */
+/** Compiles `x-failover`. Undefined if it has only defaults. */
 export function compileFailover(
   service: Section,
   {
@@ -24,18 +24,18 @@ export function compileFailover(
   const reconnect = section.choice("reconnect", reconnectPolicies);
   const isFenced = section.boolean("fence") ?? false;
   if (kind === "global" || kind === "global-job") {
-    const what = "a task that belongs to its node is not replaced on another one";
+    const what = "the tasks of a global service or job do not fail over to another node";
     diagnostics.problem(section.position, what, "remove `x-failover`");
   }
   if (kind === "replicated-job") {
     for (const key of ["reconnect", "fence"]) {
       if (!section.has(key)) continue;
-      const what = `\`x-failover.${key}\` means nothing for a job: a lost task is tried again`;
+      const what = `\`x-failover.${key}\` does not apply to a job, whose lost tasks are retried`;
       diagnostics.problem(section.positionOf(key), what, `remove \`${key}\``);
     }
   }
   if (isFenced && reconnect === "keep-original") {
-    const what = "a fenced task is stopped where its node is cut off: there is no original to keep";
+    const what = "a fenced task is stopped when its node is partitioned, so there is no original to keep";
     diagnostics.problem(section.positionOf("reconnect"), what, "remove `reconnect` or `fence`");
   }
   if (isFenced) checkFence(section, { afterMs, template, diagnostics });
@@ -64,7 +64,7 @@ function checkFence(
   const seconds = Math.ceil(leastMs / 1_000);
   diagnostics.problem(
     section.positionOf("after"),
-    `a fenced service needs \`x-failover.after\` of at least ${seconds}s: what a stop may take by \`stop_grace_period\`, and 20s in which its node may find out that it is cut off`,
+    `a fenced service needs \`x-failover.after\` of at least ${seconds}s: the time to stop under \`stop_grace_period\`, plus 20s for its node to detect a partition`,
     `write \`after: ${seconds}s\` or more`,
   );
 }

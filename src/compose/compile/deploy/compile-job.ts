@@ -1,3 +1,5 @@
+// Compiles the settings of jobs: schedule, completions, parallelism and retries.
+
 import { parseCron } from "../../../model/spec/cron.ts";
 import { isTimeZone } from "../../../model/spec/cron-time.ts";
 import type { JobMode } from "../../../model/spec/service-queries.ts";
@@ -6,12 +8,12 @@ import type { Diagnostics } from "../../load/diagnostics.ts";
 import { Section } from "../../load/section.ts";
 import { overlapPolicies } from "../../schema/deploy-keys.ts";
 
-/** How often a job that fails is tried again when its manifest does not say. */
+/** Number of retries if the manifest sets none. */
 export const defaultRetries = 3;
-/** Each task of a run is remembered until the run is forgotten. */
+/** Limited because the state keeps every task of a run as long as the run. */
 const maxCompletions = 1_000;
 
-/** `x-schedule`: when a job runs. */
+/** Compiles `x-schedule`. */
 export function compileSchedule(service: Section): ScheduleSpec | undefined {
   const times = compileTimes(service, "x-schedule");
   if (times === undefined) return undefined;
@@ -24,7 +26,7 @@ export function compileSchedule(service: Section): ScheduleSpec | undefined {
   };
 }
 
-/** A schedule as text, or the `cron` and `timezone` of a `section` that may say more. */
+/** Reads a cron string, or a map with `cron` and `timezone`, which is returned as `section`. */
 export function compileTimes(
   owner: Section,
   key: "x-schedule" | "x-export",
@@ -51,7 +53,7 @@ export function compileTimes(
   return { cron, timezone, section };
 }
 
-/** What a job is beyond its replicas: how many at a time, how often again. */
+/** Compiles a job's completions, parallelism and retries. */
 export function compileJobMode(
   service: Section,
   options: {
@@ -75,7 +77,7 @@ export function compileJobMode(
   if (completions > maxCompletions) {
     diagnostics.problem(
       service.position,
-      `a job must be completed from 1 to ${maxCompletions} times, not ${completions}`,
+      `a job must have from 1 to ${maxCompletions} completions, not ${completions}`,
       "change `deploy.replicas`",
     );
   }
@@ -83,8 +85,8 @@ export function compileJobMode(
 }
 
 /**
- * The restart policy of a job. Its tasks are never started again on their node: the leader
- * makes a new one for each retry, so that a retry may run elsewhere and all are counted.
+ * Compiles a job's restart policy. Its tasks are never restarted in place: the leader creates a new
+ * task for each retry, so that retries can move to another node and all are counted.
  */
 export function compileJobRestart(
   service: Section,
@@ -99,7 +101,7 @@ export function compileJobRestart(
   if (isSaid && policy.condition === "any") {
     diagnostics.problem(
       chosen?.positionOf("condition") ?? service.positionOf("restart"),
-      "a job that has succeeded is not started again",
+      "a job cannot be restarted after it has succeeded",
       "write `on-failure`, or `none` for no retries",
     );
   }

@@ -1,3 +1,5 @@
+// Compiles `platform` and `x-machines` into placement constraints.
+
 import type { ServiceSpec } from "../../../model/spec/service-spec.ts";
 import type { Diagnostics } from "../../load/diagnostics.ts";
 import type { Section } from "../../load/section.ts";
@@ -5,19 +7,19 @@ import { shortened } from "../../schema/tree.ts";
 
 type Constraint = ServiceSpec["placement"]["constraints"][number];
 
-/** The words that images use for the machines that nodes name otherwise. */
+/** Maps the kernel's architecture names to those that images and nodes use. */
 const architectures: Readonly<Record<string, string>> = { x86_64: "amd64", aarch64: "arm64" };
 
-/** A value of a constraint as nodes have it: Docker names `x86_64` what they call `amd64`. */
+/** Normalises the value of a platform constraint: Docker's `x86_64` is `amd64` in node reports. */
 export function platformWord(key: string, value: string): string {
   if (!key.startsWith("node.platform.")) return value;
   const word = value.toLowerCase();
   return architectures[word] ?? word;
 }
 
-/** `platform: linux/arm64` as constraints: an image for one platform runs on no other. */
+/** Converts `platform: linux/arm64` to constraints, since the image runs on no other platform. */
 export function compilePlatform(service: Section): readonly Constraint[] {
-  // An architecture alone is that of Linux.
+  // A bare architecture implies Linux.
   const platform = service
     .text("platform")
     ?.toLowerCase()
@@ -37,11 +39,11 @@ export function compilePlatform(service: Section): readonly Constraint[] {
   return constraints;
 }
 
-/** `x-machines`: any of the machines named. */
+/** Compiles `x-machines`, which restricts a service to the listed nodes. */
 export function compileMachines(service: Section, diagnostics: Diagnostics): readonly Constraint[] {
   const names = service.texts("x-machines").flatMap(({ text, position }) => {
     if (/^[A-Za-z0-9](?:[A-Za-z0-9._-]{0,62})$/.test(text)) return [text];
-    diagnostics.problem(position, `\`${shortened(text)}\` is not the name of a machine`);
+    diagnostics.problem(position, `\`${shortened(text)}\` is not a valid node name`);
     return [];
   });
   const [first, ...others] = [...new Set(names)].sort();

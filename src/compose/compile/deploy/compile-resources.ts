@@ -8,7 +8,7 @@ type Resources = Pick<
   "limits" | "reservations" | "deviceRequests" | "genericResources"
 >;
 
-/** `deploy.resources` with its short forms `cpus`, `mem_limit` and `mem_reservation`. */
+/** Compiles `deploy.resources` and its short forms `cpus`, `mem_limit` and `mem_reservation`. */
 export function compileResources(
   service: Section,
   deploy: Section | undefined,
@@ -23,7 +23,7 @@ export function compileResources(
     short: { readonly key: string; readonly value: number | undefined },
   ) => {
     if (long !== undefined && short.value !== undefined && long !== short.value) {
-      const what = `\`${short.key}\` and \`deploy.resources\` do not say the same`;
+      const what = `\`${short.key}\` conflicts with \`deploy.resources\``;
       diagnostics.problem(service.positionOf(short.key), what, "keep one of them");
     }
     return long ?? short.value;
@@ -45,7 +45,7 @@ export function compileResources(
   return { ...result, ...compileEquipment(service, reservations) };
 }
 
-/** A task that may not use what is kept free for it is surely a slip. */
+/** A reservation above the limit could never be used, so it must be a mistake. */
 function checkOrder(resources: Resources, at: Section, diagnostics: Diagnostics): void {
   const { limits, reservations } = resources;
   for (const [key, word] of [

@@ -7,7 +7,9 @@ import { compileUpdate } from "./compile-deploy.ts";
 import { compileFailover } from "./compile-failover.ts";
 import { compileRollback, compileStrategy } from "./compile-rollout.ts";
 
-/** How tasks take each other's place: by updates, by roll-backs, and when their node is lost. */
+/**
+ * Compiles how a service's tasks are replaced: on update, on rollback, and after a node failure.
+ */
 export function compileRolling(
   section: Section,
   deploy: Section | undefined,
@@ -18,7 +20,7 @@ export function compileRolling(
     diagnostics,
   }: {
     readonly kind: ServiceSpec["mode"]["kind"];
-    /** Of the whole task: what two tasks cannot share decides which one goes first. */
+    /** The whole task's template. Exclusive resources in it make the update stop first. */
     readonly template: TaskTemplate;
     readonly position: Position;
     readonly diagnostics: Diagnostics;
@@ -29,13 +31,13 @@ export function compileRolling(
   const asked = said?.kind === "scalar" ? said.text : undefined;
   const rolling = compileUpdate(deploy, { stopsFirst: stopsFirst(template, failover, asked) });
   if (failover?.isFenced === true && rolling.order === "start-first") {
-    const what = "a fenced service never has two tasks in one place, not even in an update";
+    const what = "a fenced service cannot run two tasks in one slot, even during an update";
     diagnostics.problem(deploy?.position ?? position, what, "write `order: stop-first`");
   }
   const strategy = compileStrategy(section, { update: rolling, kind, diagnostics });
   const rollback = compileRollback(deploy, rolling);
   if (template.networkMode === "host" && [rolling.order, rollback?.order].includes("start-first")) {
-    const what = "on the network of its machine a new task cannot have the ports of the old one";
+    const what = "with `network_mode: host`, a new task cannot bind the ports that the old one still holds";
     diagnostics.problem(deploy?.position ?? position, what, "write `order: stop-first`");
   }
   return {

@@ -1,3 +1,5 @@
+// Compiles `deploy.rollback_config` and the rollout strategy in `x-update`.
+
 import { usualRollback } from "../../../model/spec/service-queries.ts";
 import type { RolloutSpec, ServiceSpec, StrategySpec } from "../../../model/spec/service-spec.ts";
 import type { Diagnostics } from "../../load/diagnostics.ts";
@@ -5,7 +7,7 @@ import type { Section } from "../../load/section.ts";
 import { updateOrders } from "../../schema/deploy-keys.ts";
 import { rollbackFailureActions, updateStrategies } from "../../schema/rollout-keys.ts";
 
-/** `deploy.rollback_config`; nothing when it says what is usual. */
+/** Returns undefined if the rollback config equals the default. */
 export function compileRollback(
   deploy: Section | undefined,
   update: RolloutSpec,
@@ -26,14 +28,14 @@ export function compileRollback(
 
 type CanaryShare = Extract<StrategySpec, { readonly kind: "canary" }>["share"];
 
-/** The keys of `x-update` that mean something with one strategy only. */
+/** The keys of `x-update` that apply to only one strategy. */
 const keysOf = {
   rolling: [],
   "blue-green": ["keep"],
   canary: ["canary", "weight", "bake", "pause"],
 } as const;
 
-/** `x-update`; nothing for what is usual. */
+/** Compiles `x-update`. Undefined for the default, a rolling update. */
 export function compileStrategy(
   service: Section,
   {
@@ -54,13 +56,13 @@ export function compileStrategy(
     return undefined;
   }
   if (kind === "replicated-job" || kind === "global-job") {
-    const what = "a job has no roll-out: each run is of the newest revision";
+    const what = "a job has no rollout: each run uses the latest revision";
     diagnostics.problem(section.position, what, "remove `x-update`");
   }
   const keys: readonly string[] = keysOf[strategy];
   for (const key of Object.values(keysOf).flat()) {
     if (!section.has(key) || keys.includes(key)) continue;
-    const what = `\`x-update.${key}\` means nothing with \`strategy: ${strategy}\``;
+    const what = `\`x-update.${key}\` does not apply to \`strategy: ${strategy}\``;
     diagnostics.problem(section.positionOf(key), what, `remove \`${key}\``);
   }
   if (strategy === "rolling") return undefined;
@@ -76,8 +78,8 @@ export function compileStrategy(
   if (update.order === "stop-first") {
     diagnostics.problem(
       section.positionOf("strategy"),
-      "`blue-green` runs the old and the new tasks beside each other, and this service stops the old ones first",
-      "take `order: stop-first`, named volumes, `network_mode: host` and fixed ports in mode `host` away, or the strategy",
+      "`blue-green` runs old and new tasks side by side, but this service stops the old ones first",
+      "remove `order: stop-first`, named volumes, `network_mode: host` and fixed ports in mode `host`, or use another strategy",
     );
   }
   return { kind: "blue-green", keepMs: section.durationMs("keep") ?? 300_000 };
@@ -88,7 +90,7 @@ function compileWeight(section: Section): { readonly weightPercent?: number } {
   if (text === undefined) return {};
   const weightPercent = Number(/^(\d{1,3}(?:\.\d{1,3})?)%$/.exec(text)?.[1]);
   if (weightPercent <= 100) return { weightPercent };
-  section.reject("weight", "a share from `0%` to `100%`");
+  section.reject("weight", "a percentage from `0%` to `100%`");
   return {};
 }
 
@@ -102,6 +104,6 @@ function compileShare(section: Section): CanaryShare {
   if (digits !== "" && percent === undefined && Number.isInteger(number) && number > 0) {
     return { kind: "count", count: number };
   }
-  section.reject("canary", "a number of tasks such as `2`, or a share such as `10%`");
+  section.reject("canary", "a number of tasks such as `2`, or a percentage such as `10%`");
   return { kind: "count", count: 1 };
 }

@@ -3,7 +3,7 @@ import { balanceStrategies } from "../../../model/spec/limits.ts";
 import type { ServiceSpec } from "../../../model/spec/service-spec.ts";
 import type { Section } from "../../load/section.ts";
 
-/** `x-balance`; nothing where it says nothing. */
+/** Compiles `x-balance`, a service's load balancing options. */
 export function compileBalance(service: Section): Pick<ServiceSpec, "balance"> {
   const section = service.child("x-balance");
   if (section === undefined) return {};

@@ -1,3 +1,5 @@
+// Compiles how a service is reached from outside the cluster: published ports and ingress rules.
+
 import type { TaskTemplate } from "../../../model/spec/service-spec.ts";
 import type { Section } from "../../load/section.ts";
 import { compileExpose, compilePorts, type PlacedPort } from "../network/compile-ports.ts";
@@ -5,12 +7,12 @@ import { compileIngress, type PlacedRule } from "./compile-ingress.ts";
 
 type Access = {
   readonly ports: readonly PlacedPort[];
-  /** Those of the container that `ports` and `expose` name, but for long ranges. */
+  /** The container ports in `ports` and `expose`, except long ranges. */
   readonly ownPorts: readonly number[];
   readonly rules: readonly PlacedRule[];
 };
 
-/** How a service is reached from outside. As in Compose, only its own network publishes ports. */
+/** As in Compose, `network_mode: host` and `none` publish no ports. */
 export function compileAccess(section: Section, mode: TaskTemplate["networkMode"]): Access {
   const { diagnostics } = section;
   const ports = compilePorts(section, diagnostics);
@@ -31,7 +33,7 @@ export function compileAccess(section: Section, mode: TaskTemplate["networkMode"
       ports[0].position,
       `no port is published with \`network_mode: ${mode}\``,
       mode === "host"
-        ? "the program answers on its machine, at the ports that it opens"
+        ? "the process listens directly on the ports of its host"
         : undefined,
     );
   }
@@ -41,7 +43,7 @@ export function compileAccess(section: Section, mode: TaskTemplate["networkMode"
     diagnostics.problem(position, `requests ${unreached}`, "put it on an `internal` network");
   }
   if (section.has("x-healthcheck")) {
-    const hint = "use `healthcheck`, which runs inside";
+    const hint = "use `healthcheck`, which runs inside the container";
     diagnostics.problem(section.positionOf("x-healthcheck"), `the daemon ${unreached}`, hint);
   }
   return { ports: [], ownPorts: [], rules };

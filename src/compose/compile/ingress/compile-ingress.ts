@@ -15,7 +15,7 @@ const hostName =
 
 export type PlacedRule = { readonly rule: IngressRule; readonly position: Position };
 
-/** The `x-ingress` and `x-ports` of a service; `ports` are those it has otherwise. */
+/** Compiles `x-ingress` and `x-ports` into ingress rules. `ports` supplies the default port. */
 export function compileIngress(
   service: Section,
   options: { readonly ports: readonly number[]; readonly diagnostics: Diagnostics },
@@ -25,7 +25,7 @@ export function compileIngress(
     drafts.push(item instanceof Section ? longRule(item, options.diagnostics) : shortRule(item));
   }
   for (const item of service.items("x-ports")) {
-    // Those with `@host` are ports and no routes.
+    // Entries with `@host` are published ports, not routes.
     if (!(item instanceof Section) && !item.text.endsWith("@host"))
       drafts.push(unclouded(item, options.diagnostics));
   }
@@ -69,14 +69,14 @@ function longRule(item: Section, diagnostics: Diagnostics): Draft | undefined {
     diagnostics.problem(item.position, "the ingress rule has no `host`", "name the host to route");
   }
   if ([options?.stripsPrefix, options?.rewrite, options?.redirect].filter(Boolean).length > 1) {
-    const what = "`strip_prefix`, `rewrite` and `redirect` each say what becomes of the path";
+    const what = "`strip_prefix`, `rewrite` and `redirect` cannot be combined";
     diagnostics.problem(item.position, what, "keep one of them");
   }
   const isPortWrong = item.has("port") && port === undefined;
   if (host === undefined || isPortWrong) return undefined;
   if (/[:/]/.test(host)) {
-    const hint = "write the name alone; `port` and `path` are keys of their own";
-    diagnostics.problem(item.position, `\`${shortened(host)}\` is not a host name`, hint);
+    const hint = "write only the name, and use the `port` and `path` keys";
+    diagnostics.problem(item.position, `\`${shortened(host)}\` is not a valid host name`, hint);
     return undefined;
   }
   return { host, path, port, options, https, position: item.position };
@@ -95,7 +95,7 @@ function unclouded(item: Placed, diagnostics: Diagnostics): Draft | undefined {
   return undefined;
 }
 
-/** As browsers ask for it: `bücher.example` is `xn--bcher-kva.example`. */
+/** Converts to Punycode, as browsers do: `bücher.example` becomes `xn--bcher-kva.example`. */
 function asciiHost(host: string): string {
   const isInternational = /\P{ASCII}/u.test(host) && /^[\P{ASCII}\w.*-]+$/u.test(host);
   return (isInternational && URL.parse(`http://${host}`)?.hostname) || host.toLowerCase();
@@ -110,12 +110,12 @@ function finish(
   const { diagnostics } = options;
   const host = asciiHost(draft.host);
   if (!hostName.test(host)) {
-    const what = `\`${shortened(draft.host)}\` is not a host name`;
+    const what = `\`${shortened(draft.host)}\` is not a valid host name`;
     diagnostics.problem(position, what, "write a name such as `shop.example.com:8080`");
     return undefined;
   }
   if (!plainPath.test(path)) {
-    const what = `\`${shortened(path)}\` is not a path`;
+    const what = `\`${shortened(path)}\` is not a valid path`;
     diagnostics.problem(position, what, "a path starts with `/` and has no spaces, `?` or `#`");
     return undefined;
   }
@@ -125,7 +125,7 @@ function finish(
     const count = ports.length === 0 ? "no port" : `${ports.length} ports`;
     diagnostics.problem(
       position,
-      `the ingress rule for \`${host}\` names no port, and the service has ${count}`,
+      `the ingress rule for \`${host}\` needs a port, because the service has ${count}`,
       `write \`${host}${path === "/" ? "" : path}:PORT\``,
     );
     return undefined;

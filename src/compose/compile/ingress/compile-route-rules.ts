@@ -1,3 +1,6 @@
+// Reads the middleware options of an `x-ingress` entry: rewrites, redirects, headers, rate limits
+// and basic auth.
+
 import { isAddressRange, rangeShapes } from "../../../model/spec/network/address-ranges.ts";
 import type { RouteOptions } from "../../../model/spec/network/ingress-spec.ts";
 import {
@@ -15,7 +18,7 @@ import { shortened } from "../../schema/tree.ts";
 
 const yearMs = 365 * 86_400_000;
 
-/** As browsers send it: what is not ASCII stands as the escapes of its UTF-8. */
+/** Percent-encodes non-ASCII characters as UTF-8, as browsers do. */
 export function escaped(path: string): string {
   return path.toWellFormed().replace(/\P{ASCII}+/gu, encodeURIComponent);
 }
@@ -59,8 +62,8 @@ export function readHeaders(entry: Section, key: string): RouteOptions["requestH
 }
 
 function headerFault(name: string, value: string): string | undefined {
-  if (!fieldName.test(name)) return "is not the name of a header";
-  if (framingField.test(name)) return "is written by the proxy alone, and must be left out";
+  if (!fieldName.test(name)) return "is not a valid header name";
+  if (framingField.test(name)) return "is managed by the proxy and cannot be set";
   if (value === "" && name.toLowerCase() === "host") return "can be set, but not removed";
   return fieldValue.test(value) ? undefined : "must be one line of at most 8192 ASCII characters";
 }
@@ -77,25 +80,25 @@ export function readRateLimit(entry: Section, key: string): RouteOptions["rateLi
   const [, count, period = ""] = /^([1-9]\d{0,8})\/([\w.]+)$/.exec(value.text) ?? [];
   const perMs = readDuration(period.replace(/^(?=[a-z])/, "1"));
   if (perMs) return { requests: Number(count), perMs, burst: Number(count) };
-  entry.reject(key, "a number of requests in a time", "write `100/s` or `20/5m`");
+  entry.reject(key, "a number of requests per period", "write `100/s` or `20/5m`");
   return undefined;
 }
 
-/** Several may stand in one text with commas between, as Traefik has them. Argon2 has commas too. */
+/** Splits Traefik's comma-separated users, but not at the commas inside an Argon2 hash. */
 export function splitUsers(text: string): readonly string[] {
   return text.split(/,(?=[^,:$]+:)/).map((user) => user.trim());
 }
 
-/** No message repeats a line: it may be a password. */
+/** Reads `basic_auth`. Errors never quote an entry, since it may be a password. */
 export function readUsers(entry: Section, key: string): RouteOptions["users"] {
   if (!entry.has(key)) return undefined;
   const { diagnostics } = entry;
-  const hint = "`htpasswd -nB NAME` prints such a line; write each `$` of it as `$$`";
+  const hint = "generate an entry with `htpasswd -nB NAME`, and write each `$` as `$$`";
   const lines = entry
     .texts(key)
     .flatMap(({ text: list, position }) => splitUsers(list).map((text) => ({ text, position })));
   if (lines.length === 0)
-    diagnostics.problem(entry.positionOf(key), `\`${key}\` names nobody`, hint);
+    diagnostics.problem(entry.positionOf(key), `\`${key}\` has no users`, hint);
   const users = new Map<string, string>();
   for (const { text, position } of lines) {
     const [, name = "", written = ""] = /^([^:\p{Cc}]{1,255}):(.+)$/u.exec(text) ?? [];
@@ -105,7 +108,7 @@ export function readUsers(entry: Section, key: string): RouteOptions["users"] {
       const what = `an entry of \`${key}\` is not \`NAME:HASH\` with a hash of bcrypt, Argon2id, MD5 or SHA-1`;
       diagnostics.problem(position, what, hint);
     } else if (users.has(name)) {
-      diagnostics.problem(position, `\`${key}\` names \`${shortened(name)}\` twice`, "keep one");
+      diagnostics.problem(position, `\`${key}\` lists \`${shortened(name)}\` twice`, "keep one");
     }
     users.set(name, hash);
   }
@@ -116,7 +119,7 @@ export function readPage(entry: Section, key: string): string | undefined {
   const page = entry.text(key);
   if (page === undefined || page.length <= maxPageLength) return page;
   const what = `\`${key}\` has ${page.length} characters; at most ${maxPageLength} are allowed`;
-  entry.diagnostics.problem(entry.positionOf(key), what, "load pictures from another host");
+  entry.diagnostics.problem(entry.positionOf(key), what, "load images from another host");
   return undefined;
 }
 

@@ -5,7 +5,7 @@ import { declaredName } from "../storage/compile-value-uses.ts";
 
 type Https = IngressRule["https"];
 
-/** What an entry of `x-ingress` says of HTTPS. Secrets still go by their keys. */
+/** Reads the HTTPS settings of an `x-ingress` entry. Secrets keep their manifest keys for now. */
 export function readHttps(entry: Section): Https {
   const mode = entry.choice("tls", ["auto", "local", "off"]);
   const redirects = entry.boolean("https_redirect");
@@ -14,13 +14,13 @@ export function readHttps(entry: Section): Https {
     entry.diagnostics.problem(entry.positionOf(at), what, hint);
   const isChosen = mode === "local" || mode === "off";
   if (key !== undefined && !entry.has("certificate")) {
-    refuse("key", "there is a `key` and no `certificate`", "name the secret with the chain too");
+    refuse("key", "`key` is set without `certificate`", "set `certificate` to the secret that holds the chain");
   }
   if (certificate !== undefined && isChosen) {
-    refuse("tls", `\`tls: ${mode}\` does not go with a \`certificate\``, "leave one of them out");
+    refuse("tls", `\`tls: ${mode}\` cannot be combined with \`certificate\``, "remove one of them");
   }
   if (redirects && mode === "off") {
-    refuse("tls", "`tls: off` does not go with `https_redirect`", "leave one of them out");
+    refuse("tls", "`tls: off` cannot be combined with `https_redirect`", "remove one of them");
   }
   const https = {
     ...(isChosen && { mode }),
@@ -31,7 +31,7 @@ export function readHttps(entry: Section): Https {
   return Object.keys(https).length === 0 ? undefined : https;
 }
 
-/** The rule with its secrets as the cluster calls them. */
+/** Replaces the manifest keys of a rule's secrets with their names in the cluster. */
 export function withSecretNames(
   { rule, position }: { readonly rule: IngressRule; readonly position: Position },
   context: Pick<Section, "diagnostics"> & { readonly declaredFiles: DeclaredFiles | undefined },

@@ -1,3 +1,5 @@
+// Reads the route options of an `x-ingress` entry, with one reader per option.
+
 import { fields, table } from "../../../model/spec/diff/route-keys.ts";
 import type { RouteOptions } from "../../../model/spec/network/ingress-spec.ts";
 import type { Section } from "../../load/section.ts";

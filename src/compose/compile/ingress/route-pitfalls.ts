@@ -1,3 +1,5 @@
+// Warns about ingress rules that are valid, but behave differently than in other reverse proxies.
+
 import type { IngressRule, Position } from "../../../model/spec/service-spec.ts";
 import type { Diagnostics } from "../../load/diagnostics.ts";
 import { shortened } from "../../schema/tree.ts";
@@ -8,7 +10,6 @@ const placeholder =
 
 const bare = (path: string) => path.replace(/\/$/, "");
 
-/** Tells of what is well written, and does not do here what it does in other proxies. */
 export function checkPitfalls(
   rule: IngressRule,
   position: Position,
@@ -16,27 +17,27 @@ export function checkPitfalls(
 ): void {
   const { path, options } = rule;
   if (path.includes("*")) {
-    const what = `the \`*\` in \`${shortened(path)}\` is no wildcard`;
+    const what = `the \`*\` in \`${shortened(path)}\` is not a wildcard`;
     const prefix = bare(path.slice(0, path.indexOf("*"))) || "/";
-    const hint = `write \`${shortened(prefix)}\`, which has all below it`;
-    // A password there would guard nothing. Without options, version 0.1 took such a rule.
+    const hint = `write \`${shortened(prefix)}\`, which matches all paths below it`;
+    // Basic auth on such a rule would protect nothing. Without options, version 0.1 accepted it.
     if (options === undefined) diagnostics.notice(position, what, hint);
     else diagnostics.problem(position, what, hint);
   }
   if (redirectsToItself(rule)) {
     const what = `\`${shortened(rule.host + path)}\` redirects to itself`;
-    const hint = "name another host or path; from HTTP to HTTPS it is `https_redirect: true`";
+    const hint = "use another host or path; to redirect HTTP to HTTPS, write `https_redirect: true`";
     diagnostics.notice(position, what, hint);
   }
   for (const [key, text = ""] of Object.entries(sentTexts(rule))) {
     const [found] = placeholder.exec(text) ?? [];
     if (found === undefined) continue;
     const hint = key.endsWith("headers")
-      ? "there are no variables; replicas get `X-Forwarded-For`, `-Proto` and `-Host` unasked"
-      : "there are no variables; the rest of the path and the query follow unasked";
+      ? "variables are not supported; replicas always get `X-Forwarded-For`, `-Proto` and `-Host`"
+      : "variables are not supported; the rest of the path and the query are appended automatically";
     diagnostics.notice(
       position,
-      `\`${shortened(found)}\` in \`${key}\` is sent as it stands`,
+      `\`${shortened(found)}\` in \`${key}\` is sent literally`,
       hint,
     );
   }
@@ -44,7 +45,7 @@ export function checkPitfalls(
 
 function redirectsToItself({ host, path, options, https }: IngressRule): boolean {
   const target = options?.redirect && URL.parse(options.redirect.to, `http://${host}`);
-  // With `tls: off`, HTTPS for the name is somebody else's.
+  // With `tls: off`, another server may handle HTTPS for this host.
   if (!target || (target.protocol === "https:" && https?.mode === "off")) return false;
   return target.host === host && bare(target.pathname) === bare(path);
 }

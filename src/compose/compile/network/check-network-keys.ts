@@ -1,3 +1,5 @@
+// Reports Compose network keys that Skein does not implement, such as `driver` and `ipam`.
+
 import { replaceAddresses, soleSubnet } from "../../../model/spec/network/replace-addresses.ts";
 import type { ServiceSpec, TaskTemplate } from "../../../model/spec/service-spec.ts";
 import { asksForNothing, ruleOf } from "../../load/check-key.ts";
@@ -9,16 +11,16 @@ import type { Membership, Networks } from "./compile-networks.ts";
 
 type Memberships = ReadonlyMap<string, Membership>;
 
-const onTheLan = "publish its `ports`, or write `network_mode: host` at the service";
-/** Kinds of network that lead elsewhere than to other services, and what to do instead. */
+const onTheLan = "publish the service's `ports`, or give it `network_mode: host`";
+/** Drivers that do something other than connect services, with an alternative for each. */
 const foreignDrivers = new Map([
-  ["macvlan", { does: "gives containers addresses of the machine's LAN", hint: onTheLan }],
-  ["ipvlan", { does: "gives containers addresses of the machine's LAN", hint: onTheLan }],
-  ["host", { does: "stands for the machine's network", hint: "write `network_mode: host`" }],
-  ["null", { does: "stands for no network", hint: "write `network_mode: none`" }],
+  ["macvlan", { does: "gives containers addresses on the host's LAN", hint: onTheLan }],
+  ["ipvlan", { does: "gives containers addresses on the host's LAN", hint: onTheLan }],
+  ["host", { does: "uses the host's network", hint: "write `network_mode: host`" }],
+  ["null", { does: "disables networking", hint: "write `network_mode: none`" }],
 ]);
 
-/** As `NAME=VALUE`: without these a network would be more open than its file says. */
+/** Matched against `NAME=VALUE`. Ignoring one would leave a network more open than intended. */
 const closingOptions = [
   { pattern: /\.enable_icc=(?:false|f|0)$/i, hint: "use `x-network.allow`" },
   {
@@ -28,12 +30,12 @@ const closingOptions = [
   },
   {
     pattern: /\.host_binding_ipv4=(?!0\.0\.0\.0$)/,
-    hint: "remove it, and the `ports` that are not for all",
+    hint: "remove it, and the `ports` that must not be public",
   },
 ];
 
-const byName = "services have addresses of the cluster's range: call them by name";
-/** Keys whose values a program may have been told, and what holds instead. */
+const byName = "services get addresses from the cluster's range: connect to them by name";
+/** Keys whose values a service's settings may refer to, with a hint for each. */
 const toldKeys = new Map([
   ["ipam", byName],
   ["ipv4_address", byName],
@@ -43,9 +45,9 @@ const toldKeys = new Map([
 ]);
 
 /**
- * A network is a rule of who reaches whom, with no driver or subnet. What a file says of those
- * gets a notice, or is refused where something can be seen to depend on it that cannot be
- * replaced. Returns the memberships with what is replaced.
+ * In Skein, a network is only a connectivity policy, with no driver or subnet. Such keys get a
+ * notice, or an error if a service visibly depends on a value that cannot be substituted. Returns
+ * the memberships with the addresses to substitute.
  */
 export function checkNetworkKeys(
   networks: Networks,
@@ -75,8 +77,8 @@ export function checkNetworkKeys(
     } else if (hint && valuesIn(value).some((text) => allMentions.has(text))) {
       diagnostics.notice(
         keyPosition,
-        `where a service is told what \`${key}\` says, it is told the cluster's own in its place`,
-        "images and mounted files are not changed, and no program can listen on such an address",
+        `where a service's settings refer to the value of \`${key}\`, the cluster's own address is substituted`,
+        "images and mounted files are not changed, and no process can listen on such an address",
       );
     } else {
       diagnostics.remark(keyPosition, `\`${key}\` has no effect`, hint);
@@ -116,15 +118,15 @@ function refusalOf(network: Section, key: string) {
   for (const [name, { text }] of key === "driver_opts" ? network.pairs(key) : []) {
     const option = closingOptions.find(({ pattern }) => pattern.test(`${name}=${text}`));
     if (option === undefined) continue;
-    const what = `\`${name.split(".").at(-1)}\` closes a network in a way that is not supported`;
+    const what = `\`${name.split(".").at(-1)}\` restricts a network in a way that is not supported`;
     return { what, hint: option.hint };
   }
   return undefined;
 }
 
-/** Of a subnet its first address; the driver of `ipam` and its options are no addresses. */
+/** Collects addresses, with a subnet as its first address. Skips the IPAM driver and options. */
 function valuesIn(tree: Tree): readonly string[] {
-  // No call comes from an IPv6 subnet, so it changes nothing that one is trusted.
+  // No connection comes from an IPv6 subnet, so trusting one has no effect.
   if (tree.kind === "scalar" && /:.*\//.test(tree.text)) return [];
   if (tree.kind === "scalar") return [tree.text.replace(/\/\d+$/, "").toLowerCase()];
   if (tree.kind === "list") return tree.items.flatMap(valuesIn);
@@ -136,7 +138,7 @@ function valuesIn(tree: Tree): readonly string[] {
 /** Names and IPv4 addresses; IPv6 addresses. */
 const wordPatterns = [/\w+(?:\.\w+)*/g, /[\da-f:]{3,}/g];
 
-/** The words that programs are told, each with a place where it stands. */
+/** Maps each word in the services' settings to one location where it occurs. */
 function mentionsIn(specs: readonly ServiceSpec[]): ReadonlyMap<string, string> {
   const mentions = new Map<string, string>();
   for (const spec of specs) {

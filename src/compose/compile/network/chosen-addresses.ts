@@ -5,13 +5,16 @@ import type { Tree } from "../../schema/tree.ts";
 import type { CompiledService } from "../compile-service.ts";
 import type { Membership, Networks } from "./compile-networks.ts";
 
-/** The memberships with the addresses and subnets that programs are told; no other is kept. */
+/**
+ * Adds to the network memberships the static addresses and subnets that services refer to in their
+ * settings. Unreferenced ones are dropped.
+ */
 export function withChosenAddresses(
   memberships: ReadonlyMap<string, Membership>,
   services: readonly CompiledService[],
   networks: Networks,
 ): ReadonlyMap<string, Membership> {
-  // That of another file may be the LAN, whose addresses mean something to the world outside.
+  // An external network may be the LAN, whose addresses are meaningful outside the cluster.
   const ipamOf = (key: string) => {
     const { network, section } = networks.get(key) ?? {};
     return network?.isExternal ? undefined : section?.entries.get("ipam")?.value;

@@ -1,3 +1,5 @@
+// Compiles `links` and `external_links` into DNS aliases and start dependencies.
+
 import { didYouMean } from "../../../lib/nearest.ts";
 import type { DependencySpec } from "../../../model/spec/service-spec.ts";
 import type { Section } from "../../load/section.ts";
@@ -7,11 +9,11 @@ import type { CompiledService } from "../compile-service.ts";
 export type Link = {
   readonly target: string;
   readonly alias: string | undefined;
-  /** Whether the target is a service of the file, which then starts first. */
+  /** Whether the target is a service in this manifest, which then starts first. */
   readonly isOfFile: boolean;
 };
 
-/** `links` and `external_links`. `known`: the service that each name of the file stands for. */
+/** `known` maps each service name in the manifest to its cluster service. */
 export function compileLinks(section: Section, known: ReadonlyMap<string, string>): Link[] {
   const { diagnostics } = section;
   return ["links", "external_links"].flatMap((key) => {
@@ -21,7 +23,7 @@ export function compileLinks(section: Section, known: ReadonlyMap<string, string
       const [, name, alias] = /^([^\s:]+)(?::([^\s:]+))?$/.exec(text) ?? [];
       if (name === undefined) {
         const hint = "write `SERVICE` or `SERVICE:NAME`";
-        diagnostics.problem(position, `\`${shortened(text)}\` is not a link`, hint);
+        diagnostics.problem(position, `\`${shortened(text)}\` is not a valid link`, hint);
         return [];
       }
       const service = key === "links" ? known.get(name) : undefined;
@@ -39,8 +41,8 @@ export function compileLinks(section: Section, known: ReadonlyMap<string, string
 }
 
 /**
- * Lets services wait for those that they link to, as Compose does. Swarm does not, so its files
- * may link in a circle: the link that would close one waits for nothing.
+ * Makes services depend on their link targets, as Compose does. Swarm does not, so its files may
+ * have link cycles. The link that would close a cycle adds no dependency.
  */
 export function waitingForLinks(
   services: readonly (CompiledService & { readonly links: readonly Link[] })[],
@@ -62,7 +64,7 @@ export function waitingForLinks(
   });
 }
 
-/** The service itself, and all that wait for it, also by way of others. */
+/** Returns the service and its transitive dependents. */
 function waitersFor(
   name: string,
   waits: ReadonlyMap<string, readonly DependencySpec[]>,

@@ -1,3 +1,5 @@
+// Compiles the top-level `networks` and each service's network membership.
+
 import { didYouMean } from "../../../lib/nearest.ts";
 import { networkName, usualAttachment } from "../../../model/spec/network/network-names.ts";
 import type { Attachment } from "../../../model/spec/network/network-spec.ts";
@@ -18,10 +20,10 @@ export type Networks = ReadonlyMap<
   { readonly network: Attachment; readonly section: Section }
 >;
 
-/** Where a service is. Without attachments: on the usual network, or on none by its mode. */
+/** A service's networks. Without attachments or a `mode`, it is on the default network. */
 export type Membership = { readonly mode: Mode; readonly attachments: readonly Attachment[] };
 
-/** One that no service is on has to be written well, and may ask for anything. */
+/** An unused network must be well-formed, but may have unsupported settings. */
 export function compileNetworks(
   top: Section,
   services: readonly Member[],
@@ -55,7 +57,7 @@ export function compileNetworks(
   );
 }
 
-/** By the file's names. A pod is on all networks that its containers name. */
+/** Returns memberships by Compose service name. A pod joins the networks of all its containers. */
 export function compileMemberships(
   groups: readonly PodGroup[],
   services: readonly Member[],
@@ -80,7 +82,7 @@ function membershipOf(containers: readonly Member[], networks: Networks): Member
       return { member, attachments, mode: modeOf(member, attachments, usual) };
     }
     if (attachments.length > 0) {
-      const what = `\`networks\` has no effect here, because the network is that of \`${networkOf.text}\``;
+      const what = `\`networks\` has no effect here, because the container uses the network of \`${networkOf.text}\``;
       member.diagnostics.notice(member.section.positionOf("networks"), what, "set it there");
     }
     return [];
@@ -90,11 +92,11 @@ function membershipOf(containers: readonly Member[], networks: Networks): Member
   for (const { member } of said.filter((each) => each.mode !== mode)) {
     member.diagnostics.problem(
       member.section.positionOf("network_mode"),
-      `\`${member.name}\` is in one pod with \`${first?.member.name}\`, and has another \`network_mode\``,
-      "write the same at both",
+      `\`${member.name}\` is in the same pod as \`${first?.member.name}\`, but has a different \`network_mode\``,
+      "use the same mode for both",
     );
   }
-  // On its machine's network a service knows the names of `default`, and always has a way out.
+  // On the host network, a service resolves the names of `default` and always has outbound access.
   if (mode === "none" || (mode === "host" && (usual.isInternal || modeBehind(usual)))) {
     return { mode, attachments: [] };
   }
@@ -108,7 +110,7 @@ function attachmentsOf(
   networks: Networks,
 ): Attachment[] {
   if (relations.network !== undefined) {
-    if (section.has("networks")) section.reject("network_mode", "left out beside `networks`");
+    if (section.has("networks")) section.reject("network_mode", "omitted when `networks` is set");
     const key = relations.network;
     const what = `\`network_mode\` is read as the external network \`${shortened(key)}\``;
     diagnostics.remark(section.positionOf("network_mode"), what);
@@ -135,7 +137,7 @@ function modeOf(member: Member, attachments: readonly Attachment[], usual: Attac
       diagnostics.remark(
         section.positionOf("network_mode"),
         what,
-        "`networks` keeps services apart",
+        "use `networks` to isolate services",
       );
     }
     return networkMode ?? modeBehind(usual);
@@ -154,12 +156,12 @@ function modeOf(member: Member, attachments: readonly Attachment[], usual: Attac
   return mode;
 }
 
-/** Swarm has no `network_mode`: its files name the networks that every engine has. */
+/** Swarm has no `network_mode`. Its files use the engine's built-in `host` and `none` networks. */
 function modeBehind({ name, isExternal }: Attachment): Mode {
   return isExternal && (name === "host" || name === "none") ? name : undefined;
 }
 
-/** Each network once, and all sorted: another order makes no other service. */
+/** Deduplicates and sorts, so that the order does not change the spec. */
 function joined(attachments: readonly Attachment[]): readonly Attachment[] {
   const byKey = new Map<string, Attachment>();
   for (const { aliases: own = [], ...network } of attachments) {

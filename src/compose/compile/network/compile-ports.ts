@@ -1,3 +1,5 @@
+// Compiles `ports` and `expose`.
+
 import { anyAddress, readAddress } from "../../../model/spec/network/port-address.ts";
 import { portText } from "../../../model/spec/network/port-claims.ts";
 import type { PortSpec, Position } from "../../../model/spec/service-spec.ts";
@@ -9,37 +11,37 @@ import { appProtocols, portModes, protocols, proxyProtocols } from "../../schema
 import { shortened } from "../../schema/tree.ts";
 import { noticeHiddenClients } from "./hidden-clients.ts";
 
-/** Each of these stands by itself in the template, in every report of a task and in the routes. */
+/** Limits individual ports, each of which appears in the template, task reports and routes. */
 const maxPorts = 1_000;
-/** Each of these is a socket on every node. */
+/** Limits the ports in ranges, each of which needs a socket on every node. */
 const maxRangePorts = 20_000;
-/** For a port of every node that names no number, as in Swarm. */
+/** The range for an ingress port without a published number, as in Swarm. */
 const usualChoice = { first: 30_000, last: 32_767 };
 
 export type PlacedPort = { readonly port: PortSpec; readonly position: Position };
 
 type Range = { readonly first: number; readonly last: number };
 
-/** The `ports` of a service. Ranges are taken apart, the shortest first, while there is room. */
+/** Compiles a service's `ports`. Expands ranges, shortest first, up to `maxPorts`. */
 export function compilePorts(service: Section, diagnostics: Diagnostics): readonly PlacedPort[] {
   const written = writtenPorts(service, diagnostics);
   noticeHiddenClients(written, diagnostics);
   const whole = rangesLeftWhole(written.map(({ port }) => port));
   const position = service.positionOf("ports");
-  const hint = "give it `network_mode: host`, and it has all ports of its machine";
+  const hint = "use `network_mode: host`, which gives it all ports of its host";
   if (whole.values().some(({ mode, count }) => mode === "host" || count === undefined)) {
-    const what = `\`ports\` names more than ${maxPorts} ports`;
+    const what = `\`ports\` has more than ${maxPorts} ports`;
     const remedy = `more are allowed in ranges such as \`10000-20000:10000-20000\`; or ${hint}`;
     diagnostics.problem(position, what, remedy);
     return [];
   }
   const total = whole.values().reduce((sum, { count = 1 }) => sum + count, 0);
   if (total > maxRangePorts) {
-    const what = `the ranges of \`ports\` name ${total} ports; at most ${maxRangePorts} are allowed`;
+    const what = `the ranges in \`ports\` contain ${total} ports; at most ${maxRangePorts} are allowed`;
     diagnostics.problem(position, what, hint);
     return [];
   }
-  // The same port named in two files is one port; the later words on it count.
+  // If two files define the same port, the later definition wins.
   const ports = new Map<string, PlacedPort>();
   for (const each of written) {
     const parts = whole.has(identityOf(each.port)) ? [each.port] : takenApart(each.port);
@@ -78,7 +80,10 @@ function identityOf(port: PortSpec): string {
   return `${portText(port)} ${port.mode}`;
 }
 
-/** Those for whose parts there is no room, by their identity. An engine needs its ports one by one. */
+/**
+ * Finds the ranges that are too large to expand, by key. Host ports are expanded first, because the
+ * engine needs them individually.
+ */
 function rangesLeftWhole(ports: readonly PortSpec[]): ReadonlyMap<string, PortSpec> {
   const turnOf = ({ mode, count = 1 }: PortSpec) => (mode === "host" ? 0 : count);
   const whole = new Map<string, PortSpec>();
@@ -99,9 +104,11 @@ function takenApart({ count = 1, ...port }: PortSpec): readonly PortSpec[] {
   }));
 }
 
-const addressHint = "write one such as `127.0.0.1` or `[::1]`, or none for all";
+const addressHint = "write one such as `127.0.0.1` or `[::1]`, or omit it for all addresses";
 
-/** The address of `ADDRESS:[PUBLISHED:]TARGET`, where there is one; without brackets, if both follow. */
+/**
+ * Matches the address in `ADDRESS:[PUBLISHED:]TARGET`. IPv6 needs no brackets if both ports follow.
+ */
 const leadingAddress =
   /^(?:\[([\da-f:.]+)\]|(\d{1,3}(?:\.\d{1,3}){3})|([\da-f:]*::[\da-f:]*)(?=:[^:]*:[^:]*$)):/i;
 
@@ -116,16 +123,16 @@ function shortPort(
   const protocol = protocols.find((word) => word === protocolWord.toLowerCase());
   if (protocol === undefined || rest.length > 0) {
     const what = `\`${shortened(text)}\` has no valid protocol`;
-    diagnostics.problem(position, what, "after the `/` stands `tcp` or `udp`");
+    diagnostics.problem(position, what, "write `tcp` or `udp` after the `/`");
     return [];
   }
   const [prefix = "", ...found] = leadingAddress.exec(addresses) ?? [];
   const address = readAddress(found.find((text) => text !== undefined) ?? "");
   if (address === undefined || /^[a-z[].*:.*:/i.test(addresses.slice(prefix.length))) {
-    diagnostics.problem(position, `\`${shortened(text)}\` begins with no IP address`, addressHint);
+    diagnostics.problem(position, `\`${shortened(text)}\` does not start with a valid IP address`, addressHint);
     return [];
   }
-  // An address that is a variable may be empty, and so stand for all.
+  // An interpolated address may be empty, which means all addresses.
   const numbers = addresses.slice(prefix.length).replace(/^:(?=[^:]+:)/, "");
   const target = numbers.slice(numbers.lastIndexOf(":") + 1);
   const before = numbers.slice(0, Math.max(0, numbers.length - target.length - 1));
@@ -134,7 +141,7 @@ function shortPort(
   if (targets === undefined || (published === undefined && before !== "" && before !== "0")) {
     diagnostics.problem(
       position,
-      `\`${shortened(text)}\` is not a port`,
+      `\`${shortened(text)}\` is not a valid port`,
       "write `PUBLISHED:TARGET` or `TARGET`, with numbers from 1 to 65535",
     );
     return [];
@@ -211,8 +218,8 @@ function proxyHeaderOf(
   if (protocol !== "tcp" || mode !== "ingress" || !["auto", "tcp"].includes(appProtocol)) {
     item.diagnostics.problem(
       item.positionOf("x-proxy-protocol"),
-      "`x-proxy-protocol` needs a TCP port in mode `ingress` that is passed on unread",
-      "in mode `host` the client's address arrives by itself, and with HTTP in `X-Forwarded-For`",
+      "`x-proxy-protocol` needs a plain TCP port in mode `ingress`",
+      "mode `host` preserves the client's address, and HTTP passes it in `X-Forwarded-For`",
     );
   }
   return { proxyProtocol };
@@ -237,7 +244,7 @@ function pairUp(
   if (count === 1) return [{ target: targets.first, among: published, ...rest }];
   diagnostics.problem(
     at.position,
-    `the range ${published.first}-${published.last} is not as long as that of the container's ports`,
+    `the published range ${published.first}-${published.last} differs in length from the container's range`,
     "both sides of a port range must be equally long",
   );
   return [];
@@ -250,12 +257,12 @@ export function compileExpose(service: Section, diagnostics: Diagnostics): reado
     const range = readPortRange(text.replace(/^\d+:|\/(?:tcp|udp)$/g, ""));
     if (range === undefined) {
       const hint = "write a port such as `8080`, or a range such as `8080-8090`";
-      diagnostics.problem(position, `\`${shortened(text)}\` is not a port`, hint);
+      diagnostics.problem(position, `\`${shortened(text)}\` is not a valid port`, hint);
       return [];
     }
     if (range.last - range.first >= maxPorts) {
-      const what = `\`${text}\` names more than ${maxPorts} ports, and is left out`;
-      diagnostics.notice(position, what, "other services reach the ports on which it listens");
+      const what = `\`${text}\` has more than ${maxPorts} ports and is ignored`;
+      diagnostics.notice(position, what, "other services can still reach every port that it listens on");
       return [];
     }
     const length = range.last - range.first + 1;
@@ -263,7 +270,7 @@ export function compileExpose(service: Section, diagnostics: Diagnostics): reado
   });
 }
 
-/** A port behind the last colon: `:8080`, `host:8080`. */
+/** Splits off the port after the last colon: `:8080`, `host:8080`. */
 export function splitPort(text: string): { readonly before: string; readonly port?: number } {
   const colon = text.lastIndexOf(":");
   const port = colon < 0 ? undefined : readPort(text.slice(colon + 1));

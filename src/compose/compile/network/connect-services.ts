@@ -1,3 +1,5 @@
+// Adds networks, DNS aliases and network policy to compiled services.
+
 import { didYouMean } from "../../../lib/nearest.ts";
 import { networksOf } from "../../../model/spec/network/network-names.ts";
 import type { NetworkSpec } from "../../../model/spec/network/network-spec.ts";
@@ -15,17 +17,16 @@ type File = {
   readonly top: Section;
   readonly namespace: string;
   readonly groups: readonly PodGroup[];
-  /** By the file's names; also of services that are left out. */
+  /** By Compose service name. Includes services of inactive profiles. */
   readonly sections: ReadonlyMap<string, Section>;
   readonly memberships: ReadonlyMap<string, Membership>;
 };
 
-/** With the service of the cluster that each name of the file stands for. */
+/** `known` maps each service name in the manifest to its cluster service. */
 type Context = File & { readonly known: ReadonlyMap<string, string> };
 
 const serviceName = new RegExp(servicePattern);
 
-/** Gives services their networks, their other names, and who may call them. */
 export function connectServices(
   services: readonly CompiledService[],
   file: File,
@@ -74,11 +75,11 @@ function readNetwork({ name, members }: PodGroup, context: Context) {
   return { network, links, names };
 }
 
-/** An empty list lets nobody in. */
+/** An empty list denies all callers. */
 function compileAllow(containers: readonly Section[], context: Context): string[] | undefined {
   const [section, ...others] = containers.flatMap((each) => each.child("x-network") ?? []);
   for (const { position, diagnostics } of others) {
-    const what = "`x-network` is said of the whole pod, and another of its containers has it";
+    const what = "`x-network` applies to the whole pod, and another of its containers already sets it";
     diagnostics.problem(position, what, "keep one of them");
   }
   if (!section?.has("allow")) return undefined;
@@ -88,11 +89,11 @@ function compileAllow(containers: readonly Section[], context: Context): string[
 function callerOf({ text, position }: Placed, { known, namespace, top }: Context): string {
   const [, space, name = text] = /^([a-z\d][a-z\d_-]{0,62})\/(.*)$/.exec(text) ?? [];
   if (!serviceName.test(name)) {
-    const what = `\`${shortened(text)}\` is not the name of a service`;
+    const what = `\`${shortened(text)}\` is not a valid service name`;
     top.diagnostics.problem(position, what, "write `NAME` or `NAMESPACE/NAME`");
   } else if (space === undefined && !known.has(name)) {
     const hint = () =>
-      didYouMean(name, known.keys()) ?? "write `NAMESPACE/NAME` for one of another file";
+      didYouMean(name, known.keys()) ?? "write `NAMESPACE/NAME` for a service in another project";
     top.diagnostics.problem(position, `there is no service \`${name}\``, hint);
   }
   return (space ?? namespace) === namespace ? (known.get(name) ?? name) : text;
@@ -103,7 +104,7 @@ function noticeLetterCase(services: readonly CompiledService[]): void {
   for (const [first, second] of alike.values()) {
     second?.section.diagnostics.notice(
       second.position,
-      `\`${first?.spec.name}\` and \`${second.spec.name}\` are one host name, since letter case does not count: a call to it may come to either`,
+      `\`${first?.spec.name}\` and \`${second.spec.name}\` have the same DNS name, which is case-insensitive: a connection may reach either`,
       "rename one of them",
     );
   }
@@ -115,25 +116,25 @@ function noticeAllowedInVain(services: readonly CompiledService[]): void {
     const own = networksOf(spec);
     const apart = spec.network?.allow?.find((name) => networks.get(name)?.isDisjointFrom(own));
     if (apart === undefined) continue;
-    const what = `\`${apart}\` is allowed to call \`${spec.name}\`, but has no network in common with it`;
-    section.diagnostics.notice(section.positionOf("x-network"), what, "put both on one");
+    const what = `\`${apart}\` is allowed to connect to \`${spec.name}\`, but shares no network with it`;
+    section.diagnostics.notice(section.positionOf("x-network"), what, "put both on the same network");
   }
 }
 
-/** Where a service that looks closed is not. */
+/** Warns if a service that appears isolated is reachable from outside. */
 function noticeOpenings({ spec, section, ports }: CompiledService): void {
   const { diagnostics } = section;
   const { allow, attachments } = spec.network ?? {};
   if (allow !== undefined && spec.template.networkMode === "host") {
-    const what = `\`${spec.name}\` listens on its machine's own addresses, which \`x-network.allow\` does not close`;
-    diagnostics.notice(section.positionOf("x-network"), what, "use the machine's firewall");
+    const what = `\`${spec.name}\` listens on its host's addresses, which \`x-network.allow\` does not protect`;
+    diagnostics.notice(section.positionOf("x-network"), what, "use the host's firewall");
   }
   const port = ports.find((each) => !isLoopback(each.port.address));
   const isInternal = attachments?.every((on) => on.isInternal) ?? false;
   if (port === undefined || (allow === undefined && !isInternal)) return;
   diagnostics.notice(
     port.position,
-    `a published port of \`${spec.name}\` is open to all, in spite of \`${allow ? "x-network.allow" : "internal"}\``,
+    `a published port of \`${spec.name}\` is open to everyone, despite \`${allow ? "x-network.allow" : "internal"}\``,
     "other services need no `ports` to reach it",
   );
 }

@@ -1,17 +1,19 @@
+// Warns about ports on which the proxy hides client addresses from a server that relies on them.
+
 import { isLoopback } from "../../../model/spec/network/port-address.ts";
 import type { PortSpec, Position } from "../../../model/spec/service-spec.ts";
 import type { Diagnostics } from "../../load/diagnostics.ts";
 
-/** Servers that commonly do for private addresses what they must not do for everybody. */
+/** Servers that commonly trust private addresses, by port. */
 const trusting: ReadonlyMap<number, string> = new Map([
   [25, "a mail server"],
   [465, "a mail server"],
   [587, "a mail server"],
-  [53, "a name server"],
+  [53, "a DNS server"],
   [3128, "a web proxy"],
 ]);
 
-/** Behind the proxy all callers have a private address. Under Compose they keep their own. */
+/** Behind the proxy, every client has a private address. Under Compose, each keeps its own. */
 export function noticeHiddenClients(
   ports: readonly { readonly port: PortSpec; readonly position: Position }[],
   diagnostics: Diagnostics,
@@ -20,15 +22,15 @@ export function noticeHiddenClients(
     if (isLoopback(port.address) || port.proxyProtocol !== undefined) continue;
     const server = port.mode === "ingress" ? trusting.get(port.target) : undefined;
     if (server !== undefined) {
-      const what = `all clients of this port seem to come from a private address, so ${server} that trusts those serves anybody`;
+      const what = `all clients of this port appear to come from a private address, so ${server} that trusts private addresses serves everyone`;
       diagnostics.notice(
         position,
         what,
-        "with `mode: host` it sees their own; `x-proxy-protocol` tells one that reads it",
+        "use `mode: host` to preserve client addresses, or `x-proxy-protocol` if the server supports it",
       );
     } else if (port.mode === "host" && port.published === 80 && port.protocol === "tcp") {
       const what =
-        "clients of the daemons' HTTP port seem to come from a private address, also in mode `host`";
+        "clients of the daemons' HTTP port appear to come from a private address, even in mode `host`";
       const hint = "read `X-Forwarded-For`, or start the daemons with another `--http-port`";
       diagnostics.notice(position, what, hint);
     }

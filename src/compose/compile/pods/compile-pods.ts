@@ -14,8 +14,8 @@ import { checkGuest, checkSetup, chooseHead } from "./pod-keys.ts";
 type Member = Related & { readonly compiled: CompiledService };
 
 /**
- * Makes one service of the containers of a pod. Those that others of it wait for to complete
- * run before all others; the first of the others is the main one, whose network all share.
+ * Merges the containers of a pod into one service. Those whose completion others wait for become
+ * init containers. The first of the rest is the main container, whose network all share.
  */
 export function compilePod(
   group: PodGroup,
@@ -34,8 +34,8 @@ export function compilePod(
   const head = chooseHead(members) ?? main;
   const { spec } = head.compiled;
   if (head !== main && isSwitchedOff(spec)) {
-    const what = `\`${head.name}\` has no replicas, which switches off the whole pod \`${group.name}\``;
-    diagnostics.notice(head.position, what, "to leave out one container, give it `profiles`");
+    const what = `\`${head.name}\` has no replicas, which disables the whole pod \`${group.name}\``;
+    diagnostics.notice(head.position, what, "to disable one container, give it `profiles`");
   }
   const isJob = isJobMode(spec.mode);
   const own = main.compiled.spec.template;
@@ -50,7 +50,7 @@ export function compilePod(
   const together = [main, ...companions].map(({ compiled }) => compiled);
   const template: TaskTemplate = {
     ...own,
-    // One network has one set of ports, whichever container listens.
+    // The containers share a network namespace, so the ports belong to the pod.
     exposedPorts: numbers(together.flatMap((each) => each.spec.template.exposedPorts)),
     hostPorts: together.flatMap((each) => each.spec.template.hostPorts),
     restart: spec.template.restart,
@@ -83,13 +83,13 @@ export function compilePod(
   };
 }
 
-/** What is wrong has been reported; whatever stands for the pod is not looked at. */
+/** Returns a placeholder for an invalid pod, whose error has already been reported. */
 function fallback([first]: readonly Member[]): CompiledService {
   if (first === undefined) throw new Error("A pod has at least one container.");
   return first.compiled;
 }
 
-/** The containers that others of the pod wait for to run to their end. */
+/** Returns the containers whose completion another container of the pod waits for. */
 function setupsOf(members: readonly Member[]): ReadonlySet<string> {
   const names = new Set(members.map(({ name }) => name));
   return new Set(
@@ -115,8 +115,8 @@ function inStartOrder(
       ...volumesFrom.map((each) => each.name),
     ];
   };
-  // The file's order decides among those that run first and which one is the main container;
-  // that of the companions means nothing, so the same pod is always the same.
+  // File order determines the order of init containers and the main container. Sidecars are sorted
+  // by name, so that reordering them does not change the spec.
   const isFirst = new Set<string>(setups);
   const written = members.map(({ name }) => name);
   const order = startOrder(written, before);
@@ -134,7 +134,7 @@ function inStartOrder(
   return all.items.flatMap((name) => byName.get(name) ?? []);
 }
 
-/** `a`, `b` and `a` again: each waits for the next one. */
+/** Reports a dependency cycle, in which each item depends on the next. */
 export function reportCircle(
   circle: readonly string[],
   members: readonly Related[],
@@ -148,7 +148,7 @@ export function reportCircle(
     one?.position;
   if (place === undefined) return;
   const names = [...circle, first].map((name) => `\`${name}\``).join(" -> ");
-  diagnostics.problem(place, `these wait for each other: ${names}`, "take one of them out");
+  diagnostics.problem(place, `dependency cycle: ${names}`, "remove one of the dependencies");
 }
 
 function containerOf(
@@ -168,7 +168,7 @@ function containerOf(
     ...template,
     name,
     role: of.role,
-    // They are the main container's.
+    // Ports belong to the main container.
     exposedPorts: [],
     hostPorts: [],
     restart: restartOf(member, of),
@@ -177,7 +177,7 @@ function containerOf(
   };
 }
 
-/** The pod is started again as a whole; all that counts is whether a container may end well. */
+/** A pod restarts as a whole, so the policy only decides whether a container may exit cleanly. */
 function restartOf(
   { compiled }: Member,
   { role, isJob }: { readonly role: PodContainer["role"]; readonly isJob: boolean },
@@ -189,7 +189,7 @@ function restartOf(
 }
 
 function mountSources({ relations }: Member): Pick<TaskTemplate, "volumesFrom"> {
-  // A later entry about the same container takes the place of an earlier one.
+  // A later entry for the same container replaces an earlier one.
   const unique = new Map(relations.volumesFrom.map(({ name, readOnly }) => [name, readOnly]));
   const volumesFrom = [...unique].map(([container, readOnly]) => ({ container, readOnly }));
   return volumesFrom.length > 0 ? { volumesFrom } : {};
@@ -210,7 +210,7 @@ function numbers(all: readonly number[]): number[] {
   return [...new Set(all)].sort((left, right) => left - right);
 }
 
-/** Of other services than those of the pod itself. */
+/** Returns the dependencies on services outside the pod. */
 export function outerDependencies(
   group: PodGroup,
   members: readonly Related[],

@@ -1,3 +1,5 @@
+// Groups Compose services into pods.
+
 import { didYouMean } from "../../../lib/nearest.ts";
 import { serviceNameRule, servicePattern } from "../../../model/spec/service-name.ts";
 import type { Manifest, Position } from "../../../model/spec/service-spec.ts";
@@ -6,7 +8,7 @@ import type { Section } from "../../load/section.ts";
 import { shortened } from "../../schema/tree.ts";
 import type { Relations } from "../compile-relations.ts";
 
-/** A service of the file with what it says about others. */
+/** A Compose service with its references to other services. */
 export type Related = {
   readonly name: string;
   readonly position: Position;
@@ -14,21 +16,19 @@ export type Related = {
   readonly diagnostics: Diagnostics;
 };
 
-/** Services that become one: the containers of a pod, or a single one. */
+/** The Compose services that form one cluster service: a pod, or a single container. */
 export type PodGroup = {
-  /** Of the service that they become. */
+  /** The name of the cluster service. */
   readonly name: string;
-  /** By the file's names, in the file's order. */
+  /** Compose service names, in file order. */
   readonly members: readonly string[];
 };
 
 const podName = new RegExp(servicePattern);
 
 /**
- * Which services of a file are containers of one pod: those that name the same pod, and those
- * on the network, or with the mounts, of another.
- * The pod has the name that is said, or the name of the service
- * whose network it is.
+ * Services form a pod if they have the same `x-pod`, or if one uses another's network or mounts.
+ * The pod is named by `x-pod`, or else after the service that owns the network.
  */
 export function groupPods(services: readonly Related[]): readonly PodGroup[] {
   const known = new Map(services.map((each) => [each.name, each]));
@@ -44,7 +44,7 @@ export function groupPods(services: readonly Related[]): readonly PodGroup[] {
     const { pod, networkOf } = relations;
     if (pod !== undefined) {
       if (!podName.test(pod.text)) {
-        const what = `\`${shortened(pod.text)}\` cannot be the name of a pod`;
+        const what = `\`${shortened(pod.text)}\` is not a valid pod name`;
         diagnostics.problem(pod.position, what, serviceNameRule);
       }
       join(firstOfPod.get(pod.text) ?? name, name);
@@ -57,7 +57,7 @@ export function groupPods(services: readonly Related[]): readonly PodGroup[] {
   for (const { name, relations, diagnostics } of services) {
     for (const { name: source, makesPod, position } of relations.volumesFrom) {
       if (!makesPod || !known.has(source) || groups.get(source) === groups.get(name)) continue;
-      const what = `for its mounts \`${name}\` becomes one pod with \`${source}\`: they start together, and cannot listen on the same port`;
+      const what = `\`${name}\` forms a pod with \`${source}\` to share its mounts: they start together, and cannot listen on the same port`;
       diagnostics.remark(position, what);
       join(source, name);
     }
@@ -74,8 +74,8 @@ function nameOf(members: readonly string[], known: ReadonlyMap<string, Related>)
   const [first] = said;
   const other = said.find(({ text }) => text !== first?.text);
   if (first !== undefined && other !== undefined) {
-    const what = `\`${shortened(other.text)}\` is one pod with \`${shortened(first.text)}\``;
-    const hint = "name it the same, or take one of them off the other's network";
+    const what = `\`${shortened(other.text)}\` and \`${shortened(first.text)}\` name the same pod`;
+    const hint = "use one name, or stop sharing the network between them";
     known.get(members[0] ?? "")?.diagnostics.problem(other.position, what, hint);
   }
   const owner = members.find((name) => known.get(name)?.relations.networkOf === undefined);
@@ -95,7 +95,7 @@ export function containerNamesInPods(
   return names.length === 0 ? {} : { containerNames: new Map(names) };
 }
 
-/** A name that stands for no service of the file. */
+/** Reports a reference to a service that the manifest does not define. */
 export function reportUnknown(
   { text, position }: { readonly text: string; readonly position: Position },
   known: Iterable<string>,

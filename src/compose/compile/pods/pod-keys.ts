@@ -1,3 +1,5 @@
+// Checks which keys the containers of a pod may set.
+
 import { jsonOf, type Tree } from "../../schema/tree.ts";
 import { networkKeys } from "../compile-relations.ts";
 import type { CompiledService } from "../compile-service.ts";
@@ -5,7 +7,7 @@ import type { Related } from "./pod-groups.ts";
 
 type Member = Related & { readonly compiled: CompiledService };
 
-/** Keys of a service that speak of the whole pod, not of one container. */
+/** Service keys that apply to the whole pod. */
 const podKeys = [
   "scale",
   "x-autoscale",
@@ -18,10 +20,10 @@ const podKeys = [
   "x-balance",
   "x-failover",
 ];
-/** Of `deploy`, these speak of one container. */
+/** The `deploy` keys that apply to a single container. */
 const containerKeysOfDeploy = ["resources"];
 
-/** The one container at which the keys of the whole pod stand, if any does. */
+/** Returns the one container that sets the pod-level keys, if any. */
 export function chooseHead(members: readonly Member[]): Member | undefined {
   const [head, ...others] = members.filter(({ compiled }) => keysOfPod(compiled).length > 0);
   const said = new Map(
@@ -29,9 +31,9 @@ export function chooseHead(members: readonly Member[]): Member | undefined {
   );
   for (const { compiled, diagnostics } of others) {
     for (const { key, position, value } of keysOfPod(compiled)) {
-      // As where both take their settings from one anchor.
+      // Allow equal values, such as those from a shared YAML anchor.
       if (said.get(key) === contentOf(value)) continue;
-      const what = `\`${key}\` is said of the whole pod, whose other such keys stand at \`${head?.name}\``;
+      const what = `\`${key}\` applies to the whole pod, whose other pod-level keys are set on \`${head?.name}\``;
       diagnostics.problem(position, what, `move it there`);
     }
   }
@@ -60,12 +62,12 @@ function keysOfPod({ section }: CompiledService) {
   return [...plain, ...inDeploy];
 }
 
-/** What a container that runs beside the main one must not say. */
+/** Rejects keys that a sidecar cannot set. */
 export function checkGuest({ compiled, diagnostics }: Member, main: string): void {
   const { section } = compiled;
   for (const key of networkKeys) {
     if (!section.has(key)) continue;
-    const what = `\`${key}\` cannot be set here, because the network is that of \`${main}\``;
+    const what = `\`${key}\` cannot be set here, because the container uses the network of \`${main}\``;
     diagnostics.problem(section.positionOf(key), what, "set it there");
   }
   for (const key of ["pid", "ipc"] as const) {
@@ -74,21 +76,21 @@ export function checkGuest({ compiled, diagnostics }: Member, main: string): voi
     section.reject(key, `\`service:${main}\`, the main container of its pod`);
   }
   if (!/^on-failure:/.test(section.text("restart") ?? "")) return;
-  const what = `the pod of \`${main}\` is started again as a whole, so a container has no attempts of its own`;
+  const what = `the pod of \`${main}\` restarts as a whole, so a container cannot have its own attempt limit`;
   diagnostics.problem(section.positionOf("restart"), what, "write `on-failure`");
 }
 
-/** What a container that runs before the others must not say. */
+/** Rejects keys that an init container cannot set. */
 export function checkSetup(
   { name, compiled, relations, diagnostics }: Member,
   byName: ReadonlyMap<string, Member>,
   setups: ReadonlySet<string>,
 ): void {
   const { section } = compiled;
-  const why = `\`${name}\` runs to its end before the others of its pod`;
+  const why = `\`${name}\` is an init container`;
   if (relations.networkOf !== undefined) {
-    const what = `${why}, so it cannot be on the network of one of them`;
-    diagnostics.problem(relations.networkOf.position, what, "write `x-pod: NAME` at all of them");
+    const what = `${why}, so it cannot use the network of another container in its pod`;
+    diagnostics.problem(relations.networkOf.position, what, "set `x-pod: NAME` on all of them");
   }
   const others = [...relations.dependsOn, ...relations.volumesFrom];
   for (const other of others) {
@@ -97,10 +99,10 @@ export function checkSetup(
   }
   for (const key of ["ports", "expose", "x-ports", "x-ingress", "healthcheck", "x-healthcheck"]) {
     if (!section.has(key)) continue;
-    diagnostics.problem(section.positionOf(key), `${why}, so \`${key}\` means nothing`);
+    diagnostics.problem(section.positionOf(key), `${why}, so \`${key}\` does not apply`);
   }
   if (/^(?:always|unless-stopped)$/.test(section.text("restart") ?? "")) {
-    const what = `${why}, so it cannot be started again always`;
+    const what = `${why}, so it cannot restart after it succeeds`;
     diagnostics.problem(section.positionOf("restart"), what, "write `on-failure`");
   }
 }

@@ -1,3 +1,5 @@
+// Compiles the top-level `configs` and `secrets`.
+
 import type { FileSpec } from "../../../model/spec/service-spec.ts";
 import type { ValueUse } from "../../../model/spec/storage/value-spec.ts";
 import type { LoadedManifest } from "../../load/load-manifest.ts";
@@ -8,7 +10,6 @@ import { readExternal } from "../external.ts";
 type Kind = ValueUse["kind"];
 type Variables = Readonly<Record<string, string>>;
 
-/** The top-level `configs` and `secrets`. */
 export type DeclaredFiles = Readonly<Record<`${Kind}s`, readonly FileSpec[]>>;
 
 export function compileFiles(
@@ -84,7 +85,7 @@ function sourcesOf(
   ];
 }
 
-/** It may be empty: that is how a file of the image is blanked. */
+/** The content may be empty, which blanks a file of the image. */
 function contentOf(section: Section): string | undefined {
   const tree = section.tree("content");
   return tree?.kind === "scalar" && tree.type !== "null" ? tree.text : section.text("content");

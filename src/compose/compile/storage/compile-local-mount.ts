@@ -4,7 +4,7 @@ import type { Diagnostics } from "../../load/diagnostics.ts";
 import type { Placed } from "../../load/section.ts";
 import { shortened } from "../../schema/tree.ts";
 
-/** A bind mount of a path that is not absolute. What lies there is looked at when it is submitted. */
+/** Compiles a bind mount with a relative source. Its files are not read until deployment. */
 export function compileLocalMount(
   { propagation, ...mount }: MountSpec,
   { text, position }: Placed,
@@ -14,14 +14,14 @@ export function compileLocalMount(
     diagnostics.problem(position, `the source \`${shortened(text)}\` ${why}`, hint);
     return undefined;
   };
-  const ofNodes = "name a directory of the nodes, by its absolute path";
+  const ofNodes = "use the absolute path of a directory on the nodes";
   if (text === "") return refuse("is empty", "write `.` for the directory of the manifest");
   if (/^~[^/]/.test(text))
-    return refuse("is in another user's home", `write \`~/\`, or ${ofNodes}`);
-  if (text.includes("{{")) return refuse("is read before templates are filled in", ofNodes);
+    return refuse("is in another user's home directory", `write \`~/\`, or ${ofNodes}`);
+  if (text.includes("{{")) return refuse("is read before templates are expanded", ofNodes);
   if (mount.isShared) return refuse("is relative, so it cannot be `x-shared`", ofNodes);
   if (propagation?.endsWith("shared")) {
-    return refuse("is delivered as a copy, which passes no mounts on", ofNodes);
+    return refuse("is synced as a copy, so it cannot propagate mounts", ofNodes);
   }
   return { ...mount, source: localPath("", text) };
 }

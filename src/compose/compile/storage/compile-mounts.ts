@@ -1,3 +1,5 @@
+// Compiles a service's `volumes` and `tmpfs` into mounts.
+
 import { isImageName } from "../../../model/spec/images/image-name.ts";
 import type { MountSpec, Position } from "../../../model/spec/service-spec.ts";
 import { storageKind } from "../../../model/spec/storage/volume-drivers.ts";
@@ -13,13 +15,13 @@ import type { Volumes } from "./compile-volumes.ts";
 type Context = {
   readonly volumes: Volumes;
   readonly environment: Readonly<Record<string, string>>;
-  /** The file of the service, which may take mounts over from another one. */
+  /** The file that defines the service, which may inherit mounts from another file. */
   readonly file: string;
   readonly diagnostics: Diagnostics;
 };
 type PlacedMount = { readonly mount: MountSpec; readonly position: Position };
 
-/** The last three are hints for desktop machines, which all engines pass over. */
+/** The last three are Docker Desktop hints, which all engines ignore. */
 const shortWords = [
   "",
   "ro",
@@ -33,7 +35,7 @@ const shortWords = [
   "consistent",
 ];
 
-/** The `volumes` and `tmpfs` of a service, by target. */
+/** Returns the mounts, sorted by target. */
 export function compileMounts(
   { section, position }: { readonly section: Section; readonly position: Position },
   { volumes, diagnostics, environment }: Omit<Context, "file">,
@@ -53,7 +55,7 @@ export function compileMounts(
     .sort((left, right) => (left.target < right.target ? -1 : 1));
 }
 
-/** Of two at one place the later one counts, as in Compose; within one file that is told. */
+/** The later mount of a target wins, as in Compose. A duplicate within one file gets a notice. */
 function add(
   mounts: Map<string, PlacedMount>,
   placed: PlacedMount,
@@ -62,7 +64,7 @@ function add(
   const { mount, position } = placed;
   if (!mount.target.startsWith("/")) {
     const what = `the mount point \`${shortened(mount.target)}\` is not an absolute path`;
-    diagnostics.problem(position, what, "it is a path in the container and starts with `/`");
+    diagnostics.problem(position, what, "write a container path that starts with `/`");
     return;
   }
   const target = mount.target.replace(/(?<=.)\/+$/, "");
@@ -71,7 +73,7 @@ function add(
     const line = first.position.line;
     diagnostics.notice(
       position,
-      `this takes the place of the mount at \`${target}\` in line ${line}`,
+      `this replaces the mount at \`${target}\` on line ${line}`,
     );
   }
   mounts.set(target, { mount: { ...mount, target }, position });
@@ -85,12 +87,12 @@ function shortMount(item: Placed, context: Context): MountSpec | undefined {
     parts.length === 1 ? [undefined, ...parts] : parts;
   if (source === "") {
     const what = `the mount \`${shortened(item.text)}\` has an empty source`;
-    const hint = "name one, or write only the path for a volume without a name";
+    const hint = "add a source, or write only the path for an anonymous volume";
     context.diagnostics.problem(position, what, hint);
     return undefined;
   }
   if (target === undefined || target === "" || rest.length > 0) {
-    const what = `\`${shortened(item.text)}\` is not a mount`;
+    const what = `\`${shortened(item.text)}\` is not a valid mount`;
     context.diagnostics.problem(position, what, "write `SOURCE:TARGET` or `SOURCE:TARGET:ro`");
     return undefined;
   }
@@ -106,13 +108,13 @@ function shortOptions(
   context: Context,
 ): Pick<MountSpec, "readOnly" | "propagation" | "noCopy"> {
   const { diagnostics } = context;
-  // People leave the comma out of `ro,z`.
+  // Users often omit the comma in `ro,z`.
   const options = text.split(/,|(?<=\bro)(?=[zZ]\b)/);
   for (const option of options.filter((each) => !shortWords.includes(each))) {
-    const what = `there is no mount option \`${shortened(option)}\``;
-    // Compose passes over all of them, also where a mount was meant not to be written to.
+    const what = `unknown mount option \`${shortened(option)}\``;
+    // Compose ignores unknown options, but a misspelt `ro` would leave the mount writable.
     const say = /^\W*(?:r[o0]|or\b|r$|read)|\bro\b/i.test(option) ? "problem" : "notice";
-    diagnostics[say](position, what, "write for example `ro`, or leave it out");
+    diagnostics[say](position, what, "write for example `ro`, or remove it");
   }
   if (options.some((option) => /^z$/i.test(option))) {
     noticeLabel("the mount option `z` or `Z`", { text: source ?? "", position }, context);
@@ -127,12 +129,12 @@ function shortOptions(
   };
 }
 
-/** Engines label their volumes themselves, and delivered files lie in such. */
+/** Only host paths need the notice: engines label volumes themselves, including synced ones. */
 function noticeLabel(option: string, source: Placed, { diagnostics, environment }: Context): void {
   const { text, position } = source;
   if (!text.startsWith("/")) return;
   const here = environment["PWD"];
-  const doubt = here && `${text}/`.startsWith(`${here}/`) ? ", unless it is delivered" : "";
+  const doubt = here && `${text}/`.startsWith(`${here}/`) ? ", unless it is synced" : "";
   diagnostics.remark(position, `${option} has no effect`, selinuxRemedy + doubt);
 }
 
@@ -165,7 +167,7 @@ function longMount(item: Section, context: Context): MountSpec | undefined {
   return withSource(mount, { text: source, position }, context);
 }
 
-/** `bind`, `volume`, `image` and `tmpfs` of a mount: those of another type would mean nothing. */
+/** Compiles a mount's `bind`, `volume`, `image` or `tmpfs` options, which must match its type. */
 function mountOptions(
   item: Section,
   kind: MountSpec["kind"],
@@ -175,14 +177,14 @@ function mountOptions(
   const volumeLabels = compileLabels(item.child("volume"), diagnostics);
   const subpath = compileSubpath(item.child(kind === "image" ? kind : "volume"));
   if (subpath !== undefined && !item.has("source")) {
-    diagnostics.problem(item.position, "a mount with `subpath` needs a `source` that has the path");
+    diagnostics.problem(item.position, "a mount with `subpath` needs a `source` that contains the path");
   }
   const memory = item.child("tmpfs");
   const sizeBytes = memory?.bytes("size");
   const mode = memory && compileMemoryMode(memory);
   for (const key of mountKinds) {
     if (key === kind || !item.has(key)) continue;
-    const what = `\`${key}\` says nothing about a mount of type \`${kind}\``;
+    const what = `\`${key}\` does not apply to a mount of type \`${kind}\``;
     diagnostics.problem(item.positionOf(key), what, `remove it, or write \`type: ${key}\``);
   }
   return {
@@ -235,13 +237,13 @@ function withSource(mount: MountSpec, source: Placed, context: Context): MountSp
   }
   if (mount.kind === "image") {
     if (isImageName(text)) return { ...mount, source: text };
-    context.diagnostics.problem(position, `\`${shortened(text)}\` is not the name of an image`);
+    context.diagnostics.problem(position, `\`${shortened(text)}\` is not a valid image name`);
     return undefined;
   }
   if (volume !== undefined) {
     const { driver, volumeLabels } = volume.mount;
     const device = driver?.options["device"] || "/";
-    // Compose sees such a directory from the manifest.
+    // Compose resolves a relative device against the manifest's directory.
     if (storageKind(driver) === "directory" && !device.startsWith("/")) {
       const { target, readOnly, subpath = "." } = mount;
       const local = { text: `${device}/${subpath}`, position };

@@ -1,10 +1,12 @@
+// Compiles tmpfs mounts and their options.
+
 import { parseBytes } from "../../../lib/units.ts";
 import type { MountSpec } from "../../../model/spec/service-spec.ts";
 import type { Diagnostics } from "../../load/diagnostics.ts";
 import type { Placed, Section } from "../../load/section.ts";
 import { shortened } from "../../schema/tree.ts";
 
-/** Of tmpfs(5) and mount(8), those that engines pass on. */
+/** The options of tmpfs(5) and mount(8) that engines pass on. */
 const tmpfsOption =
   /^(?:exec|suid|dev|a?sync|dirsync|(?:no)?(?:mand|(?:dir|rel|strict)?atime)|[ug]id=\d+|nr_(?:inodes|blocks)=\d+[kmg]?|size=(?:0|\d+%)|mpol=[\w=:-]+)$/;
 
@@ -22,7 +24,7 @@ export function memoryMount({ text, position }: Placed, diagnostics: Diagnostics
     else if (mode !== undefined) mount.mode = mode;
     else if (option === "ro") mount.readOnly = true;
     else if (tmpfsOption.test(option)) mount.tmpfsOptions = [...(mount.tmpfsOptions ?? []), option];
-    // What all engines do by themselves.
+    // These are the defaults of all engines.
     else if (!["defaults", "rw", "noexec", "nosuid", "nodev"].includes(option)) {
       const what = `\`tmpfs\` has no option \`${shortened(option)}\``;
       diagnostics.problem(position, what, "write for example `size=64m,mode=1777,uid=70,exec`");
@@ -31,7 +33,7 @@ export function memoryMount({ text, position }: Placed, diagnostics: Diagnostics
   return mount;
 }
 
-/** `tmpfs.mode` of a mount. People write it in octal, and tools that rewrite YAML in decimal. */
+/** Compiles `tmpfs.mode`. Users write it in octal, but tools that rewrite YAML emit decimal. */
 export function compileMemoryMode(memory: Section): number | undefined {
   const text = memory.text("mode");
   if (text === undefined) return undefined;
@@ -40,14 +42,14 @@ export function compileMemoryMode(memory: Section): number | undefined {
   if (octal === undefined && decimal === undefined) {
     memory.reject("mode", "an octal number such as `1777`");
   } else if (octal !== undefined && decimal !== undefined) {
-    const what = `\`mode: ${text}\` is read as octal, so that its owner cannot use the directory in full`;
-    const hint = `for what Docker makes of it, write \`0${decimal.toString(8)}\``;
+    const what = `\`mode: ${text}\` is read as octal, which denies the owner full access to the directory`;
+    const hint = `to match Docker's interpretation, write \`0${decimal.toString(8)}\``;
     memory.diagnostics.notice(memory.positionOf("mode"), what, hint);
   }
   return octal ?? decimal;
 }
 
-/** An octal number, as `chmod` takes it. */
+/** Parses an octal mode, as `chmod` does. */
 function readMode(text: string): number | undefined {
   const digits = /^(?:0o?)?([0-7]{1,4})$/.exec(text)?.[1];
   return digits === undefined ? undefined : Number.parseInt(digits, 8);

@@ -18,7 +18,7 @@ type Context = {
   readonly diagnostics: Section["diagnostics"];
 };
 
-/** `configs` and `secrets` of a service, by target: another order makes no other container. */
+/** Compiles a service's `configs` and `secrets`, sorted by target so that order does not matter. */
 export function compileValueUses(
   service: Section,
   files: DeclaredFiles,
@@ -35,7 +35,7 @@ export function compileValueUses(
       const { target } = use;
       const isOther = JSON.stringify(uses.get(target) ?? use) !== JSON.stringify(use);
       if (isOther || target === "/" || mounts.some((mount) => mount.target === target)) {
-        const what = `the container has something else at \`${shortened(target)}\``;
+        const what = `the target \`${shortened(target)}\` is already in use in the container`;
         diagnostics.problem(item.position, what, `give the ${kind} another \`target\``);
       }
       uses.set(target, use);
@@ -67,7 +67,7 @@ function compileUse(item: Placed | Section, context: Context): ValueUse | undefi
   );
 }
 
-/** What the cluster calls the one with this key. */
+/** Resolves the manifest key of a config or secret to its name in the cluster. */
 export function declaredName({ text, position }: Placed, context: Context): string | undefined {
   const { kind, declared, diagnostics } = context;
   const it = `the ${kind} \`${shortened(text)}\``;
@@ -84,16 +84,16 @@ export function declaredName({ text, position }: Placed, context: Context): stri
     (each) => each.name === name && JSON.stringify(each.source) !== JSON.stringify(source),
   );
   if (rival !== undefined) {
-    const what = `${it} has the same name as \`${shortened(rival.key)}\`, and another source`;
+    const what = `${it} has the same name as \`${shortened(rival.key)}\`, but a different source`;
     diagnostics.problem(position, what, "give one of them another `name`");
   } else if (!isValueName(kind, name)) {
-    const what = `${it} cannot be called \`${shortened(name)}\``;
+    const what = `${it} cannot be named \`${shortened(name)}\``;
     diagnostics.problem(position, what, `give it a \`name\` of ${valueNameRule}`);
   }
   return name;
 }
 
-/** A number without a zero in front is decimal, as to Docker, unless it can only be meant octal. */
+/** As in Docker, a number without a leading zero is decimal, unless it is only valid as octal. */
 function compileMode(use: Section): number {
   const text = use.text("mode");
   const tree = use.tree("mode");

@@ -1,3 +1,5 @@
+// Compiles the top-level `volumes`, and the storage settings of the services that mount them.
+
 import type { MountSpec, ServiceSpec, VolumeCare } from "../../../model/spec/service-spec.ts";
 import { Section } from "../../load/section.ts";
 import { shortened } from "../../schema/tree.ts";
@@ -8,7 +10,7 @@ import { readExternal } from "../external.ts";
 
 type Declared = {
   readonly name: string;
-  /** What each mount of it says. */
+  /** The fields that every mount of the volume gets. */
   readonly mount: Pick<MountSpec, "driver" | "volumeLabels" | "isShared">;
   readonly care: VolumeCare;
 };
@@ -18,7 +20,6 @@ export type Volumes = ReadonlyMap<string, Declared>;
 
 type Storage = Pick<ServiceSpec, "volumes" | "requiredPaths">;
 
-/** The top-level `volumes`. */
 export function compileVolumes(top: Section, namespace: string): Volumes {
   const volumes = new Map<string, Declared>();
   for (const { name: key, section } of top.named("volumes", (key) => `in volume \`${key}\``)) {
@@ -37,7 +38,7 @@ export function compileVolumes(top: Section, namespace: string): Volumes {
   return volumes;
 }
 
-/** What a service says of its mounts beside its template. */
+/** Compiles the storage settings that are stored outside the task template. */
 export function compileStorage(
   service: Section,
   mounts: readonly MountSpec[],
@@ -56,7 +57,7 @@ export function compileStorage(
   return storageOf([{ volumes: Object.fromEntries(cared), requiredPaths }]);
 }
 
-/** That of several containers together. */
+/** Merges the storage settings of several containers. */
 export function storageOf(parts: readonly Storage[]): Storage {
   const volumes = parts.flatMap((each) => Object.entries(each.volumes ?? {}));
   const paths = new Set(parts.flatMap((each) => each.requiredPaths ?? []));
@@ -71,7 +72,7 @@ function compileDriver(volume: Section): MountSpec["driver"] {
   const given = volume.pairs("driver_opts");
   const options = sorted([...given].map(([key, { text = "" }]) => [key, text]));
   if (name !== "local") return { name, options };
-  // As where variables choose between a file server and nothing.
+  // All options can be empty if variables choose between a file server and a plain volume.
   if (Object.values(options).every((value) => value === "")) return undefined;
   for (const [key, { position }] of given) {
     if (["type", "device", "o", "size"].includes(key)) continue;
@@ -79,14 +80,14 @@ function compileDriver(volume: Section): MountSpec["driver"] {
     volume.diagnostics.problem(
       position,
       what,
-      "options of the mount go into `o`, with commas between",
+      "put mount options in `o`, separated by commas",
     );
   }
   if (given.keys().some((key) => key !== "size") && !(given.has("type") && options["device"])) {
     volume.diagnostics.problem(
       volume.positionOf("driver_opts"),
       "the driver `local` needs both `type` and `device`",
-      "for a directory of the machine: `{type: none, o: bind, device: /srv/data}`",
+      "for a host directory: `{type: none, o: bind, device: /srv/data}`",
     );
   }
   return { name, options };

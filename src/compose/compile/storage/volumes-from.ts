@@ -23,7 +23,7 @@ export function resolveVolumesFrom<Service extends Member>(
   const sourcesOf = (name: string) => byName.get(name)?.relations.volumesFrom ?? [];
   const resolved = new Map<string, Member>();
   const visible = new Map<string, readonly MountSpec[]>();
-  // A circle or an unknown source is reported later, as a dependency.
+  // A cycle or an unknown source is reported later, as a dependency.
   const order = startOrder([...byName.keys()], (name) => sourcesOf(name).map((each) => each.name));
   for (const name of order.kind === "ordered" ? order.items : byName.keys()) {
     const member = byName.get(name);
@@ -42,7 +42,7 @@ export function resolveVolumesFrom<Service extends Member>(
   return members.map((each) => ({ ...each, ...resolved.get(each.name) }));
 }
 
-/** At one target, a later source overrides an earlier one, and the container's own mount all. */
+/** For each target, a later source overrides an earlier one, and the container's own mount wins. */
 function overlay(
   { relations, compiled }: Member,
   visible: ReadonlyMap<string, readonly MountSpec[]>,
@@ -72,7 +72,7 @@ function withSources(
 ): Member {
   const { compiled, relations, position, diagnostics } = member;
   const { spec, section } = compiled;
-  // A template in a name would be filled in for the wrong task.
+  // A template in a name would be expanded for the wrong task.
   const mounts = visible.filter(
     (mount) => spec.template.mounts.includes(mount) || mount.source?.includes("{{") === false,
   );
@@ -91,7 +91,7 @@ function withSources(
     position,
     diagnostics,
   });
-  // An updated source may have other volumes, or another node.
+  // An updated source may have different volumes, or run on another node.
   const waits = outer.map(
     (each): Dependency => ({
       name: each.name,
