@@ -2,10 +2,10 @@ import type { RouteName } from "../../../src/api/contract/routes.ts";
 import type { RouteRequest } from "../../../src/api/server/handler.ts";
 import type { ServiceSpec } from "../../../src/model/spec/index.ts";
 
-/** What is in one namespace. */
+/** The objects that exist in one namespace. */
 export type Place = {
   readonly namespace: string;
-  /** Runs, with a route, a volume, a config and a secret, all called so. */
+  /** The name of a running service, and of its route, volume, config and secret. */
   readonly name: string;
   readonly spec: ServiceSpec;
   readonly host: string;
@@ -16,9 +16,9 @@ type Wanted<Name extends RouteName> = {
 };
 
 /**
- * The least role for a route, said anew so that a slip in the product's table shows, and requests
- * that harm nothing where they are let through. `about` is asked of a token's own namespace and of
- * another; `general` names none. What is for admins is tried with a request that is none.
+ * The minimum role of a route, restated here to catch mistakes in the handlers, with requests that
+ * are harmless if allowed. `scoped` is sent for the token's own namespace and for another.
+ * `unscoped` names no namespace. Admin routes get a malformed request.
  */
 export type Trial<Name extends RouteName> =
   | "admin"
@@ -26,7 +26,7 @@ export type Trial<Name extends RouteName> =
       readonly role: "viewer" | "deploy";
       readonly about?: (place: Place) => Wanted<Name>;
       readonly general?: Wanted<Name>;
-      /** No token that is kept to namespaces may ask. */
+      /** Namespace-scoped tokens are refused. */
       readonly isOfWholeCluster?: true;
     };
 
@@ -212,7 +212,7 @@ export const trials: { readonly [Name in RouteName]: Trial<Name> } = {
     role: "deploy",
     about: (place) => ({ params: secret(place), body: { data: "", dryRun: true } }),
   },
-  // It is in use, and stays.
+  // The secret is in use, so it is not removed.
   removeValue: { role: "deploy", about: (place) => ({ params: secret(place) }) },
   checkLogin: { role: "deploy", general: { body: {} } },
   backupValue: "admin",

@@ -18,15 +18,15 @@ import { shortDirectory } from "../directory.ts";
 import { OneNode, whyNoNode } from "../one-node.ts";
 import { type Place, trials } from "./requests.ts";
 
-/** Every role at every way into a real daemon, over its one port. */
+/** Tests every role against every endpoint of a real daemon, over its cluster port. */
 
 const address = "127.0.228.1";
 const { signal } = new AbortController();
 const unique = randomBytes(3).toString("hex");
 const [shop, zoo] = [`shop${unique}`, `zebra${unique}`];
-/** In every value; no viewer may see it. */
+/** Occurs in every value. No viewer may see it. */
 const planted = /PLANTED/i;
-/** In every name of the other namespace. */
+/** Occurs in every name of the other namespace. */
 const foreign = /zebra|okapi/;
 const ranks = ["viewer", "deploy", "admin"];
 
@@ -66,7 +66,7 @@ function manifestOf(namespace: string, name: string, version: number, others: ob
   };
 }
 
-/** What goes wrong with these is told in sentences that quote values, or name the other namespace. */
+/** The failure messages of these services quote values or name the other namespace. */
 const troubled = {
   sick: {
     ...quick,
@@ -124,7 +124,7 @@ t.test("roles", { skip: await whyNoNode(), timeout: 400_000 }, async (t) => {
     return isUp && web.length === 1 && lacking.length === 0;
   };
   await one
-    .until("an admin is told all that others must not be", 90_000, isTold)
+    .until("an admin sees all the sensitive messages", 90_000, isTold)
     .catch(async (error: unknown) => {
       t.comment(`${lacking.join(" ")}\n${(await node.skein("events")).stdout}`);
       throw error;
@@ -160,17 +160,17 @@ t.test("roles", { skip: await whyNoNode(), timeout: 400_000 }, async (t) => {
   ]);
   type Holder = (typeof holders)[number];
   const [viewer, , deployer, anyDeployer, admin] = holders;
-  if (!viewer || !deployer || !anyDeployer || !admin) throw new Error("there are five");
+  if (!viewer || !deployer || !anyDeployer || !admin) throw new Error("expected five token holders");
 
-  /** The answer as text, or the failure. Of a stream that does not end, its first document. */
+  /** Returns the response or error as text. For a watch, returns its first document. */
   async function ask({ client }: Holder, name: RouteName, request: object) {
     const over = new AbortController();
-    const wanted = { ...request, signal: over.signal } as never;
+    const options = { ...request, signal: over.signal } as never;
     try {
       if (!(await loadContract(name)).stream)
-        return { text: JSON.stringify(await client.call(name as "status", wanted)) };
+        return { text: JSON.stringify(await client.call(name as "status", options)) };
       const documents: unknown[] = [];
-      for await (const each of client.stream(name as "logs", wanted)) {
+      for await (const each of client.stream(name as "logs", options)) {
         if (documents.push(each) > 0 && name.startsWith("watch")) break;
       }
       return { text: JSON.stringify(documents) };
@@ -186,7 +186,7 @@ t.test("roles", { skip: await whyNoNode(), timeout: 400_000 }, async (t) => {
     return { status: answer.status, text: (await Array.fromAsync(answer.lines)).join("\n") };
   }
 
-  /** All that went otherwise than it should for one holder at one route. */
+  /** Lists the RBAC violations for one token at one route. */
   async function faultsAt(holder: Holder, name: RouteName): Promise<string[]> {
     const trial = trials[name] as (typeof trials)["status"];
     if (trial === "admin") {
@@ -197,9 +197,9 @@ t.test("roles", { skip: await whyNoNode(), timeout: 400_000 }, async (t) => {
     }
     const hasRank = ranks.indexOf(holder.role) >= ranks.indexOf(trial.role);
     const cases = [
-      { what: "in general", request: trial.general, isOwn: !trial.isOfWholeCluster },
-      { what: "of its own", request: trial.about?.(own), isOwn: true },
-      { what: "of another", request: trial.about?.(other), isOwn: false },
+      { what: "unscoped", request: trial.general, isOwn: !trial.isOfWholeCluster },
+      { what: "own namespace", request: trial.about?.(own), isOwn: true },
+      { what: "other namespace", request: trial.about?.(other), isOwn: false },
     ];
     const faults: string[] = [];
     for (const { what, request, isOwn } of cases) {
@@ -213,7 +213,7 @@ t.test("roles", { skip: await whyNoNode(), timeout: 400_000 }, async (t) => {
           (!mustAnswer && !["forbidden", "internal", "unreadable"].includes(code))
         : code === "forbidden";
       if (!isRight) faults.push(`${what}: ${code ?? "answered"} ${text.slice(0, 200)}`);
-      // A refusal repeats what was asked for.
+      // A rejection may quote the request.
       const hidden = [holder.role === "viewer" && planted, holder.isKept && isOwn && foreign];
       for (const sign of hidden) {
         const at = sign ? text.search(sign) : -1;
@@ -224,7 +224,7 @@ t.test("roles", { skip: await whyNoNode(), timeout: 400_000 }, async (t) => {
   }
 
   await t.test(
-    "[O4] at every route each role gets what is its own, a viewer no value, and nobody a word of another namespace",
+    "[O4] every route enforces roles, hides values from viewers, and hides other namespaces",
     async (t) => {
       for (const holder of holders) {
         const faults: string[] = [];
@@ -243,14 +243,14 @@ t.test("roles", { skip: await whyNoNode(), timeout: 400_000 }, async (t) => {
     },
   );
 
-  await t.test("the newest records of a kept token are its own, whatever came after", async (t) => {
+  await t.test("the audit limit applies after filtering for a namespace-scoped token", async (t) => {
     await node.skein("token", "create");
     const query = { object: "", action: "", by: "", limit: 1 };
     const asked = await viewer?.client.call("listAudit", { query, signal });
     t.equal(asked?.records.length, 1);
   });
 
-  await t.test("what is hidden is there: an admin sees it at the same routes", async (t) => {
+  await t.test("an admin sees the hidden data at the same routes", async (t) => {
     const valued = [
       "listServices",
       "listTasks",
@@ -270,7 +270,7 @@ t.test("roles", { skip: await whyNoNode(), timeout: 400_000 }, async (t) => {
     t.match((await ask(admin, "logs", {})).text, /okapi speaks/);
   });
 
-  await t.test("a viewer is told why tasks fail, without what they quote", async (t) => {
+  await t.test("a viewer sees why tasks fail, without quoted values", async (t) => {
     for (const name of Object.keys(troubled)) {
       const { code, text } = await ask(viewer, "why", { params: { namespace: shop, name } });
       t.equal(code, undefined);
@@ -289,10 +289,10 @@ t.test("roles", { skip: await whyNoNode(), timeout: 400_000 }, async (t) => {
       t.notMatch(JSON.stringify({ ...view, url: "" }), foreign, url);
     }
     const named = await ask(viewer, "listEvents", { query: { object: "okapi" } });
-    t.equal(named.code, "not_found", "as for a name that nobody has");
+    t.equal(named.code, "not_found", "the same as for an unknown name");
   });
 
-  await t.test("[O4] consoles, pieces and metrics are held to the same", async (t) => {
+  await t.test("[O4] the exec, blob and metrics endpoints enforce the same roles", async (t) => {
     const [mine, theirs] = [(await tasksOf(shop, "web"))[0], (await tasksOf(zoo, "okapi"))[0]];
     const kinds = [
       { kind: "exec", command: ["true"], environment: {}, tty: false },
@@ -335,13 +335,13 @@ t.test("roles", { skip: await whyNoNode(), timeout: 400_000 }, async (t) => {
         t.notMatch(text, planted);
       }
       const put = await statusOf(holder, "PUT", piece, bytes.toString());
-      t.equal(put.status, role === "viewer" ? 403 : 200, `${name} hands over a piece`);
+      t.equal(put.status, role === "viewer" ? 403 : 200, `${name} uploads a blob`);
       t.equal((await statusOf(holder, "GET", piece)).status, role === "admin" ? 200 : 403);
     }
   });
 
   await t.test(
-    "a deploy token brings an ordinary project, and nothing that reaches further",
+    "a deploy token can deploy an ordinary project, but no privileged service or foreign secret",
     async (t) => {
       mkdirSync(join(directory, "app/html"), { recursive: true });
       write("app/Dockerfile", `FROM ${testImage}\nCOPY page /page\n`);
@@ -418,14 +418,14 @@ t.test("roles", { skip: await whyNoNode(), timeout: 400_000 }, async (t) => {
     },
   );
 
-  await t.test("a context whose token is revoked is mended as its refusal says", async (t) => {
+  await t.test("the commands in the error repair a context whose token was revoked", async (t) => {
     const env = { SKEIN_CONFIG: join(directory, "contexts.json") };
     const type = (line: string) => capture(skein, line.split(" "), { env });
     const made = await node.json<CreatedToken>("token", "create", "--role=admin", "--name=ci");
     await type(`ctx add prod ${address} -n ${shop} --token-file ${write("token", made.token)}`);
     await type("ctx use prod");
     t.match(await type("token revoke ci"), { status: 6, stderr: `Did you mean ${made.id}?` });
-    t.match(await type(`token revoke ${made.id}`), { status: 0, stdout: /^revoked/ }, "its own");
+    t.match(await type(`token revoke ${made.id}`), { status: 0, stdout: /^revoked/ }, "a token can revoke itself");
 
     const { status, stderr } = await type("ls");
     t.equal(status, 8);

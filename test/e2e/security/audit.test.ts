@@ -13,9 +13,9 @@ import type {
 } from "../../../src/api/contract/index.ts";
 import { shortDirectory } from "../directory.ts";
 
-/** Who did what, and the way to a cluster by a context: with three real daemons. */
+/** The audit log and CLI contexts, with three real daemons. */
 
-t.test("the audit and contexts", { timeout: 400_000 }, async (t) => {
+t.test("the audit log and contexts", { timeout: 400_000 }, async (t) => {
   const directory = shortDirectory(t);
   const nodes = [1, 2, 3].map(
     (number) =>
@@ -27,7 +27,7 @@ t.test("the audit and contexts", { timeout: 400_000 }, async (t) => {
       }),
   );
   const [n1, n2, n3] = nodes;
-  if (!n1 || !n2 || !n3) throw new Error("there are three");
+  if (!n1 || !n2 || !n3) throw new Error("expected three nodes");
   const lone = new DemoNode({
     name: "lone",
     address: "127.0.229.9",
@@ -41,7 +41,7 @@ t.test("the audit and contexts", { timeout: 400_000 }, async (t) => {
   const until = async (what: string, test: () => Promise<boolean | undefined>) => {
     const deadline = performance.now() + 90_000;
     while (!(await test())) {
-      if (performance.now() > deadline) throw new Error(`still not: ${what}`);
+      if (performance.now() > deadline) throw new Error(`timed out waiting for: ${what}`);
       await sleep(100);
     }
   };
@@ -83,7 +83,7 @@ t.test("the audit and contexts", { timeout: 400_000 }, async (t) => {
     "shop",
   );
 
-  await t.test("[M6] two clusters are switched, and a file refuses the wrong one", async (t) => {
+  await t.test("[M6] contexts switch between two clusters, and x-context rejects the wrong one", async (t) => {
     const hosts = [n3, n2, n1].map(({ address }) => address);
     t.match(await typeWith({ SKEIN_TOKEN: ci.token }, "ctx", "add", "work", ...hosts), {
       status: 0,
@@ -112,13 +112,13 @@ t.test("the audit and contexts", { timeout: 400_000 }, async (t) => {
   });
 
   await t.test(
-    "[O2] each change is told with who, when, from where and what, and no value",
+    "[O2] each change is recorded with its actor, time, address and fields, but no values",
     async (t) => {
       const beganAt = new Date().toISOString();
       t.match(await type("up", "-f", file("second-value")), { status: 0 });
       t.match(await type("exec", "web", "/bin/echo", "third-value"), { status: 0 });
       t.match(await n2.skein("node", "label", "n1", "disk=ssd"), { status: 0 });
-      await until("n1 has all", async () => (await auditOf(n1, `since=${beganAt}`)).length === 3);
+      await until("n1 has all records", async () => (await auditOf(n1, `since=${beganAt}`)).length === 3);
       const [up, exec, label] = await n1.json<AuditRecord[]>("audit", "--since", beganAt);
       const by = { tokenId: ci.id, tokenName: "ci", from: "127.0.0.1", node: "n3" };
       t.hasStrict(up, { version: 1, by, action: "up", object: "service/shop/web" });
@@ -140,7 +140,7 @@ t.test("the audit and contexts", { timeout: 400_000 }, async (t) => {
     },
   );
 
-  await t.test("a client cannot name another address for itself", async (t) => {
+  await t.test("a client cannot forge its address with a PROXY header", async (t) => {
     const socket = connect({ host: n1.address, port: 7946, rejectUnauthorized: false });
     socket.write(
       "PROXY TCP4 192.0.2.1 192.0.2.2 1 2\r\nGET /v1/whoami HTTP/1.1\r\nHost: n1\r\n\r\n",
@@ -149,11 +149,11 @@ t.test("the audit and contexts", { timeout: 400_000 }, async (t) => {
   });
 
   await t.test(
-    "[O2] it outlives the machine that was asked, and a context goes on to the next",
+    "[O2] records survive the loss of the receiving node, and the context fails over",
     async (t) => {
       const before = await auditOf(n3);
       await n3.stop("SIGKILL");
-      await until("two go on", async () => {
+      await until("a quorum of two", async () => {
         const quorum = await quorumOf(n2);
         return quorum?.hasQuorum && quorum.votersAlive === 2;
       });
@@ -168,7 +168,7 @@ t.test("the audit and contexts", { timeout: 400_000 }, async (t) => {
   );
 
   await t.test(
-    "[O2] what is done without a quorum is told too, also after a restart",
+    "[O2] actions without a quorum are recorded, and survive a restart",
     async (t) => {
       await n2.stop("SIGKILL");
       await until("n1 is alone", async () => (await quorumOf(n1))?.hasQuorum === false);
@@ -182,9 +182,9 @@ t.test("the audit and contexts", { timeout: 400_000 }, async (t) => {
       );
       await n1.stop("SIGTERM");
       await Promise.all([n1.start(undefined), n2.start(undefined)]);
-      await until("n2 has all", async () => (await auditOf(n2, waiting)).length === 3);
+      await until("n2 has all records", async () => (await auditOf(n2, waiting)).length === 3);
       t.strictSame(await auditOf(n2, waiting), noted);
-      await until("it is agreed", async () => (await auditOf(n2, "action=scale")).length === 2);
+      await until("the queued change is committed", async () => (await auditOf(n2, "action=scale")).length === 2);
       const [, agreed] = await auditOf(n2, "action=scale");
       t.match(agreed, { by: { tokenName: "ci", from: "127.0.0.1", node: "n1" }, queuedAt: /^\d/ });
     },

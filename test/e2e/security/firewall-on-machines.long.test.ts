@@ -14,7 +14,7 @@ const timeout = 600_000;
 
 type Told = Record<"ports" | "open" | "close", OpenPort[]> & { nodes: { address: string }[] };
 
-t.test("the firewall on three machines", { skip, timeout }, async (t) => {
+t.test("the firewall on three hosts", { skip, timeout }, async (t) => {
   const hook = join(shortDirectory(t), "hook");
   writeFileSync(hook, '#!/bin/sh\ncat >>"$0.log"\n', { mode: 0o755 });
   const told = (): Told[] =>
@@ -35,7 +35,7 @@ t.test("the firewall on three machines", { skip, timeout }, async (t) => {
     machines.spawn(number, argv, { logFile: join(directory, "programs") });
   const rules = (number: number) => sh(number, "nft list table inet skein_firewall");
 
-  // Programs of the machines' owner. SSH is known by the name of its process.
+  // Start processes that Skein does not manage. SSH is recognised by its process name.
   copyFileSync(join(probes, "musl"), join(directory, "sshd"));
   start(1, join(directory, "sshd"), "serve", "ssh", "2222");
   for (const number of numbers) start(number, join(probes, "musl"), "serve", "own", "9000", "9100");
@@ -44,10 +44,10 @@ t.test("the firewall on three machines", { skip, timeout }, async (t) => {
   using earlier = outside.hold(at(1, 9000), "tcp");
   await earlier.say("before");
 
-  // Its minute passes while the others are looked at.
+  // Its confirmation period elapses while the other hosts are tested.
   await firewall(3, "enable");
   await machines.signalDaemon(3, "SIGKILL");
-  t.notOk(await isOpen(3, 9000), "rules that are tried hold without their daemon");
+  t.notOk(await isOpen(3, 9000), "unconfirmed rules stay active without the daemon");
 
   for (const number of [1, 2]) {
     t.has(await firewall(number, "enable", "--allow=9100"), { state: "trial" });
@@ -61,27 +61,27 @@ t.test("the firewall on three machines", { skip, timeout }, async (t) => {
   const said = await cluster.up("shop", { services });
 
   await t.test(
-    "[F5] the published ports, the one port and SSH are open, no other",
+    "[F5] only published ports, the cluster port and SSH are open",
     { timeout },
     async (t) => {
       const [task] = await cluster.tasks("shop/web");
       const chosen = Number(/(\d+)->7001/.exec(String(task?.ports))?.[1]);
       for (const port of [8080, chosen, 2222, 9100]) t.ok(await isOpen(1, port), `${port} is open`);
-      t.ok((await isOpen(2, 8080)) && (await isOpen(2, 8053, "udp")), "by way of another machine");
+      t.ok((await isOpen(2, 8080)) && (await isOpen(2, 8053, "udp")), "through another node");
       const others = [isOpen(1, 9000), isOpen(1, 9100, "udp"), isOpen(1, 9200)];
       t.strictSame(await Promise.all(others), [false, false, false]);
       t.has(await earlier.say("after"), { text: "after" }, "an open connection stays");
       const web = await cluster.inside("shop/web");
-      t.has(await web.call("db:7000"), { by: "db" }, "names work");
+      t.has(await web.call("db:7000"), { by: "db" }, "service discovery works");
       t.has(
         await web.call(at(neighbour.number, outsidePort)),
         { by: "outside" },
-        "and the way out",
+        "outbound connections work",
       );
     },
   );
 
-  await t.test("[F12] the hook is told the same ports, and where they answer", async (t) => {
+  await t.test("[F12] the hook receives the open ports and the nodes' addresses", async (t) => {
     t.match(said, "8080");
     const last = told().at(-1);
     t.strictSame(last?.ports, (await firewall(1, "status")).ports);
@@ -92,17 +92,17 @@ t.test("the firewall on three machines", { skip, timeout }, async (t) => {
     t.ok(told().some(({ open }) => open.some(({ first }) => first === 8080)));
   });
 
-  await t.test("beside ufw, a port is open where both let it in", { timeout }, async (t) => {
+  await t.test("with ufw, a port is open only if both firewalls allow it", { timeout }, async (t) => {
     await sh(2, "cp -a /etc/ufw /run/ufw; : >/run/ufw/sysctl.conf; mount --bind /run/ufw /etc/ufw");
     await sh(2, "ufw logging off; ufw allow 7946,8080,9000/tcp; ufw --force enable");
     const open = await Promise.all([8080, 9000, 9100].map((port) => isOpen(2, port)));
     t.strictSame(open, [true, false, false]);
     t.match((await firewall(2, "status")).warnings.join(), /^ufw denies/);
     await sh(2, "ufw disable");
-    t.notOk(await isOpen(2, 9000), "ufw takes only its own rules along");
+    t.notOk(await isOpen(2, 9000), "disabling ufw removes only its own rules");
   });
 
-  await t.test("rules that nobody confirms go, also without a daemon", { timeout }, async (t) => {
+  await t.test("unconfirmed rules expire, even without a daemon", { timeout }, async (t) => {
     await watch.until("the port is open again", 60_000, () => isOpen(3, 9000));
     machines.startDaemon(3);
     await cluster.untilWhole();
@@ -115,7 +115,7 @@ t.test("the firewall on three machines", { skip, timeout }, async (t) => {
   });
 
   await t.test(
-    "confirmed rules outlive the daemon, and come back with it",
+    "confirmed rules outlive the daemon, and are restored when it starts",
     { timeout },
     async (t) => {
       await machines.signalDaemon(2, "SIGTERM");
@@ -132,10 +132,10 @@ t.test("the firewall on three machines", { skip, timeout }, async (t) => {
     t.match(await rules(1), "8080");
     await cluster.skein("rm", "shop/web");
     await watch.until("the rule is gone", 10_000, async () => !(await rules(1)).includes("8080"));
-    await watch.until("the hook is told", 10_000, () =>
+    await watch.until("the hook is called", 10_000, () =>
       told().some(({ close }) => close.some(({ first }) => first === 8080)),
     );
     t.comment(await cluster.skein("firewall", "disable"));
-    t.ok(await isOpen(1, 9200), "without the firewall, all is as before");
+    t.ok(await isOpen(1, 9200), "disabling the firewall reopens the port");
   });
 });

@@ -23,11 +23,11 @@ import { nodeSigner } from "../../../src/transport/io/pki/node-signer.ts";
 import { notLong } from "../../tier.ts";
 import { shortDirectory } from "../directory.ts";
 
-/** A member with a certificate that lies about another member, to a real daemon. */
+/** An authenticated member sends forged gossip about another member to a real daemon. */
 
 const stateTopic = "skein/state/1";
 const syncProtocol = "/skein/sync/1";
-/** So long gossip knows a message again. */
+/** How long gossipsub remembers a message to suppress duplicates. */
 const seenMs = 120_000;
 
 type Member = {
@@ -37,7 +37,7 @@ type Member = {
   readonly members: Cell<ReadonlySet<NodeId>>;
 };
 
-/** Only its capacity says which report it is. */
+/** Builds a report that is identified by its CPU capacity. */
 function report(of: NodeId, cpuMillis: number): Uint8Array {
   return encodeReport({
     nodeId: of,
@@ -53,7 +53,7 @@ function report(of: NodeId, cpuMillis: number): Uint8Array {
   });
 }
 
-t.test("a member that lies about another", { timeout: 390_000 }, async (t) => {
+t.test("a member that forges another's records", { timeout: 390_000 }, async (t) => {
   const directory = shortDirectory(t);
   const daemon = new DemoNode({
     ...{ name: "n1", address: "127.0.95.1", directory, runtime: "process" },
@@ -72,7 +72,7 @@ t.test("a member that lies about another", { timeout: 390_000 }, async (t) => {
   const until = async (what: string, test: () => Promise<boolean>) => {
     const from = performance.now();
     while (!(await test())) {
-      if (performance.now() - from > 30_000) throw new Error(`after 30 s not: ${what}`);
+      if (performance.now() - from > 30_000) throw new Error(`timed out after 30 s waiting for: ${what}`);
       await sleep(100);
     }
   };
@@ -131,7 +131,7 @@ t.test("a member that lies about another", { timeout: 390_000 }, async (t) => {
 
   gossip.publish(report(victim.id, 1_111));
   await until("the first record", async () => (await capacityOf(victim.id)) === 1_111);
-  await until("the liar has heard it", async () => heard.length > 0);
+  await until("the attacker has received it", async () => heard.length > 0);
   const recordedAtMs = performance.now();
   gossip.publish(report(victim.id, 2_222));
   await until("the second record", async () => (await capacityOf(victim.id)) === 2_222);
@@ -152,7 +152,7 @@ t.test("a member that lies about another", { timeout: 390_000 }, async (t) => {
   const forged = { owner: victim.id, epoch: 50, version: 1, body: report(victim.id, 6_666) };
   const byLiar = liar.signer.sign(signedBytes(forged));
 
-  await t.test("nobody takes in what it forges, whichever way it comes", async (t) => {
+  await t.test("forged records are rejected over both sync and pubsub", async (t) => {
     const held = (await exchange(liar, [])).records.find(({ owner }) => owner === victim.id);
     if (held === undefined) throw new Error("the daemon holds the victim's record");
     for (const record of [
@@ -168,21 +168,21 @@ t.test("a member that lies about another", { timeout: 390_000 }, async (t) => {
       await exchange(liar, [record]).catch(() => undefined);
       const body = encode({ kind: "record", record: { signature: byLiar, ...record } });
       await liar.network.publish(stateTopic, body);
-      // What it says of itself is taken in, after all that came before it.
+      // The attacker's own record is accepted, which shows that the forgeries were processed.
       const mark = 3_000 + heard.length + Math.floor(performance.now() % 1_000_000);
       await exchange(liar, [own(liar, Date.now(), mark)]);
       await until("its own record", async () => (await capacityOf(liar.id)) === mark);
       t.equal(await capacityOf(victim.id), 2_222);
     }
     const after = (await exchange(liar, [])).records.find(({ owner }) => owner === victim.id);
-    t.strictSame(after, held, "nor is it handed on to others");
+    t.strictSame(after, held, "the forgery is not forwarded");
   });
 
-  // In virtual time it is shown in every run: test/gossip/replay.test.ts.
+  // test/gossip/replay.test.ts covers this in virtual time on every run.
   const skip = notLong ?? false;
-  await t.test("nor what the victim said two minutes ago, said again", { skip }, async (t) => {
+  await t.test("a replay of the victim's two-minute-old message is ignored", { skip }, async (t) => {
     const [first] = heard;
-    if (first?.type !== "signed") throw new Error("the liar has kept the victim's message");
+    if (first?.type !== "signed") throw new Error("expected a recorded message from the victim");
     const seen = new Promise<void>((resolve) => {
       witness.network.host.services.pubsub.addEventListener("message", ({ detail }) => {
         if (Buffer.from(detail.data).equals(first.data)) resolve();
@@ -190,7 +190,7 @@ t.test("a member that lies about another", { timeout: 390_000 }, async (t) => {
     });
     await sleep(Math.max(0, recordedAtMs + seenMs + 5_000 - performance.now()));
     const { pubsub } = liar.network.host.services;
-    if (!("sendRpc" in pubsub) || typeof pubsub.sendRpc !== "function") throw new Error("no way");
+    if (!("sendRpc" in pubsub) || typeof pubsub.sendRpc !== "function") throw new Error("pubsub has no sendRpc");
     const seqno = Buffer.alloc(8);
     seqno.writeBigUInt64BE(first.sequenceNumber);
     const { topic, data, signature } = first;
@@ -198,12 +198,12 @@ t.test("a member that lies about another", { timeout: 390_000 }, async (t) => {
     const messages = [{ from, topic, data, seqno, signature }];
     pubsub.sendRpc(daemonId, { subscriptions: [], messages });
     const isLate = sleep(10_000, "late", { signal }).catch(() => "late");
-    t.equal(await Promise.race([seen, isLate]), undefined, "the daemon hands it on once more");
+    t.equal(await Promise.race([seen, isLate]), undefined, "the daemon forwards it again");
     await sleep(500);
-    t.equal(await capacityOf(victim.id), 2_222, "and holds what is newer");
+    t.equal(await capacityOf(victim.id), 2_222, "the daemon keeps the newer record");
   });
 
-  await t.test("the victim goes on, and is alive", async (t) => {
+  await t.test("the victim stays alive and can still publish", async (t) => {
     gossip.publish(report(victim.id, 4_444));
     await until("the third record", async () => (await capacityOf(victim.id)) === 4_444);
     const { status } = (await listed()).find(({ id }) => id === victim.id) ?? {};

@@ -16,11 +16,11 @@ import { loadOrCreateIdentity } from "../../../src/transport/io/pki/identity.ts"
 import { isLong } from "../../tier.ts";
 import { shortDirectory } from "../directory.ts";
 
-/** What a stranger can send to the one port of real daemons, and what becomes of them. */
+/** Sends malformed traffic from unauthenticated peers to the cluster port of real daemons. */
 
 const floodConnections = isLong ? 12_000 : 3_000;
 const atOnce = 1_500;
-/** What each process may take more under attack than at rest. */
+/** The memory growth allowed for each process under attack. */
 const maxGrowthMb = 120;
 
 const header = Buffer.from("\x13/multistream/1.0.0\n", "latin1");
@@ -42,13 +42,13 @@ function processesOf(directory: string): ReadonlyMap<string, number> {
           : undefined;
       if (kind !== undefined) found.set(kind, Number(entry));
     } catch {
-      // It has ended meanwhile.
+      // The process has exited.
     }
   }
   return found;
 }
 
-/** Sends and waits for the end, whoever makes it; never rejects. */
+/** Sends data and waits until either side closes the connection. Never rejects. */
 function attack(
   address: string,
   send: (socket: Socket) => void,
@@ -70,7 +70,7 @@ function attack(
   return promise;
 }
 
-/** One octet at a time, for as long as it is let. */
+/** Writes one byte at a time until the connection closes. */
 function drip(socket: Socket, bytes: Buffer): void {
   let at = 0;
   const timer = setInterval(() => {
@@ -81,19 +81,19 @@ function drip(socket: Socket, bytes: Buffer): void {
 
 const frames: readonly (readonly [name: string, send: (socket: Socket) => void])[] = [
   ["nothing", () => undefined],
-  ["random octets", (socket) => socket.write(randomBytes(65_536))],
+  ["random bytes", (socket) => socket.write(randomBytes(65_536))],
   ["an HTTP request", (socket) => socket.write("GET / HTTP/1.1\r\nhost: x\r\n\r\n")],
   ["half an HTTP request", (socket) => socket.write("GET / HT")],
-  ["a TLS record without an end", (socket) => socket.write(tlsHello(16_000))],
+  ["a truncated TLS record", (socket) => socket.write(tlsHello(16_000))],
   [
     "TLS and then noise",
     (socket) => socket.write(Buffer.concat([tlsHello(512), randomBytes(9_000)])),
   ],
-  ["a TLS record one octet at a time", (socket) => drip(socket, tlsHello(512))],
+  ["a TLS record one byte at a time", (socket) => drip(socket, tlsHello(512))],
   ["multistream and silence", (socket) => socket.write(header)],
-  ["multistream one octet at a time", (socket) => drip(socket, header)],
+  ["multistream one byte at a time", (socket) => drip(socket, header)],
   [
-    "multistream and random octets",
+    "multistream and random bytes",
     (socket) => socket.write(Buffer.concat([header, randomBytes(65_536)])),
   ],
   [
@@ -106,12 +106,12 @@ const frames: readonly (readonly [name: string, send: (socket: Socket) => void])
     (socket) => socket.write(Buffer.concat([header, noise, randomBytes(1 << 20)])),
   ],
   [
-    "noise with frames of no octets",
+    "noise with empty frames",
     (socket) => socket.write(Buffer.concat([header, noise, Buffer.alloc(65_536)])),
   ],
 ];
 
-t.test("strangers at the one port", { timeout: 400_000 }, async (t) => {
+t.test("unauthenticated peers on the cluster port", { timeout: 400_000 }, async (t) => {
   const directory = shortDirectory(t);
   const [n1, n2] = [1, 2].map(
     (number) =>
@@ -120,7 +120,7 @@ t.test("strangers at the one port", { timeout: 400_000 }, async (t) => {
         flags: ["--timing=lan"],
       }),
   );
-  if (n1 === undefined || n2 === undefined) throw new Error("there are nodes");
+  if (n1 === undefined || n2 === undefined) throw new Error("expected two nodes");
   t.teardown(async () => {
     await Promise.all([n1.remove(), n2.remove()]);
   });
@@ -134,7 +134,7 @@ t.test("strangers at the one port", { timeout: 400_000 }, async (t) => {
   const pids = processesOf(n1.dataDirectory);
   t.strictSame([...pids.keys()].sort(), ["daemon", "proxy"]);
 
-  /** Watches that the members see each other, and how much memory it takes, while `work` runs. */
+  /** Checks that the members stay connected and their memory stays bounded while `work` runs. */
   const under = async (t: Test, work: () => Promise<void>): Promise<void> => {
     const before = new Map([...pids].map(([kind, pid]) => [kind, residentMib(pid)]));
     const most = new Map(before);
@@ -154,13 +154,13 @@ t.test("strangers at the one port", { timeout: 400_000 }, async (t) => {
     t.strictSame([...states].sort(), ["n1 ready", "n2 ready"], "the members stay connected");
     for (const [kind] of pids) {
       const [from, to] = [before.get(kind) ?? 0, most.get(kind) ?? 0];
-      t.comment(`${kind}: ${from} MB before, ${to} MB at the most`);
+      t.comment(`${kind}: ${from} MB before, ${to} MB at peak`);
       t.ok(to - from < maxGrowthMb, `the ${kind} grew by ${to - from} MB`);
     }
-    t.strictSame(processesOf(n1.dataDirectory), pids, "no process has ended");
+    t.strictSame(processesOf(n1.dataDirectory), pids, "no process has exited");
   };
 
-  await t.test("what is no protocol of ours is shut out in time", async (t) => {
+  await t.test("connections with an invalid protocol are closed in time", async (t) => {
     await under(t, async () => {
       const ends = await Promise.all(
         frames.map(async ([name, send]) => [name, await attack(n1.address, send)] as const),
@@ -169,7 +169,7 @@ t.test("strangers at the one port", { timeout: 400_000 }, async (t) => {
     });
   });
 
-  await t.test("a stranger that speaks libp2p gets the join and nothing else", async (t) => {
+  await t.test("an unauthenticated libp2p peer can use only the join protocol", async (t) => {
     const identity = await loadOrCreateIdentity(shortDirectory(t));
     const host = await createHost({ identity, listen: undefined, isAdmitted: () => true });
     t.teardown(() => host.stop());
@@ -189,14 +189,14 @@ t.test("strangers at the one port", { timeout: 400_000 }, async (t) => {
           pack({ membership: foreign.membership }),
         ],
         ["no certificate", "/skein/hello/1", pack({})],
-        ["what is no msgpack", "/skein/hello/1", Uint8Array.of(0xc1)],
+        ["invalid msgpack", "/skein/hello/1", Uint8Array.of(0xc1)],
         ["a map of 2^32 entries", "/skein/join/2", Uint8Array.of(0xdf, 255, 255, 255, 255)],
-        ["random octets", "/skein/join/2", randomBytes(4_000)],
+        ["random bytes", "/skein/join/2", randomBytes(4_000)],
         ["20 KB", "/skein/join/2", randomBytes(20_000)],
-        ["a sealed nothing", "/skein/join/2", pack({ kind: "admit", sealed: randomBytes(300) })],
+        ["a random sealed payload", "/skein/join/2", pack({ kind: "admit", sealed: randomBytes(300) })],
         ["a member's protocol", "/skein/sync/1", pack({ claims: [], digest: [], records: [] })],
         ["the cluster key", "/skein/cluster-key/1", pack({ kind: "get" })],
-        ["the log", "/skein/raft/1", new Uint8Array(10)],
+        ["the Raft protocol", "/skein/raft/1", new Uint8Array(10)],
       ];
       for (const [name, protocol, body] of refused) {
         const open = connection.status === "open" ? connection : await dial();
@@ -208,13 +208,13 @@ t.test("strangers at the one port", { timeout: 400_000 }, async (t) => {
       });
       const late = new AbortController();
       const isLate = sleep(15_000, false, { signal: late.signal }).catch(() => false);
-      t.ok(await Promise.race([isClosed, isLate]), "it is shown out");
+      t.ok(await Promise.race([isClosed, isLate]), "its connection is closed");
       late.abort();
     });
     t.notOk((await nodesOf()).some(({ id }) => id === identity.nodeId));
   });
 
-  await t.test(`${floodConnections} connections of a stranger`, async (t) => {
+  await t.test(`a flood of ${floodConnections} unauthenticated connections`, async (t) => {
     const kinds: readonly ((socket: Socket) => void)[] = [
       (socket) => socket.write(Buffer.concat([header, noise, randomBytes(4_096)])),
       (socket) => socket.write(Buffer.concat([header, randomBytes(4_096)])),
@@ -237,10 +237,10 @@ t.test("strangers at the one port", { timeout: 400_000 }, async (t) => {
         }
       };
       await Promise.all(Array.from({ length: atOnce }, one));
-      t.equal(stillOpen, 0, "all have been shut out");
+      t.equal(stillOpen, 0, "all connections are closed");
     });
     t.comment(`${Math.round(performance.now() - startedAt)} ms`);
     const { status } = await n1.skein("token", "create");
-    t.equal(status, 0, "the cluster still decides");
+    t.equal(status, 0, "the cluster still commits changes");
   });
 });

@@ -6,7 +6,7 @@ import type { CreatedToken, NodeView, StatusView } from "../../../src/api/contra
 import { decodeToken } from "../../../src/transport/index.ts";
 import { shortDirectory } from "../directory.ts";
 
-/** Certificates that live for seconds: what happens in months, with real daemons. */
+/** Tests node certificate renewal on real daemons, with lifetimes of seconds instead of months. */
 
 const lifetimeMs = 15_000;
 const flags = [`--certificate-lifetime=${lifetimeMs / 1_000}s`];
@@ -18,7 +18,7 @@ function open(address: string): tls.TLSSocket {
   return socket;
 }
 
-/** The serial number of the certificate that a node shows to a new connection, and its end. */
+/** Returns the serial number and expiry of the certificate that a node presents. */
 async function shown(address: string): Promise<{ serial: string; untilMs: number }> {
   const socket = open(address);
   await new Promise((resolve) => socket.once("secureConnect", resolve));
@@ -36,7 +36,7 @@ t.test("certificates are renewed in place", { timeout: 200_000 }, async (t) => {
         ...{ runtime: "process", flags },
       }),
   );
-  if (n1 === undefined || n2 === undefined) throw new Error("there are nodes");
+  if (n1 === undefined || n2 === undefined) throw new Error("expected two nodes");
   t.teardown(async () => {
     await Promise.all([n1.remove(), n2.remove()]);
   });
@@ -71,18 +71,18 @@ t.test("certificates are renewed in place", { timeout: 200_000 }, async (t) => {
     for (const node of [n1, n2]) {
       const { serial, untilMs } = await shown(node.address);
       seen.get(node)?.add(serial);
-      if (untilMs <= Date.now()) t.fail(`${node.name} shows a certificate that has ended`);
+      if (untilMs <= Date.now()) t.fail(`${node.name} presents an expired certificate`);
     }
     kept.write(`GET /v1/status HTTP/1.1\r\nhost: x\r\nauthorization: Bearer ${bearer}\r\n\r\n`);
     asked += 1;
     await sleep(500);
   }
   for (const [node, serials] of seen) {
-    t.comment(`${node.name} has shown ${serials.size} certificates in three lifetimes`);
-    t.ok(serials.size >= 4, `${node.name} renewed its certificate in time, again and again`);
+    t.comment(`${node.name} presented ${serials.size} certificates in three lifetimes`);
+    t.ok(serials.size >= 4, `${node.name} renewed its certificate repeatedly`);
   }
   t.notOk(isClosed, "an open connection stays");
-  t.ok(answers >= asked - 1, `${answers} answers to ${asked} requests on it`);
+  t.ok(answers >= asked - 1, `${answers} responses to ${asked} requests on it`);
   const nodes = (await n1.get<NodeView[]>("/v1/nodes")) ?? [];
   t.strictSame(
     nodes.map(({ name, status }) => [name, status]),
@@ -93,9 +93,9 @@ t.test("certificates are renewed in place", { timeout: 200_000 }, async (t) => {
   );
   const { warnings = [] } = (await n2.get<StatusView>("/v1/status")) ?? {};
   const onTrust = warnings.filter((line) => !line.includes("a write to the replicated log"));
-  t.strictSame(onTrust, [], "no warning but for a disk that is slow just now");
+  t.strictSame(onTrust, [], "no warnings, except for a slow disk");
 
-  await t.test("after a pause longer than a lifetime they meet again", async (t) => {
+  await t.test("nodes reconnect after downtime longer than the certificate lifetime", async (t) => {
     await n1.stop("SIGTERM");
     await n2.stop("SIGTERM");
     await sleep(lifetimeMs + 1_000);
@@ -106,7 +106,7 @@ t.test("certificates are renewed in place", { timeout: 200_000 }, async (t) => {
       const isReady = list.length === 2 && list.every(({ status }) => status === "ready");
       const ends = await Promise.all([n1, n2].map(({ address }) => shown(address)));
       if (isReady && ends.every(({ untilMs }) => untilMs > Date.now())) break;
-      if (performance.now() - from > 30_000) throw new Error("they do not find each other");
+      if (performance.now() - from > 30_000) throw new Error("the nodes did not reconnect");
       await sleep(100);
     }
     t.pass(`after ${Math.round(performance.now() - from)} ms`);

@@ -7,7 +7,7 @@ import { shortDirectory } from "../directory.ts";
 import { Machines, machinesUnavailable } from "../machines.ts";
 import { Watch } from "../watch.ts";
 
-/** Everything that one machine exchanges with the others is captured, and searched for markers. */
+/** Captures all traffic between one node and the others, and searches it for markers. */
 
 const skip =
   machinesUnavailable() ?? (spawnSync("which", ["tcpdump"]).status !== 0 && "needs tcpdump");
@@ -16,7 +16,7 @@ const seed = "10.98.0.1:7946";
 /** Lower case, so that it is a service's name too. */
 const marker = "needle4711";
 
-t.test("nothing is readable between machines", { skip, timeout: 300_000 }, async (t) => {
+t.test("traffic between nodes is encrypted", { skip, timeout: 300_000 }, async (t) => {
   await using machines = await Machines.start(3);
   const watch = new Watch(t, machines, numbers);
   const directory = shortDirectory(t);
@@ -38,7 +38,7 @@ services:
 `,
   );
 
-  /** Captures what machine 2 exchanges with other machines, until stopped. */
+  /** Captures the traffic between host 2 and the other hosts, until stopped. */
   async function capture(name: string): Promise<() => Promise<Buffer>> {
     const file = join(directory, `${name}.pcap`);
     const logFile = join(directory, `${name}.log`);
@@ -72,10 +72,10 @@ services:
   const stop = await capture("cluster");
   const secrets: string[] = [];
   await t.test(
-    "a cluster with gossip, a log, logs and requests, all with the marker",
+    "the marker passes through gossip, Raft, container logs and requests",
     async (t) => {
       machines.startDaemon(1);
-      await watch.until("the first daemon answers", 20_000, async () => {
+      await watch.until("the first daemon responds", 20_000, async () => {
         return (await watch.nodes(1)).length === 1;
       });
       for (const number of [2, 3]) {
@@ -94,24 +94,24 @@ services:
         const list = await machines.skeinJson<ServiceView[]>(from, "ls");
         return JSON.stringify(list).includes(`node.labels.disk == ${marker}`);
       });
-      await watch.until("all three answer through machine 1", 30_000, async () => {
+      await watch.until("all three replicas respond through host 1", 30_000, async () => {
         const target = { host: machines.address(1), port: 8080 };
         const answers = await machines.request([target], 12);
         const bodies = answers.map(({ body }) => body ?? "");
         return bodies.every((body) => body.includes(marker)) && new Set(bodies).size === 3;
       });
       const logs = await machines.skein(1, "logs", "-n", "shop", marker);
-      t.equal(logs.stdout.split(`log-${marker}`).length - 1, 3, "logs of all three machines");
+      t.equal(logs.stdout.split(`log-${marker}`).length - 1, 3, "logs from all three nodes");
     },
   );
 
   const captured = await stop();
   t.comment(`${captured.byteLength} bytes captured`);
-  t.ok(captured.byteLength > 100_000, "it is there to be searched");
-  t.notOk(captured.includes(marker), "the marker is nowhere");
-  for (const secret of secrets) t.notOk(captured.includes(secret), "nor is a join token");
+  t.ok(captured.byteLength > 100_000, "the capture has enough traffic");
+  t.notOk(captured.includes(marker), "the capture does not contain the marker");
+  for (const secret of secrets) t.notOk(captured.includes(secret), "the capture contains no join token");
 
-  await t.test("the same capture sees what is sent in plain", async (t) => {
+  await t.test("control: the capture detects plaintext", async (t) => {
     const stopControl = await capture("control");
     const { status, stdout } = machines.exec(1, [
       ...["busybox", "wget", "-q", "-O", "-"],

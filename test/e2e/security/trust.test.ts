@@ -6,7 +6,7 @@ import { capture, DemoNode, skein } from "../../../scripts/demo/cluster.ts";
 import type { CreatedToken, NodeView, StatusView } from "../../../src/api/contract/index.ts";
 import { shortDirectory } from "../directory.ts";
 
-/** Who may join, who is shown out, and what becomes of it: with real daemons. */
+/** Join tokens and node removal, with real daemons. */
 
 t.test("tokens and removal", { timeout: 300_000 }, async (t) => {
   const directory = shortDirectory(t);
@@ -27,7 +27,7 @@ t.test("tokens and removal", { timeout: 300_000 }, async (t) => {
   const until = async (what: string, limitMs: number, test: () => Promise<boolean>) => {
     const from = performance.now();
     while (!(await test())) {
-      if (performance.now() - from > limitMs) throw new Error(`after ${limitMs} ms not: ${what}`);
+      if (performance.now() - from > limitMs) throw new Error(`timed out after ${limitMs} ms waiting for: ${what}`);
       await sleep(50);
     }
     const tookMs = Math.round(performance.now() - from);
@@ -41,7 +41,7 @@ t.test("tokens and removal", { timeout: 300_000 }, async (t) => {
     (await nodesOf(on)).filter(({ role }) => role !== "follower" && role !== "learner").length;
   const token = async (...args: readonly string[]) =>
     await n1.json<CreatedToken>("token", "create", ...args);
-  /** Starts a daemon that is expected to end by itself. */
+  /** Starts a daemon that is expected to exit. */
   const refused = async (
     from: Pick<DemoNode, "name" | "address" | "dataDirectory">,
     environment: Readonly<Record<string, string>>,
@@ -59,13 +59,13 @@ t.test("tokens and removal", { timeout: 300_000 }, async (t) => {
   await n1.start(undefined);
   await until("the first node leads", 20_000, async () => (await votersOf(n1)) === 1);
 
-  await t.test("who has no valid token is refused, told why, and leaves no trace", async (t) => {
+  await t.test("a join without a valid token is rejected with the reason, and leaves no state", async (t) => {
     const good = await token();
     const expired = await token("--ttl", "1s");
     const revoked = await token();
     t.equal((await n1.skein("token", "revoke", revoked.id)).status, 0);
     const admin = await token("--role", "admin");
-    // Not the last letters: some of their bits may stand for nothing.
+    // Avoid the last characters, some of whose bits are padding.
     const altered = `${good.token.slice(0, 60)}${good.token[60] === "A" ? "B" : "A"}${good.token.slice(61)}`;
     await sleep(1_100);
     const cases: readonly (readonly [string, Readonly<Record<string, string>>, number, RegExp])[] =
@@ -75,7 +75,7 @@ t.test("tokens and removal", { timeout: 300_000 }, async (t) => {
         ["an altered token", { SKEIN_TOKEN: altered }, 8, /./],
         ["an expired token", { SKEIN_TOKEN: expired.token }, 8, /expired/],
         ["a revoked token", { SKEIN_TOKEN: revoked.token }, 8, /revoked/],
-        ["a client's token", { SKEIN_TOKEN: admin.token }, 8, /for clients, not for machines/],
+        ["an API token", { SKEIN_TOKEN: admin.token }, 8, /for clients, not for machines/],
       ];
     for (const [name, environment, status, message] of cases) {
       const result = await refused(n2, environment);
@@ -83,13 +83,13 @@ t.test("tokens and removal", { timeout: 300_000 }, async (t) => {
       t.match(result.stderr, message, name);
       t.notOk(existsSync(join(n2.dataDirectory, "credentials.json")), name);
       for (const secret of [good, expired, revoked, admin]) {
-        t.notOk(result.stderr.includes(secret.token), `${name}: not repeated`);
+        t.notOk(result.stderr.includes(secret.token), `${name}: the token is not printed`);
       }
     }
     t.equal((await nodesOf(n1)).length, 1);
   });
 
-  await t.test("a token of another cluster is not even shown to the seed", async (t) => {
+  await t.test("another cluster's token is not sent to the seed", async (t) => {
     const foreign = node(9, "elsewhere");
     await foreign.start(undefined);
     const theirs = await foreign.json<CreatedToken>("token", "create");
@@ -99,7 +99,7 @@ t.test("tokens and removal", { timeout: 300_000 }, async (t) => {
     await foreign.remove();
   });
 
-  await t.test("one use admits one machine, from a file as well", async (t) => {
+  await t.test("a single-use token admits one node, and new voters get the cluster key", async (t) => {
     const once = await token("--uses", "1");
     await n2.start({ seed, token: once.token });
     const second = await refused(n3, { SKEIN_TOKEN: once.token });
@@ -108,14 +108,14 @@ t.test("tokens and removal", { timeout: 300_000 }, async (t) => {
     t.match((await n1.skein("token", "ls")).stdout, new RegExp(`${once.id}.* used up`));
     await n3.start({ seed, token: (await token()).token });
     await until("three voters", 30_000, async () => (await votersOf(n1)) === 3);
-    await until("and each holds the cluster key", 10_000, async () => [n1, n2, n3].every(holdsKey));
+    await until("each voter holds the cluster key", 10_000, async () => [n1, n2, n3].every(holdsKey));
     for (const file of ["cluster-key.json", "credentials.json", "identity.key"]) {
       t.equal(statSync(join(n2.dataDirectory, file)).mode & 0o777, 0o600, file);
     }
     t.notMatch(readFileSync(join(n2.dataDirectory, "credentials.json"), "utf8"), /clusterKey/);
   });
 
-  await t.test("a machine in use is removed by force only, and told so at once", async (t) => {
+  await t.test("a live node can be removed only by force, and exits immediately", async (t) => {
     const gentle = await n1.skein("node", "rm", "n3");
     t.equal(gentle.status, 7);
     t.match(gentle.stderr, /n3 is alive.*drain n3.*--force n3/);
@@ -130,30 +130,30 @@ t.test("tokens and removal", { timeout: 300_000 }, async (t) => {
     for (const on of [n1, n2]) {
       await until(`${on.name} lists two`, 5_000, async () => (await nodesOf(on)).length === 2);
     }
-    await until("one of two votes", 20_000, async () => (await votersOf(n1)) === 1);
-    t.notOk(holdsKey(n3), "it has given up the cluster key");
+    await until("one of the two nodes is a voter", 20_000, async () => (await votersOf(n1)) === 1);
+    t.notOk(holdsKey(n3), "the removed node has deleted the cluster key");
     await until(
-      "who votes no more has given it up too",
+      "the demoted voter has deleted it too",
       60_000,
       async () => [n1, n2].filter(holdsKey).length === 1,
     );
   });
 
-  await t.test("it does not come back by itself, nor with its old files", async (t) => {
+  await t.test("a removed node cannot rejoin with its old data directory", async (t) => {
     const again = await refused(n3, {});
     t.equal(again.status, 8, again.stderr);
     t.match(again.stderr, /removed from its cluster.*new token/s);
     rmSync(join(n3.dataDirectory, "removed"));
     const forgetful = await refused(n3, {});
-    t.equal(forgetful.status, 8, "nor when it has forgotten");
+    t.equal(forgetful.status, 8, "even without its removal marker");
     t.equal((await nodesOf(n1)).length, 2);
   });
 
-  await t.test("set up anew under its old name it joins with a new token", async (t) => {
+  await t.test("a reinstalled node can rejoin under its old name with a new token", async (t) => {
     const { token: text } = await token();
     const follower = holdsKey(n1) ? n2 : n1;
     t.notOk(holdsKey(follower));
-    // The seed does not vote: it hands the request on.
+    // The seed is not a voter, so it forwards the request.
     await n4.start({ seed: `${follower.address}:7946`, token: text });
     await n4.remove();
     const anew = node(5, "n4");
@@ -162,7 +162,7 @@ t.test("tokens and removal", { timeout: 300_000 }, async (t) => {
       { SKEIN_TOKEN: text },
     );
     t.equal(early.status, 8, early.stderr);
-    t.match(early.stderr, /node rm --force n4/, "it is told how");
+    t.match(early.stderr, /node rm --force n4/, "the error gives the remedy");
     await until("n4 is failed or left", 30_000, async () =>
       (await nodesOf(n1)).some(({ name, status }) => name === "n4" && status !== "ready"),
     );
@@ -177,7 +177,7 @@ t.test("tokens and removal", { timeout: 300_000 }, async (t) => {
     t.ok((await n1.get<StatusView>("/v1/status"))?.quorum.hasQuorum);
   });
 
-  await t.test("no secret stands in a log, nor is a key readable by others", async (t) => {
+  await t.test("the logs contain no tokens or private keys", async (t) => {
     const logs = [n1, n2, n3].map(({ dataDirectory }) =>
       readFileSync(`${dataDirectory}.log`, "utf8"),
     );

@@ -36,7 +36,7 @@ configs:
 `;
 
 t.test(
-  "[J4] A secret on four machines, of which three vote",
+  "[J4] A secret in a cluster of three voters and one follower",
   { skip, timeout: 300_000 },
   async (t) => {
     await using machines = await Machines.start(4);
@@ -58,24 +58,24 @@ t.test(
         at(`${number}.pcap`),
       ];
       machines.spawn(number, ["tcpdump", ...flags], { logFile });
-      await watch.until("it captures", 10_000, () =>
+      await watch.until("the capture runs", 10_000, () =>
         readFileSync(logFile).includes("listening on"),
       );
     }
     machines.startDaemon(1);
     await watch.until(
-      "the first daemon answers",
+      "the first daemon responds",
       30_000,
       async () => (await watch.voters(1)) === 1,
     );
     const token = (await machines.skein(1, "token", "create")).stdout.trim();
     const joining = ["--join", `${machines.address(1)}:7946`, "--token", token];
     for (const number of [2, 3]) machines.startDaemon(number, ...joining);
-    await watch.until("three vote", 60_000, async () => (await watch.voters(1)) === 3);
+    await watch.until("three voters", 60_000, async () => (await watch.voters(1)) === 3);
     machines.startDaemon(4, ...joining);
-    await watch.until("the fourth follows", 60_000, () => watch.seesAllReady(4));
+    await watch.until("the fourth node is ready", 60_000, () => watch.seesAllReady(4));
 
-    /** Always asked of the machine that does not vote. */
+    /** Deploys the service to a host, always through the non-voter. */
     async function runOn(machine: number): Promise<string> {
       writeFileSync(at("compose.yaml"), manifestFor(machine));
       const { status, stdout, stderr } = await machines.skein(4, "up", "-f", at("compose.yaml"));
@@ -88,7 +88,7 @@ t.test(
       const line = ["busybox", "cat", "/run/secrets/db", "/url"];
       return machines.docker(machine, "exec", id, ...line).stdout === `${secret}db://${secret}`;
     }
-    /** Whether any key in a machine's directory opens the envelope in its log. */
+    /** Whether any key in a node's data directory decrypts the envelope in its Raft log. */
     async function canOpen(machine: number): Promise<boolean> {
       const data = machines.dataPath(machine);
       const [envelope] = (await logEntries(t, data))
@@ -110,15 +110,15 @@ t.test(
       return (await Promise.any(tries).then(String, () => "")) === secret;
     }
 
-    await t.test("a machine that neither votes nor runs a user cannot open it", async (t) => {
+    await t.test("a non-voter that runs no task with the secret cannot decrypt it", async (t) => {
       await runOn(2);
-      t.match(await runOn(2), "no changes", "and yet it can tell that it is the same");
+      t.match(await runOn(2), "no changes", "it can still detect that the secret is unchanged");
       t.strictSame(await Promise.all(numbers.map(canOpen)), [true, true, true, false]);
       const backup = await machines.skein(4, "backup", "-", "--passphrase-file", at("phrase"));
       t.match(backup.stderr, "Ask a voter");
     });
 
-    await t.test("it can while it runs one, and no longer", async (t) => {
+    await t.test("a non-voter can decrypt the secret only while it runs such a task", async (t) => {
       await runOn(4);
       t.ok(await canOpen(4));
       const memory = machines.pathOf(4, "/run/skein/values");
@@ -129,7 +129,7 @@ t.test(
       await runOn(4);
     });
 
-    await t.test("it is on no disk and no wire, and in nothing that is shown", async (t) => {
+    await t.test("the plaintext is not on disk, in traffic or in any output", async (t) => {
       const backup = ["backup", "-", "--passphrase-file", at("phrase")];
       for (const args of [["events"], ["export"], ["inspect", "web", "--json"], backup]) {
         const { stdout } = await machines.skein(1, ...args);
@@ -150,12 +150,12 @@ t.test(
             `${name} of m${number}, ${bytes.length} bytes`,
           );
         }
-        // With the files of its engine.
+        // This includes the engine's files.
         t.strictSame(filesHolding(join(data, ".."), secret), []);
       }
     });
 
-    await t.test("its user starts after a loss of power, with no voter left", async (t) => {
+    await t.test("the task restarts after a power loss, with no voter available", async (t) => {
       for (const number of numbers) await machines.kill(number);
       await machines.start(4);
       t.notOk(existsSync(machines.pathOf(4, "/run/skein/values")));
