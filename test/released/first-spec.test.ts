@@ -9,7 +9,7 @@ import { checkOut, release } from "./release.ts";
 
 type Schema = z.core.JSONSchema.JSONSchema;
 
-/** For each field of a schema, and each of its words, a value that has nothing else. */
+/** Generates one minimal value for each field and enum value of a schema. */
 function samplesOf(schema: Schema): readonly unknown[] {
   const variants = schema.oneOf ?? schema.anyOf;
   if (variants) return variants.flatMap(samplesOf);
@@ -25,7 +25,7 @@ const program = checkOut(directory.path);
 const skip = program === undefined && `this checkout does not have commit ${release}`;
 
 await t.test(
-  "just what the release would refuse waits for an upgraded cluster",
+  "exactly the spec fields that 0.1 rejects require an upgraded cluster",
   { skip },
   async (t) => {
     const first = await import(join(String(program), "../../src/spec/service-spec.ts"));
@@ -34,7 +34,7 @@ await t.test(
     const [then, now] = [textsOf(first.serviceSpecSchema), textsOf(serviceSpecSchema)];
     const isNewer = (text: string) => asFirstSpec(JSON.parse(text) as ServiceSpec).newer.length > 0;
     t.ok(then.size > 200 && now.size > then.size);
-    t.same([...then.difference(now)], [], "nothing was taken away");
+    t.same([...then.difference(now)], [], "no field was removed");
     t.same([...now].filter(isNewer), [...now.difference(then)]);
   },
 );

@@ -10,7 +10,7 @@ import { checkOut, release } from "./release.ts";
 
 const skip = notLong ?? clusterUnavailable() ?? false;
 
-t.test(`containers of ${release} come to have names`, { skip, timeout: 600_000 }, async (t) => {
+t.test(`containers of ${release} get service discovery after an upgrade`, { skip, timeout: 600_000 }, async (t) => {
   const directory = shortDirectory(t);
   const released = checkOut(directory);
   if (released === undefined) {
@@ -59,14 +59,14 @@ t.test(`containers of ${release} come to have names`, { skip, timeout: 600_000 }
   const services = { ...old, client: probing("serve client 7000", [1]) };
   const said = await cluster.up("shop", { services });
 
-  await t.test("they are not restarted, and new ones call them by name", async (t) => {
+  await t.test("old containers keep running, and new ones reach them by name", async (t) => {
     const client = await cluster.inside("shop/client");
     t.has(await client.call("web:80"), { by: "web" });
     t.has(await client.call("db:5432"), { by: "db" });
     t.strictSame(await starts(), before);
   });
 
-  await t.test("they know names once they are replaced, and up says so until then", async (t) => {
+  await t.test("old containers resolve names once restarted, and up says so until then", async (t) => {
     t.match(said, /skein restart/);
     await cluster.skein("restart", "-n", "shop", "web", "db");
     t.has(await (await cluster.inside("shop/web")).call("db:5432"), { by: "db" });

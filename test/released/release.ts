@@ -5,7 +5,9 @@ import { root } from "../../scripts/run.ts";
 
 export const release = "7f83205";
 
-/** The sources of the release, with the packages of this state. */
+/**
+ * Extracts a release's sources, linked to the current `node_modules`. Returns the path of its CLI.
+ */
 export function checkOut(directory: string, commit = release): string | undefined {
   const archive = spawnSync("git", ["archive", commit], { cwd: root, maxBuffer: 64 << 20 });
   if (archive.status !== 0) return undefined;

@@ -15,7 +15,10 @@ import { Receipts } from "../../src/features/file-sync/io/receipts.ts";
 import { areAllVoters, clusterDirectory, formCluster, until } from "../e2e/process-cluster.ts";
 import { checkOut, release } from "./release.ts";
 
-/** What users of a release have, with this state: its data, and its daemons beside newer ones. */
+/**
+ * Tests compatibility with released versions: their stored data, and their daemons in a mixed
+ * cluster.
+ */
 const names = ["n1", "n2", "n3"] as const;
 const port = 18_091;
 
@@ -38,20 +41,20 @@ function unpacked(t: Test, name: string): string {
 
 const createViewer = (by: DemoNode) => by.skein("token", "create", "--role=viewer", "--name=wall");
 
-t.test("what was stored under rules 3 opens whole, and gets roles and an audit", async (t) => {
+t.test("data of cluster version 3 loads, and gains roles and an audit log", async (t) => {
   const directory = unpacked(t, "rules-3");
   const before = JSON.parse(readFileSync(join(directory, "before.json"), "utf8"));
   const [node] = nodesIn(directory);
   if (node === undefined) throw new Error("no node");
   await node.start(undefined);
-  await until("the rules are raised", async () => (await createViewer(node)).status === 0);
+  await until("the cluster version is raised", async () => (await createViewer(node)).status === 0);
   t.has(await node.json("ls", "-n", "shop"), before.services);
   t.has(await node.json("secret", "ls", "-n", "shop"), before.secrets);
   t.match((await node.skein("audit")).stdout, /create +token.*\n +name wall/);
 });
 
 for (const rules of [4, 5])
-  t.test(`what was stored under rules ${rules} opens whole`, async (t) => {
+  t.test(`data of cluster version ${rules} loads completely`, async (t) => {
     const directory = unpacked(t, `rules-${rules}`);
     const before = JSON.parse(readFileSync(join(directory, "before.json"), "utf8"));
     const [node] = nodesIn(directory);
@@ -69,9 +72,9 @@ async function openArchive(t: Test, directory: string): Promise<DemoNode> {
   await Promise.all(nodes.map((node) => node.start(undefined)));
   const [first] = nodes;
   if (first === undefined) throw new Error("no node");
-  await until("all members work", () => areAllVoters(nodes));
+  await until("all members vote", () => areAllVoters(nodes));
   const shop = ["-n", "shop"] as const;
-  await until("the queued change to four replicas is made", async () => {
+  await until("the queued change to four replicas is applied", async () => {
     const tasks = await first.json<readonly TaskView[]>("ps", "web", ...shop);
     return tasks.filter(({ status }) => status === "running").length === 4;
   });
@@ -95,7 +98,7 @@ async function openArchive(t: Test, directory: string): Promise<DemoNode> {
   return first;
 }
 
-t.test(`what ${release} has stored opens whole`, async (t) => {
+t.test(`the data of ${release} loads completely`, async (t) => {
   await openArchive(t, unpacked(t, release));
 });
 
@@ -118,7 +121,7 @@ async function checkSecretAndBlobs(t: Test, node: DemoNode, directory: string): 
   t.strictSame(readJson(again).pieces, pieces, "the blob store has the synced files");
 }
 
-t.test("what 5981e792 has stored opens whole", async (t) => {
+t.test("the data of 5981e792 loads completely", async (t) => {
   const directory = unpacked(t, "5981e792");
   const syncState = await new Receipts(join(directory, "n1/deliveries")).read(
     "files_site-c6a28d7b",
@@ -160,7 +163,7 @@ t.test("a backup of 5981e792 is restored into a new cluster", async (t) => {
   t.match(await node.skein("down", "-n", "shop"), { status: 0 });
 });
 
-t.test(`daemons of ${release} and of this state are one cluster`, async (t) => {
+t.test(`daemons of ${release} and of the current version form one cluster`, async (t) => {
   const directory = clusterDirectory(t);
   const released = checkOut(directory);
   if (released === undefined) {
@@ -173,7 +176,7 @@ t.test(`daemons of ${release} and of this state are one cluster`, async (t) => {
   await formCluster(one, others);
   const nodes = [one, ...others];
 
-  /** An update by way of one machine is seen on all, and so are the new tasks' logs. */
+  /** Deploys an update through one node, and checks its traffic and logs on all nodes. */
   async function update(by: DemoNode, version: number): Promise<void> {
     const web = {
       image: images[version % 2],
@@ -198,9 +201,9 @@ t.test(`daemons of ${release} and of this state are one cluster`, async (t) => {
     const services = { web: { image: images[0] }, db: { image: images[0], networks: ["back"] } };
     writeFileSync(file, JSON.stringify({ name: "apart", services, networks: { back: {} } }));
     const { status, stderr } = await by.skein("up", "--detach", "-f", file);
-    t.not(status, 0, "a file whose networks keep services apart is refused");
+    t.not(status, 0, "a file with isolated networks is refused");
     t.match(stderr, /Upgrade first: n[23] \(0\.1\.0\), n[23] \(0\.1\.0\)\./);
-    t.match((await createViewer(by)).stderr, /Upgrade first: n[23] .*, n[23] /, "and so is a role");
+    t.match((await createViewer(by)).stderr, /Upgrade first: n[23] .*, n[23] /, "a viewer token is refused");
   }
 
   await update(one, 0);
@@ -211,18 +214,18 @@ t.test(`daemons of ${release} and of this state are one cluster`, async (t) => {
     await next.start(undefined);
     await until(`${next.name} is upgraded, and all vote`, () => areAllVoters(nodes));
     if (index === 0) await refusesNovelties(next);
-    // By the newest, then by the next that is still old.
+    // Deploy through the upgraded node, then through one that is still old.
     await update(nodes[index === 1 ? 2 : index] ?? next, index + 1);
   }
 
   const [first = one] = nodes;
-  await until("roles are known to all", async () => (await createViewer(first)).status === 0);
+  await until("all nodes support roles", async () => (await createViewer(first)).status === 0);
   const remedies = async () => {
     const status = await first.get<StatusView>("/v1/status");
     return (status?.warnings ?? []).flatMap((text) => /skein (proxy .*)/.exec(text)?.[1] ?? []);
   };
   const [remedy = "", ...more] = await remedies();
-  t.equal(more.length, 2, "the proxies of the release still run, which is said");
+  t.equal(more.length, 2, "status warns that the old proxies still run");
   t.equal((await first.skein(...remedy.split(" "))).status, 0);
   await until("a new proxy serves", async () =>
     /^version/.test(await request({ host: first.address, port }).catch(() => "")),

@@ -65,7 +65,7 @@ export const warningCodes = {
   unknown,
 } as const;
 
-/** They refine the `code` of an API error, where a client has to tell cases apart. */
+/** Reasons that refine the `code` of an API error, where a client has to distinguish cases. */
 export const errorCodes = {
   unknown_route: "The daemon has no such route. It may be older than the client.",
   unknown_field:

@@ -1,3 +1,5 @@
+// Helpers to read, build and truncate the reason fields of a task failure.
+
 import { mask } from "./mask.ts";
 import type { FailureCode, FailureDetails, TaskFailure } from "./schemas.ts";
 
@@ -42,7 +44,7 @@ export function withRemedy(
   return [`${summary}: ${remedy}.`, { reason, details: { ...details, summary, remedy } }] as const;
 }
 
-/** `post_start hook 1 (migrate)`. */
+/** Formats a hook as `post_start hook 1 (migrate)`. */
 export function formatHook({ hook, hookNumber, program = mask }: FailureDetails): string {
   return `${hook} hook ${hookNumber} (${program})`;
 }

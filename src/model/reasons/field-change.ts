@@ -6,7 +6,7 @@ export type FieldChange = {
   readonly after?: string | undefined;
 };
 
-/** `image web:1 -> web:2`. */
+/** Formats a change as `image web:1 -> web:2`. */
 export function formatFieldChange({ field, kind, before, after }: FieldChange): string {
   if (before !== undefined && after !== undefined) return `${field} ${before} -> ${after}`;
   if (before !== undefined) return `${field} ${kind} (was ${before})`;

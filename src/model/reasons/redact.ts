@@ -9,7 +9,9 @@ import type { WarningFields } from "./warning.ts";
  * inspects text, so a new field, a new code or an unknown sentence is hidden until it is listed.
  */
 
-/** Who reads redacted data: a viewer token, or someone outside the cluster (a debug bundle). */
+/**
+ * The reader of redacted data: a viewer token, or a person outside the cluster (a debug bundle).
+ */
 export type Audience = "viewer" | "external";
 
 const publicFailureDetails = [
@@ -26,7 +28,7 @@ const publicFailureDetails = [
   "registry",
 ] as const;
 
-/** Their `output` is the end of the container's log, which a viewer may read anyway. */
+/** Failures whose `output` is the end of the container's log, which a viewer may read anyway. */
 const outputFromLog: ReadonlySet<FailureCode> = new Set(["exited", "oom_killed"]);
 
 export function redactFailure(

@@ -1,3 +1,6 @@
+// Schemas of task failures, pending reasons and node warnings: a reason code, details and a
+// message.
+
 import { z } from "zod";
 import { failureCodes, pendingCodes, warningCodes } from "./codes.ts";
 
@@ -19,7 +22,7 @@ export const failureSchema = z.object({
     container: text,
     /** The container's name in the engine. */
     engineName: text,
-    /** Of the container, or of the probe or hook that failed. */
+    /** The exit code of the container, or of the probe or hook that failed. */
     exitCode: integer,
     /** The duration of a run that exited with status 0, as the run before it did. */
     repeatedRunMs: integer,
@@ -75,12 +78,12 @@ export const nodeWarningSchema = z.object({
     remedy: text,
     /** The command that applies the remedy, to be run on the node. */
     command: text,
-    /** Of a port: the service that publishes it. */
+    /** For a port problem, the service that publishes the port. */
     service: text,
   }),
 });
 
-/** A problem of a node that an operator has to look at. */
+/** A node problem that an operator has to act on. */
 export type NodeWarning = Readonly<z.infer<typeof nodeWarningSchema>>;
 
 /** Why a task failed or does not serve. Code decides by `reason` and `details`, never by `message`. */

@@ -1,4 +1,4 @@
-/** The sentences of a message, without their full stops. */
+/** Splits a message into sentences, without their full stops. */
 export function splitSentences(message: string): readonly string[] {
   return message
     .replace(/[\s\p{Cc}]+/gu, " ")

@@ -1,3 +1,5 @@
+// Builds node warnings from a reason code, a summary and a remedy.
+
 import type { NodeWarning } from "./schemas.ts";
 
 /** The fields of a warning in a record that an older proxy or node sends without them. */

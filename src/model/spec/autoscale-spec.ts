@@ -9,25 +9,28 @@ import {
 
 const time = z.int().min(leastAutoscaleMs);
 
-/** `x-autoscale`. The number that follows from it is no part of a spec: see `replicasOf`. */
+/**
+ * Schema of `x-autoscale`. The resulting replica count is not part of the spec: see
+ * `desiredReplicas`.
+ */
 export const autoscaleSpec = z
   .strictObject({
     min: z.int().nonnegative(),
     max: z.int().min(1).max(maxAutoscaled),
-    /** Of what a replica reserves, else of its limit, else of one CPU. */
+    /** Target CPU usage, relative to a replica's reservation, else its limit, else one CPU. */
     cpuPercent: z.int().min(1).max(maxCpuPercent).optional(),
-    /** Requests and connections at a time, for each replica. */
+    /** Target number of concurrent requests and connections per replica. */
     concurrency: z.int().positive().optional(),
-    /** Load is a mean over so long. */
+    /** The window over which load is averaged. */
     windowMs: time.max(maxWindowMs),
-    /** Replicas go when they have not been needed for so long. */
+    /** How long replicas must be surplus before they are removed. */
     cooldownMs: time.max(maxWindowMs),
-    /** With `min` 0: the last one goes when nobody has come for so long, */
+    /** With `min` 0: the idle time after which the service scales to zero. */
     idleMs: time,
-    /** and who comes then waits for one at most so long. */
+    /** With `min` 0: how long a request may wait for the first replica to start. */
     holdMs: time.max(maxHoldMs),
   })
-  .refine(({ min, max }) => min <= max, "`min` is above `max`")
-  .refine(({ windowMs, cooldownMs }) => windowMs <= cooldownMs, "`windowMs` is above `cooldownMs`");
+  .refine(({ min, max }) => min <= max, "`min` must not exceed `max`")
+  .refine(({ windowMs, cooldownMs }) => windowMs <= cooldownMs, "`windowMs` must not exceed `cooldownMs`");
 
 export type AutoscaleSpec = z.infer<typeof autoscaleSpec>;

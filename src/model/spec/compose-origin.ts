@@ -1,8 +1,10 @@
+// Labels that identify Docker Compose resources, and the services taken over from Compose.
+
 import type { ServiceSpec } from "./service-spec.ts";
 
 const originLabel = "skein.taken-from";
 
-/** Compose puts these on its containers, and `project` also on its volumes. */
+/** Compose sets these labels on its containers, and `project` also on its volumes. */
 export const composeLabels = {
   project: "com.docker.compose.project",
   service: "com.docker.compose.service",

@@ -13,25 +13,25 @@ import { resolveName, sampleName } from "./templates/resolve-name.ts";
 
 /**
  * The allow-list for deploy tokens: a rule for every field of a service spec. A field without one
- * is a type error, and is refused at run time. `machine-powers.ts` warns of what is known to be
- * dangerous; here everything counts that is not known to be safe.
+ * is a type error, and is refused at run time. The Compose compiler only warns about settings that
+ * are known to be dangerous; this refuses everything that is not known to be safe.
  */
 
-/** Those that an engine gives unasked: people add some again after `cap_drop: [ALL]`. */
+/** The engine's default capabilities. Manifests often add some back after `cap_drop: [ALL]`. */
 const usualCapabilities = new Set([
   ...["AUDIT_WRITE", "CHOWN", "DAC_OVERRIDE", "FOWNER", "FSETID", "KILL", "MKNOD"],
   ...["NET_BIND_SERVICE", "NET_RAW", "SETFCAP", "SETGID", "SETPCAP", "SETUID", "SYS_CHROOT"],
 ]);
-/** Of a machine, these may be read. */
+/** Host paths that any service may mount read-only. */
 const publicPaths = new Set(["/etc/localtime", "/etc/timezone"]);
-/** Others have the engine connect to addresses and sockets of the machine, and read its files. */
+/** Other log drivers make the engine connect to host addresses and sockets, or read host files. */
 const plainLogDrivers = new Set(["json-file", "local", "none"]);
-/** Volumes with delivered files, which all who mount the same files share. */
+/** Prefix of the file sync volumes, which all services that mount the same files share. */
 const copiesPrefix = "skein-files-";
 /** Other options name a file or an address, for Podman or for the engine's default driver. */
 const plainLogOption =
   /^(?:max-(?:size|file|buffer-size)|compress|mode|tag|(?:labels|env)(?:-regex)?)$/;
-/** Labels that say who owns a volume. */
+/** Labels that record a volume's owner. */
 const reservedLabel = /^(?:skein\.|com\.docker\.(?:compose\.project|stack\.namespace)$)/;
 
 const withinPod = (value: string) => value.startsWith("service:");
@@ -61,7 +61,7 @@ const engineRules: FieldRules<EngineOptions> = {
         plainLogOption.test(name) ? [] : `\`logging.options.${name}\``,
       ),
   },
-  // An engine takes only those of the container's own namespaces.
+  // The engine accepts only sysctls of the container's own namespaces.
   sysctls: "allowed",
   domainName: "owned",
   ...allow("dnsServers", "dnsOptions", "dnsSearch", "groups", "tty", "openStdin"),
@@ -230,7 +230,7 @@ export const specRules: FieldRules<ServiceSpec> = {
   dependsOn: allow("service", "condition", "isRequired", "restart"),
 };
 
-/** By what a service reaches out of its containers, in the words of a manifest. */
+/** Lists the settings through which a service can escape its containers, in manifest terms. */
 export function reachOf(spec: ServiceSpec, template = spec.template): readonly string[] {
   const volumes = mountsOf(template).flatMap(({ kind, source }) =>
     kind === "volume" && source !== undefined && !isPlainVolume(resolveName(source, spec))
@@ -250,13 +250,13 @@ function isPlainVolume(resolved: string): boolean {
 
 function reachOfMount({ kind, source, target, readOnly, delivery, driver }: MountSpec): string[] {
   if (driver !== undefined && (driver.options["device"] ?? "").startsWith("/"))
-    return [`the machine's ${driver.options["device"]}`];
+    return [`the host path ${driver.options["device"]}`];
   if (driver !== undefined && !isConfinedDriver(driver))
     return [`the \`driver\` or \`driver_opts\` of the volume at ${target}`];
   if (kind === "volume") return [];
-  if (delivery !== undefined) return readOnly ? [] : [`the shared copy at ${target}, to write`];
+  if (delivery !== undefined) return readOnly ? [] : [`write access to the shared copy at ${target}`];
   if (kind !== "bind" || (readOnly && publicPaths.has(source ?? ""))) return [];
-  return [`the machine's ${source}`];
+  return [`the host path ${source}`];
 }
 
 const tmpfsOption =

@@ -1,11 +1,13 @@
+// Computes the due times of a cron schedule in a time zone, including DST transitions.
+
 import type { Cron } from "./cron.ts";
 
 const minuteMs = 60_000;
 const dayMs = 86_400_000;
-/** The 29th of February can be eight years away. */
+/** Search limit: the next 29 February can be eight years away. */
 const maxDays = 366 * 9;
 
-/** Whether this machine knows a time zone of that name. */
+/** Whether this host knows the time zone. */
 export function isTimeZone(name: string): boolean {
   try {
     formatterOf(name);
@@ -16,9 +18,9 @@ export function isTimeZone(name: string): boolean {
 }
 
 /**
- * The first due time after `afterMs`, ms since 1970; undefined when there is none in nine years.
- * A time of day that the clocks skip is due right after they were put forward by as much; one that
- * comes twice is due the first time, unless every hour is due.
+ * Returns the first due time after `afterMs` in Unix ms, or undefined if there is none in nine
+ * years. A time that DST skips is shifted forward by the length of the gap. A time that DST repeats
+ * is due only at its first occurrence, unless the schedule runs every hour.
  */
 export function nextDueMs(cron: Cron, timeZone: string, afterMs: number): number | undefined {
   const localMs = afterMs + offsetMs(timeZone, afterMs);
@@ -31,14 +33,14 @@ export function nextDueMs(cron: Cron, timeZone: string, afterMs: number): number
   return undefined;
 }
 
-/** The last due time in `(afterMs, untilMs]`, and how many there were. */
+/** Returns the last due time in `(afterMs, untilMs]` and the number of due times found. */
 export function lastDueMs(
   cron: Cron,
   timeZone: string,
   { afterMs, untilMs }: { readonly afterMs: number; readonly untilMs: number },
 ): { readonly dueMs: number; readonly count: number } | undefined {
   let found: { readonly dueMs: number; readonly count: number } | undefined;
-  // After a long silence only the last day is looked through, unless nothing was due in it.
+  // After a long outage, scan only the last day, unless nothing was due in it.
   for (const fromMs of new Set([Math.max(afterMs, untilMs - dayMs), afterMs])) {
     let dueMs = nextDueMs(cron, timeZone, fromMs);
     while (dueMs !== undefined && dueMs <= untilMs) {
@@ -71,7 +73,7 @@ function firstDueOf(
   const times: number[] = [];
   for (const hour of cron.hours) {
     const hourMs = startMs + hour * 60 * minuteMs;
-    // On most days all clocks run evenly, and what is past need not be looked at.
+    // Without a DST transition, hours that have passed can be skipped.
     if (before === after && hourMs + 60 * minuteMs - before <= afterMs) continue;
     for (const minute of cron.minutes) {
       const wallMs = hourMs + minute * minuteMs;
@@ -82,7 +84,7 @@ function firstDueOf(
   return times.sort((a, b) => a - b).find((timeMs) => timeMs > afterMs);
 }
 
-/** The moments at which clocks show a time on a day on which they may be put forward or back. */
+/** Converts a wall-clock time to its instants on a day that may have a DST transition. */
 function instantsOf(
   { isEveryHour }: Cron,
   timeZone: string,
@@ -111,7 +113,7 @@ function formatterOf(timeZone: string): Intl.DateTimeFormat {
   return formatter;
 }
 
-/** How far clocks in the zone are ahead of UTC at that moment. */
+/** The zone's UTC offset at the given time. */
 function offsetMs(timeZone: string, timeMs: number): number {
   if (timeZone === "UTC") return 0;
   const numbers = new Map<string, number>();
@@ -124,7 +126,7 @@ function offsetMs(timeZone: string, timeMs: number): number {
   return localMs - Math.floor(timeMs / 1_000) * 1_000;
 }
 
-/** Days since 1970 as a date of the Gregorian calendar, by the algorithm of Hinnant. */
+/** Converts days since 1970 to a Gregorian date (Hinnant's `civil_from_days`). */
 function civilDate(days: number): { readonly month: number; readonly dayOfMonth: number } {
   const shifted = days + 719_468;
   const dayOfEra = shifted - Math.floor(shifted / 146_097) * 146_097;

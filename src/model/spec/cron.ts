@@ -1,7 +1,6 @@
 /**
- * Schedules in the five fields of cron: minute, hour, day of the month, month, day of the
- * week. As in Vixie's cron a day is due when either of the two day fields matches, once both
- * are restricted.
+ * A parsed five-field cron expression: minute, hour, day of the month, month, day of the week. As
+ * in Vixie cron, if both day fields are restricted, a day is due when either matches.
  */
 export type Cron = {
   readonly minutes: readonly number[];
@@ -9,10 +8,10 @@ export type Cron = {
   readonly daysOfMonth: ReadonlySet<number>;
   readonly months: ReadonlySet<number>;
   readonly daysOfWeek: ReadonlySet<number>;
-  /** Whether only the other day field says which days. */
+  /** Whether the field starts with `*`. If either does, a day must match both day fields. */
   readonly isAnyDayOfMonth: boolean;
   readonly isAnyDayOfWeek: boolean;
-  /** Goes by the time that passes, so that an hour that comes twice counts twice. */
+  /** Whether the schedule follows elapsed time, so that an hour repeated by DST is due twice. */
   readonly isEveryHour: boolean;
 };
 
@@ -48,18 +47,21 @@ const nicknames: Readonly<Record<string, string>> = {
   "@hourly": "0 * * * *",
 };
 
-/** In days, in a leap year. */
+/** Days per month in a leap year. */
 const monthLengths = [31, 29, 31, 30, 31, 30, 31, 31, 30, 31, 30, 31];
 
 const maxTextLength = 200;
 
-/** Reads `0 3 * * mon-fri`, lists, ranges, steps, names, and `@daily` and its like. */
+/**
+ * Parses expressions such as `0 3 * * mon-fri`: lists, ranges, steps, names, and macros like
+ * `@daily`.
+ */
 export function parseCron(text: string): ParsedCron {
   if (text.length > maxTextLength)
-    return { kind: "invalid", message: "a schedule is not that long" };
+    return { kind: "invalid", message: `a schedule must be at most ${maxTextLength} characters long` };
   const parts = (nicknames[text.trim().toLowerCase()] ?? text).trim().split(/\s+/);
   if (parts.length !== fields.length) {
-    const message = `a schedule has five fields (minute, hour, day of the month, month, day of the week), not ${parts.length}`;
+    const message = `a schedule needs five fields (minute, hour, day of the month, month, day of the week), not ${parts.length}`;
     return { kind: "invalid", message };
   }
   const values: number[][] = [];
@@ -67,7 +69,7 @@ export function parseCron(text: string): ParsedCron {
     const part = parts[i] ?? "";
     const read = readField(part.toLowerCase(), field);
     if (read === undefined) {
-      const message = `\`${part}\` is not a ${field.name}: it is \`*\`, or numbers from ${field.first} to ${field.last} with \`,\`, \`-\` and \`/\``;
+      const message = `\`${part}\` is not a valid ${field.name}: use \`*\`, or numbers from ${field.first} to ${field.last} with \`,\`, \`-\` and \`/\``;
       return { kind: "invalid", message };
     }
     values.push([...new Set(read)].sort((a, b) => a - b));
@@ -84,10 +86,10 @@ export function parseCron(text: string): ParsedCron {
     isEveryHour: (parts[1] ?? "").startsWith("*"),
   };
   if (hasDueDay(cron)) return { kind: "valid", cron };
-  return { kind: "invalid", message: "it is never due: no such month has such a day" };
+  return { kind: "invalid", message: "the schedule is never due: none of its months has that day" };
 }
 
-/** Whether there is such a day, as there is no 31st of February. Weekdays come in every month. */
+/** Whether any date matches, unlike 31 February. Every weekday occurs in every month. */
 function hasDueDay(cron: Cron): boolean {
   if (!cron.isAnyDayOfWeek) return true;
   const firstDay = Math.min(...cron.daysOfMonth);
@@ -114,7 +116,7 @@ function readBounds(
   if (text === "*") return field;
   const [low = "", high, ...rest] = text.split("-");
   const first = readNumber(low, field);
-  // `5/10` means from 5 on.
+  // `5/10` means every 10, starting at 5.
   const last = high === undefined ? (hasStep ? field.last : first) : readNumber(high, field);
   if (first === undefined || last === undefined || last < first || rest.length > 0) {
     return undefined;

@@ -1,16 +1,16 @@
 import type { GenericResource, TaskTemplate } from "./service-spec.ts";
 
-/** What the engine of a machine can give to containers beside CPUs and memory. */
+/** The devices and generic resources that a node's engine can assign to containers. */
 export type Equipment = {
-  /** Of devices: `nvidia`, `amd`, `cdi`. */
+  /** Device drivers: `nvidia`, `amd`, `cdi`. */
   readonly drivers: readonly string[];
-  /** Such as `nvidia.com/gpu=0`; absent where the engine is too old to list them. */
+  /** Device names such as `nvidia.com/gpu=0`. Absent if the engine is too old to list them. */
   readonly devices?: readonly string[];
-  /** With `names` where its administrator has named each, and not only counted them. */
+  /** `names` is set if the administrator named each resource instead of giving a count. */
   readonly resources: readonly (GenericResource & { readonly names?: readonly string[] })[];
 };
 
-/** Each kind once. */
+/** Sums the counts by kind. */
 export function sumResources(resources: readonly GenericResource[]): GenericResource[] {
   const kinds = new Set(resources.map(({ kind }) => kind));
   return [...kinds].sort().map((kind) => ({ kind, count: countOfKind(resources, kind) }));
@@ -20,7 +20,10 @@ export function countOfKind(resources: readonly GenericResource[], kind: string)
   return resources.reduce((sum, each) => (each.kind === kind ? sum + each.count : sum), 0);
 }
 
-/** What a task has for itself. What runs before the others of a pod has ended when they start. */
+/**
+ * Returns the generic resources that a task reserves. Init containers exit before the others start,
+ * so the largest stage counts.
+ */
 export function genericResourcesOf({
   genericResources = [],
   pod,

@@ -1,3 +1,5 @@
+// Chooses between stop-first and start-first for a service that sets no update order.
+
 import { genericResourcesOf } from "./equipment.ts";
 import { mountsOf, volumeSourcesOf } from "./pod.ts";
 import type { FailoverSpec, TaskTemplate } from "./service-spec.ts";
@@ -9,7 +11,9 @@ type Holding = Pick<
   "mounts" | "hostPorts" | "pod" | "networkMode" | "genericResources" | "volumeSources"
 >;
 
-/** Whether a task holds what two cannot share: a named volume, or a port or resource of its node. */
+/**
+ * Whether a task holds something exclusively: a named volume, a host port or a generic resource.
+ */
 function isExclusive(template: Holding): boolean {
   const { hostPorts, networkMode } = template;
   return (
@@ -23,14 +27,14 @@ function isExclusive(template: Holding): boolean {
   );
 }
 
-/** Whether the old task of a service stops first when its manifest does not say. */
+/** Whether the default update order of a service is stop-first. */
 export function stopsFirst(
   template: Holding,
   failover: FailoverSpec | undefined,
   strategy?: string,
 ): boolean {
   if (isExclusive(template) || failover?.isFenced === true) return true;
-  // Who asks for both revisions at once says that they can share a directory.
+  // Choosing blue-green implies that two revisions can share a directory.
   return (
     strategy !== "blue-green" && dataPaths(mountsOf(template)).some(({ isWritten }) => isWritten)
   );

@@ -1,23 +1,26 @@
 import type { ServiceSpec } from "./service-spec.ts";
 
 /**
- * Fencing: a node runs a task only while it knows that nobody else may. It asks the cluster,
- * and after each answer it may go on for the length of the lease, counted by its own
- * monotonic clock from the moment when it asked. The leader first agrees that the task is to
- * stop, and starts another one when the lease has passed since.
+ * Lease timing for fencing. A node runs a fenced task only while it holds a lease. Each successful
+ * renewal extends the lease, measured on the node's monotonic clock from when the request was sent.
+ * The leader first commits the task's stop, then waits one lease period before it starts a
+ * replacement.
  */
 
-/** For so long a node must have been given up before its fenced tasks are told to stop. */
+/** How long a node must be marked failed before the leader stops its fenced tasks. */
 export const fenceNoticeMs = 5_000;
-/** A node has stopped its task this long before the lease ends: for slow engines and clocks. */
+/**
+ * A node has its task stopped this long before the lease ends, to allow for slow engines and
+ * clocks.
+ */
 export const fenceMarginMs = 3_000;
-/** So long a node may hear nothing, as in an election, before it begins to stop the task. */
+/** How long renewals may fail, as during an election, before the node starts stopping the task. */
 const fenceSlackMs = 12_000;
 
-/** The least `after`, beyond the time that the container may take to stop. */
+/** The minimum of `x-failover.after`, excluding the container's stop time. */
 export const leastFenceAfterMs = fenceNoticeMs + fenceMarginMs + fenceSlackMs;
 
-/** How long a node may run a task after it asked; undefined for a service without fencing. */
+/** The lease duration, or undefined for a service without fencing. */
 export function leaseMs({ failover }: Pick<ServiceSpec, "failover">): number | undefined {
   if (failover?.isFenced !== true || failover.afterMs === undefined) return undefined;
   return failover.afterMs - fenceNoticeMs;

@@ -1,6 +1,6 @@
 /** An allow-list over the fields of a document. `confinement.ts` has the one for service specs. */
 
-/** Returns the settings, in the words of a manifest, that only an admin may use. */
+/** Returns the settings, in manifest terms, that only an admin may use. */
 type Check<Value, Parent> = (value: Value, parent: Parent) => string | false | readonly string[];
 
 /**

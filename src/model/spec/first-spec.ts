@@ -1,11 +1,13 @@
+// Finds and strips the spec fields that release 0.1 does not support, for mixed-version clusters.
+
 import { containersOf } from "./pod.ts";
 import type { ServiceSpec } from "./service-spec.ts";
 import { holdsSwarmTemplate } from "./templates/swarm-templates.ts";
 
 /**
- * What version 0.1 knows of a service. It refuses any other field or word, so this outline never
- * changes: whatever is added to the schema is newer without anybody having to say so.
- * `true` is a value that is taken whole, a list the words that may stand there.
+ * The fields that 0.1 accepts. It rejects any other field or enum value, so this outline is frozen,
+ * and anything added to the schema automatically counts as newer. `true` accepts any value; a list
+ * gives the allowed enum values.
  */
 type Outline = true | string[] | { readonly [field: string]: Outline };
 
@@ -71,13 +73,19 @@ const service = fields(
   },
 );
 
-/** A service as version 0.1 can read it, and what had to be left out: `template.mounts.subpath`. */
+/**
+ * Strips a spec to what 0.1 can read, and lists the dropped paths, such as
+ * `template.mounts.subpath`.
+ */
 export function asFirstSpec(whole: ServiceSpec): {
   readonly spec: ServiceSpec;
   readonly newer: readonly string[];
 } {
   const newer = new Set<string>();
-  /** Undefined for what goes: a map with an unknown word goes as a whole. */
+  /**
+   * Returns undefined for a dropped value. An object with an unknown enum value is dropped
+   * entirely.
+   */
   function cut(value: unknown, outline: Outline | undefined, path: readonly string[]): unknown {
     if (outline === true || value === undefined) return value;
     if (outline === undefined || Array.isArray(outline)) {
@@ -97,7 +105,10 @@ export function asFirstSpec(whole: ServiceSpec): {
   return { spec: cut(whole, service, []) as ServiceSpec, newer: [...newer] };
 }
 
-/** The first setting that version 0.1 does not know, but for these, as the subject of a sentence. */
+/**
+ * Names the first setting that 0.1 does not support and that is not ignored, as the subject of a
+ * sentence.
+ */
 export function newerSetting(
   specs: readonly ServiceSpec[],
   isPassedOver: (path: string) => boolean = () => false,
@@ -110,7 +121,7 @@ export function newerSetting(
   return undefined;
 }
 
-/** A field that version 0.1 knows, with a text that it would hand to the engine as it stands. */
+/** Finds a field that 0.1 accepts, but whose value it would pass to the engine uninterpreted. */
 function misread(spec: ServiceSpec): string | undefined {
   for (const { template } of containersOf(spec.template)) {
     if (holdsSwarmTemplate(template.hostname ?? "")) return "hostname";
@@ -124,7 +135,10 @@ function misread(spec: ServiceSpec): string | undefined {
   return undefined;
 }
 
-/** Without what version 0.1 accepted in a manifest and did not store, so that no upgrade holds it up. */
+/**
+ * Drops the fields that 0.1 accepted in a manifest but did not store, so that they require no
+ * upgrade.
+ */
 export function withoutStorageHints(spec: ServiceSpec): ServiceSpec {
   const { volumes = {}, requiredPaths: _paths, ...plain } = spec;
   return Object.values(volumes).some((care) => care.export !== undefined) ? spec : plain;

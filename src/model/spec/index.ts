@@ -1,7 +1,7 @@
 /**
- * What a user writes: a Compose file becomes validated {@link ServiceSpec}s, or a list of
- * problems with file, line and column. The schema of the stored form is in `service-spec.ts`:
- * a command that only reads a manifest does without.
+ * Types and pure helpers for {@link ServiceSpec}, the compiled form of a Compose service. The zod
+ * schema is not exported here but from `service-spec.ts`, so that commands which only read a
+ * manifest do not load it.
  */
 
 export type { AutoscaleSpec } from "./autoscale-spec.ts";

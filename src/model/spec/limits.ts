@@ -1,22 +1,24 @@
-/** Of one pod, besides its main container. */
+// Bounds on service spec values, shared by the schemas and the Compose compiler.
+
+/** Maximum number of containers in a pod, excluding the main container. */
 export const maxPodContainers = 20;
 
-/** Priorities lie between this and its negative. */
+/** Priorities range from `-maxPriority` to `maxPriority`. */
 export const maxPriority = 1_000;
 
-/** Of `x-autoscale`. */
+/** Upper bound of `x-autoscale.max`. */
 export const maxAutoscaled = 10_000;
 export const maxCpuPercent = 1_000;
 export const leastAutoscaleMs = 1_000;
-/** The leader keeps figures for as long as a window lasts. */
+/** Bounded because the leader keeps metrics for a whole window. */
 export const maxWindowMs = 3_600_000;
-/** The proxy gives up on a client that has been silent for a minute. */
+/** Stays below the proxy's one-minute idle timeout for clients. */
 export const maxHoldMs = 55_000;
 
-/** The kernel knows no shorter quota than a hundredth of its period. */
+/** The kernel's minimum CFS quota is one hundredth of its period. */
 const leastCpuLimitMillis = 10;
 
-/** The limit nearest to the wanted one that a machine can set: its engine refuses any other. */
+/** Clamps a CPU limit to the range that the node's engine accepts. */
 export function cpuLimitOn(capacityMillis: number, wantedMillis: number): number {
   return Math.max(leastCpuLimitMillis, Math.min(wantedMillis, capacityMillis));
 }

@@ -1,9 +1,11 @@
+// Derives the spec of a one-off job from the container of an existing service.
+
 import { containersOf, type TaskContainer } from "./pod.ts";
 import type { MountSpec, ServiceSpec, TaskTemplate } from "./service-spec.ts";
 import { filledText } from "./templates/swarm-templates.ts";
 import { templateFacts } from "./templates/template-facts.ts";
 
-/** Names the service of its namespace that a one-off was made of. */
+/** Names the service, in the same namespace, that a one-off job was derived from. */
 const originLabel = "skein.one-off-of";
 
 export function originOf({ labels }: ServiceSpec): string | undefined {
@@ -11,8 +13,8 @@ export function originOf({ labels }: ServiceSpec): string | undefined {
 }
 
 /**
- * A job that runs one container of a service once, with what that has and may reach. Nothing that
- * is meant for the service comes to it: it has no ports, no routes, and none of its names.
+ * Builds a job that runs one container of a service once, with the same mounts and network access.
+ * It gets none of the service's traffic: no ports, ingress rules or aliases.
  */
 export function oneOffOf(
   service: ServiceSpec,
@@ -55,7 +57,10 @@ export function oneOffOf(
   };
 }
 
-/** Checks and hooks are about the service's own program, which mostly is not what runs here. */
+/**
+ * Drops the pod, ports and restarts. Health checks and hooks go too, since a one-off usually runs
+ * another program.
+ */
 function aloneAndOnce({
   pod: _pod,
   volumesFrom: _volumesFrom,
@@ -75,7 +80,7 @@ function aloneAndOnce({
   };
 }
 
-/** Its own, and those that `volumes_from` gives it of other containers of its pod. */
+/** A container's own mounts, plus those inherited within its pod through `volumes_from`. */
 function mountsWithShared(pod: TaskTemplate, { template }: TaskContainer): readonly MountSpec[] {
   const shared = (template.volumesFrom ?? []).flatMap(({ container, readOnly }) =>
     containersOf(pod)

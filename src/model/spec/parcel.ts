@@ -1,14 +1,19 @@
+// The manifest of an image that is distributed as content-addressed blobs, without a registry.
+
 import { z } from "zod";
 import { digestSchema, type Piece, pieceSchema } from "../../lib/piece.ts";
 
-/** Engines stack some 125 layers; a description has a few kilobytes for each. */
+/** Engines support about 125 layers, and each layer takes a few kilobytes of metadata. */
 const maxLayers = 512;
 export const maxDescriptionBytes = 8 * 2 ** 20;
 
-/** `diffId` is the digest of the layer unpacked; the piece is as the engine gave it, packed or not. */
+/**
+ * `diffId` is the digest of the uncompressed layer. The blob is as the engine exported it,
+ * compressed or not.
+ */
 const layerSchema = pieceSchema.extend({ diffId: digestSchema });
 
-/** An image as pieces of content. */
+/** The config blob and layer blobs of an image. */
 export const parcelSchema = z.object({
   config: pieceSchema,
   layers: z.array(layerSchema).max(maxLayers),
@@ -17,7 +22,7 @@ export const parcelSchema = z.object({
 export type Layer = z.infer<typeof layerSchema>;
 export type Parcel = z.infer<typeof parcelSchema>;
 
-/** Each once: an image may have one layer several times. */
+/** Lists an image's blobs without duplicates: a layer can occur more than once. */
 export function piecesOf({ config, layers }: Parcel): readonly Piece[] {
   const sizes = new Map([config, ...layers].map(({ digest, size }) => [digest, size]));
   return [...sizes].map(([digest, size]) => ({ digest, size }));

@@ -1,3 +1,5 @@
+// Queries over all containers of a task: start order, reservations, stop times, mounts and images.
+
 import type {
   Amounts,
   MountSpec,
@@ -6,24 +8,24 @@ import type {
   VolumeSource,
 } from "./service-spec.ts";
 
-/** One container of a task, as it is to be started. */
+/** One container of a task. The role `companion` means sidecar. */
 export type TaskContainer = {
-  /** Empty where the task has only one container. */
+  /** Empty if the task has only one container. */
   readonly name: string;
   readonly role: "init" | "main" | "companion";
   readonly template: TaskTemplate;
-  /** Containers of the task that have to be healthy before it starts. */
+  /** Containers of the task that must be healthy before this one starts. */
   readonly startsAfterHealthy: readonly string[];
 };
 
-/** The containers of a task in the order in which they start; in most services there is one. */
+/** Returns a task's containers in start order. Most services have one. */
 export function containersOf(template: TaskTemplate): readonly TaskContainer[] {
   const { pod, networkMode } = template;
   const main = { name: pod?.main ?? "", role: "main", template, startsAfterHealthy: [] } as const;
   if (pod === undefined) return [main];
   const others = pod.others.map((each): TaskContainer => {
     const { name, role, startsAfterHealthy = [], ...own } = each;
-    // A companion is on the main container's network; what runs first has one of the same kind.
+    // Sidecars join the main container's network. Init containers inherit its network mode.
     const network = role === "init" && networkMode !== undefined && { networkMode };
     return { name, role, template: { ...own, ...network }, startsAfterHealthy };
   });
@@ -35,8 +37,8 @@ export function containersOf(template: TaskTemplate): readonly TaskContainer[] {
 }
 
 /**
- * What a task reserves: those of its containers that run together together, or the greatest
- * of those that run alone before them.
+ * Returns a task's reservation: the sum over its main container and sidecars, or that of its
+ * largest init container if that is higher.
  */
 export function reservationOf(template: TaskTemplate): Amounts {
   if (template.pod === undefined) return template.reservations;
@@ -55,12 +57,14 @@ export function reservationOf(template: TaskTemplate): Amounts {
   };
 }
 
-/** How long a task may take to stop: that with the network of all is stopped last. */
+/**
+ * The longest time a task may take to stop. The main container owns the network, so it stops last.
+ */
 export function stopTimeMs(template: TaskTemplate): number {
   return ownStopTimeMs(template) + Math.max(0, ...(template.pod?.others ?? []).map(ownStopTimeMs));
 }
 
-/** Hooks have a grace period of their own. */
+/** `pre_stop` hooks get a separate grace period. */
 function ownStopTimeMs({
   stopGracePeriodMs,
   preStop,
@@ -68,19 +72,19 @@ function ownStopTimeMs({
   return preStop === undefined ? stopGracePeriodMs : 2 * stopGracePeriodMs;
 }
 
-/** However short its grace period is, a task's requests have so long to end. */
+/** Minimum time for in-flight requests to finish, however short the grace period is. */
 const leastDrainMs = 10_000;
 
 /**
- * How long requests that are under way at a task may go on once it should stop. The grace period
- * says how long the work of its containers may take to end, and requests are such work.
+ * How long in-flight requests may continue once a task should stop. It follows the stop grace
+ * period, which states how long the containers need to finish their work.
  */
 export function drainTimeMs(template: TaskTemplate): number {
   const graces = containersOf(template).map((each) => each.template.stopGracePeriodMs);
   return Math.max(leastDrainMs, ...graces);
 }
 
-/** What all containers of a task mount. */
+/** The mounts of all containers of a task. */
 export function mountsOf({
   mounts,
   pod,
@@ -88,14 +92,14 @@ export function mountsOf({
   return pod === undefined ? mounts : [...mounts, ...pod.others.flatMap((each) => each.mounts)];
 }
 
-/** The other services whose volumes any container of a task takes. */
+/** The other services that any container of a task names in `volumes_from`. */
 export function volumeSourcesOf(
   template: Pick<TaskTemplate, "volumeSources" | "pod">,
 ): readonly VolumeSource[] {
   return [template, ...(template.pod?.others ?? [])].flatMap((each) => each.volumeSources ?? []);
 }
 
-/** The image that it runs, and those that it mounts. */
+/** The image that a container runs, and the images that it mounts. */
 export function imagesOfContainer({
   image,
   mounts,
@@ -115,7 +119,7 @@ export function mountSourcesOf({
   return [...outer, ...volumesFrom];
 }
 
-/** The service with the mounts of each container changed. */
+/** Returns the spec with `change` applied to each container's mounts. */
 export function withMounts(
   spec: ServiceSpec,
   change: (mounts: readonly MountSpec[], container: string) => MountSpec[],

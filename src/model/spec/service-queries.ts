@@ -1,3 +1,5 @@
+// Predicates and derived settings of a service spec.
+
 import type {
   IngressRule,
   MountSpec,
@@ -11,17 +13,20 @@ export type JobMode = Extract<
   { readonly kind: "replicated-job" | "global-job" }
 >;
 
-/** Whether a service runs to its end: by its mode, or because it has a schedule. */
+/** Whether a service runs to completion. Scheduled services also have a job mode. */
 export function isJobMode(mode: ServiceSpec["mode"]): mode is JobMode {
   return mode.kind === "replicated-job" || mode.kind === "global-job";
 }
 
-/** Whether a service has its tasks by node, one on each, and not by slot. */
+/** Whether a service has one task per node instead of numbered slots. */
 export function runsPerNode({ kind }: ServiceSpec["mode"]): boolean {
   return kind === "global" || kind === "global-job";
 }
 
-/** How a roll-back goes when `deploy.rollback_config` says nothing: like the update, but once. */
+/**
+ * The default `deploy.rollback_config`: the update settings, except that a rollback is never rolled
+ * back.
+ */
 export function usualRollback({ strategy: _strategy, ...update }: RolloutSpec): RolloutSpec {
   return {
     ...update,
@@ -34,7 +39,10 @@ export type RouteClaim = {
   readonly rule: IngressRule;
 };
 
-/** Whether both may have one host name and path: two services of a namespace, each with a weight. */
+/**
+ * Whether two rules may share a host and path: both are weighted and belong to different services
+ * of one namespace.
+ */
 export function mayShareRoute(one: RouteClaim, other: RouteClaim): boolean {
   return (
     one.spec.namespace === other.spec.namespace &&
@@ -43,18 +51,21 @@ export function mayShareRoute(one: RouteClaim, other: RouteClaim): boolean {
   );
 }
 
-/** The container is not asked at the port of a redirect, nor by its name. */
+/**
+ * Whether a rule forwards requests to replicas. A redirect does not, so the container sees neither
+ * its port nor its host.
+ */
 export function reachesReplicas({ options }: IngressRule): boolean {
   return options?.redirect === undefined;
 }
 
-/** The setting by which a service does without the proxy, if it has one. */
+/** Returns the setting by which a service bypasses the proxy, if any. */
 export function wayPastProxy({ networkMode, hostPorts }: TaskTemplate): string | undefined {
   if (networkMode !== undefined) return `\`network_mode: ${networkMode}\``;
   return hostPorts.length > 0 ? "a port in mode `host`" : undefined;
 }
 
-/** As `mount` takes them. */
+/** Formats tmpfs options for `mount -o`. */
 export function tmpfsOptionsOf({
   readOnly,
   sizeBytes,

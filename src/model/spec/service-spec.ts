@@ -8,11 +8,11 @@ import { networkSpec } from "./network/network-spec.ts";
 import { maxOwnerId, type ValueUse } from "./storage/value-spec.ts";
 
 /**
- * The one internal form of a service. Compose files, the API and the command line all
- * compile to it, and the cluster stores it. Every default is already filled in.
+ * The schema of a service spec, the canonical form of a service. Compose files, the API and the CLI
+ * all compile to it, and the cluster stores it. All defaults are already filled in.
  */
 
-// Made once: each takes a moment, and every start of a command makes them all.
+// Shared instances: building a schema takes time, which adds to every CLI start.
 const text = z.string();
 const texts = z.array(text);
 const stringMap = z.record(text, text);
@@ -29,10 +29,10 @@ const optionalPort = port.optional();
 const optionalFlag = flag.optional();
 const optionalTrue = z.literal(true).optional();
 
-/** A command line as the engine takes it: no shell in between. */
+/** A command in exec form, without a shell. */
 const argv = texts;
 
-/** Amounts of a machine. `undefined` in a limit means unlimited; in a reservation, none. */
+/** CPU and memory amounts. `undefined` means unlimited in a limit, and zero in a reservation. */
 const amounts = z.strictObject({
   cpuMillis: optionalPositive,
   memoryBytes: optionalPositive,
@@ -40,17 +40,17 @@ const amounts = z.strictObject({
 
 const healthCheckSpec = z.strictObject({
   test: z.discriminatedUnion("kind", [
-    /** Run inside the container; exit status 0 is healthy. */
+    /** Runs inside the container. Exit status 0 is healthy. */
     z.strictObject({ kind: z.literal("command"), argv }),
-    /** Asked by the daemon; any status from 200 to 399 is healthy. */
+    /** The daemon sends a request. Any status from 200 to 399 is healthy. */
     z.strictObject({
       kind: z.literal("http"),
       port: integer,
       path: text,
-      /** The host name that is asked for; absent: one that the service goes by. */
+      /** The `Host` header. Defaults to one of the service's names. */
       host: optionalText,
     }),
-    /** Connected by the daemon. */
+    /** The daemon opens a connection. */
     z.strictObject({ kind: z.literal("tcp"), port: integer }),
   ]),
   intervalMs: positive,
@@ -58,52 +58,61 @@ const healthCheckSpec = z.strictObject({
   retries: positive,
   startPeriodMs: natural,
   startIntervalMs: positive,
-  /** An unhealthy container is left as it is, without traffic, for somebody to look at. */
+  /** Leaves an unhealthy container running, without traffic, for debugging. */
   keepUnhealthy: optionalTrue,
 });
 
 /**
- * - `ingress`: `published` answers on every node of the cluster and is balanced.
- * - `host`: `published` is bound on the node that runs the task, or a free port when absent.
+ * A published port, in one of two modes:
+ * - `ingress`: every node listens on `published` and load-balances it.
+ * - `host`: the task's node binds `published`, or a free port if that is absent.
  */
 const portSpec = z.strictObject({
   target: port,
   published: optionalPort,
-  /** The only one on which it answers; absent: all of a machine. */
+  /** The address to listen on. Defaults to all addresses of the node. */
   address: z.union([z.ipv4(), z.ipv6()]).optional(),
-  /** Any free one of these will do. In mode `ingress`, `published` is the one that was chosen. */
+  /**
+   * A range from which any free port is chosen. In mode `ingress`, `published` holds the choice.
+   */
   among: z.strictObject({ first: port, last: port }).optional(),
-  /** Of a range that is too long to be taken apart: so many, from `published` and `target` on. */
+  /**
+   * The length of a range too long to expand into single ports. It starts at `published` and
+   * `target`.
+   */
   count: optionalPort,
   protocol: z.enum(["tcp", "udp"]),
   mode: z.enum(["ingress", "host"]),
-  /** All that comes from one address goes to one replica. */
+  /** Routes all traffic from one client address to the same replica. */
   isSticky: optionalTrue,
-  /** What travels: `auto` looks at the first bytes of each connection. */
+  /** The application protocol. `auto` detects it from the first bytes of each connection. */
   appProtocol: z.enum(["auto", "http", "tcp"]),
-  /** Beside `tcp`: the replicas speak HTTP/2 without TLS, and each request is balanced. */
+  /** With `tcp`: the replicas speak HTTP/2 without TLS, and each request is balanced separately. */
   isH2c: z.literal(true).optional(),
-  /** Each connection to a replica begins with this header, which names the client. */
+  /** Starts each connection to a replica with a PROXY protocol header that names the client. */
   proxyProtocol: z.enum(["v1", "v2"]).optional(),
 });
 
-/** What a path beside the manifest held when it was submitted. */
+/** File sync: the content of a local path at deploy time. Stored as a mount's `delivery`. */
 const deliverySpec = z.strictObject({
-  /** As the manifest has it: `./conf`. */
+  /** The path as written in the manifest: `./conf`. */
   path: text,
-  /** The listing, then the packs with the bytes of its files; none where nothing lay there. */
+  /**
+   * Blobs: the file listing, then the packs of file content. Empty if there was nothing at the
+   * path.
+   */
   pieces: z.array(z.strictObject({ digest: text.regex(/^sha256:[0-9a-f]{64}$/), size: natural })),
-  /** Of a volume: where the path lies in it; absent: it is the whole. */
+  /** For a volume, the path's location inside it. Defaults to the whole volume. */
   within: optionalText,
-  /** One file, which has a volume to itself. */
+  /** The path is a single file, with a volume of its own. */
   isFile: optionalTrue,
-  /** Of a volume: it ties a replica to its node only once something has been written to it. */
+  /** The volume pins a replica to its node only after the first write. */
   isRoaming: optionalTrue,
-  /** The manifest mounts a directory that this path lies in, not the path itself. */
+  /** The manifest mounts a parent directory of this path, not the path itself. */
   isImplied: optionalTrue,
 });
 
-/** What is said of a named volume that makes no other container. */
+/** Settings of a named volume that do not affect the container. */
 const volumeCare = z.strictObject({
   isExternal: optionalTrue,
   export: z
@@ -123,31 +132,34 @@ const mountSpec = z.strictObject({
   target: text,
   readOnly: flag,
   delivery: deliverySpec.optional(),
-  /** Of a bind mount. */
+  /** Bind mounts only. */
   propagation: z.enum(["rprivate", "private", "rshared", "shared", "rslave", "slave"]).optional(),
-  /** Of a bind mount: what becomes of the mounts inside; absent: as the engine has it. */
+  /** How a bind mount treats submounts. Defaults to the engine's behavior. */
   recursive: z.enum(["disabled", "writable", "readonly"]).optional(),
-  /** Of a bind mount: made wherever it is missing; absent: only while no machine has it. */
+  /**
+   * Creates a bind mount's source on any node that lacks it. By default it is created only if no
+   * node has it.
+   */
   createsSource: optionalTrue,
-  /** Of a volume; absent: a directory that the engine keeps. */
+  /** The volume driver. Defaults to a directory managed by the engine. */
   driver: z.strictObject({ name: text, options: stringMap }).optional(),
   volumeLabels: stringMap.optional(),
-  /** Of a volume or a bind mount: the manifest declares that all nodes see the same files. */
+  /** The manifest declares that all nodes see the same files in this volume or bind mount. */
   isShared: optionalTrue,
-  /** Of a volume or an image: the part that is mounted. */
+  /** The part of the volume or image to mount. */
   subpath: optionalText,
-  /** Of a volume: what the image has at its place is not copied into it. */
+  /** Does not populate the volume with the image's files at the target. */
   noCopy: optionalFlag,
-  /** Of a mount in memory. */
+  /** The size of a tmpfs mount. */
   sizeBytes: optionalPositive,
-  /** Of a mount in memory, as `mount` takes them: `uid=70`, `exec`. */
+  /** Options of a tmpfs mount, as for `mount -o`: `uid=70`, `exec`. */
   tmpfsOptions: optionalTexts,
-  /** Permissions of a mount in memory, e.g. `0o1777`. */
+  /** Permissions of a tmpfs mount, e.g. `0o1777`. */
   mode: integer.min(0).max(0o7777).optional(),
 });
 
 const volumeSourceSpec = z.strictObject({
-  /** In the same namespace. */
+  /** A service in the same namespace. */
   service: text,
   /** Empty unless that service is a pod. */
   container: text,
@@ -168,7 +180,7 @@ const valueUseSpec = z.strictObject({
 
 const blockRate = z.strictObject({ path: text, rate: positive });
 
-/** What the container engine is told as it stands; absent means the engine's own default. */
+/** Options passed unchanged to the container engine. An absent option has the engine's default. */
 const engineOptions = z.strictObject({
   domainName: optionalText,
   dnsServers: optionalTexts,
@@ -198,7 +210,7 @@ const engineOptions = z.strictObject({
   cpuRealtimePeriodMicros: optionalInteger,
   cpuRealtimeRuntimeMicros: optionalInteger,
   cpuSet: optionalText,
-  /** Memory and swap together; -1 means that swap is not limited. */
+  /** Memory plus swap. -1 means unlimited swap. */
   memorySwapBytes: optionalInteger,
   memorySwappiness: optionalInteger,
   oomKillDisable: optionalFlag,
@@ -214,7 +226,7 @@ const engineOptions = z.strictObject({
   storageOptions: stringMap.optional(),
 });
 
-/** A command that is run in a container after its start, or before its stop. */
+/** A command that runs in a container after it starts or before it stops. */
 const hookSpec = z.strictObject({
   command: argv.min(1),
   environment: stringMap,
@@ -224,7 +236,9 @@ const hookSpec = z.strictObject({
 });
 const optionalHooks = z.array(hookSpec).optional();
 
-/** Devices that a driver of the engine hands out; without `count` and `ids`, all that it has. */
+/**
+ * A request to one of the engine's device drivers. Without `count` and `ids`, it takes all devices.
+ */
 const deviceRequest = z.strictObject({
   capabilities: texts,
   driver: optionalText,
@@ -233,12 +247,12 @@ const deviceRequest = z.strictObject({
   options: stringMap.optional(),
 });
 
-/** So many of something that the administrator of an engine counts. */
+/** A quantity of a generic resource that the engine's administrator has declared. */
 const genericResource = z.strictObject({ kind: text, count: positive });
 
 const containerFields = {
   image: z.string().min(1),
-  /** In the words of Compose; absent: `missing`. It decides what `image` is pinned to. */
+  /** Compose's `pull_policy`, by default `missing`. It determines what `image` is pinned to. */
   pullPolicy: optionalText,
   entrypoint: argv.optional(),
   command: argv.optional(),
@@ -252,15 +266,15 @@ const containerFields = {
   exposedPorts: z.array(port),
   hostPorts: z.array(portSpec),
   mounts: z.array(mountSpec),
-  /** Its configs and secrets. */
+  /** The container's configs and secrets. */
   values: z.array(valueUseSpec).optional(),
   init: flag,
   readOnlyRoot: flag,
   capAdd: texts,
   capDrop: texts,
-  /** Absent: that of the image counts, where it has one. */
+  /** Defaults to the image's health check, if it has one. */
   healthCheck: healthCheckSpec.optional(),
-  /** How the engine is to make the check of the image; what is absent is as the image says. */
+  /** Overrides the timing of the image's health check. */
   imageHealthTiming: z
     .strictObject({
       intervalMs: optionalPositive,
@@ -269,7 +283,7 @@ const containerFields = {
       startPeriodMs: optionalPositive,
     })
     .optional(),
-  /** Not even the check of the image is made. */
+  /** Disables all health checks, including the image's. */
   isHealthCheckDisabled: optionalTrue,
   limits: amounts,
   reservations: amounts,
@@ -285,9 +299,9 @@ const containerFields = {
   }),
   stopSignal: optionalText,
   stopGracePeriodMs: natural,
-  /** Absent when nothing of it is set. */
+  /** Absent if no option is set. */
   engine: engineOptions.optional(),
-  /** Of a container of a pod: others of it, by name, whose mounts it has as well. */
+  /** `volumes_from` within a pod: the containers whose mounts this one inherits. */
   volumesFrom: z
     .array(z.strictObject({ container: text, readOnly: flag }))
     .max(maxPodContainers)
@@ -301,32 +315,32 @@ const podContainerSchema = z.strictObject({
   /** Unique in the pod. */
   name: text,
   /**
-   * - `init`: runs to its end before the next one starts, on a network of its own.
-   * - `companion`: runs beside the main container, on its network.
+   * - `init`: runs to completion before the next container starts, on its own network.
+   * - `companion`: a sidecar, which runs beside the main container and shares its network.
    */
   role: z.enum(["init", "companion"]),
-  /** Containers of the pod that have to be healthy before this one starts. */
+  /** Containers of the pod that must be healthy before this one starts. */
   startsAfterHealthy: texts.max(maxPodContainers).optional(),
 });
 
-/** What makes the container, or the containers, of a task: when it differs, a new revision rolls out. */
+/** Defines the containers of a task. Any change rolls out a new revision. */
 export const taskTemplateSchema = z.strictObject({
   ...containerFields,
   /**
-   * The other containers of a pod; absent: the one that the template describes is alone. That
-   * one is the main container: its network is the pod's, and with it the ports of all.
+   * The other containers of a pod, absent for a single container. The template itself describes the
+   * main container, which owns the pod's network and all its ports.
    */
   pod: z
     .strictObject({
       /** The name of the main container. */
       main: text,
-      /** In the order in which they start; the main container comes after the `init` ones. */
+      /** In start order. The main container starts after the init containers. */
       others: z.array(podContainerSchema).min(1).max(maxPodContainers),
     })
     .optional(),
-  /** The container is started once a client is attached to it, and not without one. */
+  /** The container starts only once a client has attached to it. */
   startsAttached: optionalTrue,
-  /** The network of its machine, or none at all; absent: one of its own. */
+  /** Host networking or no network. By default the task has its own network namespace. */
   networkMode: z.enum(["host", "none"]).optional(),
 });
 
@@ -335,59 +349,62 @@ const rolloutSpec = z.strictObject({
   parallelism: natural,
   delayMs: natural,
   order: z.enum(["start-first", "stop-first"]),
-  /** How long a new task is watched for failures. */
+  /** How long a new task is monitored for failures. */
   monitorMs: natural,
   failureAction: z.enum(["pause", "continue", "rollback"]),
   maxFailureRatio: z.number().min(0).max(1),
 });
 
 const strategySpec = z.discriminatedUnion("kind", [
-  /** All new tasks first, then the traffic in one step; the old ones stay for a while. */
+  /** Starts all new tasks, then switches traffic at once. The old tasks stay for `keepMs`. */
   z.strictObject({ kind: z.literal("blue-green"), keepMs: natural }),
-  /** A few new tasks first; the others when these have proven themselves. */
+  /** Starts a few new tasks, and updates the rest after they have passed the bake time. */
   z.strictObject({
     kind: z.literal("canary"),
     share: z.discriminatedUnion("kind", [
       z.strictObject({ kind: z.literal("count"), count: positive }),
       z.strictObject({ kind: z.literal("percent"), percent: z.number().positive().max(100) }),
     ]),
-    /** Of the requests; absent: the share that its tasks have of all. */
+    /** The canary's share of requests. Defaults to its share of the tasks. */
     weightPercent: z.number().min(0).max(100).optional(),
     bakeMs: natural,
-    /** Whether a person has to let it go on. */
+    /** Whether promotion is manual. */
     pauses: flag,
   }),
 ]);
 
 const updateSpec = rolloutSpec.extend({
-  /** Absent: batch by batch. */
+  /** Defaults to a rolling update. */
   strategy: strategySpec.optional(),
 });
 
-/** What happens to the tasks of a node that is lost, and comes back. */
+/** Controls what happens to a node's tasks when it fails and when it reconnects. */
 const failoverSpec = z.strictObject({
-  /** How long the node must have been given up; absent: the scheduler's own time. */
+  /**
+   * How long the node must be marked failed before its tasks are replaced. Defaults to the
+   * scheduler's setting.
+   */
   afterMs: natural.optional(),
-  /** Absent: what replaced a task stays when its node comes back. */
+  /** By default the replacement is kept when the original's node reconnects. */
   reconnect: z.literal("keep-original").optional(),
-  /** A node that is cut off stops its task before another may start it. */
+  /** A partitioned node stops its task before another node may start it. */
   isFenced: optionalTrue,
 });
 
-/** A service of the namespace that has to be so far before this one starts for the first time. */
+/** A service in the same namespace that must meet `condition` before this one first starts. */
 const dependencySpec = z.strictObject({
   service: text,
   condition: z.enum(["started", "healthy", "completed"]),
-  /** Whether it has to exist. */
+  /** Whether the dependency must exist. */
   isRequired: flag,
-  /** Whether tasks are replaced when that service has been updated. */
+  /** Whether this service's tasks are replaced after the dependency is updated. */
   restart: flag,
 });
 
 const scheduleSpec = z.strictObject({
   cron: text,
   timezone: text,
-  /** What happens when a run is due while another one is still going on. */
+  /** The policy for a run that is due while another is still active. */
   overlap: z.enum(["forbid", "allow", "replace"]),
   isSuspended: flag,
 });
@@ -400,36 +417,36 @@ export const serviceSpecSchema = z.strictObject({
   mode: z.discriminatedUnion("kind", [
     z.strictObject({ kind: z.literal("replicated"), replicas: natural }),
     z.strictObject({ kind: z.literal("global") }),
-    /** Runs to its end `completions` times, at most `parallelism` at once. */
+    /** Runs to completion `completions` times, at most `parallelism` at once. */
     z.strictObject({
       kind: z.literal("replicated-job"),
       completions: positive,
       parallelism: positive,
-      /** Of each completion: how often it is tried again after a failure. */
+      /** Maximum number of retries per completion. */
       retries: natural,
     }),
-    /** Runs to its end once on every node. */
+    /** Runs to completion once on every node. */
     z.strictObject({
       kind: z.literal("global-job"),
       retries: natural,
     }),
   ]),
-  /** With it, the replicas of `mode` are only those that it begins with. */
+  /** If set, `mode.replicas` is only the initial count. */
   autoscale: autoscaleSpec.optional(),
-  /** When a job runs; absent: once after each change of its template. */
+  /** When a job runs. Without a schedule, it runs once after each template change. */
   schedule: scheduleSpec.optional(),
-  /** Somebody stopped it: it runs nowhere until it is started or submitted again. */
+  /** A user stopped the service. It has no tasks until it is started or deployed again. */
   isStopped: optionalTrue,
-  /** A job that is removed some moments after its run has ended, whoever is still there. */
+  /** Removes the job shortly after its run ends, even if the client has disconnected. */
   removedAtEnd: optionalTrue,
   template: taskTemplateSchema,
   /** Published on every node by the proxy. */
   ports: z.array(portSpec),
   ingress: z.array(ingressRuleSpec),
-  /** Absent when nothing of it is set. */
+  /** Absent if no network option is set. */
   network: networkSpec.optional(),
   update: updateSpec,
-  /** How an older revision is brought back; absent: like an update that is not undone. */
+  /** Settings for rollbacks. See `defaultRollback` for the default. */
   rollback: rolloutSpec.optional(),
   placement: z.strictObject({
     constraints: z.array(
@@ -442,48 +459,51 @@ export const serviceSpecSchema = z.strictObject({
       }),
     ),
     maxReplicasPerNode: optionalPositive,
-    /** Tasks are spread evenly over the values of these labels, the first one before the next. */
+    /** Spreads tasks evenly over the values of these labels, in order of precedence. */
     preferences: z.array(z.strictObject({ spread: text })).optional(),
-    /** `pack` fills the fewest nodes; absent: tasks are spread. */
+    /** `pack` uses as few nodes as possible. By default tasks are spread. */
     strategy: z.enum(["pack"]).optional(),
-    /** Where not all fits, the lower ones wait; absent: 0. */
+    /** When capacity is short, tasks of lower priority stay pending. Defaults to 0. */
     priority: integer.min(-maxPriority).max(maxPriority).optional(),
   }),
   failover: failoverSpec.optional(),
   balance: balanceSpec.optional(),
-  /** By the sources of their mounts; changing them restarts nothing. */
+  /** Volume settings by mount source. Changing them restarts nothing. */
   volumes: z.record(text, volumeCare).optional(),
-  /** Sources of bind mounts that are never made. */
+  /** Bind mount sources that must exist and are never created. */
   requiredPaths: optionalTexts,
-  /** Of a revision that has no tasks yet; changing them restarts nothing. */
+  /** Checked only while a revision has no tasks. Changing them restarts nothing. */
   dependsOn: z.array(dependencySpec).optional(),
   /**
-   * Keys of the service that start with `x-` and mean nothing to Skein, kept for `export`; those
-   * of an inner map, as `deploy`, under its name.
+   * The service's `x-` keys that Skein does not interpret, kept for `export`. Those of a nested
+   * map, such as `deploy`, are stored under its name.
    */
   extensions: z.record(text, z.json()).optional(),
-  /** Those of the other containers of a pod, by name. */
+  /** The same for the other containers of a pod, by container name. */
   containerExtensions: z.record(text, z.record(text, z.json())).optional(),
 });
 
 /**
- * A service as somebody submits it. What was agreed once has to stay readable, so what
- * earlier versions let in is refused here and not in {@link serviceSpecSchema}.
+ * Validates a newly submitted service. Committed entries must stay readable, so checks that earlier
+ * versions lacked go here and not in {@link serviceSpecSchema}.
  */
 export const submittedServiceSchema = serviceSpecSchema.superRefine((spec, context) => {
   for (const path of textsWithNul(spec, [])) {
-    const message = "holds a NUL byte, which no process can be given. Remove it";
+    const message = "contains a NUL byte, which cannot be passed to a process. Remove it";
     context.addIssue({ code: "custom", path: [...path], message });
   }
 });
 
-/** Where texts, or keys, with a NUL byte stand. What is not handed to containers may have them. */
+/**
+ * Returns the paths of strings and keys that contain NUL. Extensions never reach a container and
+ * are exempt.
+ */
 function textsWithNul(value: unknown, path: readonly string[]): readonly (readonly string[])[] {
   if (typeof value === "string") return value.includes("\0") ? [path] : [];
   if (typeof value !== "object" || value === null) return [];
   return Object.entries(value).flatMap(([key, item]) => {
     if (path.length === 0 && /^(?:extensions|containerExtensions)$/.test(key)) return [];
-    // The text of an issue is for a terminal, which would swallow the byte.
+    // Escape the byte, which a terminal would not show.
     const at = [...path, key.replaceAll("\0", "\\0")];
     return key.includes("\0") ? [at] : textsWithNul(item, at);
   });
@@ -512,30 +532,33 @@ export type ServiceSpec = z.infer<typeof serviceSpecSchema>;
 /** A parsed file: one namespace (the Compose project) and its services. */
 export type Manifest = {
   readonly namespace: string;
-  /** `x-context`: the only cluster in which it may be used. */
+  /** `x-context`: the only cluster that the manifest may be deployed to. */
   readonly context?: string;
   readonly services: readonly ServiceSpec[];
-  /** In the order in which they are made; absent when there are none. */
+  /** In build order. Absent if there are none. */
   readonly builds?: readonly BuildSpec[];
   /** The `container_name` of each container in a pod. Specs keep them only as aliases of the pod. */
   readonly containerNames?: ReadonlyMap<string, string>;
   readonly configs: readonly FileSpec[];
   readonly secrets: readonly FileSpec[];
-  /** Keys at the top level that start with `x-` and mean nothing to Skein. */
+  /** Top-level `x-` keys that Skein does not interpret. */
   readonly extensions: Readonly<Record<string, Json>>;
 };
 
-/** A file for containers: one of the `configs` or `secrets` of a manifest. */
+/** An entry of a manifest's top-level `configs` or `secrets`. */
 export type FileSpec = {
   readonly key: string;
-  /** Its own name in the cluster. */
+  /** The cluster-wide name. */
   readonly name: string;
   readonly source:
     | { readonly kind: "file"; readonly path: string }
     | {
         readonly kind: "environment";
         readonly variable: string;
-        /** As an included project has it. A function, so that nothing that prints this holds it. */
+        /**
+         * Reads the variable in an included project's environment. A function, so that printing
+         * this object cannot leak the value.
+         */
         readonly read?: () => string | undefined;
       }
     | { readonly kind: "content"; readonly text: string }
@@ -544,13 +567,15 @@ export type FileSpec = {
   readonly isTemplate?: true;
 };
 
-/** A value as JSON knows it. */
+/** Any JSON value. */
 export type Json = z.infer<ReturnType<typeof z.json>>;
 
-/** Where something stands in a file. Lines and columns count from 1. */
+/** A position in a file. Lines and columns count from 1. */
 export type Position = { readonly file: string; readonly line: number; readonly column: number };
 
-/** One thing wrong with a manifest: a full sentence, with the nearest valid key where there is one. */
+/**
+ * An error or notice about a manifest: a full sentence, with the closest valid key if there is one.
+ */
 export type ManifestProblem = {
   readonly position: Position;
   readonly message: string;
@@ -562,12 +587,12 @@ export type ParsedManifest =
       readonly kind: "valid";
       readonly manifest: Manifest;
       readonly notices: readonly ManifestProblem[];
-      /** All that the services name, also those that are left out. */
+      /** All profiles that the services name, including inactive ones. */
       readonly profiles: readonly string[];
     }
   | {
       readonly kind: "invalid";
       readonly problems: readonly ManifestProblem[];
-      /** A variable that is not set may be the cause. */
+      /** Reported too, since an unset variable may be the cause of a problem. */
       readonly notices: readonly ManifestProblem[];
     };

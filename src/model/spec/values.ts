@@ -1,22 +1,22 @@
-/** Readers of single values. Each returns `undefined` for what it cannot read. */
+/** Parsers for the scalar values of a manifest. Each returns `undefined` for invalid input. */
 
 import { parseDuration } from "../../lib/units.ts";
 
 const maxDurationMs = 366 * 86_400_000;
 
-/** A duration in a manifest, in milliseconds: at most a year. */
+/** Parses a duration of at most one year into milliseconds. */
 export function readDuration(text: string): number | undefined {
   const ms = parseDuration(text);
   return ms !== undefined && ms <= maxDurationMs ? ms : undefined;
 }
 
-/** `0.5` CPUs as thousandths of a CPU. */
+/** Parses a CPU count such as `0.5` into millicores. */
 export function readCpuMillis(text: string): number | undefined {
   const count = readNumber(text, { minimum: 0.001, maximum: 1_024 });
   return count === undefined ? undefined : Math.round(count * 1_000);
 }
 
-/** A whole number in the usual spelling, in a range. */
+/** Parses a decimal integer within a range. */
 export function readInteger(
   text: string,
   range: { readonly minimum: number; readonly maximum: number },
@@ -26,11 +26,11 @@ export function readInteger(
   return value >= range.minimum && value <= range.maximum ? value : undefined;
 }
 
-/** As YAML and Compose write numbers: `0.5`, `.5`, `5.`, `1e-1`. */
+/** Numbers as written in YAML and Compose: `0.5`, `.5`, `5.`, `1e-1`. */
 export const decimalPattern = "^-?(?:[0-9]+(?:\\.[0-9]*)?|\\.[0-9]+)(?:[eE][-+]?[0-9]+)?$";
 const decimal = new RegExp(decimalPattern);
 
-/** A decimal number in a range. */
+/** Parses a decimal number within a range. */
 export function readNumber(
   text: string,
   range: { readonly minimum: number; readonly maximum: number },
@@ -40,18 +40,18 @@ export function readNumber(
   return value >= range.minimum && value <= range.maximum ? value : undefined;
 }
 
-/** With the words of YAML 1.1, as Compose takes them. */
+/** Parses a boolean. Like Compose, it accepts the YAML 1.1 spellings. */
 export function readBoolean(text: string): boolean | undefined {
   if (/^(?:true|yes|y|on)$/i.test(text)) return true;
   return /^(?:false|no|n|off)$/i.test(text) ? false : undefined;
 }
 
-/** A port number of TCP or UDP. */
+/** Parses a TCP or UDP port number. */
 export function readPort(text: string): number | undefined {
   return readInteger(text, { minimum: 1, maximum: 65_535 });
 }
 
-/** `8000` or `8000-8010`, both ends included. */
+/** Parses `8000` or the inclusive range `8000-8010`. */
 export function readPortRange(
   text: string,
 ): { readonly first: number; readonly last: number } | undefined {
@@ -65,8 +65,8 @@ export function readPortRange(
 }
 
 /**
- * The words of a command line as a shell splits them: quotes and backslashes count,
- * nothing else does. `undefined` when a quote is not closed.
+ * Splits a command line into words like a shell, interpreting only quotes and backslashes. Returns
+ * `undefined` for an unclosed quote.
  */
 export function splitWords(line: string): readonly string[] | undefined {
   const words: string[] = [];

@@ -2,8 +2,8 @@ import type { Service } from "./cluster-state.ts";
 import { sameValue } from "./same-value.ts";
 
 /**
- * Whether tasks of one revision do for tasks of the other: both are made of the same template,
- * and nobody asked for new ones in between.
+ * Whether the tasks of two revisions are interchangeable: the templates are equal, and no restart
+ * was requested between them.
  */
 export function isAlike(service: Service, left: number, right: number): boolean {
   if (left === right) return true;

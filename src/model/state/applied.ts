@@ -3,7 +3,7 @@ import type { ClusterState } from "./cluster-state.ts";
 import type { Command, Outcome, RejectionCode } from "./fsm/command.ts";
 import type { Task } from "./task.ts";
 
-/** What applying one command gives. */
+/** The result of applying one command: the next state and the outcome. */
 export type Applied = { readonly state: ClusterState; readonly outcome: Outcome };
 
 export type CommandOf<Kind extends Command["kind"]> = Extract<Command, { kind: Kind }>;
@@ -29,7 +29,7 @@ export function withEntry<Key, Value>(
   return new Map(map).set(key, value);
 }
 
-/** A task that should no longer run. What was stopped before keeps its index and reason. */
+/** Sets a task's desired state to stopped. An already stopped task keeps its index and reason. */
 export function stopped(task: Task, index: number, stopReason: string): Task {
   if (task.desired === "stopped") return task;
   return { ...task, desired: "stopped", stoppedAtIndex: index, stopReason };

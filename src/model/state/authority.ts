@@ -1,22 +1,24 @@
+// Token roles and validity, and the identity of the actor behind a request.
+
 import type { NodeId } from "../../lib/index.ts";
 import type { ClusterState, Token } from "./cluster-state.ts";
 import type { Asker } from "./deed.ts";
 import { nodeName } from "./task-name.ts";
 
-/** On whose authority something is asked for, where that is not whoever has the machine. */
+/** The token that authorizes a command. Requests over the local socket have none. */
 export type Authority = {
   readonly tokenId: string;
-  /** By which the token has to be good, wall clock, ms. */
+  /** The wall-clock time at which the token must be valid. */
   readonly nowMs: number;
 };
 
-/** Of clients. Each may do all that those before it may. */
+/** Client roles in ascending order. Each includes the permissions of those before it. */
 export const roles = ["viewer", "deploy", "admin"] as const;
 
-/** What a client's token allows. */
+/** The permissions of a client token. */
 export type Grant = Pick<Token, "namespaces"> & { readonly role: (typeof roles)[number] };
 
-/** Undefined for a token that is not there, or not for clients. */
+/** Returns undefined for a missing token or a join token. */
 export function grantOf(token: Token | undefined): Grant | undefined {
   if (token === undefined || token.role === "node") return undefined;
   const { role, namespaces } = token;
@@ -25,27 +27,33 @@ export function grantOf(token: Token | undefined): Grant | undefined {
 
 const tokenAuthor = "token ";
 
-/** How people read who asked: a token's id is public, and the local socket knows no names. */
+/**
+ * Formats the author of a request: the token id, which is public, or `local` for the anonymous
+ * local socket.
+ */
 export function authorOf(tokenId: string | undefined): string {
   return tokenId === undefined ? "local" : `${tokenAuthor}${tokenId}`;
 }
 
-/** The token that {@link authorOf} names. */
+/** The inverse of {@link formatAuthor}. */
 export function tokenIdOf(author: string): string | undefined {
   return author.startsWith(tokenAuthor) ? author.slice(tokenAuthor.length) : undefined;
 }
 
-/** What a machine knows of who asks it. */
+/** The origin of a request, as known to the node that received it. */
 export type Asked = {
-  /** See {@link authorOf}. */
+  /** See {@link formatAuthor}. */
   readonly author: string;
-  /** The client's IP address, where it came over the network. */
+  /** The client's IP address, if the request came over the network. */
   readonly from?: string | undefined;
-  /** Of a change that has waited for a quorum: when it was asked for, wall clock, ms. */
+  /** For a queued change, the wall-clock time at which it was requested. */
   readonly queuedAtMs?: number | undefined;
 };
 
-/** With the names of now: a record outlives the token and the machine. */
+/**
+ * Builds the actor for an audit record. It copies the current names, since the record outlives the
+ * token and the node.
+ */
 export function askerOf(state: ClusterState, asked: Asked & { readonly self: NodeId }): Asker {
   const { self, author, from, queuedAtMs } = asked;
   const tokenId = tokenIdOf(author);
@@ -66,11 +74,13 @@ export type TokenRefusal = {
   readonly mayBeAdmin?: boolean;
 };
 
-/** Why a client token that was valid is not any more; undefined while it is. */
+/**
+ * Returns why a previously valid client token is now refused, or undefined if it is still valid.
+ */
 export function endOfAccess(token: Token | undefined, nowMs: number): TokenRefusal | undefined {
   if (token === undefined) return { summary: "The token was revoked.", mayBeAdmin: true };
   if (token.role === "node")
-    return { summary: "This token only lets machines join.", mayBeAdmin: true };
+    return { summary: "This is a join token. It does not grant API access.", mayBeAdmin: true };
   if (token.expiresAtMs > nowMs) return undefined;
   return token.role === "viewer" || token.role === "deploy"
     ? { summary: "The token has expired. Ask an admin for a new one." }

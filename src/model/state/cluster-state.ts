@@ -1,3 +1,6 @@
+// The replicated cluster state (nodes, services, tasks and tokens) and its basic accessors. Field
+// names are part of the snapshot format.
+
 import { type NodeId, type ServiceKey, serviceKey, type TaskId } from "../../lib/index.ts";
 import {
   type RolloutSpec,
@@ -13,122 +16,137 @@ import type { Values } from "./secrets/values.ts";
 import type { Task } from "./task.ts";
 import type { StorageRecords, VolumeLock } from "./volumes/storage-record.ts";
 
-/** A machine that was admitted. Its liveness and capacity are observed, not here. */
+/** A cluster member. Its liveness and capacity are observed state, and not stored here. */
 export type ClusterNode = {
   readonly id: NodeId;
   /** Unique in the cluster; the host name by default. */
   readonly name: string;
-  /** Where other nodes and clients reach its one port: `host:port`. */
+  /** The `host:port` at which other nodes and clients reach its cluster port. */
   readonly address: string;
-  /** What placement reads: the labels that its daemon was started with, changed by those assigned. */
+  /** The effective labels for placement: the daemon's own, overridden by `assignedLabels`. */
   readonly labels: Readonly<Record<string, string>>;
-  /** Given by command, and kept when the daemon starts anew; null takes a label of the daemon away. */
+  /**
+   * Labels set by command. They survive daemon restarts. Null removes one of the daemon's labels.
+   */
   readonly assignedLabels?: Readonly<Record<string, string | null>>;
   readonly eligibility: "active" | "drain";
   readonly admittedAtMs: number;
 };
 
-/** How far the roll-out of the newest revision has come, when it was stopped by failures. */
+/**
+ * Whether the rollout of the newest revision proceeds normally, is paused, or is an automatic
+ * rollback.
+ */
 export type RolloutState = "normal" | "paused" | "rolled_back";
 
-/** How a revision of a service came about. */
+/** One entry of a service's revision history. */
 export type RevisionRecord = {
   readonly revision: number;
-  /** Of the log. */
+  /** Raft log index. */
   readonly index: number;
-  /** Proposer's wall clock, ms; absent in records from before each had one. */
+  /** The proposer's wall-clock time. Absent in older records. */
   readonly atMs?: number;
   readonly cause: "submitted" | "restart" | "rollback" | "failed";
-  /** The revision that was brought back. */
+  /** The revision that a rollback restored. */
   readonly source?: number;
-  /** Its roll-out was given up: nobody goes back to it unasked. */
+  /** The rollout failed, so the revision is never a default rollback target. */
   readonly hasFailed?: true;
-  /** The next one came before it had a task: nobody goes back to it unasked either. */
+  /** The revision was superseded before it had a task, so it is never a default rollback target. */
   readonly hasNotRun?: true;
 };
 
-/** Who paused a roll-out: its failures, its canary that is to be looked at, or a person. */
+/**
+ * Why a rollout is paused: failures, a canary awaiting promotion, or a user's request (`asked`).
+ */
 export type PauseCause = "failed" | "canary" | "asked";
 
 /**
- * Who gets the traffic of a service whose revisions do not mix. Agreed, so that it moves on
- * every node at the same index of the log.
+ * The revisions that get traffic, for a service whose revisions must not mix. It is replicated, so
+ * every node switches at the same log index.
  */
 export type Traffic = {
-  /** Tasks made of what one of these revisions says get it; others stand by. */
+  /** Tasks equivalent to one of these revisions get traffic. The others are on standby. */
   readonly revisions: readonly number[];
-  /** The same before it was moved. */
+  /** The revisions that got traffic before the last switch. */
   readonly before: readonly number[];
-  /** Proposer's wall clock, ms. */
+  /** The proposer's wall-clock time. */
   readonly sinceMs: number;
 };
 
 export type ListeningPorts = { readonly tcp: readonly number[]; readonly udp: readonly number[] };
 
-/** The last step of a service that scales by itself. */
+/** The last autoscaling decision for a service. */
 export type Scaling = {
   readonly replicas: number;
-  /** Of the log. */
+  /** Raft log index. */
   readonly index: number;
-  /** A sentence for people. */
+  /** Human-readable explanation. */
   readonly reason: string;
-  /** What served when it last fell asleep, and where: no task is left to tell. */
+  /**
+   * The revision and ports that were serving at the last scale to zero, since no task remains to
+   * report them.
+   */
   readonly slept?: { readonly revision: number; readonly ports: ListeningPorts };
 };
 
 export type Service = {
   readonly spec: ServiceSpec;
-  /** Counts up when the template changes; scaling keeps it. */
+  /** Increments when the template changes, but not on scaling. */
   readonly revision: number;
-  /** Log index of the last change to this service: what `expectedVersion` compares. */
+  /** Log index of the last change to this service. Compared with `expectedVersion`. */
   readonly version: number;
   readonly createdAtMs: number;
   readonly updatedAtMs: number;
   readonly rollout: RolloutState;
-  /** While it is paused; absent in states from before it was kept: failures. */
+  /** Set while paused. Older states lack it, which means `failed`. */
   readonly pauseCause?: PauseCause;
-  /** Log index at which somebody last let the roll-out go on: failures before count no more. */
+  /** Log index at which a user last resumed the rollout. Earlier failures are ignored. */
   readonly resumedAtIndex?: number;
-  /** By task, restarts that count no more either; absent until the leader has looked after that. */
+  /** Restart counts to ignore, by task. Absent until the leader has planned after the resume. */
   readonly forgivenRestarts?: Readonly<Record<string, number>>;
-  /** The newest revision that its canary has proven, or that a person let go on. */
+  /** The newest revision whose canary was promoted, automatically or by a user. */
   readonly promotedRevision?: number;
-  /** Tasks of revisions before it are out of date whatever they are made of: it is a restart. */
+  /** Marks a restart: tasks of earlier revisions are outdated even if their template is equal. */
   readonly restartedAtRevision?: number;
-  /** Absent where all tasks that serve get traffic. */
+  /** Absent if all serving tasks get traffic. */
   readonly traffic?: Traffic;
-  /** Templates by revision, kept while a task of that revision exists, and to go back to. */
+  /** Templates by revision, kept for existing tasks and for rollbacks. */
   readonly templates: ReadonlyMap<number, TaskTemplate>;
-  /** The newest revisions in order; absent in services from before they were noted. */
+  /** The most recent revisions, oldest first. Absent in services that predate the history. */
   readonly revisions?: readonly RevisionRecord[];
-  /** Beside the spec, which stays what its file says. Absent before the first step. */
+  /**
+   * Kept outside the spec, so that the spec matches the manifest. Absent before the first decision.
+   */
   readonly scaling?: Scaling;
-  /** Of a job: the runs that go on and the last ones that ended, by number. */
+  /** A job's active and most recently finished runs, ordered by number. */
   readonly runs?: readonly JobRun[];
-  /** Of a schedule: due times up to this one were dealt with, wall clock, ms. */
+  /** The wall-clock time up to which the schedule's due times have been handled. */
   readonly dueAfterMs?: number;
 };
 
-/** A secret that admits machines, or lets a client use the API. Only its hash is stored. */
+/** A join token or an API token. Only the hash of its secret is stored. */
 export type Token = {
   readonly id: string;
-  /** `node` admits machines; the others are for clients. */
+  /** `node` is for joining. The other roles are for API clients. */
   readonly role: "node" | "viewer" | "deploy" | "admin";
-  /** Who or what holds it, for people. */
+  /** Human-readable name of the holder. */
   readonly name?: string;
-  /** To which a `viewer` or `deploy` is kept; absent: it is for all. */
+  /** The namespaces that a `viewer` or `deploy` token is limited to. Absent means all. */
   readonly namespaces?: readonly string[];
   /** SHA-256 of the secret, hex. */
   readonly secretHash: string;
-  /** Ed25519, base64url, where the secret is its private key: its holder need not tell it. */
+  /**
+   * Ed25519 public key in base64url, if the secret is the private key. The holder then need not
+   * send the secret.
+   */
   readonly publicKey?: string;
   readonly expiresAtMs: number;
-  /** Machines it may still admit; absent means without limit. */
+  /** Remaining joins. Absent means unlimited. */
   readonly usesLeft?: number;
   readonly createdAtMs: number;
 };
 
-/** What a namespace may have at the most; what is absent is not limited. */
+/** The resource limits of a namespace. An absent field is unlimited. */
 export type Quota = {
   readonly cpuMillis?: number;
   readonly memoryBytes?: number;
@@ -136,37 +154,39 @@ export type Quota = {
   readonly services?: number;
 };
 
-/** Everything that the cluster agreed on. The same on every node at the same log index. */
+/** The replicated state. It is identical on every node at the same log index. */
 export type ClusterState = {
   /** Index of the last applied log entry. */
   readonly index: number;
-  /** Random name given at bootstrap; empty before the first entry. */
+  /** Random id assigned at bootstrap. Empty before the first entry. */
   readonly clusterId: string;
-  /** What people call it; absent until somebody has said so. */
+  /** The display name, if one was set. */
   readonly name?: string;
   readonly nodes: ReadonlyMap<NodeId, ClusterNode>;
   readonly services: ReadonlyMap<ServiceKey, Service>;
   readonly tasks: ReadonlyMap<TaskId, Task>;
   readonly tokens: ReadonlyMap<string, Token>;
-  /** Were members and are none any more: their certificates count for nothing. The newest ones. */
+  /** The most recently removed nodes. Their certificates are rejected. */
   readonly removedNodes: ReadonlySet<NodeId>;
-  /** How many nodes vote at most; absent until somebody said so. */
+  /** Maximum number of voters, if one was set. */
   readonly maxVoters?: number;
   /** Absent before cluster version 7. `storageOf` works in every version. */
   readonly storage?: StorageRecords;
-  /** The node for each `VOLUME#SLOT` before cluster version 7; empty since. */
+  /**
+   * Volume locations before cluster version 7: the node for each `VOLUME#SLOT`. Empty since then.
+   */
   readonly volumeHomes: ReadonlyMap<string, NodeId>;
-  /** Absent where there are none. */
+  /** Absent if there are none. */
   readonly volumeLocks?: readonly VolumeLock[];
-  /** What namespaces may have at the most, by name. */
+  /** Quotas by namespace. */
   readonly quotas: ReadonlyMap<string, Quota>;
-  /** By which rules commands are applied: see `rulesOf`. Absent: the first ones. */
+  /** The cluster version: see `clusterVersionOf`. Absent means 1. */
   readonly rules?: number;
-  /** Absent under rules that know none. */
+  /** Absent in cluster versions without service discovery. */
   readonly addresses?: AddressBook;
-  /** Configs, secrets and logins; absent while there are none. */
+  /** Configs, secrets and registry credentials. Absent while there are none. */
   readonly values?: Values;
-  /** Certificates of host names; absent until a name is served over TLS. */
+  /** TLS state for ingress hosts. Absent until a host is served over TLS. */
   readonly https?: Https;
   /** Read through `ownersOf`. Absent below cluster version 7. */
   readonly owners?: Owners;
@@ -186,16 +206,16 @@ export const emptyClusterState: ClusterState = {
   quotas: new Map(),
 };
 
-/** More removed nodes than this are forgotten, the oldest first. */
+/** Maximum size of `removedNodes`. The oldest entries are dropped first. */
 export const maxRemovedNodes = 1_000;
 
 export const maxTokens = 1_000;
-/** How long a token that has expired is kept, so that its holder is told so. */
+/** How long an expired token is kept, so that its holder gets an "expired" error. */
 export const tokenMemoryMs = 7 * 86_400_000;
-/** A node with more labels than this is a mistake. */
+/** Sanity limit on the labels of a node. */
 export const maxNodeLabels = 128;
 
-/** A node's labels: its daemon's own ones, changed by those that were assigned to it. */
+/** Merges a node's assigned labels over its daemon's own. */
 export function effectiveLabels(
   own: Readonly<Record<string, string>>,
   assigned: ClusterNode["assignedLabels"] = {},
@@ -208,13 +228,15 @@ export function effectiveLabels(
   return labels;
 }
 
-/** How the newest revision comes to be everywhere: as an update, or as the way back from one. */
+/**
+ * Returns the settings for rolling out the newest revision: those for an update or for a rollback.
+ */
 export function rolloutOf({ spec, rollout, revisions }: Service): RolloutSpec {
   const cause = revisions?.at(-1)?.cause ?? (rollout === "rolled_back" ? "failed" : "submitted");
   if (cause === "submitted" || cause === "restart") return spec.update;
   const back = spec.rollback ?? usualRollback(spec.update);
   const { strategy } = spec.update;
-  // What moves in one step comes back in one step; what was there before needs no canary.
+  // A blue-green update also rolls back in one switch. A previous revision needs no canary.
   return strategy?.kind === "blue-green" ? { ...back, strategy } : back;
 }
 
@@ -234,7 +256,7 @@ export function templateOf(state: ClusterState, task: Task): TaskTemplate | unde
   return state.services.get(task.service)?.templates.get(task.revision);
 }
 
-/** Orders by code unit, the same on every machine (unlike `localeCompare`). */
+/** Compares by code unit, which is the same on every node, unlike `localeCompare`. */
 export function compareText(a: string, b: string): number {
   return a < b ? -1 : a > b ? 1 : 0;
 }

@@ -1,3 +1,5 @@
+// Schemas of audit records, their actors, and the command that replicates them.
+
 import { z } from "zod";
 
 const name = z.string().max(300);
@@ -5,24 +7,27 @@ const name = z.string().max(300);
 export const maxDetails = 100;
 export const maxDetailLength = 300;
 
-/** Who has asked for something, as the machine that took the request knew him. Decides nothing. */
+/**
+ * The actor of a request, as known to the node that received it. It is never used for
+ * authorization.
+ */
 export const askerSchema = z.object({
-  /** The name of that machine. */
+  /** The name of the receiving node. */
   node: name,
-  /** Absent: whoever may use its local socket. */
+  /** Absent for a request over the local socket. */
   tokenId: name.optional(),
   tokenName: name.optional(),
-  /** The client's IP address; absent where the proxy did not tell it. */
+  /** The client's IP address. Absent if the proxy did not pass it on. */
   from: name.optional(),
-  /** Of a change that has waited for a quorum: when it was asked for, wall clock, ms. */
+  /** For a queued change, the wall-clock time at which it was requested. */
   queuedAtMs: z.number().min(0).max(8_640_000_000_000_000).optional(),
 });
 
 export const detailsSchema = z.array(z.string().max(maxDetailLength)).max(maxDetails).readonly();
 
-/** What somebody has done, in words that hold no value. */
+/** Describes an action for the audit log. It never contains secret values. */
 export const deedSchema = z.object({
-  /** `scale`, `exec`, `token-create`. */
+  /** For example `scale`, `exec` or `token-create`. */
   action: z.string().min(1).max(64),
   object: z.object({
     kind: z.string().min(1).max(32),
@@ -34,7 +39,10 @@ export const deedSchema = z.object({
   details: detailsSchema,
 });
 
-/** It changes nothing: so that every member has in its audit what was done beside the log. */
+/**
+ * Replicates the audit record (`deed`) of an action that has no Raft log entry of its own. It
+ * changes no state.
+ */
 export const deedCommandSchema = z.object({
   kind: z.literal("note_deed"),
   id: z.string().min(1).max(64),

@@ -1,13 +1,18 @@
+// Computes the CPU, memory, generic resources and host ports that a task holds on its node.
+
 import { claimText, genericResourcesOf, reservationOf, type TaskTemplate } from "../spec/index.ts";
 import { type ClusterState, templateOf } from "./cluster-state.ts";
 import type { Held, Task } from "./task.ts";
 
-/** The host ports that a template fixes, as `[ADDRESS:]8080/tcp`; those left to chance never clash. */
+/** A template's fixed host ports, as `[ADDRESS:]8080/tcp`. Dynamic ports never conflict. */
 export function staticHostPorts({ hostPorts }: TaskTemplate): readonly string[] {
   return hostPorts.filter(({ published }) => published !== undefined).map(claimText);
 }
 
-/** Who is in the way of one of {@link staticHostPorts}: two addresses have a port each. */
+/**
+ * Finds the holders that conflict with one of {@link staticHostPorts}. Two specific addresses do
+ * not conflict.
+ */
 export function holdersOf<Holder>(held: ReadonlyMap<string, Holder>, port: string): Holder[] {
   const everywhere = port.slice(port.lastIndexOf(":") + 1);
   const exact = held.get(port) ?? held.get(everywhere);
@@ -27,8 +32,8 @@ export function heldBy(template: TaskTemplate): Held {
 }
 
 /**
- * What a task takes of its node for as long as it has a container there. Of one whose service was
- * removed the task itself says so: a new service of that name is another one.
+ * Returns the resources that a task holds while it has a container. After its service is removed
+ * they are stored on the task, since a new service of that name is unrelated.
  */
 export function heldOf(state: ClusterState, task: Task): Held {
   if (task.held !== undefined) return task.held;

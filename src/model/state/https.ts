@@ -1,15 +1,19 @@
+// The replicated TLS state: certificates, ACME orders and keys, and the commands that change them.
+
 import { z } from "zod";
 
 const text = z.string();
 const envelope = z.object({ key: text.max(256), box: text });
-/** `local`, the URL of an ACME directory, or `own` and the versions of the secrets. */
+/**
+ * `local`, an ACME directory URL, or `own` (a custom certificate) followed by its secret versions.
+ */
 const source = text;
 
 const certificate = z.object({
   source,
   chainPem: text,
   key: envelope,
-  /** When it was obtained, and when it ends. All times here are of the leader's wall clock. */
+  /** When it was obtained and when it expires. All times here are from the leader's wall clock. */
   sinceMs: z.number(),
   untilMs: z.number(),
 });
@@ -17,47 +21,55 @@ const certificate = z.object({
 const problem = z.object({
   source,
   /**
-   * - `setup`: seen here, and the issuer was not asked.
-   * - `away`: the issuer does not answer.
-   * - `limit`: it has said how long to wait, or is about to.
-   * - `refused`: it has said no.
+   * - `setup`: a local check failed, and the issuer was not contacted.
+   * - `away`: the issuer is unavailable.
+   * - `limit`: a rate limit was reached, or is about to be.
+   * - `refused`: the issuer rejected the order.
    */
   kind: z.enum(["setup", "away", "limit", "refused"]),
   cause: text,
   remedy: text,
-  /** No leader asks the issuer before. */
+  /** No leader contacts the issuer before this time. */
   retryAtMs: z.number().optional(),
 });
 
 const hostRecord = z.object({
   certificate: certificate.optional(),
-  /** Without a URL the issuer may have it or not. The key is that of the certificate to come. */
+  /**
+   * A pending order, with the key of the future certificate. Without a URL, the issuer may or may
+   * not have received it.
+   */
   order: z.object({ source, key: envelope, url: text.optional() }).optional(),
   problem: problem.optional(),
-  /** How often the issuer was away, and has refused, since the last certificate. */
+  /** Failure counts by kind since the last certificate. */
   failures: z.object({ away: z.int(), refused: z.int() }).optional(),
-  /** Of the orders that still count against the issuer's limit. */
+  /** The times of the orders that still count against the issuer's rate limit. */
   orderedAtMs: z.array(z.number()).optional(),
   isRenewalAsked: z.literal(true).optional(),
 });
 
 const shared = z.object({
-  /** `local`, the URL of an ACME directory, or `off` where no machine serves HTTPS. */
+  /** `local`, an ACME directory URL, or `off` if no node serves HTTPS. */
   issuer: text.optional(),
-  /** The local one. Like the key of the ACME account it is never replaced. */
+  /** The cluster's local CA. Like the ACME account key, it is never replaced. */
   authority: z.object({ rootPem: text, key: envelope }).optional(),
   account: envelope.optional(),
   tickets: z.object({ sinceMs: z.number(), key: envelope }).optional(),
-  /** Names that were routed before there was HTTPS: they are redirected only on request. */
+  /**
+   * Hosts that were routed before the cluster supported HTTPS. They are not redirected by default.
+   */
   plainHosts: z.array(text).optional(),
 });
 
-/** The commands about certificates of host names, as the log holds them. */
+/** The certificate commands as stored in the Raft log. */
 export const httpsCommandSchemas = [
   z.object({ kind: z.literal("put_https"), shared }),
   z.object({
     kind: z.literal("put_hosts"),
-    /** All or none, and only where each still has the version `seen`. No record: forget it. */
+    /**
+     * An atomic compare-and-swap: each host must still be at version `seen`. An absent record
+     * deletes the host.
+     */
     changes: z.array(z.object({ host: text, seen: z.int(), record: hostRecord.optional() })),
   }),
 ] as const;
@@ -67,7 +79,7 @@ export type HostCertificate = Readonly<z.infer<typeof certificate>>;
 export type HostProblem = Readonly<z.infer<typeof problem>>;
 export type HostRecord = Readonly<z.infer<typeof hostRecord>>;
 
-/** `version` is the log index of its last change; 0 where there is none. */
+/** `version` is the log index of the record's last change, or 0 if there is no record. */
 export type StoredHost = { readonly version: number; readonly record: HostRecord };
 
 export type Https = Readonly<z.infer<typeof shared>> & {

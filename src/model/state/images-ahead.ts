@@ -7,14 +7,13 @@ import type { Task, TaskStatus } from "./task.ts";
 import { writesDeliveries } from "./volumes/delivered-volumes.ts";
 
 /**
- * The images that the node of a task has to have before the task may make room for its successor:
- * where an update stops first, nothing serves while an image is fetched. Those that the task itself
- * runs are there.
+ * Returns the images that a node must prefetch before a task is stopped for its replacement. In a
+ * stop-first update, nothing would serve during the pull. The task's current images are excluded.
  */
 export function imagesAhead(
   state: ClusterState,
   task: Task,
-  /** As its node sees it. */
+  /** The status reported by the task's node. */
   status: TaskStatus | undefined,
 ): readonly string[] {
   const service = state.services.get(task.service);
@@ -32,7 +31,7 @@ export function imagesAhead(
   return [...imagesOf(template).difference(known)];
 }
 
-/** The same for all tasks of a node, which fetches them. */
+/** Returns the images to prefetch for all tasks of a node. */
 export function imagesAheadOn(
   state: ClusterState,
   node: NodeId,
@@ -47,7 +46,7 @@ export function imagesAheadOn(
   return images;
 }
 
-/** All that a task of it needs. */
+/** The images that the containers of a template run. */
 export function imagesOf(template: TaskTemplate): Set<string> {
   return new Set(containersOf(template).map((each) => each.template.image));
 }

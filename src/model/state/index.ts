@@ -1,4 +1,4 @@
-/** The facts: what the cluster agreed on, how commands change it, and what nodes report. */
+/** The replicated state, the commands that change it, and the observed state that nodes report. */
 
 export { isAlike } from "./alike.ts";
 export {

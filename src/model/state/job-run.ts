@@ -1,41 +1,45 @@
-/** How a task of a job ended; agreed, because it must never run again once it has succeeded. */
+// The runs of a job and the results of their tasks, as stored in the replicated state.
+
+/**
+ * The result of a job's task. It is replicated, because a task that succeeded must never run again.
+ */
 export type TaskResult = {
   readonly outcome: "succeeded" | "failed";
   readonly exitCode?: number;
-  /** What went wrong, in a sentence; empty when nothing did. */
+  /** The failure message. Empty on success. */
   readonly message: string;
-  /** Wall clock of its node, ms. */
+  /** Wall-clock time on the task's node. */
   readonly atMs: number;
 };
 
 /**
- * - `skipped`: was due while the run before was still going on.
- * - `replaced`: was stopped because a newer run took its place.
+ * - `skipped`: it was due while the previous run was still active.
+ * - `replaced`: it was stopped in favor of a newer run.
  */
 export type JobRunState = "active" | "succeeded" | "failed" | "skipped" | "replaced";
 
-/** How many tasks of a run ended how. */
+/** The number of a run's tasks per outcome. */
 export type RunCounts = { readonly succeeded: number; readonly failed: number };
 
-/** One run of a job. A scheduled one is known by its due time, whoever starts it. */
+/** One run of a job. A scheduled run is identified by its due time, whichever leader starts it. */
 export type JobRun = {
-  /** Counts up within the service. */
+  /** Increments per service. */
   readonly number: number;
   readonly trigger: "deploy" | "schedule" | "manual";
-  /** The due time that it belongs to, wall clock, ms. */
+  /** The scheduled wall-clock time. */
   readonly dueAtMs?: number;
-  /** Its tasks are of this revision, even when the service has a newer one by now. */
+  /** The revision of the run's tasks, even if the service has a newer one by now. */
   readonly revision: number;
   readonly startedAtMs: number;
   readonly state: JobRunState;
   readonly endedAtMs?: number;
-  /** Why it ended as it did, in a sentence; empty after success. */
+  /** Why the run ended. Empty on success. */
   readonly message: string;
-  /** When it ended, as its tasks are forgotten before it is; absent: none were noted. */
+  /** Recorded at the end, since a run outlives its tasks. Absent if none were recorded. */
   readonly counts?: RunCounts;
 };
 
-/** What a plan decides about a run. */
+/** The scheduler's decision to start or end a run. */
 export type RunChange =
   | { readonly kind: "start"; readonly run: JobRun }
   | {
@@ -47,7 +51,7 @@ export type RunChange =
       readonly counts?: RunCounts;
     };
 
-/** The results of a run, as far as its tasks are known. */
+/** Counts the results among the given tasks of a run. */
 export function countResults(
   run: Pick<JobRun, "number">,
   tasks: readonly { readonly run?: number; readonly result?: TaskResult }[],
@@ -59,10 +63,10 @@ export function countResults(
   return { succeeded, failed: outcomes.length - succeeded };
 }
 
-/** So many ended runs are remembered. */
+/** Number of finished runs kept in the history. */
 export const maxEndedRuns = 20;
 
-/** The runs after a change; undefined when the change does not fit them any more. */
+/** Applies a change to a job's runs. Returns undefined if the change is stale. */
 export function withRunChange(
   runs: readonly JobRun[],
   change: RunChange,

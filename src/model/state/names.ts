@@ -1,20 +1,22 @@
+// Validates namespace and service names.
+
 import { serviceNameRule, servicePattern } from "../spec/service-name.ts";
 
-/** What Compose lets a project be called: a namespace is one. */
+/** A namespace is a Compose project, and follows its naming rule. */
 const namespaceName = /^[a-z0-9][a-z0-9_-]{0,62}$/;
 const serviceName = new RegExp(servicePattern);
 
-/** Of a name that is wrong, a message shows so much. */
+/** Maximum length of an invalid name quoted in an error. */
 const maxShown = 80;
 
-/** Why a text cannot be the name of a namespace; undefined when it can. */
+/** Returns an error message if the text is not a valid namespace name. */
 export function namespaceProblem(text: string): string | undefined {
   if (namespaceName.test(text)) return undefined;
-  return `"${text.slice(0, maxShown)}" cannot be a namespace: its name is at most 63 lower-case letters, digits, "-" and "_", and begins with a letter or a digit`;
+  return `Invalid namespace name "${text.slice(0, maxShown)}": use at most 63 lower-case letters, digits, "-" and "_", starting with a letter or digit`;
 }
 
-/** Why a text cannot be the name of a service; undefined when it can. */
+/** Returns an error message if the text is not a valid service name. */
 export function serviceNameProblem(text: string): string | undefined {
   if (serviceName.test(text)) return undefined;
-  return `"${text.slice(0, maxShown)}" cannot be a service: ${serviceNameRule}`;
+  return `Invalid service name "${text.slice(0, maxShown)}": ${serviceNameRule}`;
 }

@@ -1,15 +1,17 @@
+// Evaluates placement constraints against a node's attributes.
+
 import type { ServiceSpec } from "../spec/index.ts";
 import type { ClusterNode } from "./cluster-state.ts";
 import type { NodeReport } from "./observations.ts";
 
 type Constraint = ServiceSpec["placement"]["constraints"][number];
 
-/** A node as it was agreed, and as it says of itself. */
+/** A node's replicated record and its latest report. */
 type KnownNode = { readonly node: ClusterNode; readonly report: NodeReport | undefined };
 
 /**
- * The first placement constraint that a node does not meet; undefined when it meets all, or
- * when what it says of itself is not known yet.
+ * Returns the first placement constraint that a node does not meet, if any. Platform constraints
+ * pass until the node has reported.
  */
 export function unmetConstraint(spec: ServiceSpec, node: KnownNode): Constraint | undefined {
   return spec.placement.constraints.find(({ key, operator, value }) => {
@@ -20,19 +22,19 @@ export function unmetConstraint(spec: ServiceSpec, node: KnownNode): Constraint 
   });
 }
 
-/** As in Swarm, `SSD` is what a node calls `ssd`. */
+/** Constraint values are case-insensitive, as in Swarm. */
 function isSameWord(wanted: string, actual: string | undefined): boolean {
   return wanted.toLowerCase() === actual?.toLowerCase();
 }
 
-/** `constraint node.labels.disk == ssd is not met (it is hdd)`. */
+/** Formats `constraint node.labels.disk == ssd is not met (it is hdd)`. */
 export function describeUnmet({ key, operator, value }: Constraint, node: KnownNode): string {
   const actual = attributeOf(node, key);
-  const is = actual === undefined ? "it has none" : `it is ${actual}`;
+  const is = actual === undefined ? "it is not set" : `it is ${actual}`;
   return `constraint ${key} ${operator} ${value} is not met (${is})`;
 }
 
-/** What a node is by the name of a constraint's or a preference's key. */
+/** Returns a node's value for the key of a constraint or spread preference. */
 export function attributeOf({ node, report }: KnownNode, key: string): string | undefined {
   if (key.startsWith("node.labels.")) {
     const name = key.slice("node.labels.".length);

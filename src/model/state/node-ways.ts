@@ -1,16 +1,18 @@
+// Determines whether and how a proxy can send traffic to another node.
+
 import type { NodeId } from "../../lib/index.ts";
 import type { ClusterState } from "./cluster-state.ts";
 import type { Member, Observations } from "./observations.ts";
 
 /**
- * How far a node can be counted on, the best first. `ended`: only its daemon does not run, as while
- * it is upgraded; its containers go on, and its proxy passes on what comes for them. So it may be
- * with one that has not been heard since this daemon started.
+ * A node's availability for traffic, best first. `ended` means that only its daemon is down, as
+ * during an upgrade, while its containers and proxy keep running. The same may hold for a node not
+ * seen since this daemon started.
  */
 export const standings = ["alive", "suspect", "ended"] as const;
 export type Standing = (typeof standings)[number];
 
-/** Undefined for a node that is lost, or was never heard of. */
+/** Returns undefined for a failed or unknown node. */
 export function standingOf(member: Member | undefined): Standing | undefined {
   if (member === undefined) return undefined;
   const { status, isGone = false } = member;
@@ -18,7 +20,10 @@ export function standingOf(member: Member | undefined): Standing | undefined {
   return status === "left" || isGone ? "ended" : undefined;
 }
 
-/** How traffic gets to a node's one port; by a detour where nobody can connect to it. */
+/**
+ * Returns the route to a node's cluster port. `isDetour` selects the relay, for a node that only
+ * dials out.
+ */
 export function wayToNode(
   { state, observations }: { readonly state: ClusterState; readonly observations: Observations },
   nodeId: NodeId,
@@ -36,7 +41,7 @@ export function wayToNode(
   );
 }
 
-/** `host:port`, an IPv6 host in brackets; undefined when it is neither. */
+/** Parses `host:port`, with an IPv6 host in brackets. Returns undefined if it is invalid. */
 export function splitAddress(
   address: string,
 ): { readonly host: string; readonly port: number } | undefined {

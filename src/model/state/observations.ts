@@ -1,3 +1,5 @@
+// The observed state that gossip spreads: membership, and each node's report about itself.
+
 import { elapsedMs, type NodeId, type ServiceKey, type TaskId } from "../../lib/index.ts";
 import type { FailureFields } from "../reasons/failure.ts";
 import type { NodeWarning, PendingReason } from "../reasons/schemas.ts";
@@ -7,86 +9,92 @@ import type { StateDigest } from "./fsm/state-digest.ts";
 import type { TaskStatus } from "./task.ts";
 import type { StorageProbe } from "./volumes/storage-record.ts";
 
-/** What a node says of itself. Only that node writes it; `(epoch, version)` orders its versions. */
+/**
+ * A node's report about itself. Only that node writes it, and `(epoch, version)` orders its
+ * versions.
+ */
 export type NodeReport = {
   readonly nodeId: NodeId;
   readonly skeinVersion: string;
-  /** Its daemon is about to end and to be back, with one version or the other. */
+  /** The daemon is about to restart, with either the new or the old version. */
   readonly isUpgrading?: boolean;
-  /** When it changes, connections to the former proxy are given nothing new. */
+  /** When this changes, peers stop reusing their connections to the previous proxy. */
   readonly proxyPid?: number;
-  /** `docker`, `process` or `memory`, or what a newer daemon has. */
+  /** `docker`, `process`, `memory`, or a runtime of a newer daemon. */
   readonly runtime: string;
   readonly runtimeVersion: string;
   readonly platform: { readonly os: string; readonly arch: string };
-  /** What the machine has. */
+  /** The node's total resources. */
   readonly capacity: { readonly cpuMillis: number; readonly memoryBytes: number };
-  /** Absent where its engine has none. */
+  /** Devices and generic resources. Absent if the engine has none. */
   readonly equipment?: Equipment;
-  /** What of it is in use, by whomever; absent until measured, or where an older daemon reports. */
+  /** Usage by all processes on the host. Absent until measured, and in reports of older daemons. */
   readonly usage?: MachineUsage;
   readonly httpPort: number;
-  /** The same over TLS; absent where it serves none. */
+  /** Absent if the node does not serve HTTPS. */
   readonly httpsPort?: number | undefined;
-  /** Of certificates, where its daemon was told one. */
+  /** The certificate issuer, if the daemon was configured with one. */
   readonly issuer?: string | undefined;
   /** State index whose routes this node's proxy has confirmed. */
   readonly routesIndex: number;
-  /** Tasks of revisions that roll out which this node does not know to serve, as of `routesIndex`. */
+  /** Tasks of a rollout that this node has not seen serving, as of `routesIndex`. */
   readonly awaited?: readonly TaskId[];
   readonly appliedIndex: number;
-  /** The newest rules of `apply` that this node knows; absent: the first ones. */
+  /** The highest cluster version that this node supports. Absent means 1. */
   readonly rules?: number;
-  /** How far this node has applied the log; absent where an older daemon reports. */
+  /** The last Raft log index that this node applied. Absent in reports of older daemons. */
   readonly logIndex?: number;
-  /** Nobody can open a connection to it: it is reached over those that it opened itself. */
+  /** The node accepts no inbound connections, and is reached over those that it opened. */
   readonly isDialOutOnly?: boolean;
-  /** Its container engine has not answered for long: it can start and stop nothing. */
+  /**
+   * The container engine has been unresponsive for a long time, so the node cannot start or stop
+   * tasks.
+   */
   readonly isEngineSilent?: boolean;
-  /** From whom this node gets the log while it does not vote. */
+  /** The replication source from which a non-voter gets the Raft log. */
   readonly feeder?: NodeId;
-  /** Of the agreed state as this node holds it; absent before the first. */
+  /** The latest digest of this node's replicated state, if any. */
   readonly digest?: StateDigest;
-  /** Of updates that stop first: what it fetches before its tasks make room. The first ones only. */
+  /** Images being prefetched for stop-first updates. The list is capped. */
   readonly images?: readonly ImageAhead[];
-  /** Its answers for `probedStorage`, and paths that another node has just missed. */
+  /** Results for `listStorageToProbe`, and for paths that another node has just found missing. */
   readonly volumes?: readonly StorageProbe[];
   readonly tasks: readonly TaskStatus[];
-  /** The number of the last event that this node saw: whoever follows them asks for those since. */
+  /** Sequence number of this node's latest event. Subscribers use it to fetch what they missed. */
   readonly eventsHead?: number;
-  /** Ports that users were promised and that its proxy cannot open. The first ones only. */
+  /** Published ports that the proxy cannot open. The list is capped. */
   readonly portProblems?: readonly PortProblem[];
-  /** The addresses on which services publish ports, and whether this machine has each. */
+  /** The addresses on which services publish ports, and whether this node has each. */
   readonly portAddresses?: Readonly<Record<string, boolean>>;
-  /** What a person has to look at on this machine. The first ones only. */
+  /** Problems on this node that need an operator. The list is capped. */
   readonly warnings?: readonly NodeWarning[];
-  /** Of the leader: why services are not as they should be. The first ones only. */
+  /** Leader only: why services have pending tasks. The list is capped. */
   readonly pending?: readonly PendingService[];
-  /** Since when all this is wrong, so that every machine tells the same time. The first ones only. */
+  /** When each problem began, so that all nodes show the same time. The list is capped. */
   readonly onsets?: readonly Onset[];
 };
 
 export type Onset = {
   /** One of `onsetKeys`. */
   readonly key: string;
-  /** By the node's own wall clock, ms. */
+  /** The reporting node's wall-clock time. */
   readonly sinceMs: number;
-  /** Of a task: how often it had ended before. */
+  /** For a task, its crash count before the problem began. */
   readonly endsBefore?: number;
 };
 
 export type ImageAhead = FailureFields & {
   readonly image: string;
   readonly isThere: boolean;
-  /** How often it could not be fetched so far, and why the last time. */
+  /** The number of failed pulls. `message` holds the last error. */
   readonly failures: number;
   readonly message?: string;
 };
 
-/** What a report holds of them at the most. */
+/** Maximum number of prefetched images in a report. */
 export const maxImagesAhead = 100;
 
-/** Of the whole machine, as it was about when it was reported. */
+/** Host-wide resource usage at about the time of the report. */
 export type MachineUsage = {
   readonly cpuMillis: number;
   readonly memoryBytes: number;
@@ -102,35 +110,38 @@ export type PendingService = {
 
 export type PortProblem = WarningFields & {
   readonly port: number;
-  /** Absent: TCP. */
+  /** Absent means TCP. */
   readonly protocol?: "udp" | undefined;
-  /** Of a port that is published on one address. */
+  /** Set if the port is published on a single address. */
   readonly address?: string | undefined;
   readonly message: string;
 };
 
-/** With as many as this, there may be more. */
+/** Cap on `awaited`. A list of this length may be incomplete. */
 export const maxAwaitedTasks = 100;
 
-/** What a report holds of them at the most. */
+/** Caps on the lists and messages in a report. */
 export const maxPendingServices = 50;
 export const maxPendingReasons = 3;
 export const maxReasonLength = 500;
 export const maxPortProblems = 20;
 export const maxWarnings = 20;
 
-/** As in SWIM. `failed` is what starts the leader's replacement; `suspect` only stops traffic. */
+/**
+ * SWIM membership status. `suspect` only stops traffic. `failed` makes the leader replace the
+ * node's tasks.
+ */
 export type MemberStatus = "alive" | "suspect" | "failed" | "left";
 
 export type Member = {
   readonly status: MemberStatus;
-  /** When this node learnt of the present status; this node's wall clock, ms. */
+  /** When this node learned of the current status, by its own wall clock. */
   readonly sinceMs: number;
-  /** Of one that failed: its machine says that its daemon does not run. */
+  /** For a failed member: its host responds, but its daemon is not running. */
   readonly isGone?: boolean | undefined;
 };
 
-/** One node's own latest view of all others and of itself. */
+/** One node's latest view of all nodes, including itself. */
 export type Observations = {
   readonly members: ReadonlyMap<NodeId, Member>;
   readonly reports: ReadonlyMap<NodeId, NodeReport>;
@@ -150,10 +161,16 @@ export function memberStatus(observations: Observations, node: NodeId): MemberSt
   return observations.members.get(node)?.status ?? "failed";
 }
 
-/** A suspicion ends sooner. One that lasts is that of a node that itself hears nobody. */
+/**
+ * Suspicion normally resolves within this time. It lasts longer only if the observer itself is
+ * isolated.
+ */
 export const unknownAfterMs = 15_000;
 
-/** Whether what a node said last is still worth telling. Without its engine it cannot know. */
+/**
+ * Whether a node's last report can be treated as current. It cannot while the node's engine is
+ * unresponsive.
+ */
 export function isWithinReach(observations: Observations, id: NodeId, nowMs: number): boolean {
   if (observations.reports.get(id)?.isEngineSilent === true) return false;
   const member = observations.members.get(id);

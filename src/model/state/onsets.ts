@@ -1,19 +1,21 @@
+// Tracks when each problem in a node's report began, for the start times of alerts.
+
 import { elapsedMs, type ServiceKey, type TaskId } from "../../lib/index.ts";
 import { warningOnsetKey } from "../reasons/legacy/warnings.ts";
 import type { NodeReport, Onset, PortProblem } from "./observations.ts";
 import { isServing, type TaskStatus } from "./task.ts";
 
-/** What a report holds of them at the most. */
+/** Maximum number of onsets in a report. */
 export const maxOnsets = 200;
 export const maxOnsetKeyLength = 300;
 
-/** A task that has served for so long has got over its ends. */
+/** A task that has served for this long has recovered from its crashes. */
 export const taskOnsetMemoryMs = 600_000;
 
-/** A disk that is fuller than this is told of. */
+/** The used fraction at which a disk is reported as full. */
 const fullDiskShare = 0.9;
 
-/** What the onsets of a report are known by. */
+/** The keys that identify the onsets in a report. */
 export const onsetKeys = {
   engine: "engine",
   disk: "disk",
@@ -25,19 +27,19 @@ export const onsetKeys = {
   warning: warningOnsetKey,
 } as const;
 
-/** How many percent of its disk are used, where that is too many. */
+/** Returns the disk usage in percent if it has reached the alert threshold. */
 export function fullDiskPercent({ usage }: Pick<NodeReport, "usage">): number | undefined {
   if (usage === undefined || usage.diskCapacityBytes === 0) return undefined;
   const share = usage.diskBytes / usage.diskCapacityBytes;
   return share < fullDiskShare ? undefined : Math.floor(share * 100);
 }
 
-/** How often it has ended, not counting when that was its engine's or its machine's doing. */
+/** Counts a task's restarts, excluding those caused by its engine or host. */
 export function ownEnds({ restarts, interruptions = 0 }: TaskStatus): number {
   return restarts - interruptions;
 }
 
-/** Since when each thing is wrong that a report tells of, given the node's report before it. */
+/** Computes the onset of each problem in a report, carrying times over from the previous report. */
 export function onsetsOf(
   report: NodeReport,
   before: NodeReport | undefined,

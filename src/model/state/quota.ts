@@ -1,3 +1,5 @@
+// Sets and enforces namespace quotas.
+
 import { counted, type ServiceKey } from "../../lib/index.ts";
 import { reservationOf, type TaskTemplate } from "../spec/index.ts";
 import { type Applied, accepted, type CommandOf, rejected } from "./applied.ts";
@@ -6,10 +8,10 @@ import { rulesOf } from "./fsm/rules.ts";
 import { sameValue } from "./same-value.ts";
 import { mostReplicas } from "./scaling.ts";
 
-/** What the services of a namespace ask for together, as a quota counts it. */
+/** The total that a namespace's services count against its quota. */
 export type NamespaceUsage = Required<Quota>;
 
-/** More namespaces than this have no quota of their own. */
+/** Maximum number of namespaces with a quota. */
 const maxQuotas = 10_000;
 
 const amounts = ["services", "tasks", "cpuMillis", "memoryBytes"] as const;
@@ -23,14 +25,14 @@ export function setQuota(
   quotas.delete(namespace);
   if (Object.keys(quota).length > 0) quotas.set(namespace, quota);
   if (quotas.size > maxQuotas) {
-    return rejected(state, "invalid", `${maxQuotas} namespaces have a quota; no more can.`);
+    return rejected(state, "invalid", `Cannot set the quota: at most ${maxQuotas} namespaces can have one. Remove another quota first.`);
   }
   return accepted({ ...state, quotas });
 }
 
 /**
- * Counts a task with what it reserves, else with its limit. A service that runs on every node
- * counts once per member; what an update has in addition for a while is not counted.
+ * Sums each task's reservation, or its limit if it has none. A global service counts once per node.
+ * Surge tasks during an update are not counted.
  */
 export function usageOf(
   services: ReadonlyMap<ServiceKey, Service>,
@@ -49,7 +51,7 @@ export function usageOf(
   return usage;
 }
 
-/** Why a namespace may not have these services instead of those of `state`; undefined where it may. */
+/** Returns an error message if changing the services to `next` would violate a quota. */
 export function quotaRefusal(
   state: ClusterState,
   next: ReadonlyMap<ServiceKey, Service>,
@@ -68,7 +70,7 @@ export function quotaRefusal(
   return undefined;
 }
 
-/** What is over the quota already may stay and shrink, not grow. */
+/** Usage that already exceeds the quota may stay or shrink, but not grow. */
 function excess(
   { services, nodes }: ClusterState,
   next: ReadonlyMap<ServiceKey, Service>,
@@ -81,12 +83,12 @@ function excess(
     const most = quota[amount];
     if (most === undefined || after[amount] <= most || after[amount] <= before[amount]) continue;
     const shown = (count: number) => amountText(amount, count);
-    return `The quota of namespace ${namespace} is ${shown(most)}; it has ${shown(before[amount])}, and would have ${shown(after[amount])}. See: skein ns ls`;
+    return `Quota exceeded in namespace ${namespace}: the limit is ${shown(most)}, and usage would grow from ${shown(before[amount])} to ${shown(after[amount])}. See: skein ns ls`;
   }
   return undefined;
 }
 
-/** Where CPU or memory is limited, every new or changed service has to say how much it needs. */
+/** Under a CPU or memory quota, every new or changed service must declare its needs. */
 function unmeasured(
   state: ClusterState,
   next: ReadonlyMap<ServiceKey, Service>,
@@ -101,7 +103,7 @@ function unmeasured(
     for (const amount of ["cpuMillis", "memoryBytes"] as const) {
       if (quota?.[amount] === undefined || countedOf(spec.template, amount) !== undefined) continue;
       const word = amount === "cpuMillis" ? "cpus" : "memory";
-      return `Namespace ${namespace} has a quota of ${amountText(amount, quota[amount])}, so ${key} has to say how much it needs: add \`deploy.resources.reservations.${word}\`.`;
+      return `Namespace ${namespace} has a quota of ${amountText(amount, quota[amount])}, so ${key} must declare a reservation: add \`deploy.resources.reservations.${word}\`.`;
     }
   }
   return undefined;

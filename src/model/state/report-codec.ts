@@ -1,3 +1,5 @@
+// Encodes node reports for gossip as MessagePack, and validates those received.
+
 import { Packr } from "msgpackr";
 import { z } from "zod";
 import { nodeId, type ServiceKey, taskId } from "../../lib/index.ts";
@@ -24,18 +26,18 @@ import { maxProbeNameLength, maxProbes } from "./volumes/probed-storage.ts";
 
 const packr = new Packr({ useRecords: false });
 
-/** A node cannot run more than this, whatever a peer claims. */
+/** Upper bound on the tasks accepted in a peer's report. */
 const maxTasksPerNode = 5_000;
 
-/** A repository's name, its tag and its digest. */
+/** Enough for a repository name, tag and digest. */
 const maxImageLength = 1_000;
 
 const port = z.number().int().min(0).max(65_535);
 
-/** As many as there are: a manifest may name whole ranges. What bounds a report is its size. */
+/** A manifest may publish whole ranges, so only the report's size limits its ports. */
 const maxPorts = 65_535;
 
-/** More than a pod may have. */
+/** Above the limit for a pod. */
 const maxContainers = 64;
 
 const health = z.enum(["none", "starting", "healthy", "unhealthy"]);
@@ -106,8 +108,8 @@ const equipmentSchema = z.object({
 });
 
 /**
- * Fields of a newer version are not refused: nodes are upgraded one by one. They are of no use
- * here; the record that they came in is handed on as it is.
+ * Unknown fields are ignored, because nodes are upgraded one at a time. Gossip still forwards the
+ * original record unchanged.
  */
 const reportSchema = z.object({
   nodeId: z.string().max(128).transform(nodeId),
@@ -276,8 +278,8 @@ function withCodes<Code extends object>(
 }
 
 /**
- * Undefined when the bytes hold no report of that node. Tasks are most of a report, and mostly
- * those of the one `before`: then they are taken from there, and not checked and copied again.
+ * Returns undefined unless the bytes are a valid report from `owner`. Tasks make up most of a
+ * report and rarely change, so those of `before` are reused without validation if they are equal.
  */
 export function decodeReport(
   bytes: Uint8Array,

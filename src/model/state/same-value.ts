@@ -1,6 +1,6 @@
 /**
- * Deep equality of plain data. A key that is absent equals one that is `undefined`, and the
- * order of keys does not matter: both are lost and found again on the way through codecs.
+ * Deep equality for plain data. An absent key equals an `undefined` one, and key order is ignored,
+ * because codecs preserve neither.
  */
 export function sameValue(a: unknown, b: unknown): boolean {
   if (Object.is(a, b)) return true;
@@ -9,7 +9,7 @@ export function sameValue(a: unknown, b: unknown): boolean {
     return a.every((item, i) => sameValue(item, b[i]));
   }
   if (!isRecord(a) || !isRecord(b)) return false;
-  // Without a set of all keys: whole route tables and reports are compared at every change.
+  // Avoids allocating a key set: whole route tables and reports are compared on every change.
   return (
     Object.keys(a).every((key) => sameValue(a[key], b[key])) &&
     Object.keys(b).every((key) => Object.hasOwn(a, key) || sameValue(a[key], b[key]))

@@ -1,24 +1,26 @@
+// Derives a service's replica count from its spec and its last autoscaling decision.
+
 import type { AutoscaleSpec, ServiceSpec } from "../spec/index.ts";
 import type { Scaling, Service } from "./cluster-state.ts";
 
-/** How many a replicated service should have now, unless it is stopped; 0 for any other. */
+/** The desired replica count of a replicated service, ignoring `isStopped`. 0 for other modes. */
 export function replicasOf({ spec: { mode, autoscale }, scaling }: Service): number {
   if (mode.kind !== "replicated") return 0;
   if (autoscale === undefined) return mode.replicas;
   return scaling?.replicas ?? awakeWithin(autoscale, mode.replicas);
 }
 
-/** How many it may come to have without anybody's asking. */
+/** The highest replica count that a service can reach without a user's change. */
 export function mostReplicas({ mode, autoscale }: ServiceSpec): number {
   return mode.kind === "replicated" ? (autoscale?.max ?? mode.replicas) : 0;
 }
 
-/** The nearest number that a service may have while it does not sleep. */
+/** Clamps a replica count to the autoscaling bounds, with a minimum of 1. */
 export function awakeWithin({ min, max }: AutoscaleSpec, replicas: number): number {
   return Math.min(Math.max(replicas, min, 1), max);
 }
 
-/** Undefined where the load decides nothing now. */
+/** Returns the autoscaling settings, or undefined if autoscaling is not active. */
 export function autoscaleOf({ spec }: Service): AutoscaleSpec | undefined {
   return spec.mode.kind === "replicated" && spec.isStopped !== true ? spec.autoscale : undefined;
 }
@@ -27,13 +29,13 @@ export function isAsleep(service: Service): boolean {
   return service.scaling?.replicas === 0 && autoscaleOf(service) !== undefined;
 }
 
-/** Whether the proxies count its requests and connections. */
+/** Whether the proxies count the service's requests and connections. */
 export function isMetered(service: Service): boolean {
   const autoscale = autoscaleOf(service);
   return autoscale?.min === 0 || autoscale?.concurrency !== undefined;
 }
 
-/** Log index of the last change that a step must have known of. */
+/** Log index of the last change that an autoscaling decision must be based on. */
 export function scalingVersion({ version, scaling }: Service): number {
   return Math.max(version, scaling?.index ?? 0);
 }
@@ -43,8 +45,8 @@ export function withStep(service: Service, step: Scaling): Service {
 }
 
 /**
- * A changed service keeps the replicas that it has, within its new bounds. One that sleeps is
- * woken: whether the change works must show now, and not at the next request.
+ * Carries the current replica count over to a changed service, within its new bounds. A service
+ * scaled to zero is woken, so that a bad change fails now and not at the next request.
  */
 export function withReplicasKept(before: Service, next: Service): Service {
   const { mode, autoscale } = next.spec;

@@ -3,7 +3,10 @@ import { type TemplateFacts, templateFacts } from "../spec/index.ts";
 import type { ClusterState } from "./cluster-state.ts";
 import type { NodeReport } from "./observations.ts";
 
-/** What templates know of a task; undefined once it or its service is gone. */
+/**
+ * Builds the Swarm template context of a task. Undefined if the task or its service no longer
+ * exists.
+ */
 export function factsOfTask(
   state: ClusterState,
   taskId: TaskId,

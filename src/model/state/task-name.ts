@@ -6,20 +6,23 @@ import type { Task } from "./task.ts";
 
 type Placed = Pick<Task, "service" | "slot" | "nodeId">;
 
-/** `shop/web.3`, or `shop/web.n2` in a service that runs on every node. */
+/** A task's display name: `shop/web.3`, or `shop/web.n2` for a global service. */
 export function fullTaskName(state: ClusterState, { service, slot, nodeId }: Placed): string {
   const mode = state.services.get(service)?.spec.mode;
   const isPerNode = mode !== undefined && runsPerNode(mode);
   return `${service}.${isPerNode ? nodeName(state, nodeId) : slot}`;
 }
 
-/** The same within its namespace: `web.3`. */
+/** A task's display name without the namespace: `web.3`. */
 export function taskName(state: ClusterState, task: Placed): string {
   const name = fullTaskName(state, task);
   return name.slice(name.indexOf("/") + 1);
 }
 
-/** By `container_name`: `front`, or `front-3` and `front-n2` where there are several tasks. */
+/**
+ * A task's names from `container_name`: `front`, or `front-3` and `front-n2` if there are several
+ * tasks.
+ */
 export function containerNames(state: ClusterState, { service, slot, nodeId }: Placed): string[] {
   const spec = state.services.get(service)?.spec;
   if (spec === undefined) return [];

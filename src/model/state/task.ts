@@ -1,9 +1,11 @@
+// A task's desired state, which Raft replicates, and its status, which its node reports.
+
 import type { NodeId, ServiceKey, TaskId } from "../../lib/index.ts";
 import type { FailureFields } from "../reasons/failure.ts";
 import type { GenericResource } from "../spec/index.ts";
 import type { TaskResult } from "./job-run.ts";
 
-/** What a task takes of its node. */
+/** The resources that a task holds on its node. */
 export type Held = {
   readonly cpuMillis?: number | undefined;
   readonly memoryBytes?: number | undefined;
@@ -15,8 +17,8 @@ export type Held = {
 };
 
 /**
- * One copy of one revision of a service on one node. Created once and never moved.
- * The agreed half: what should be. Its observed half is {@link TaskStatus}.
+ * One replica of one revision of a service on one node. It is created once and never moved. This is
+ * the desired state; the observed state is {@link TaskStatus}.
  */
 export type Task = {
   readonly id: TaskId;
@@ -28,35 +30,35 @@ export type Task = {
   readonly desired: "running" | "stopped";
   /** Log index at which `desired` became `stopped`; absent while it should run. */
   readonly stoppedAtIndex?: number;
-  /** Why the scheduler created it, and why it stopped it: short sentences for people. */
+  /** Human-readable reasons why the scheduler created and stopped the task. */
   readonly reason: string;
   readonly stopReason?: string;
-  /** Proposer's wall clock, ms. */
+  /** The proposer's wall-clock time. */
   readonly createdAtMs: number;
-  /** Log index of its creation; absent in tasks from before it was kept. */
+  /** Log index of its creation. Absent in older tasks. */
   readonly createdAtIndex?: number;
-  /** Why on this node: the arithmetic of the choice, for people. */
+  /** Human-readable explanation of why this node was chosen. */
   readonly placement?: string;
-  /** The task whose place it takes, and beside which it may run until it serves. */
+  /** The task that this one replaces. Both may run until this one serves. */
   readonly replaces?: TaskId;
-  /** The run of the job that it belongs to; absent in services that run all the time. */
+  /** The job run that it belongs to. Absent in long-running services. */
   readonly run?: number;
   /**
-   * How it ended: of a job's tasks, and of one that failed in a service that wants no restart.
-   * Such a task is never started again.
+   * The result of a job's task, or of a failed task whose policy forbids restarts. A task with a
+   * result never starts again.
    */
   readonly result?: TaskResult;
-  /** Once its service was removed, and the template with it: what it has until it has ended. */
+  /** Set when its service and template are removed: the resources that it holds until it exits. */
   readonly held?: Held;
 };
 
 /** `preparing` covers pulling the image; `failed` is final: the leader replaces the task. */
 export type TaskPhase = "preparing" | "starting" | "running" | "stopping" | "completed" | "failed";
 
-/** `none`: the task has no health check, so running is all there is to know. */
+/** `none` means that the task has no health check. */
 export type TaskHealth = "none" | "starting" | "healthy" | "unhealthy";
 
-/** Where one exposed container port of a task is reached from its own node. */
+/** The address at which a task's own node reaches one exposed container port. */
 export type TaskEndpoint = {
   readonly target: number;
   readonly address: string;
@@ -68,34 +70,34 @@ export type BoundHostPort = {
   readonly target: number;
   readonly hostPort: number;
   readonly protocol: "tcp" | "udp";
-  /** Where it is bound to one, and the target has other ports too. */
+  /** Set if the port is bound to one address and the target has other bindings too. */
   readonly address?: string | undefined;
 };
 
-/** Where a task is on its machine, and the ports on which it really listens. */
+/** A task's address on its node, and the ports that it actually listens on. */
 export type TaskNetwork = {
-  /** On the engine's bridge; absent: it has the network of the machine itself. */
+  /** The address on the engine's bridge. Absent with host networking. */
   readonly address?: string;
-  /** A process that lives as long as the address is the task's; absent where none can be seen. */
+  /** A process that lives as long as the task owns the address. Absent if none is visible. */
   readonly pid?: number;
-  /** As callers name them, in order. */
+  /** The ports as clients address them, sorted. */
   readonly tcp: readonly number[];
   readonly udp: readonly number[];
-  /** Of one without an address: where each of these ports is on the machine. */
+  /** For a task without an address, the host socket behind each port. */
   readonly sockets?: readonly (TaskEndpoint & { readonly protocol: "tcp" | "udp" })[];
-  /** The host name that its engine has made up for it. */
+  /** The host name that the engine generated. */
   readonly hostname?: string;
-  /** It asks the cluster's resolver; one that was made before there was any does not. */
+  /** The task uses cluster DNS. Containers created before service discovery was enabled do not. */
   readonly hasNames?: true;
 };
 
-/** Of each protocol. */
+/** Limit per protocol. */
 export const maxListeningPorts = 256;
 
-/** One container of a pod, as its node sees it. */
+/** The status of one container of a pod. */
 export type ContainerStatus = {
   readonly name: string;
-  /** What it is there for: to run before the others, or as long as the pod does. */
+  /** `init` runs before the others. `companion` is a sidecar, which runs as long as the pod. */
   readonly role: "init" | "main" | "companion";
   readonly state: "waiting" | "running" | "succeeded" | "failed";
   readonly health: TaskHealth;
@@ -103,37 +105,37 @@ export type ContainerStatus = {
   readonly exitCode?: number;
 };
 
-/** The observed half of a task, reported by its node only. `(restarts, phase)` never goes back. */
+/** The observed state of a task, reported only by its node. `(restarts, phase)` never decreases. */
 export type TaskStatus = FailureFields & {
   readonly taskId: TaskId;
   readonly phase: TaskPhase;
   readonly health: TaskHealth;
-  /** How often this node started the container again. */
+  /** How many times the node restarted the container. */
   readonly restarts: number;
-  /** How many of these were no fault of its own: its engine, its machine or its node's link had ended. */
+  /** How many of the restarts were caused by the engine, the host or lost connectivity. */
   readonly interruptions?: number;
-  /** How many starts have failed in a row: the machine may be the reason. */
+  /** Consecutive failed starts, which may be the node's fault. */
   readonly startFailures?: number;
-  /** Of a task that has ended: present while something of it still runs. */
+  /** For a finished task, present while one of its containers still runs. */
   readonly containerId?: string;
   readonly endpoints: readonly TaskEndpoint[];
   readonly hostPorts: readonly BoundHostPort[];
-  /** While any container of it runs, and has a network. */
+  /** Present while any of its containers runs and has a network. */
   readonly network?: TaskNetwork;
   readonly exitCode?: number;
-  /** Of a pod, in the order in which they start; absent where the task has one container. */
+  /** A pod's containers in start order. Absent for a single container. */
   readonly containers?: readonly ContainerStatus[];
-  /** What went wrong last, in a sentence; empty when nothing did. */
+  /** The last failure message. Empty if there is none. */
   readonly message: string;
-  /** When the present phase began, by the node's own wall clock, ms. */
+  /** When the current phase began, by the node's wall clock. */
   readonly sinceMs: number;
-  /** It has volumes that no manifest names: its successor needs them, once it has ended. */
+  /** The task has anonymous volumes, which its replacement inherits after it exits. */
   readonly holdsVolumes?: true;
-  /** While it waits to be started again: when that will be, by the node's own wall clock, ms. */
+  /** During restart backoff, the time of the next attempt by the node's wall clock. */
   readonly retryAtMs?: number;
-  /** Of the last half minute, how much its CPU limit held it back; of a pod, the most. Absent: 0. */
+  /** CPU throttling over the last 30 s. For a pod, the maximum. Absent means 0. */
   readonly throttledPercent?: number;
-  /** Somebody has paused a container of it. */
+  /** One of its containers was paused from outside Skein. */
   readonly isPaused?: true;
   /** It is unhealthy, but has never been healthy and is left running until its start deadline. */
   readonly isInStartGrace?: true;
@@ -149,12 +151,12 @@ export const phaseOrder: Readonly<Record<TaskPhase, number>> = {
   failed: 4,
 };
 
-/** Whether traffic may go to it: running, and healthy where there is a check. */
+/** Whether a task may get traffic: it is running, and healthy if it has a health check. */
 export function isServing(status: TaskStatus): boolean {
   return status.phase === "running" && (status.health === "none" || status.health === "healthy");
 }
 
-/** Whether it has ended for good. */
+/** Whether a task is in a terminal phase. */
 export function isFinal(status: TaskStatus): boolean {
   return status.phase === "completed" || status.phase === "failed";
 }

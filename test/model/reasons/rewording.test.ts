@@ -239,7 +239,7 @@ t.test("commands that 0.2 means for another node get no --host", async (t) => {
     t.notMatch(typedHere(uncodedProblem("conflict", text).message, { host: "n1" }), "--host");
 });
 
-t.test("a console error has its reason, reworded or from 0.2", async (t) => {
+t.test("an exec error has its reason, reworded or from 0.2", async (t) => {
   const reason = "unknown_field";
   for (const fields of [
     { message: "Reworded.", reason },
@@ -260,7 +260,7 @@ t.test("a validation issue omits its path only if it is marked", async (t) => {
   t.equal(error && validationText(error), 'Bad value 1\nb: "2" is bad');
 });
 
-t.test("a stop is recognised in a difference, reworded or from 0.2", async (t) => {
+t.test("a stop is recognized in a spec diff, reworded or from 0.2", async (t) => {
   const service = running().world.state.services.get(web);
   if (service === undefined) throw new Error("The service is missing.");
   const change = changeOf(service, { ...service.spec, isStopped: true });

@@ -22,14 +22,14 @@ const cases: readonly {
     isSame: true,
   },
   {
-    name: "the number of replicas and the labels of the service",
+    name: "replica count and service labels",
     before: "deploy: {replicas: 3, labels: {a: 1}}",
     after: "deploy: {replicas: 5, labels: {a: 2}}",
     lines: ["replicas 3 -> 5", "service label a changed"],
     isSame: true,
   },
   {
-    name: "a check and a strategy, in the words of the file",
+    name: "a health check and a strategy, under their Compose names",
     before: "expose: [80]",
     after: "expose: [80]\nhealthcheck: {test: 'true'}\nx-update: {strategy: canary, canary: 20%}",
     lines: [
@@ -66,7 +66,7 @@ const cases: readonly {
     isSame: true,
   },
   {
-    name: "what a container is made of",
+    name: "container settings",
     before: "command: a\nenvironment: {A: 1, B: 2, DB_PASSWORD: x}\nmem_limit: 64m",
     after:
       "command: a b\nenvironment: {A: 2, C: 3, DB_PASSWORD: y}\nmem_limit: 128m\nvolumes: [/a:/b:ro]\ntmpfs: /run",
@@ -83,7 +83,7 @@ const cases: readonly {
     isSame: false,
   },
   {
-    name: "what the engine is told, and options of mounts",
+    name: "engine options and mount options",
     before: "tty: true\nlogging: {options: {splunk-token: a}}\ntmpfs: ['/a:size=1m']",
     after: "shm_size: 8m\nlogging: {options: {splunk-token: b}}\ntmpfs: ['/a:size=2m,mode=700']",
     lines: [
@@ -95,14 +95,14 @@ const cases: readonly {
     isSame: false,
   },
   {
-    name: "keys of its own, which restart nothing",
+    name: "extension keys, which need no new revision",
     before: "x-a: {b: 1}\nx-password: a",
     after: "x-a: {b: 2}\nx-password: b\nx-c: d",
     lines: ["extension x-a changed", "extension x-password changed", "extension x-c added"],
     isSame: true,
   },
   {
-    name: "the order of the words of a command",
+    name: "the order of a command's arguments",
     before: "command: [a, b]",
     after: "command: [b, a]",
     lines: ["command changed"],
@@ -110,7 +110,7 @@ const cases: readonly {
   },
 ];
 
-t.test("Comparing services", async (t) => {
+t.test("the spec diff lists changes to", async (t) => {
   for (const { name, before, after, lines, isSame } of cases) {
     t.test(name, async (t) => {
       const [left, right] = [web(before), web(after)];
@@ -153,14 +153,14 @@ t.test("Comparing services", async (t) => {
     t.ok(sameTemplate(template, { ...template, user: undefined }));
   });
 
-  t.test("services that come and go", async (t) => {
+  t.test("added and removed services", async (t) => {
     t.strictSame(describeDifference(undefined, web("user: a")), ["new service web"]);
     t.strictSame(describeDifference(web("user: a"), undefined), ["remove service web"]);
     t.strictSame(describeDifference(undefined, undefined), []);
   });
 });
 
-t.test("No value of what may be secret is told, whatever it is called", async (t) => {
+t.test("the spec diff hides possibly secret values, whatever their keys", async (t) => {
   const lines = (word: string) =>
     [
       `environment: {DATABASE_URL: "a://b:${word}@c", MYSQL_PWD: ${word}, A: ${word}}`,
@@ -195,7 +195,7 @@ t.test("No value of what may be secret is told, whatever it is called", async (t
   t.equal(asked.filter((line) => line.includes("hunter2")).length, asked.length);
 });
 
-t.test("The containers of a pod are compared one by one, without what is secret", async (t) => {
+t.test("the spec diff compares each container of a pod and hides its secrets", async (t) => {
   const pod = (image: string, password: string) =>
     valid(`
 services:
@@ -208,7 +208,7 @@ services:
   ]);
 });
 
-t.test("Digests of images are shortened, as long as that tells them apart", async (t) => {
+t.test("the spec diff shortens image digests unless that hides the difference", async (t) => {
   const of = (digits: string) =>
     serviceSpec({ template: template({ image: `web:1@content:${digits.padStart(64, "a")}` }) });
   t.strictSame(describeDifference(of(""), of("b".repeat(64))), [

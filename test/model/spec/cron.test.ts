@@ -8,7 +8,7 @@ function cronOf(text: string) {
   return parsed.cron;
 }
 
-/** The next due times after a moment, as UTC. */
+/** The next due times after a given time, in UTC. */
 function dues(text: string, after: string, zone = "UTC", count = 1): readonly string[] {
   const times: string[] = [];
   let timeMs = Date.parse(after);
@@ -104,7 +104,7 @@ t.test("the next due time", async (t) => {
   }
 });
 
-t.test("what is no schedule is refused with the field that is wrong", async (t) => {
+t.test("parseCron rejects an invalid schedule and names the field", async (t) => {
   const wrong: readonly (readonly [string, RegExp])[] = [
     ["* * * *", /five fields .* not 4/],
     ["0 0 3 * * *", /five fields .* not 6/],
@@ -126,7 +126,7 @@ t.test("what is no schedule is refused with the field that is wrong", async (t) 
   }
 });
 
-t.test("the last due time since another one tells how many were missed", async (t) => {
+t.test("lastDueMs returns the latest due time and counts the missed ones", async (t) => {
   const at = (text: string) => Date.parse(text);
   const cron = cronOf("*/10 * * * *");
   t.strictSame(
@@ -142,7 +142,7 @@ t.test("the last due time since another one tells how many were missed", async (
   t.match(lastDueMs(cronOf("0 0 1 1 *"), "UTC", years), { dueMs: at("2026-01-01T00:00:00Z") });
 });
 
-t.test("time zones are those of the machine", async (t) => {
+t.test("isTimeZone accepts only zones that the host knows", async (t) => {
   for (const zone of ["UTC", "Europe/Berlin", "America/New_York"]) t.ok(isTimeZone(zone), zone);
   for (const zone of ["Berlin", "", "Europe/Berlin; x", "+25:00"]) t.notOk(isTimeZone(zone), zone);
 });

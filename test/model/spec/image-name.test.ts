@@ -3,8 +3,8 @@ import { isImageName, lowerCaseImageName } from "../../../src/model/spec/images/
 
 const sha256 = `sha256:${"a".repeat(64)}`;
 
-t.test("The name of an image", async (t) => {
-  t.test("is what a registry can have", async (t) => {
+t.test("an image name", async (t) => {
+  t.test("is accepted if it is a valid reference", async (t) => {
     const names = [
       "web",
       "web:1.2-RC_1",
@@ -19,7 +19,7 @@ t.test("The name of an image", async (t) => {
     for (const name of names) t.equal(isImageName(name), true, name);
   });
 
-  t.test("is refused where no registry can ever have it", async (t) => {
+  t.test("is rejected if no registry could serve it", async (t) => {
     const names = [
       "UPPER/img:1",
       "example.com/Team/web",
@@ -39,7 +39,7 @@ t.test("The name of an image", async (t) => {
     for (const name of names) t.equal(isImageName(name), false, name);
   });
 
-  t.test("is known with other capitals", async (t) => {
+  t.test("is corrected if only its case is wrong", async (t) => {
     t.equal(lowerCaseImageName("UPPER/img:RC1"), "upper/img:RC1");
     t.equal(lowerCaseImageName(`Web:RC1@${sha256}`), `web:RC1@${sha256}`);
     t.equal(lowerCaseImageName("example.com:5000/Web"), "example.com:5000/web");

@@ -44,7 +44,7 @@ t.test("a one-off has the networks and data of its service, and none of its traf
   t.equal(originOf(spec), "web");
 });
 
-t.test("that of a companion has the mounts that it shares", async (t) => {
+t.test("a one-off of a sidecar inherits its volumes_from mounts", async (t) => {
   matchWhole(t, oneOff("side").template, {
     image: "side:1",
     mounts: [{ source: "shop_web-1", readOnly: true }],

@@ -37,7 +37,7 @@ table("durations", readDuration, [
   ["99999d", undefined],
 ]);
 
-table("amounts of memory", parseBytes, [
+table("memory sizes", parseBytes, [
   ["1024", 1_024],
   ["1b", 1],
   ["1k", 1_024],
@@ -67,7 +67,7 @@ table("CPUs", readCpuMillis, [
   ["2000", undefined],
 ]);
 
-table("whole numbers", (text) => readInteger(text, { minimum: -2, maximum: 100 }), [
+table("integers", (text) => readInteger(text, { minimum: -2, maximum: 100 }), [
   ["0", 0],
   ["-2", -2],
   ["100", 100],

@@ -36,7 +36,7 @@ const all = (state: ClusterState) => [
 const first = ["198.18.1.0", "198.18.1.1", "198.18.1.2", "198.18.1.3"];
 
 t.test(
-  "a service and its slots keep their addresses through updates and a scale to none [F9]",
+  "a service and its slots keep their addresses through updates and a scale to zero [F9]",
   async (t) => {
     const state = stateAfter(raise, put());
     t.strictSame(all(state), first);
@@ -49,7 +49,7 @@ t.test(
 );
 
 t.test(
-  "services of an older cluster get theirs when its rules are raised, and nothing else changes",
+  "raising the cluster version allocates addresses for existing services and changes nothing else",
   async (t) => {
     const old = stateAfter({ ...raise, rules: 2 }, put(), updateTasks({ create: [task()] }));
     t.notOk("addresses" in old);
@@ -60,7 +60,7 @@ t.test(
   },
 );
 
-t.test("a new cluster has the range that it was founded with", async (t) => {
+t.test("a new cluster uses the address range of its bootstrap", async (t) => {
   const found: Command = {
     kind: "bootstrap",
     clusterId: "c",
@@ -72,7 +72,7 @@ t.test("a new cluster has the range that it was founded with", async (t) => {
 });
 
 t.test(
-  "a removed service holds addresses and networks until its last task is forgotten",
+  "a removed service keeps its addresses and networks until its last task is deleted",
   async (t) => {
     const network = { attachments: [{ key: "back" }] };
     const state = stateAfter(
@@ -91,12 +91,12 @@ t.test(
     t.equal(
       serviceAddress(applyAll([put()], gone), web),
       "198.18.1.5",
-      "what was freed is taken last",
+      "released addresses are reused last",
     );
   },
 );
 
-t.test("a global service has an address for each node, as long as that is a member", async (t) => {
+t.test("a global service has an address for each member node", async (t) => {
   const tasks = [task(), task({ id: taskId("t2"), nodeId: nodeId("n2") })];
   const addresses = (state: ClusterState) => tasks.map((each) => taskAddress(state, each));
   const state = stateAfter(
@@ -110,7 +110,7 @@ t.test("a global service has an address for each node, as long as that is a memb
   t.strictSame(addresses(applyAll([removal], state)), [first[1], undefined]);
 });
 
-t.test("of a job only the slots under way have one", async (t) => {
+t.test("only the active slots of a job have an address", async (t) => {
   const mode = { kind: "replicated-job", completions: 5_000, parallelism: 1, retries: 0 } as const;
   const state = stateAfter(
     small,
@@ -127,7 +127,7 @@ t.test("of a job only the slots under way have one", async (t) => {
 });
 
 t.test(
-  "a range that is used up refuses what is asked, and goes round once there is room",
+  "an exhausted range rejects requests, and wraps once addresses are free",
   async (t) => {
     const full = stateAfter(small, replicas(0, "db"), replicas(766));
     t.equal(ofSlot(full, 766), "10.9.3.255");
@@ -140,18 +140,18 @@ t.test(
     t.equal(
       serviceAddress(applyAll([remove, put()], full), web),
       "10.9.1.1",
-      "past the one that is held",
+      "skips the address in use",
     );
   },
 );
 
-t.test("an upgrade of more than fits is not refused, and holds up no other service", async (t) => {
+t.test("an upgrade that exhausts the range succeeds and blocks no other service", async (t) => {
   const state = stateAfter(replicas(1, "db"), replicas(800), small);
   t.strictSame([ofSlot(state, 765), ofSlot(state, 766)], ["10.9.3.255", undefined]);
   t.equal(verdict(state, replicas(0, "db")), "accepted");
 });
 
-t.test("a range is refused with what to write instead", async (t) => {
+t.test("an invalid range is rejected with a correction", async (t) => {
   for (const good of ["198.18.0.0/15", "10.0.0.0/8", "223.0.4.0/22"])
     t.equal(rangeProblem(good), undefined);
   for (const bad of [

@@ -30,13 +30,13 @@ function put(...specs: Parameters<typeof serviceSpec>[0][]): Command {
 }
 
 t.test("services", async (t) => {
-  t.test("the same file again changes nothing but the index", async (t) => {
+  t.test("resubmitting the same spec changes only the index", async (t) => {
     const once = applyAll([put({})], clusterOf("n1"));
     const twice = applyAll([put({})], once);
     t.equal(twice.services.get(web), once.services.get(web));
   });
 
-  t.test("a changed template is a new revision, a changed number or label is not", async (t) => {
+  t.test("a changed template creates a revision, but a changed replica count or label does not", async (t) => {
     const first = applyAll([put({})], clusterOf("n1"));
     const scaled = applyAll([put({ mode: { kind: "replicated", replicas: 5 } })], first);
     t.equal(scaled.services.get(web)?.revision, 1);
@@ -47,7 +47,7 @@ t.test("services", async (t) => {
     t.equal(changed.services.get(web)?.templates.get(1)?.image, "web:1");
   });
 
-  t.test("a file is taken whole or not at all", async (t) => {
+  t.test("put_services is atomic", async (t) => {
     const port = {
       target: 80,
       published: 8080,
@@ -61,7 +61,7 @@ t.test("services", async (t) => {
     t.notOk(applyAll([command], before).services.has(serviceKey("shop", "fine")));
   });
 
-  t.test("an address that is taken is refused with its owner and the way out", async (t) => {
+  t.test("a port or route in use is rejected with its owner and a remedy", async (t) => {
     const port = { target: 80, published: 8080, protocol: "tcp", mode: "ingress" } as const;
     const ports = [{ ...port, appProtocol: "auto" } as const];
     const ingress = [{ host: "a.example", path: "/", port: 80 }];
@@ -69,7 +69,7 @@ t.test("services", async (t) => {
       [put({ name: "web", ports }, { name: "site", ingress })],
       clusterOf("n1"),
     );
-    // Its name comes before the owner's: who was there first has the address all the same.
+    // This name sorts before the owner's, but the existing service keeps the port.
     const clash = put({ namespace: "blog", name: "api", ports });
     t.match(outcome(before, clash), {
       code: "port_taken",
@@ -83,7 +83,7 @@ t.test("services", async (t) => {
     });
   });
 
-  t.test("removing a service stops its tasks and remembers when", async (t) => {
+  t.test("removing a service stops its tasks and records the index", async (t) => {
     const state = applyAll(
       [put({}), updateTasks({ create: [task()] }), { kind: "remove_services", services: [web] }],
       clusterOf("n1"),
@@ -96,7 +96,7 @@ t.test("services", async (t) => {
 t.test("tasks", async (t) => {
   const base = applyAll([put({})], clusterOf("n1", "n2"));
 
-  t.test("a plan made from an older service is stale", async (t) => {
+  t.test("a plan based on an older service version is stale", async (t) => {
     const plan = updateTasks({ basedOn: { [web]: base.index - 1 }, create: [task()] });
     t.match(outcome(base, plan), { kind: "rejected", code: "stale" });
   });
@@ -109,7 +109,7 @@ t.test("tasks", async (t) => {
     t.equal(applyAll([plan("b")], after).tasks.size, 1);
   });
 
-  t.test("a start-first update may have old and new side by side", async (t) => {
+  t.test("a start-first update may run old and new tasks in one slot", async (t) => {
     const second = applyAll(
       [updateTasks({ create: [task()] }), put({ template: template({ image: "web:2" }) })],
       base,
@@ -118,13 +118,13 @@ t.test("tasks", async (t) => {
     t.match(outcome(second, updateTasks({ create })), { kind: "accepted" });
   });
 
-  t.test("what was stopped stays stopped, with the first reason", async (t) => {
+  t.test("a stopped task keeps its first stop reason", async (t) => {
     const stop = (reason: string) => updateTasks({ stop: [{ id: taskId("t1"), reason }] });
     const state = applyAll([updateTasks({ create: [task()] }), stop("one"), stop("two")], base);
     t.match(state.tasks.get(taskId("t1")), { stopReason: "one", stoppedAtIndex: state.index - 1 });
   });
 
-  t.test("a roll-back brings the template before back as a new revision", async (t) => {
+  t.test("a rollback restores the previous template as a new revision", async (t) => {
     const state = applyAll(
       [
         put({ template: template({ image: "web:2" }) }),
@@ -178,27 +178,27 @@ t.test("nodes and tokens", async (t) => {
       message: /--name/,
     },
     {
-      name: "a stranger without a token",
+      name: "a non-member without a token",
       command: { kind: "admit_node", node: clusterNode("n2"), nowMs: 1 },
       code: "not_found",
       message: /join with a token/,
     },
   ];
   for (const { name, command, code, message } of refused) {
-    t.test(`refuses ${name}`, async (t) => {
+    t.test(`rejects ${name}`, async (t) => {
       t.match(outcome(base, command), { kind: "rejected", code, message });
     });
   }
 
-  t.test("a token admits as many machines as it says; a repeated join takes no use", async (t) => {
+  t.test("a token admits nodes up to its use limit, and a retried join uses none", async (t) => {
     const joined = applyAll([join("n2"), join("n2")], base);
     t.ok(joined.nodes.has(nodeId("n2")));
     t.match(outcome(base, join("n2")), { kind: "accepted" });
-    t.match(outcome(joined, join("n2")), { kind: "accepted" }, "its first answer was lost");
+    t.match(outcome(joined, join("n2")), { kind: "accepted" }, "the first response was lost");
     t.match(outcome(joined, join("n3")), { code: "token_invalid", message: /used up/ });
   });
 
-  t.test("a revoked token admits nobody, and who joined with it stays", async (t) => {
+  t.test("a revoked token admits no more nodes, but existing members stay", async (t) => {
     const revoke: Command = { kind: "revoke_token", tokenId: "k1" };
     const revoked = applyAll([join("n2"), revoke], base);
     t.ok(revoked.nodes.has(nodeId("n2")));
@@ -206,7 +206,7 @@ t.test("nodes and tokens", async (t) => {
     t.match(outcome(revoked, revoke), { code: "not_found", message: /token ls/ });
   });
 
-  t.test("a removed node takes its tasks with it, and is remembered", async (t) => {
+  t.test("removing a node deletes its tasks and records the removal", async (t) => {
     const used = applyAll(
       [put({}), updateTasks({ create: [task({ nodeId: nodeId("n2") })] })],
       clusterOf("n1", "n2"),
@@ -223,7 +223,7 @@ t.test("nodes and tokens", async (t) => {
     const unused: Command = { ...remove, onlyIfUnused: true };
     t.match(outcome(clusterOf("n1", "n2"), unused), { kind: "accepted" });
     const again = { kind: "admit_node", node: clusterNode("n2"), nowMs: 5 } as const;
-    t.match(outcome(removed, again), { code: "not_found" }, "not by itself");
+    t.match(outcome(removed, again), { code: "not_found" }, "cannot rejoin without a token");
     const token = { id: "k", role: "node", secretHash: "0".repeat(64), createdAtMs: 0 } as const;
     const back = applyAll(
       [
@@ -236,12 +236,12 @@ t.test("nodes and tokens", async (t) => {
     t.notOk(back.removedNodes.has(nodeId("n2")));
   });
 
-  t.test("tokens that ended long ago make room for others", async (t) => {
+  t.test("long-expired tokens are pruned, and the token count is limited", async (t) => {
     const at = (createdAtMs: number): Command => ({
       kind: "put_token",
       token: { ...token, id: "k2", createdAtMs, expiresAtMs: createdAtMs + 1 },
     });
-    t.ok(applyAll([at(86_400_000)], base).tokens.has("k1"), "its holder is still told why");
+    t.ok(applyAll([at(86_400_000)], base).tokens.has("k1"), "a recently expired token is kept");
     t.notOk(applyAll([at(30 * 86_400_000)], base).tokens.has("k1"));
     const full = applyAll(
       Array.from({ length: 1_000 }, (_, i) => ({
@@ -257,7 +257,7 @@ t.test("nodes and tokens", async (t) => {
   });
 });
 
-t.test("a submission of new services only is refused where one exists", async (t) => {
+t.test("onlyNew is rejected if a service exists", async (t) => {
   const before = applyAll([put({})], clusterOf("n1"));
   const again: Command = {
     kind: "put_services",
@@ -274,7 +274,7 @@ t.test("a submission of new services only is refused where one exists", async (t
   t.match(outcome(before, other), { kind: "accepted" });
 });
 
-t.test("a plan removes a service with its tasks, and bears that it is gone already", async (t) => {
+t.test("a plan removes a service with its tasks, and ignores a missing service", async (t) => {
   const before = applyAll([put({}), updateTasks({ create: [task()] })], clusterOf("n1"));
   const command = updateTasks({ remove: [web, serviceKey("shop", "gone")] });
   const { state, outcome: result } = apply(before, before.index + 1, command);
@@ -283,13 +283,13 @@ t.test("a plan removes a service with its tasks, and bears that it is gone alrea
   matchWhole(t, [...state.tasks.values()], [{ desired: "stopped", stopReason: /removed/ }]);
 });
 
-t.test("a cluster is founded once", async (t) => {
+t.test("a second bootstrap is rejected", async (t) => {
   const found: Command = { kind: "bootstrap", clusterId: "c1", node: clusterNode("n1") };
   t.strictSame(applyAll([found]), clusterOf("n1"));
   t.equal(verdict(clusterOf("n1"), found), "conflict: This is cluster c1 already.");
 });
 
-t.test("a node that returns has its new address, and is drained as before", async (t) => {
+t.test("a rejoining node gets its new address and stays drained", async (t) => {
   const { nodes } = stateAfter(
     { kind: "set_eligibility", nodeId: nodeId("n1"), eligibility: "drain" },
     {
@@ -304,7 +304,7 @@ t.test("a node that returns has its new address, and is drained as before", asyn
   );
 });
 
-t.test("what does not exist is neither changed nor removed", async (t) => {
+t.test("commands on a missing node or service are rejected as not_found", async (t) => {
   const n9 = nodeId("n9");
   for (const [command, what] of [
     [{ kind: "set_eligibility", nodeId: n9, eligibility: "drain" }, "node n9"],
@@ -317,7 +317,7 @@ t.test("what does not exist is neither changed nor removed", async (t) => {
   t.equal(stateAfter({ kind: "recover", lost: [n9] }).removedNodes.size, 0);
 });
 
-t.test("jobs and global services say why they are not scaled", async (t) => {
+t.test("scaling a job or global service is rejected with the reason", async (t) => {
   const scale: Command = { kind: "scale_service", service: web, replicas: 1, nowMs: 9 };
   const mode = { kind: "replicated-job", completions: 1, parallelism: 1, retries: 0 } as const;
   t.match(verdict(stateAfter(put({ mode })), scale), /^invalid: shop\/web is a job/);
@@ -327,7 +327,7 @@ t.test("jobs and global services say why they are not scaled", async (t) => {
   );
 });
 
-t.test("ports clash by number and protocol; in one file the first by name has it", async (t) => {
+t.test("ports conflict by number and protocol; within one file the first name wins", async (t) => {
   const any = { target: 53, protocol: "tcp", mode: "ingress", appProtocol: "auto" } as const;
   const fixed = { ...any, published: 53 };
   const together = (first: PortSpec, second: PortSpec) =>

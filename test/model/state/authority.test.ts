@@ -11,7 +11,10 @@ import { stateAfter } from "./states.ts";
 
 const token = { id: "a1", role: "admin", secretHash: "0".repeat(64), createdAtMs: 0 } as const;
 
-/** A log in which a change follows that was asked for with the token; what came of it. */
+/**
+ * Applies `before`, then a change authorized by the token. Returns `maxVoters`, which that change
+ * sets.
+ */
 function votersAfter(before: Parameters<typeof encodeCommand>[0][], nowMs = 5): number | undefined {
   const store = new ClusterStore();
   const put = { kind: "put_token", token: { ...token, expiresAtMs: 10 } } as const;
@@ -24,16 +27,16 @@ function votersAfter(before: Parameters<typeof encodeCommand>[0][], nowMs = 5): 
   return store.state.get().maxVoters;
 }
 
-t.test("a change counts only where its token is good when the log comes to it", async (t) => {
+t.test("a change is applied only if its token is valid at that point in the log", async (t) => {
   const rules = { kind: "raise_rules", rules: 2 } as const;
   const revocation = { kind: "revoke_token", tokenId: token.id } as const;
   t.equal(votersAfter([rules]), 7);
   t.equal(votersAfter([rules, revocation]), undefined, "revoked");
   t.equal(votersAfter([rules], 10), undefined, "expired");
-  t.equal(votersAfter([revocation]), 7, "by the first rules, as older members make it");
+  t.equal(votersAfter([revocation]), 7, "cluster version 1 does not check, like older members");
 });
 
-t.test("a token is good for its own role only, until the moment at which it expires", async (t) => {
+t.test("a token is valid only for its own role and until it expires", async (t) => {
   const admin = { ...token, expiresAtMs: 10 };
   const node = { ...admin, role: "node" } as const;
   const first = { isRepeated: false };
@@ -44,7 +47,7 @@ t.test("a token is good for its own role only, until the moment at which it expi
   t.match(refusalOf(admin, 9, first), /for clients/);
 });
 
-t.test("a token is remembered for a week after it has expired", async (t) => {
+t.test("a token is kept for a week after it expires", async (t) => {
   const knownAt = (createdAtMs: number) =>
     stateAfter(
       { kind: "put_token", token: { ...token, expiresAtMs: 0 } },
@@ -57,7 +60,7 @@ t.test("a token is remembered for a week after it has expired", async (t) => {
   t.strictSame([knownAt(weekMs - 1), knownAt(weekMs)], [true, false]);
 });
 
-t.test("an author is named by the token, and the token is found again", async (t) => {
+t.test("formatAuthor and parseAuthorToken round-trip a token id", async (t) => {
   t.strictSame(["a1", undefined].map(authorOf), ["token a1", "local"]);
   t.strictSame(["token a1", "local"].map(tokenIdOf), ["a1", undefined]);
 });

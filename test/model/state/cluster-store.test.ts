@@ -13,7 +13,7 @@ import { put, stateAfter } from "./states.ts";
 
 const refused: Command = { kind: "revoke_token", tokenId: "none" };
 
-t.test("a witness is told of what is accepted, and of snapshots", async (t) => {
+t.test("an observer is notified of accepted entries and snapshots", async (t) => {
   const store = new ClusterStore();
   const told: unknown[] = [];
   store.tell({
@@ -40,7 +40,7 @@ t.test("no entry is applied twice", async (t) => {
   t.throws(() => store.apply(entry), { message: /entry 1 comes after the applied 1/ });
 });
 
-t.test("the time of the last entry is told, and none of a snapshot", async (t) => {
+t.test("proposedAtMs follows the last entry and is cleared by a restore", async (t) => {
   const store = new ClusterStore();
   const seen = [50, 40, undefined, 60].map((atMs, i) => {
     store.apply({ index: i + 1, data: encodeCommand(refused, atMs) });
@@ -50,7 +50,7 @@ t.test("the time of the last entry is told, and none of a snapshot", async (t) =
   t.strictSame([...seen, store.proposedAtMs], [50, 40, undefined, 60, undefined]);
 });
 
-t.test("a snapshot is checked without being taken over", async (t) => {
+t.test("check validates a snapshot without restoring it", async (t) => {
   const store = new ClusterStore();
   store.check(encodeState(stateAfter(put())));
   t.equal(store.state.get(), emptyClusterState);
@@ -59,7 +59,7 @@ t.test("a snapshot is checked without being taken over", async (t) => {
   });
 });
 
-t.test("removed nodes and homes of volumes are in a snapshot; an early one has none", async (t) => {
+t.test("a snapshot keeps removed nodes and volume locations, and an early one without them decodes", async (t) => {
   const state = {
     ...stateAfter({ kind: "remove_node", nodeId: nodeId("n2") }),
     volumeHomes: new Map([["data#1", nodeId("n1")]]),

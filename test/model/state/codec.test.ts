@@ -107,11 +107,11 @@ const commands: readonly Command[] = [
   { kind: "raise_rules", rules: 2 },
 ];
 
-t.test("a command reads back as it was written", async (t) => {
+t.test("commands round-trip through the codec", async (t) => {
   for (const command of commands) t.strictSame(decodeCommand(encodeCommand(command)), command);
 });
 
-t.test("damaged bytes are no command, and never a crash", async (t) => {
+t.test("decoding corrupt bytes never throws", async (t) => {
   const random = seededRandom(7);
   const bytes = encodeCommand(commands[2] as Command);
   let crashes = 0;
@@ -155,13 +155,13 @@ const report: NodeReport = {
   tasks: [],
 };
 
-t.test("a report counts only when it is of its owner", async (t) => {
+t.test("a report is rejected unless it comes from its owner", async (t) => {
   const bytes = encodeReport(report);
   t.strictSame(decodeReport(bytes, "n1"), report);
   t.equal(decodeReport(bytes, "n2"), undefined);
 });
 
-t.test("tasks that are as before are taken from there, and all else is checked", async (t) => {
+t.test("decodeReport reuses unchanged tasks and validates everything else", async (t) => {
   const before = { ...report, tasks: [taskStatus()] };
   const after = (change: Partial<NodeReport>) =>
     decodeReport(encodeReport({ ...before, ...change }), "n1", before);
@@ -173,7 +173,7 @@ t.test("tasks that are as before are taken from there, and all else is checked",
   t.equal(after({ httpPort: -1 }), undefined);
 });
 
-t.test("a newer daemon's report is read as far as it is understood", async (t) => {
+t.test("unknown fields in a newer daemon's report are ignored", async (t) => {
   const newer = {
     ...report,
     runtime: "firecracker",
@@ -184,7 +184,7 @@ t.test("a newer daemon's report is read as far as it is understood", async (t) =
   t.strictSame(read, { ...report, runtime: "firecracker" });
 });
 
-t.test("the time and the token stand beside a command only where there are any", async (t) => {
+t.test("an entry has a time and a token only if they are given", async (t) => {
   const command = { kind: "raise_rules", rules: 2 } as const;
   const authority = { tokenId: "a1", nowMs: 6 };
   t.strictSame(unpack(encodeCommand(command)), command);
@@ -192,27 +192,27 @@ t.test("the time and the token stand beside a command only where there are any",
   t.strictSame(
     decodeEntry(encodeCommand(command, -1, authority)),
     { command, atMs: undefined, authority },
-    "a bad time takes nothing else along",
+    "an invalid time does not drop the token",
   );
 });
 
-t.test("a key that is undefined is read as absent, at any depth", async (t) => {
+t.test("an undefined key decodes as absent, at any depth", async (t) => {
   const written = put({ template: template({ user: undefined }) });
   t.strictSame(decodeCommand(encodeCommand(written)), put());
 });
 
-t.test("commands and reports are plain maps, which any msgpack reader takes", async (t) => {
+t.test("commands and reports are encoded as plain MessagePack maps", async (t) => {
   const map16 = 0xde;
   t.strictSame([encodeCommand(put())[0], encodeReport(report)[0]], [map16, map16]);
 });
 
-t.test("a service's key has two parts, neither of them empty", async (t) => {
+t.test("a service key needs exactly two non-empty parts", async (t) => {
   const isRead = (service: string) =>
     decodeCommand(pack({ kind: "trigger_job", service, nowMs: 1 })) !== undefined;
   t.strictSame(["shop/web", "web", "/web", "shop/", "a/b/c"].filter(isRead), ["shop/web"]);
 });
 
-t.test("a report reads back with all that a node can say", async (t) => {
+t.test("a report with every field round-trips", async (t) => {
   const container = {
     name: "init",
     role: "init",
@@ -265,7 +265,7 @@ t.test("a report reads back with all that a node can say", async (t) => {
   t.strictSame(decodeReport(encodeReport(full), "n1"), full);
 });
 
-t.test("a report that is cut or out of bounds is none", async (t) => {
+t.test("a truncated or out-of-range report is rejected", async (t) => {
   t.equal(decodeReport(encodeReport(report).subarray(0, 20), "n1"), undefined);
   for (const wrong of [
     { httpPort: -1 },

@@ -55,7 +55,7 @@ type Script = {
 
 /**
  * Commands of every kind, in an order in which all are accepted. The type demands a row for a new
- * kind, which puts it into the recorded log, the simulated ring and the bystander test.
+ * kind, which puts it into the recorded log, the cluster simulation and the bystander test.
  */
 const script: Script = {
   bootstrap: () => [{ clusterId: "c1", node: clusterNode("n1") }],

@@ -12,7 +12,7 @@ function up(image: string, expected?: ExpectedVersions): Command {
   return { kind: "put_services", specs, nowMs, ...(expected === undefined ? {} : { expected }) };
 }
 
-/** The service was made by entry 2 and changed by entry 3. */
+/** Entry 2 creates the service and entry 3 changes it. */
 const present = applyAll([up("web:1"), up("web:2")], clusterOf("n1"));
 const absent = clusterOf("n1");
 
@@ -40,22 +40,22 @@ const old = { [web]: [2] };
 const none = { [web]: [0] };
 
 for (const [what, state, command, outcome] of [
-  ["an update of what was seen", present, up("web:3", seen), "accepted"],
-  ["an update of an older version", present, up("web:3", old), "conflict"],
-  ["an update that says nothing of versions", present, up("web:3"), "accepted"],
-  ["an update to what is there already", present, up("web:2", old), "accepted"],
-  ["an update that expects one of several", present, up("web:3", { [web]: [2, 3] }), "accepted"],
-  ["a new service where there is one by now", present, up("web:3", none), "conflict"],
-  ["a new service where there is none", absent, up("web:3", none), "accepted"],
-  ["an update of what was removed since", absent, up("web:3", seen), "conflict"],
-  ["a scaling of what was seen", present, scale(9, seen), "accepted"],
-  ["a scaling of an older version", present, scale(9, old), "conflict"],
-  ["a scaling to what is there already", present, scale(3, old), "accepted"],
-  ["a removal of what was seen", present, remove(seen), "accepted"],
-  ["a removal of an older version", present, remove(old), "conflict"],
-  ["a removal of what is gone already", absent, remove(seen), "accepted"],
-  ["a roll-back of what was seen", present, back(seen), "accepted"],
-  ["a roll-back of an older version", present, back(old), "conflict"],
+  ["update at the expected version", present, up("web:3", seen), "accepted"],
+  ["update based on an older version", present, up("web:3", old), "conflict"],
+  ["update without expected versions", present, up("web:3"), "accepted"],
+  ["outdated update that changes nothing", present, up("web:2", old), "accepted"],
+  ["update that expects one of several versions", present, up("web:3", { [web]: [2, 3] }), "accepted"],
+  ["create when the service exists by now", present, up("web:3", none), "conflict"],
+  ["create when the service does not exist", absent, up("web:3", none), "accepted"],
+  ["update of a removed service", absent, up("web:3", seen), "conflict"],
+  ["scale at the expected version", present, scale(9, seen), "accepted"],
+  ["scale based on an older version", present, scale(9, old), "conflict"],
+  ["outdated scale to the current count", present, scale(3, old), "accepted"],
+  ["remove at the expected version", present, remove(seen), "accepted"],
+  ["remove based on an older version", present, remove(old), "conflict"],
+  ["remove when the service is already gone", absent, remove(seen), "accepted"],
+  ["rollback at the expected version", present, back(seen), "accepted"],
+  ["rollback based on an older version", present, back(old), "conflict"],
 ] as const) {
   t.test(`${what}: ${outcome}`, async (t) => {
     const applied = apply(state, state.index + 1, command);
@@ -65,7 +65,7 @@ for (const [what, state, command, outcome] of [
   });
 }
 
-t.test("a conflict says what became of the service", async (t) => {
+t.test("a conflict message says how the service changed", async (t) => {
   const stop: Command = {
     kind: "steer_service",
     service: web,
@@ -80,7 +80,7 @@ t.test("a conflict says what became of the service", async (t) => {
   t.equal(verdict(absent, up("web:3", seen)), "conflict: shop/web was removed since.");
 });
 
-t.test("a service that is not named is expected not to exist", async (t) => {
+t.test("a service without an expected version must not exist", async (t) => {
   t.equal(verdict(absent, up("web:3", {})), "accepted");
   t.match(verdict(present, up("web:3", {})), /^conflict/);
 });

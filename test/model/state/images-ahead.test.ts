@@ -13,23 +13,23 @@ function ahead(...commands: readonly Command[]): readonly string[] {
   return imagesAhead(stateAfter(put(), ...commands), task(), undefined);
 }
 
-t.test("an image is fetched ahead where the old task has to end first", async (t) => {
+t.test("an image is prefetched if the old task must stop first", async (t) => {
   const port = { target: 80, protocol: "tcp", mode: "host", appProtocol: "auto" } as const;
   t.strictSame(ahead(stopsFirst), ["web:2"]);
   t.strictSame(ahead(put({ template: { ...next, hostPorts: [{ ...port, published: 80 }] } })), [
     "web:2",
   ]);
-  t.strictSame(ahead(put({ template: { ...next, hostPorts: [port] } })), [], "any port will do");
+  t.strictSame(ahead(put({ template: { ...next, hostPorts: [port] } })), [], "a dynamic port allows start-first");
 });
 
-t.test("of a pod, the images are fetched that the task does not run already", async (t) => {
+t.test("a pod prefetches only the images that it does not run yet", async (t) => {
   const others = [{ ...template({ image: "log:1" }), name: "log", role: "companion" as const }];
   t.strictSame(ahead(put({ update, template: template({ pod: { main: "web", others } }) })), [
     "log:1",
   ]);
 });
 
-t.test("nothing is fetched for a task that gets no successor now", async (t) => {
+t.test("nothing is prefetched for a task that is not about to be replaced", async (t) => {
   const mode = { kind: "global-job", retries: 0 } as const;
   t.strictSame(ahead(put({ update, template: next, mode })), [], "a job");
   t.strictSame(
@@ -47,7 +47,7 @@ t.test("nothing is fetched for a task that gets no successor now", async (t) => 
   }
 });
 
-t.test("a node fetches for its own tasks, also for one that holds unnamed volumes", async (t) => {
+t.test("a node prefetches for its own tasks, including those with anonymous volumes", async (t) => {
   const state = stateAfter(put(), updateTasks({ create: [task()] }), put({ template: next }));
   const holding = [taskStatus({ holdsVolumes: true })];
   t.strictSame([...imagesAheadOn(state, nodeId("n1"), holding)], ["web:2"]);

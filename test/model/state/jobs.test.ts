@@ -51,13 +51,13 @@ const suspend = (isSuspended: boolean, nowMs: number): Command => ({
   nowMs,
 });
 
-t.test("a job that is triggered gets a run with the next number", async (t) => {
+t.test("triggering a job starts a run with the next number", async (t) => {
   t.strictSame(webAfter(job, trigger), { ...webAfter(job), runs: [run(1)] });
   t.strictSame(webAfter(job, plan(start(7), end(7)), trigger).runs?.at(-1), run(8));
 });
 
 t.test(
-  "a job goes back to no revision whose run has failed, once all members know that",
+  "from cluster version 5, a job rollback skips revisions whose run failed",
   async (t) => {
     const of = (image: string) => put({ mode, template: template({ image }) });
     const back: Command = { kind: "roll_back_service", service: web, nowMs: 30 };
@@ -71,14 +71,14 @@ t.test(
   },
 );
 
-t.test("a run is triggered beside another only where the schedule allows it", async (t) => {
+t.test("triggering during an active run is accepted only if the schedule allows overlap", async (t) => {
   const refusal = "conflict: Run 1 of shop/web is still going on. See: skein ps";
   t.equal(verdict(stateAfter(job, trigger), trigger), refusal);
   t.equal(verdict(stateAfter(scheduled({ overlap: "replace" }), trigger), trigger), refusal);
   t.strictSame(webAfter(scheduled({ overlap: "allow" }), trigger, trigger).runs, [run(1), run(2)]);
 });
 
-t.test("only a job is triggered, and only a schedule is suspended", async (t) => {
+t.test("trigger requires a job, and suspend requires a schedule", async (t) => {
   for (const command of [trigger, suspend(true, 9)]) {
     t.equal(verdict(stateAfter(), command), "not_found: No service shop/web.");
   }
@@ -86,7 +86,7 @@ t.test("only a job is triggered, and only a schedule is suspended", async (t) =>
   t.match(verdict(stateAfter(job), suspend(true, 9)), /^invalid: .* has no schedule/);
 });
 
-t.test("what was due while a schedule was suspended is not made up for", async (t) => {
+t.test("resuming a schedule skips the runs missed while it was suspended", async (t) => {
   const before = webAfter(scheduled());
   t.strictSame(webAfter(scheduled(), suspend(false, 9)), before, "it was not suspended");
   t.strictSame(webAfter(scheduled(), suspend(true, 9), suspend(false, 90)), {
@@ -97,7 +97,7 @@ t.test("what was due while a schedule was suspended is not made up for", async (
   });
 });
 
-t.test("due times count from the last change of when a job runs", async (t) => {
+t.test("due times count from the last change to the schedule's timing", async (t) => {
   for (const [change, dueAfterMs] of [
     [{ overlap: "allow" }, 5],
     [{ cron: "0 * * * *" }, 50],
@@ -113,14 +113,14 @@ t.test("due times count from the last change of when a job runs", async (t) => {
   t.equal(webAfter(job, scheduled({}, 50)).dueAfterMs, 50, "a first schedule");
 });
 
-t.test("a clock that is behind makes nothing due again", async (t) => {
+t.test("a proposer's slow clock does not make a past run due again", async (t) => {
   const ran = [scheduled(), plan(start(1, { dueAtMs: 60 }), start(2))];
   t.equal(webAfter(...ran).dueAfterMs, 60);
   t.equal(webAfter(...ran, suspend(true, 50)).dueAfterMs, 60);
   t.equal(webAfter(...ran, scheduled({ cron: "0 * * * *" }, 50)).dueAfterMs, 60);
 });
 
-t.test("a number and a due time each start one run, whoever plans", async (t) => {
+t.test("a run number or due time starts at most one run, whichever leader plans it", async (t) => {
   const stale = "stale: A run of a job was started already.";
   const state = stateAfter(scheduled(), plan(start(1), start(3)));
   t.strictSame(
@@ -134,11 +134,11 @@ t.test("a number and a due time each start one run, whoever plans", async (t) =>
   t.equal(withRunChange(runs, start(2, { dueAtMs: 61 }))?.length, 2);
 });
 
-t.test("a run of a job that is gone is passed over", async (t) => {
+t.test("a run change for a removed job is ignored", async (t) => {
   t.equal(verdict(stateAfter(), plan(start(1))), "accepted");
 });
 
-t.test("a run ends once, and keeps its message unless it gets another", async (t) => {
+t.test("a run ends only once, and keeps its message unless given a new one", async (t) => {
   const started = plan(start(1, { message: "late" }), start(2, { message: "late" }), start(3));
   const told = { message: "exit code 1", counts: { succeeded: 1, failed: 2 } };
   const ended = plan(end(1), { ...end(2), ...told }, { ...end(1), state: "succeeded" });
@@ -149,7 +149,7 @@ t.test("a run ends once, and keeps its message unless it gets another", async (t
   ]);
 });
 
-t.test("the last twenty runs that ended are remembered, and all that go on", async (t) => {
+t.test("the history keeps the last 20 finished runs and all active ones", async (t) => {
   const numbers = Array.from({ length: 25 }, (_, i) => i + 1);
   const changes = numbers.map((n) =>
     start(n, { state: n === 1 || n === 10 ? "active" : "skipped" }),
@@ -161,17 +161,17 @@ t.test("the last twenty runs that ended are remembered, and all that go on", asy
 });
 
 t.test(
-  "another number of completions is a new revision only of a job that has ended",
+  "changing completions creates a revision only for a finished job",
   async (t) => {
     const more = put({ mode: { ...mode, completions: 3 } });
     const ended = plan(start(1), end(1));
     t.equal(webAfter(job, ended, more).revision, 2);
     for (const [name, commands] of Object.entries({
       "it never ran": [job, more],
-      "a run goes on": [job, ended, trigger, more],
+      "a run is active": [job, ended, trigger, more],
       "the same number": [job, ended, put({ mode: { ...mode, retries: 1 } })],
       "it has a schedule": [job, ended, scheduled({}, 5, 3)],
-      "it is no job any more": [job, ended, put()],
+      "it is no longer a job": [job, ended, put()],
       "it ran on every node": [put({ mode: { kind: "global-job", retries: 0 } }), ended, more],
     })) {
       t.equal(webAfter(...commands).revision, 1, name);
@@ -185,7 +185,7 @@ t.test("the template of a run is kept until the run ends", async (t) => {
   t.equal(webAfter(job, trigger, ...updates, plan(end(1))).templates.has(1), false);
 });
 
-t.test("the results of a run are those of its own tasks that have ended", async (t) => {
+t.test("countResults counts only the run's own finished tasks", async (t) => {
   const good = { run: 1, result: { outcome: "succeeded", message: "", atMs: 0 } } as const;
   const bad = { run: 1, result: { ...good.result, outcome: "failed" } } as const;
   t.strictSame(countResults(run(1), [good, bad, good, { run: 1 }, { ...good, run: 2 }]), {

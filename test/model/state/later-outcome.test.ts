@@ -25,7 +25,7 @@ const restart: Command = {
   nowMs,
 };
 
-/** What a node says of `command` that only ever saw a snapshot of the state after all of `entries`. */
+/** The outcome of `command` on a node that only saw a snapshot taken after all of `entries`. */
 async function outcomeOf(command: Command, entries: readonly Command[], at: number) {
   const ahead = new ClusterStore();
   const first = clusterOf("n1");
@@ -45,21 +45,21 @@ const cases: readonly {
 }[] = [
   { title: "a new service", command: put("a"), entries: [put("a")], at: 1, kind: "accepted" },
   {
-    title: "an update that was updated once more since",
+    title: "an update followed by another",
     command: put("b"),
     entries: [put("a"), put("b"), put("c")],
     at: 2,
     kind: "accepted",
   },
   {
-    title: "another number of replicas",
+    title: "a scale that was later overwritten",
     command: scale(7),
     entries: [put("a"), scale(7), put("b")],
     at: 2,
     kind: "rejected",
   },
   {
-    title: "a number of replicas that is still the one",
+    title: "a scale that still holds",
     command: scale(7),
     entries: [put("a"), scale(7), restart],
     at: 2,
@@ -68,7 +68,7 @@ const cases: readonly {
   { title: "a removal", command: remove, entries: [put("a"), remove], at: 2, kind: "accepted" },
   { title: "a restart", command: restart, entries: [put("a"), restart], at: 2, kind: "accepted" },
   {
-    title: "an update of which nothing is left",
+    title: "an update that left no trace",
     command: put("b"),
     entries: [put("a"), put("b"), remove, put("c")],
     at: 2,
@@ -77,22 +77,22 @@ const cases: readonly {
 ];
 
 for (const { title, command, entries, at, kind } of cases) {
-  t.test(`overtaken by a snapshot, ${title} is ${kind}`, async (t) => {
+  t.test(`when a snapshot covers its entry, ${title} is ${kind}`, async (t) => {
     t.match(await outcomeOf(command, entries, at), { kind });
   });
 }
 
-t.test("without a trace of its entry, a command counts where all is as it asked", async (t) => {
+t.test("without a trace of its entry, a command is accepted if the state matches it", async (t) => {
   const stop: Command = { ...restart, action: "stop" };
   const specs = [serviceSpec(), serviceSpec({ name: "db" })];
   const both: Command = { kind: "put_services", specs, nowMs };
   const clear: Command = { kind: "remove_namespace", namespace: "shop" };
   for (const [name, command, entries, kind] of [
-    ["both services are there", both, [both], "accepted"],
-    ["one of two is there", both, [both, remove], "rejected"],
+    ["both services exist", both, [both], "accepted"],
+    ["one of two exists", both, [both, remove], "rejected"],
     ["one of two is gone", { ...remove, services: specs.map(keyOf) }, [both, remove], "rejected"],
     ["the namespace is empty", clear, [], "accepted"],
-    ["the namespace is not", clear, [both], "rejected"],
+    ["the namespace is not empty", clear, [both], "rejected"],
     ["the replicas are stopped", scale(3), [both, stop], "rejected"],
     ["there is nothing to scale", scale(3), [], "rejected"],
     ["a restart cannot be seen", restart, [both], "rejected"],

@@ -24,16 +24,16 @@ import { uncoded } from "../reasons/uncoded.ts";
 import { reportOf } from "./reports.ts";
 import { web } from "./states.ts";
 
-/** What only size reaches: each limit with as much as it allows, and with one more. */
+/** Tests each size limit at its maximum and one above. */
 
 function last(state: ClusterState, command: Command): Outcome {
   return apply(state, state.index + 1, command).outcome;
 }
 
-t.test("a report with as much as a node may say is read by the others", (t) => {
+t.test("a report at all its limits decodes", (t) => {
   const manifest = 'services: { turn: { image: turn, ports: ["10000-10999:10000-10999"] } }';
   const ports = valid(manifest).services[0]?.template.exposedPorts ?? [];
-  t.equal(ports.length, 1_000, "a manifest may name so many");
+  t.equal(ports.length, 1_000, "a manifest can publish this many");
   const status: TaskStatus = {
     taskId: taskId("t1"),
     phase: "running",
@@ -58,7 +58,7 @@ t.test("a report with as much as a node may say is read by the others", (t) => {
   t.end();
 });
 
-t.test("a thousand removed nodes are remembered, the newest ones", (t) => {
+t.test("the newest 1,000 removed nodes are kept", (t) => {
   const names = Array.from({ length: 1_001 }, (_, index) => `n${index}`);
   const state = applyAll([{ kind: "recover", lost: names.map(nodeId) }], clusterOf(...names));
   t.equal(state.removedNodes.size, 1_000);
@@ -67,7 +67,7 @@ t.test("a thousand removed nodes are remembered, the newest ones", (t) => {
   t.end();
 });
 
-t.test("there may be a thousand tokens, and those that ended long ago make room", (t) => {
+t.test("tokens are limited to 1,000, and long-expired ones are pruned", (t) => {
   const dayMs = 86_400_000;
   const put = (id: string, createdAtMs: number): Command => {
     const times = { createdAtMs, expiresAtMs: createdAtMs + dayMs };
@@ -79,13 +79,13 @@ t.test("there may be a thousand tokens, and those that ended long ago make room"
   );
   t.equal(full.tokens.size, 1_000);
   t.match(last(full, put("more", 1)), { kind: "rejected", code: "conflict" });
-  t.match(last(full, put("t5", 1)), { kind: "accepted" }, "one that is there is replaced");
+  t.match(last(full, put("t5", 1)), { kind: "accepted" }, "an existing token can be replaced");
   const later = applyAll([put("later", 8 * dayMs + 1)], full);
   t.strictSame([...later.tokens.keys()], ["later"]);
   t.end();
 });
 
-t.test("a node may have 128 labels by command", (t) => {
+t.test("a node may have 128 assigned labels", (t) => {
   const labels = (count: number) =>
     Object.fromEntries(Array.from({ length: count }, (_, index) => [`l${index}`, "x"]));
   const command = (count: number): Command => ({
@@ -98,7 +98,7 @@ t.test("a node may have 128 labels by command", (t) => {
   t.end();
 });
 
-t.test("what came of a command is remembered for the last four thousand", async (t) => {
+t.test("the outcomes of the last 4,096 commands are kept", async (t) => {
   const store = new ClusterStore();
   const bootstrap: Command = { kind: "bootstrap", clusterId: "c1", node: clusterNode("n1") };
   store.apply({ index: 1, data: encodeCommand(bootstrap) });
@@ -110,12 +110,12 @@ t.test("what came of a command is remembered for the last four thousand", async 
       { kind: "revoke_token", tokenId: "none" },
       { signal: new AbortController().signal },
     );
-  t.match(await outcomeAt(5_000), { code: "not_found" }, "as it was applied");
-  t.match(await outcomeAt(905), { code: "not_found" }, "the oldest that is known");
+  t.match(await outcomeAt(5_000), { code: "not_found" }, "the newest outcome");
+  t.match(await outcomeAt(905), { code: "not_found" }, "the oldest outcome kept");
   t.match(await outcomeAt(904), { code: "conflict", message: unknownOutcome }, "forgotten");
 });
 
-t.test("a plan of as many changes as one may have can be read again", (t) => {
+t.test("a plan of the maximum size round-trips", (t) => {
   const create = Array.from({ length: 500 }, (_, index) => ({
     id: taskId(`t${index}`),
     service: serviceKey("shop", "web"),
@@ -133,7 +133,7 @@ t.test("a plan of as many changes as one may have can be read again", (t) => {
   t.end();
 });
 
-t.test("a service keeps the last versions to go back to, however often it changes", (t) => {
+t.test("a service keeps a bounded set of rollback targets, however often it changes", (t) => {
   const changes = Array.from(
     { length: 40 },
     (_, index): Command => ({
@@ -145,7 +145,7 @@ t.test("a service keeps the last versions to go back to, however often it change
   const state = applyAll([...changes, updateTasks()], clusterOf("n1"));
   const service = state.services.get(serviceKey("shop", "web"));
   t.equal(service?.revision, 40);
-  t.equal(service?.revisions?.length, 20, "records of what happened");
+  t.equal(service?.revisions?.length, 20, "history records");
   t.strictSame(
     [...(service?.templates.keys() ?? [])].sort((a, b) => a - b),
     [35, 36, 37, 38, 39, 40],
@@ -153,7 +153,7 @@ t.test("a service keeps the last versions to go back to, however often it change
   t.end();
 });
 
-t.test("the texts and numbers of a command are read up to their limits", async (t) => {
+t.test("command fields decode up to their limits and no further", async (t) => {
   const x = (length: number) => "x".repeat(length);
   const admit = (node: Partial<ClusterNode>): Command => ({
     kind: "admit_node",

@@ -10,7 +10,7 @@ import { clusterOf, serviceSpec } from "../../builders.ts";
 
 const { signal } = new AbortController();
 
-/** A store with a log that agrees to everything at once. */
+/** A store with a log that commits everything at once. */
 function storeWithLog() {
   const store = new ClusterStore();
   const proposed: Uint8Array[] = [];
@@ -28,7 +28,7 @@ const put = (spec: Parameters<typeof serviceSpec>[0]): Command => ({
   nowMs: 1,
 });
 
-t.test("a name that no key can hold is refused before it is in the log", async (t) => {
+t.test("an invalid name is rejected before it reaches the log", async (t) => {
   const { store, proposed, log } = storeWithLog();
   const cases: readonly (readonly [Command, RegExp])[] = [
     [put({ namespace: "prod/eu" }), /"prod\/eu" cannot be a namespace/],
@@ -43,7 +43,7 @@ t.test("a name that no key can hold is refused before it is in the log", async (
   t.match(await store.submit(log, put({}), { signal }), { kind: "accepted" });
 });
 
-t.test("what an earlier version let into a log is applied as it was, and can go", async (t) => {
+t.test("an invalid name committed by an earlier version still applies, and can be removed", async (t) => {
   const { store, log } = storeWithLog();
   const agreed = encodeCommand(put({ namespace: "prod/eu" }));
   await log.propose(agreed);
@@ -54,7 +54,7 @@ t.test("what an earlier version let into a log is applied as it was, and can go"
   t.equal(store.state.get().services.size, 0);
 });
 
-t.test("a name has up to 63 characters, and of a wrong one 80 are shown", async (t) => {
+t.test("names are limited to 63 characters, and an error quotes at most 80", async (t) => {
   for (const problemOf of [namespaceProblem, serviceNameProblem]) {
     const good = ["a", "0_a-b", "a".repeat(63)];
     t.strictSame(
@@ -65,7 +65,7 @@ t.test("a name has up to 63 characters, and of a wrong one 80 are shown", async 
   }
 });
 
-t.test("a wrong name is found behind a right one", async (t) => {
+t.test("an invalid name is detected after a valid one", async (t) => {
   const { store, log } = storeWithLog();
   const specs = [serviceSpec(), serviceSpec({ name: "a/b" })];
   t.match(await store.submit(log, { kind: "put_services", specs, nowMs: 1 }, { signal }), {

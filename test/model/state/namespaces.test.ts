@@ -36,7 +36,7 @@ const three = clusterOf("n1", "n2", "n3");
 const web = reserving(1_000);
 
 for (const [what, before, command, result] of [
-  ["as much as allowed", [quota({ cpuMillis: 3_000 })], put(web), "accepted"],
+  ["exactly the limit", [quota({ cpuMillis: 3_000 })], put(web), "accepted"],
   [
     "more CPUs",
     [quota({ cpuMillis: 2_500 })],
@@ -52,45 +52,45 @@ for (const [what, before, command, result] of [
     /is 1 service; it has 1.*have 2/,
   ],
   [
-    "fewer than before, though still too many",
+    "shrinking while still over the limit",
     [put(web), quota({ tasks: 1 })],
     scale(2),
     "accepted",
   ],
-  ["as many as before, though too many", [put(web), quota({ tasks: 1 })], scale(3), "accepted"],
-  ["more in another namespace", [quota({ tasks: 0 })], put({ namespace: "other" }), "accepted"],
+  ["staying over the limit", [put(web), quota({ tasks: 1 })], scale(3), "accepted"],
+  ["growing in another namespace", [quota({ tasks: 0 })], put({ namespace: "other" }), "accepted"],
   [
-    "one on every node",
+    "a global service",
     [quota({ tasks: 2 })],
     put({ mode: { kind: "global" } }),
     /would have 3 tasks/,
   ],
   [
-    "something that does not say how much it needs",
+    "a service without a reservation",
     [quota({ memoryBytes: GiB })],
     put({}),
     /^quota_exceeded: .*shop\/web has to say how much it needs: add `deploy\.resources\.reservations\.memory`/,
   ],
   [
-    "what has only a limit, which counts then",
+    "a limit counts if there is no reservation",
     [quota({ memoryBytes: 3 * GiB })],
     put({ template: template({ limits: { memoryBytes: GiB } }) }),
     "accepted",
   ],
   [
-    "going back to what took more",
+    "a rollback to a larger revision",
     [put(web), put(reserving(500)), quota({ cpuMillis: 2_000 })],
     { kind: "roll_back_service", service: serviceKey("shop", "web"), nowMs },
     /quota_exceeded: .*is 2 CPUs; it has 1\.5 CPUs, and would have 3 CPUs/,
   ],
-  ["more without a quota any more", [quota({ tasks: 0 }), quota({})], put(web), "accepted"],
+  ["growing after the quota is removed", [quota({ tasks: 0 }), quota({})], put(web), "accepted"],
 ] as const satisfies readonly (readonly [string, readonly Command[], Command, string | RegExp])[]) {
   t.test(`[L3] under a quota: ${what}`, async (t) => {
     t.match(verdict(applyAll(before, three), command), result);
   });
 }
 
-t.test("[L2] a removed namespace takes all that is in it along, and no other", async (t) => {
+t.test("[L2] removing a namespace removes its services and quota, and nothing else", async (t) => {
   const state = applyAll(
     [
       put({}, { name: "db" }, { namespace: "shop2" }),
@@ -115,7 +115,7 @@ t.test("[L2] a removed namespace takes all that is in it along, and no other", a
   t.match(verdict(state, again), /^not_found/);
 });
 
-t.test("a namespace with a service that nobody had seen is not removed", async (t) => {
+t.test("removing a namespace conflicts if it has an unexpected service", async (t) => {
   const state = applyAll([put({}), put({ name: "db" })], three);
   const version = state.services.get(serviceKey("shop", "web"))?.version ?? 0;
   const seen: Command = {
@@ -126,14 +126,14 @@ t.test("a namespace with a service that nobody had seen is not removed", async (
   t.match(verdict(state, seen), /^conflict: shop\/db was changed since/);
 });
 
-t.test("quotas are in the snapshot; one from before there were any has none", async (t) => {
+t.test("a snapshot keeps quotas, and decodes without any", async (t) => {
   const state = applyAll([quota({ cpuMillis: 500 })], three);
   t.strictSame(decodeState(encodeState(state)).state.quotas, state.quotas);
   t.equal(decodeState(encodeState(three)).state.quotas.size, 0);
 });
 
 t.test(
-  "a namespace without services is removed for its quota, or as it was expected",
+  "an empty namespace can be removed if it has a quota or versions are expected",
   async (t) => {
     const remove: Command = { kind: "remove_namespace", namespace: "shop" };
     t.equal(verdict(applyAll([quota({ tasks: 1 })], three), remove), "accepted");
@@ -141,7 +141,7 @@ t.test(
   },
 );
 
-t.test("usage counts replicas, a job's tasks at a time, and members", async (t) => {
+t.test("usage counts replicas, a job's parallelism, and nodes for a global service", async (t) => {
   const mode = { kind: "replicated-job", completions: 50, parallelism: 2, retries: 0 } as const;
   const job = {
     name: "job",
@@ -163,13 +163,13 @@ t.test("usage counts replicas, a job's tasks at a time, and members", async (t) 
   t.strictSame(servicesIn({ ...three, services }, "other"), ["other/web"]);
 });
 
-t.test("only what is new or changed under a quota has to say how much it needs", async (t) => {
+t.test("under a quota, only new or changed services must declare reservations", async (t) => {
   const state = applyAll([put({ name: "old" }), quota({ cpuMillis: 3_000 })], three);
   t.equal(verdict(state, put(web, { name: "old" }, { namespace: "other" })), "accepted");
   t.match(verdict(state, put({})), /a quota of 3 CPUs, so shop\/web .*reservations\.cpus`/);
 });
 
-t.test("what is over its quota may be updated, but not grow", async (t) => {
+t.test("a namespace over its quota may be updated, but not grow", async (t) => {
   const state = applyAll([put({}), quota({ tasks: 1 }), quota({ tasks: 9 }, "other")], three);
   t.equal(verdict(state, put(web)), "accepted");
   t.match(
@@ -178,7 +178,7 @@ t.test("what is over its quota may be updated, but not grow", async (t) => {
   );
 });
 
-t.test("ten thousand namespaces may have a quota", async (t) => {
+t.test("at most 10,000 namespaces may have a quota", async (t) => {
   const quotas = new Map(Array.from({ length: 9_999 }, (_, i) => [`n${i}`, { tasks: 1 }]));
   const full = applyAll([quota({ tasks: 1 })], { ...three, quotas });
   t.equal(full.quotas.size, 10_000);
@@ -187,7 +187,7 @@ t.test("ten thousand namespaces may have a quota", async (t) => {
   t.equal(applyAll([quota({})], full).quotas.size, 9_999);
 });
 
-t.test("what was there before a quota may shrink without saying how much it needs", async (t) => {
+t.test("a service that predates a quota may scale down without reservations", async (t) => {
   const before = [put({}), quota({ cpuMillis: 1_000 })];
   const rules: Command = { kind: "raise_rules", rules: 2 };
   const last = (command: Command, ...first: Command[]) => {
@@ -200,6 +200,6 @@ t.test("what was there before a quota may shrink without saying how much it need
   });
   t.equal(last(scale(2), rules), "accepted");
   t.equal(last(scale(4), rules), "rejected");
-  t.equal(last(other, rules), "rejected", "a new version has to say it");
-  t.equal(last(scale(2)), "rejected", "as older members decide");
+  t.equal(last(other, rules), "rejected", "a new revision must declare them");
+  t.equal(last(scale(2)), "rejected", "cluster version 1 rejects it");
 });

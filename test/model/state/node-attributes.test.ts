@@ -3,19 +3,19 @@ import { attributeOf, describeUnmet, unmetConstraint } from "../../../src/model/
 import { clusterNode, serviceSpec } from "../../builders.ts";
 import { reportOf } from "./reports.ts";
 
-t.test("Constraints are compared without regard to letter case, as in Swarm", async (t) => {
+t.test("constraint values are case-insensitive, as in Swarm", async (t) => {
   const node = clusterNode("N1", { labels: { disk: "SSD" } });
   const isMet = (key: string, operator: "==" | "!=" | "in", value: string) => {
     const spec = serviceSpec({ placement: { constraints: [{ key, operator, value }] } });
     return unmetConstraint(spec, { node, report: undefined }) === undefined;
   };
   t.ok(isMet("node.labels.disk", "==", "ssd"));
-  t.notOk(isMet("node.labels.disk", "!=", "ssd"), "so that nothing runs where it must not");
+  t.notOk(isMet("node.labels.disk", "!=", "ssd"), "exclusions are case-insensitive too");
   t.ok(isMet("node.hostname", "in", "n0,n1"));
   t.notOk(isMet("node.labels.disk", "==", "hdd"));
-  t.notOk(isMet("node.labels.Disk", "==", "ssd"), "a label's own name counts by its letters");
+  t.notOk(isMet("node.labels.Disk", "==", "ssd"), "label names are case-sensitive");
   t.notOk(isMet("node.labels.none", "==", "undefined"));
-  t.notOk(isMet("node.labels.constructor", "==", "x"), "what every object has is no label");
+  t.notOk(isMet("node.labels.constructor", "==", "x"), "prototype properties are not labels");
 });
 
 const known = {
@@ -24,7 +24,7 @@ const known = {
 };
 const unheard = { ...known, report: undefined };
 
-t.test("a node is known by its id, name and labels, and by the platform it reports", async (t) => {
+t.test("a node's attributes are its id, name, labels and reported platform", async (t) => {
   const keys = ["id", "hostname", "labels.disk", "platform.os", "platform.arch", "role"];
   t.strictSame(
     keys.map((key) => attributeOf(known, `node.${key}`)),
@@ -36,7 +36,7 @@ t.test("a node is known by its id, name and labels, and by the platform it repor
   );
 });
 
-t.test("the first unmet constraint is named; a platform not yet reported is none", async (t) => {
+t.test("the first unmet constraint is returned, and an unreported platform passes", async (t) => {
   const met = { key: "node.labels.zone", operator: "!=", value: "a" } as const;
   const os = { key: "node.platform.os", operator: "==", value: "windows" } as const;
   const zone = { key: "node.labels.zone", operator: "in", value: "a,b" } as const;

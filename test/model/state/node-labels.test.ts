@@ -9,14 +9,14 @@ function label(labels: Readonly<Record<string, string | null>>): Command {
   return { kind: "label_node", nodeId: n1, labels };
 }
 
-/** The daemon of n1 starts with these labels, where it was a member before. */
+/** Restarts the daemon of the member n1 with these labels. */
 function restart(labels: Readonly<Record<string, string>>): Command {
   return { kind: "admit_node", node: clusterNode("n1", { labels }), nowMs: 5 };
 }
 
 const labelsOf = (state: ClusterState) => state.nodes.get(n1)?.labels;
 
-t.test("assigned labels come on top of the daemon's own, and outlive its restart", async (t) => {
+t.test("assigned labels override the daemon's own and survive its restart", async (t) => {
   const own = { zone: "a", rack: "7" };
   const first = applyAll([restart(own)], clusterOf("n1", "n2"));
   const labelled = applyAll([label({ disk: "ssd", zone: "b", rack: null })], first);
@@ -27,16 +27,16 @@ t.test("assigned labels come on top of the daemon's own, and outlive its restart
   t.strictSame(
     other.nodes.get(n1)?.assignedLabels,
     { disk: "ssd", zone: "b" },
-    "rack is forgotten",
+    "the removal marker for rack is dropped",
   );
 });
 
-t.test("a label that was taken away can be given again", async (t) => {
+t.test("a removed label can be assigned again", async (t) => {
   const commands = [label({ disk: "ssd" }), label({ disk: null }), label({ disk: "nvme" })];
   t.strictSame(labelsOf(applyAll(commands, clusterOf("n1"))), { disk: "nvme" });
 });
 
-t.test("nobody else's node, and not without bound", async (t) => {
+t.test("label_node rejects an unknown node and too many labels", async (t) => {
   const state = clusterOf("n1");
   const unknown: Command = { kind: "label_node", nodeId: nodeId("n9"), labels: { a: "b" } };
   t.match(apply(state, 2, unknown).outcome, { kind: "rejected", code: "not_found" });

@@ -21,7 +21,7 @@ function portsAfter(...commands: readonly Command[]) {
 const any = "81-83:80";
 
 t.test(
-  "a free port is the lowest that nobody names, and stays when a lower one gets free",
+  "a port range gets the lowest free port, and keeps it when a lower one becomes free",
   async (t) => {
     const first = up({ a: any, b: "81:80" });
     t.strictSame(portsAfter(first), { a: 82, b: 81 });
@@ -37,7 +37,7 @@ t.test(
   },
 );
 
-t.test("two services have one port on two addresses, and none has it on all", async (t) => {
+t.test("two services may share a port on different addresses, but not with a wildcard", async (t) => {
   const state = stateAfter(up({ a: "127.0.0.1:81:80" }));
   t.equal(verdict(state, up({ b: "10.0.0.1:81:80" })), "accepted");
   for (const port of ["81:80", "127.0.0.1:81:80", "1-2000:1-2000"]) {
@@ -45,7 +45,7 @@ t.test("two services have one port on two addresses, and none has it on all", as
   }
 });
 
-t.test("the same holds for the tasks of a node", async (t) => {
+t.test("host ports conflict on the same address or with a wildcard", async (t) => {
   const held = new Map(
     Object.entries({ "[::1]:81/tcp": "a", "10.0.0.1:81/tcp": "b", "1/tcp": "c" }),
   );

@@ -16,8 +16,9 @@ import { World } from "../../scheduler/world.ts";
 import { everyCommand } from "./every-command.ts";
 
 /**
- * Writes a log that has every kind of command, and what the code that runs makes of it, to standard
- * output: `node test/model/state/record-log.ts > test/model/state/logs/VERSION.gz`, with each release.
+ * Writes a log with every kind of command, and the state hash after each entry, to standard output.
+ * Run it for each release: `node test/model/state/record-log.ts >
+ * test/model/state/logs/VERSION.gz`.
  */
 
 const web = serviceKey("shop", "web");
@@ -25,7 +26,7 @@ const job = serviceKey("shop", "job");
 const nodes = ["n1", "n2", "n3"];
 const commands: Command[] = [];
 
-/** Notes all that is proposed, by users and by the scheduler, also what is refused. */
+/** Records every command of users and the scheduler, including rejected ones. */
 class RecordedWorld extends World {
   override submit(command: Command): void {
     commands.push(command);
@@ -129,7 +130,7 @@ world.run(5_000);
 const store = new ClusterStore();
 const random = seededRandom(1);
 const entries = commands.map((command, i) => {
-  // The second says when it was proposed; the last are damaged, and no commands at all.
+  // Every second entry has a proposal time. The last three are corrupted.
   const data = encodeCommand(command, i % 2 === 0 ? undefined : i);
   if (i >= commands.length - 3) data[randomBelow(random, 4)] = 0xc1;
   store.apply({ index: i + 1, data });

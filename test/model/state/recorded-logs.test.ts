@@ -9,8 +9,8 @@ import { ClusterStore } from "../../../src/model/state/index.ts";
 import { commandKinds } from "./every-command.ts";
 
 /**
- * Logs that earlier releases wrote, with what they made of each entry: while machines are upgraded
- * one by one, all have to come to the same state, to the byte. `record-log.ts` has written them.
+ * Logs that earlier releases wrote with `record-log.ts`, with their state hash after each entry.
+ * During a rolling upgrade, all versions must reach byte-identical states.
  */
 const directory = join(import.meta.dirname, "logs");
 
@@ -34,7 +34,7 @@ t.test("every kind of command occurs in a recorded log", async (t) => {
 });
 
 for (const file of readdirSync(directory)) {
-  t.test(`the log of version ${file.replace(".gz", "")} gives what it gave then`, (t) => {
+  t.test(`replaying the log of version ${file.replace(".gz", "")} gives the recorded states`, (t) => {
     const store = new ClusterStore();
     const lines = linesOf(file);
     t.ok(lines.length > 50);
@@ -45,9 +45,9 @@ for (const file of readdirSync(directory)) {
       const own = createHash("sha256").update(bytes).digest("hex").slice(0, digest?.length);
       return own === digest ? [] : [i + 1];
     });
-    t.equal(others[0], undefined, "the first entry after which the state is another one");
+    t.equal(others[0], undefined, "the first entry after which the state differs");
     const snapshot = Buffer.from(encodeState(store.state.get()));
-    t.ok(snapshot.equals(encodeState(decodeState(snapshot).state)), "and its snapshot opens whole");
+    t.ok(snapshot.equals(encodeState(decodeState(snapshot).state)), "the snapshot round-trips");
     t.end();
   });
 }

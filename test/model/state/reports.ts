@@ -1,7 +1,7 @@
 import { type NodeId, nodeId, taskId } from "../../../src/lib/index.ts";
 import type { NodeReport, TaskStatus } from "../../../src/model/state/index.ts";
 
-/** What a node says of itself, as an entry of `Observations.reports`. */
+/** Builds a node's report as an entry of `Observations.reports`. */
 export function reportOf(name: string, said: Partial<NodeReport> = {}): [NodeId, NodeReport] {
   const id = nodeId(name);
   return [
@@ -22,7 +22,7 @@ export function reportOf(name: string, said: Partial<NodeReport> = {}): [NodeId,
   ];
 }
 
-/** Of the task t1, which runs and has no health check. */
+/** Builds a status. By default, task t1 is running without a health check. */
 export function taskStatus(said: Partial<TaskStatus> = {}): TaskStatus {
   return {
     taskId: taskId("t1"),

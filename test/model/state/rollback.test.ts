@@ -25,7 +25,7 @@ const tidy = updateTasks();
 
 const failure = updateTasks({ rollouts: [{ service: web, state: "rolled_back" }] });
 
-t.test("going back makes the revision before a new one", async (t) => {
+t.test("a rollback restores the previous template as a new revision", async (t) => {
   const service = webAfter(put("web:1"), put("web:2"), rollBack());
   t.equal(service.revision, 3);
   t.equal(service.spec.template.image, "web:1");
@@ -36,19 +36,19 @@ t.test("going back makes the revision before a new one", async (t) => {
   ]);
 });
 
-t.test("going back twice is where it began", async (t) => {
+t.test("two rollbacks return to the starting template", async (t) => {
   const service = webAfter(put("web:1"), put("web:2"), rollBack(), rollBack());
   t.equal(service.spec.template.image, "web:2");
 });
 
-t.test("what the cluster had to go back from is passed over", async (t) => {
+t.test("a rollback skips a revision that was rolled back automatically", async (t) => {
   const commands = [put("web:1"), put("web:2"), put("web:bad"), failure];
   t.equal(webAfter(...commands).spec.template.image, "web:2");
   t.equal(webAfter(...commands, rollBack()).spec.template.image, "web:1");
   t.equal(webAfter(...commands, rollBack(3)).spec.template.image, "web:bad", "unless it is named");
 });
 
-t.test("what never had a task is passed over, once all members know that", async (t) => {
+t.test("from cluster version 5, a rollback skips a revision that never had a task", async (t) => {
   const restart: Command = { kind: "steer_service", service: web, action: "restart", nowMs: 7 };
   const imageAfter = (rules: number, ...more: readonly Command[]) => {
     const held = [put("web:1"), updateTasks({ create: [task()] }), put("web:held")];
@@ -61,11 +61,11 @@ t.test("what never had a task is passed over, once all members know that", async
   t.equal(imageAfter(5, rollBack(), put("web:bad"), failure), "web:1");
   t.equal(imageAfter(5, put("web:3"), rollBack(2)), "web:held", "unless it is named");
   const started = updateTasks({ create: [task({ id: taskId("t2"), revision: 2 })] });
-  t.equal(imageAfter(5, started, put("web:3"), rollBack()), "web:held", "not what has begun");
+  t.equal(imageAfter(5, started, put("web:3"), rollBack()), "web:held", "a started revision is not skipped");
   t.equal(imageAfter(4, put("web:3"), rollBack()), "web:held");
 });
 
-t.test("nor is a migration run that was mended before it had a run", async (t) => {
+t.test("from cluster version 6, a rollback skips a job revision that never ran", async (t) => {
   const mode = { kind: "replicated-job", completions: 1, parallelism: 1, retries: 0 } as const;
   const job = (image: string): Command => ({
     kind: "put_services",
@@ -79,7 +79,7 @@ t.test("nor is a migration run that was mended before it had a run", async (t) =
   t.match(outcome(5), { kind: "accepted" });
 });
 
-t.test("nor a first deployment that only waited for another service", async (t) => {
+t.test("from cluster version 6, a first deployment that only waited is marked as never run", async (t) => {
   const dependsOn = [
     { service: "db", condition: "started", isRequired: true, restart: false } as const,
   ];
@@ -100,12 +100,12 @@ t.test("nor a first deployment that only waited for another service", async (t) 
       ?.revisions?.flatMap(({ revision, hasNotRun }) => (hasNotRun ? revision : []));
   t.strictSame(unrun(6, waiting("web:2")), [1, 2]);
   t.strictSame(unrun(6, updateTasks({ create: [task()] })), []);
-  t.strictSame(unrun(6, steer("stop")), [], "its tasks may be forgotten");
+  t.strictSame(unrun(6, steer("stop")), [], "a stopped service's tasks may have been deleted");
   t.strictSame(unrun(6, steer("stop"), steer("start")), []);
   t.strictSame(unrun(5), []);
 });
 
-t.test("history tells what a revision was that is kept under a newer number only", async (t) => {
+t.test("history describes a pruned revision whose template survives under a newer number", async (t) => {
   const service = webAfter(put("web:1"), put("web:2"), rollBack());
   const templates = new Map([...service.templates].filter(([revision]) => revision !== 1));
   matchWhole(t, historyView({ ...service, templates }), [
@@ -115,13 +115,13 @@ t.test("history tells what a revision was that is kept under a newer number only
   ]);
 });
 
-t.test("the cluster goes back to nothing that was paused because it failed", async (t) => {
+t.test("an automatic rollback skips a revision that was paused for failures", async (t) => {
   const paused = updateTasks({ rollouts: [{ service: web, state: "paused" }] });
   const resumed: Command = { kind: "steer_rollout", service: web, action: "resume", nowMs: 7 };
   const commands = [put("web:1"), put("web:bad"), paused];
   t.equal(webAfter(...commands, put("web:worse"), failure).spec.template.image, "web:1");
   const cured = webAfter(...commands, resumed, put("web:worse"), failure);
-  t.equal(cured.spec.template.image, "web:bad", "unless a person let it go on");
+  t.equal(cured.spec.template.image, "web:bad", "unless a user resumed it");
   t.match(webAfter(put("web:bad"), paused, put("web:worse"), failure), {
     spec: { template: { image: "web:worse" } },
     rollout: "paused",
@@ -129,12 +129,12 @@ t.test("the cluster goes back to nothing that was paused because it failed", asy
   });
 });
 
-t.test("any revision that is kept can be named", async (t) => {
+t.test("a rollback can target any retained revision", async (t) => {
   const service = webAfter(put("web:1"), put("web:2"), put("web:3"), rollBack(1));
   t.equal(service.spec.template.image, "web:1");
 });
 
-t.test("what cannot be gone back to is refused", async (t) => {
+t.test("a rollback without a valid target is rejected", async (t) => {
   const refusals: readonly (readonly [readonly Command[], Command, object])[] = [
     [[], rollBack(), { code: "not_found", message: "No service shop/web." }],
     [[put("web:1")], rollBack(), { code: "not_found", message: /no earlier revision/ }],
@@ -147,14 +147,14 @@ t.test("what cannot be gone back to is refused", async (t) => {
   }
 });
 
-t.test("the notes of revisions, and the templates, are bounded", async (t) => {
+t.test("revision records and templates are bounded", async (t) => {
   const images = Array.from({ length: 40 }, (_, i) => put(`web:${i}`));
   const service = webAfter(...images, tidy);
   t.equal(service.revisions?.length, 20);
   t.strictSame([...service.templates.keys()], [35, 36, 37, 38, 39, 40]);
 });
 
-t.test("what failed, and what is there already, pushes out nothing to go back to", async (t) => {
+t.test("failed and duplicate revisions evict no rollback target", async (t) => {
   const good = ["web:1", "web:2", "web:3", "web:4", "web:5", "web:6"].map(put);
   const bad = Array.from({ length: 12 }, (_, i) => [put(`web:bad${i % 2}`), failure]).flat();
   const service = webAfter(...good, ...bad);

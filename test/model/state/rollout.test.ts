@@ -36,7 +36,7 @@ function halfway(update: Partial<ServiceSpec["update"]> = {}): readonly Command[
   return [put(), putImage("web:2", update), updateTasks({ create })];
 }
 
-t.test("a person pauses a roll-out, and lets it go on", async (t) => {
+t.test("a user can pause and resume a rollout", async (t) => {
   const before = { ...webAfter(...halfway()), updatedAtMs: 9 };
   t.strictSame(webAfter(...halfway(), pause), {
     ...before,
@@ -53,14 +53,14 @@ t.test("a person pauses a roll-out, and lets it go on", async (t) => {
   }
 });
 
-t.test("a roll-out is neither paused twice nor resumed without a pause", async (t) => {
+t.test("pausing a paused rollout or resuming a running one is rejected", async (t) => {
   t.equal(verdict(stateAfter(), pause), "not_found: No service shop/web.");
   t.match(verdict(stateAfter(...halfway(), pause), pause), /^conflict: .* is paused already/);
   t.match(verdict(stateAfter(...halfway()), resume), /^conflict: .* is not paused/);
   t.match(verdict(stateAfter(...halfway({ strategy: blueGreen })), resume), /is not paused/);
 });
 
-t.test("resuming promotes a canary, unless something else had halted it", async (t) => {
+t.test("resuming promotes a canary, unless it was paused for another reason", async (t) => {
   const tried = halfway({ strategy: canary });
   const promoted = (...more: readonly Command[]) =>
     webAfter(...tried, ...more, resume).promotedRevision;
@@ -71,7 +71,7 @@ t.test("resuming promotes a canary, unless something else had halted it", async 
   t.match(verdict(stateAfter(...tried, resume), resume), /is not paused/, "and only once");
 });
 
-t.test("what a plan has promoted and forgiven outlasts the next plan", async (t) => {
+t.test("a promotion and forgiven restarts survive the next plan", async (t) => {
   const forgivenRestarts = { t1: 2 };
   const goOn = decide({ state: "normal" });
   const before = webAfter(put());
@@ -83,7 +83,7 @@ t.test("what a plan has promoted and forgiven outlasts the next plan", async (t)
   });
 });
 
-t.test("the history says which revision failed, and when the cluster went back", async (t) => {
+t.test("the history records the failed revision and the time of the rollback", async (t) => {
   t.strictSame(webAfter(...halfway(), decide({ state: "rolled_back", atMs: 8 })).revisions, [
     { revision: 1, index: 2, atMs: 5, cause: "submitted" },
     { revision: 2, index: 3, atMs: 5, cause: "submitted", hasFailed: true },
@@ -97,7 +97,7 @@ t.test("the history says which revision failed, and when the cluster went back",
   });
 });
 
-t.test("a service from before there was a history can go back as well", async (t) => {
+t.test("a service that predates the history can be rolled back", async (t) => {
   const { revisions: _none, ...old } = webAfter(...halfway({ failureAction: "rollback" }));
   const state = applyAll([decide({ state: "rolled_back" })], {
     ...stateAfter(),
@@ -110,7 +110,7 @@ t.test("a service from before there was a history can go back as well", async (t
   t.equal(rolloutOf({ ...old, rollout: "rolled_back" }).failureAction, "pause");
 });
 
-t.test("the way back has its own settings, no canary, and blue-green's one step", async (t) => {
+t.test("a rollback uses its own settings, skips the canary and keeps blue-green", async (t) => {
   const { update } = serviceSpec();
   const rollback = { ...update, parallelism: 7 };
   const updated = [putImage("web:0"), put({ rollback })];
@@ -122,7 +122,7 @@ t.test("the way back has its own settings, no canary, and blue-green's one step"
 });
 
 t.test(
-  "revisions are alike where the template is the same and no restart lies between",
+  "revisions are equivalent if their templates are equal and no restart lies between",
   async (t) => {
     const service = webAfter(putImage("a"), putImage("b"), putImage("a"), restart);
     const revisions = [1, 2, 3, 4, 8, 9];
@@ -133,7 +133,7 @@ t.test(
   },
 );
 
-t.test("blue-green traffic stays where it is until a plan moves it", async (t) => {
+t.test("blue-green traffic stays on the old revisions until a plan switches it", async (t) => {
   const two = [blue("a"), blue("b")];
   for (const [name, commands, gets, had, isThere] of [
     ["a first revision", [blue("a")], [1, 2, 3], [], true],
@@ -142,8 +142,8 @@ t.test("blue-green traffic stays where it is until a plan moves it", async (t) =
     ["two updates", [...two, blue("c")], [1], [], false],
     ["after mixed revisions", [putImage("a"), putImage("b"), blue("c")], [1, 2], [], false],
     ["moved", [...two, move(2)], [2], [1], true],
-    ["moved to no revision", [...two, move(3)], [1], [], false],
-    ["on the way back", [...two, move(2), back], [2], [1, 3], false],
+    ["switched to a missing revision", [...two, move(3)], [1], [], false],
+    ["during a rollback", [...two, move(2), back], [2], [1, 3], false],
     ["without the strategy again", [...two, putImage("b")], [1, 2, 3], [], true],
   ] as const) {
     const service = webAfter(...commands);
@@ -158,6 +158,6 @@ t.test("blue-green traffic stays where it is until a plan moves it", async (t) =
   t.strictSame(webAfter(blue("a"), move(1)).traffic, { revisions: [1], before: [], sinceMs: 8 });
 });
 
-t.test("decisions about a service that is gone change nothing", async (t) => {
+t.test("rollout decisions about a removed service change nothing", async (t) => {
   t.strictSame(stateAfter(decide({ state: "paused" }), move(1)), { ...stateAfter(), index: 3 });
 });

@@ -19,9 +19,9 @@ import { reportOf } from "./reports.ts";
 
 const bootstrap: Command = { kind: "bootstrap", clusterId: "c1", node: clusterNode("n1") };
 
-t.test("a cluster goes by the first rules until others are agreed, and never back", (t) => {
+t.test("the cluster version starts at 1 and can only be raised", (t) => {
   const first = applyAll([bootstrap]);
-  t.equal(rulesOf(first), 1, "as every log of version 0.1 begins");
+  t.equal(rulesOf(first), 1, "the start of every 0.1 log");
   const raised = applyAll([{ kind: "raise_rules", rules: 2 }], first);
   t.equal(rulesOf(raised), 2);
   for (const rules of [1, 2]) {
@@ -29,13 +29,13 @@ t.test("a cluster goes by the first rules until others are agreed, and never bac
     t.match(outcome, { kind: "rejected", code: "conflict" });
     t.equal(rulesOf(state), 2);
   }
-  t.equal(rulesOf(applyAll([{ ...bootstrap, rules: 2 }])), 2, "a new cluster begins with them");
+  t.equal(rulesOf(applyAll([{ ...bootstrap, rules: 2 }])), 2, "bootstrap can set the version");
   t.end();
 });
 
-t.test("a snapshot keeps the rules, and who does not know them refuses it", (t) => {
+t.test("a snapshot keeps the cluster version, and an older daemon refuses it", (t) => {
   const state: ClusterState = { ...emptyClusterState, index: 7, clusterId: "c1" };
-  t.same(decodeState(encodeState(state)).state, state, "the first ones, as version 0.1 wrote it");
+  t.same(decodeState(encodeState(state)).state, state, "version 1, as 0.1 wrote it");
   const raised = { ...state, rules: knownRules };
   t.same(decodeState(encodeState(raised)).state, raised);
   const newer = encodeState({ ...state, rules: knownRules + 1 });
@@ -45,7 +45,7 @@ t.test("a snapshot keeps the rules, and who does not know them refuses it", (t) 
   t.end();
 });
 
-t.test("a daemon stops at rules that it does not know, before it applies anything by them", (t) => {
+t.test("a daemon stops before applying an unsupported cluster version", (t) => {
   const store = new ClusterStore();
   store.apply({ index: 1, data: encodeCommand({ ...bootstrap, rules: knownRules }) });
   const data = encodeCommand({ kind: "raise_rules", rules: knownRules + 1 });
@@ -54,7 +54,7 @@ t.test("a daemon stops at rules that it does not know, before it applies anythin
   t.end();
 });
 
-t.test("what only newer rules know waits for all machines, and names those it waits for", (t) => {
+t.test("a gated feature is refused with the names of the nodes to upgrade", (t) => {
   const state = clusterOf("n1", "n2", "n3");
   const reports = new Map([
     reportOf("n1", { rules: 2, skeinVersion: "0.2.0" }),
@@ -69,7 +69,7 @@ t.test("what only newer rules know waits for all machines, and names those it wa
     });
     return { kind: "put_services", specs: [serviceSpec({ template: checked })], nowMs: 1 };
   };
-  t.equal(upgradeNeeded(put(), { state, observations }), undefined, "what all of them know");
+  t.equal(upgradeNeeded(put(), { state, observations }), undefined, "an ungated command passes");
   t.equal(
     upgradeNeeded(put("shop.example.com"), { state, observations }),
     "The host name that a health check asks for has to be known to every machine of the cluster. Upgrade first: n2 (0.1.0), n3 (not heard from).",
@@ -77,12 +77,12 @@ t.test("what only newer rules know waits for all machines, and names those it wa
   t.equal(
     upgradeNeeded(put("shop.example.com"), { state: { ...state, rules: 2 }, observations }),
     undefined,
-    "once the rules are agreed it is no matter who is heard of",
+    "once the version is raised, reports no longer matter",
   );
   t.end();
 });
 
-t.test("a token with a key waits for the rules, also when all have been upgraded", async (t) => {
+t.test("a public-key token waits for the version raise, even if all nodes are upgraded", async (t) => {
   const reports = new Map([reportOf("n1", { rules: 2 })]);
   const facts = { state: clusterOf("n1"), observations: { ...noObservations, reports } };
   const token = { id: "k", role: "node", secretHash: "", createdAtMs: 0, expiresAtMs: 1 } as const;
@@ -93,7 +93,7 @@ t.test("a token with a key waits for the rules, also when all have been upgraded
   );
 });
 
-t.test("what is new is found in any container of a pod", async (t) => {
+t.test("a gated feature is detected in any container of a pod", async (t) => {
   const test = { kind: "http", port: 80, path: "/", host: "a.example" } as const;
   const times = { intervalMs: 1, timeoutMs: 1, retries: 1, startPeriodMs: 0, startIntervalMs: 1 };
   const others = [
@@ -105,7 +105,7 @@ t.test("what is new is found in any container of a pod", async (t) => {
 });
 
 t.test(
-  "a snapshot has no key for what was never set: older members digest these bytes",
+  "a snapshot omits unset keys, since older members hash these bytes",
   async (t) => {
     t.strictSame(Object.keys(unpack(encodeState(applyAll([bootstrap])))), [
       "formatVersion",
@@ -121,7 +121,7 @@ t.test(
   },
 );
 
-t.test("a token that an older daemon would take for more than it is waits for all", async (t) => {
+t.test("a token that an older daemon would over-privilege requires cluster version 4", async (t) => {
   const reports = new Map([reportOf("n1", { rules: knownRules }), reportOf("n2", { rules: 3 })]);
   const state = { ...clusterOf("n1", "n2"), rules: 3 };
   const observations = { ...noObservations, reports };

@@ -1,7 +1,7 @@
 import t from "tap";
 import { sameValue } from "../../../src/model/state/index.ts";
 
-t.test("a value is the same as its copy, and as no other", async (t) => {
+t.test("sameValue matches a value's copy and nothing else", async (t) => {
   const values = [
     undefined,
     null,
@@ -29,6 +29,6 @@ t.test("a value is the same as its copy, and as no other", async (t) => {
   }
 });
 
-t.test("neither the order of keys counts, nor a key that is undefined", async (t) => {
+t.test("sameValue ignores key order and undefined keys", async (t) => {
   t.equal(sameValue({ a: 1, b: 2, c: undefined }, { d: undefined, b: 2, a: 1 }), true);
 });

@@ -17,7 +17,7 @@ const first: readonly Command[] = [
   },
 ];
 
-/** A command that makes the state grow, and one entry of about 150 bytes. */
+/** A command that grows the state. Its entry has about 150 bytes. */
 function tokenCommand(number: number, secretHash = "x".repeat(64)): Command {
   const token = {
     id: `token${number}`,
@@ -35,7 +35,7 @@ const log = [...first, ...Array.from({ length: 200 }, (_, number) => tokenComman
   (command, position) => ({ index: position + 1, data: encodeCommand(command) }),
 );
 
-/** Every digest that a store takes on its way through these entries. */
+/** Applies entries and collects every digest taken. */
 function digestsOf(store: ClusterStore, entries: typeof log) {
   const digests: ClusterStore["digest"][] = [];
   for (const entry of entries) {
@@ -45,7 +45,7 @@ function digestsOf(store: ClusterStore, entries: typeof log) {
   return digests;
 }
 
-t.test("the same log gives the same digests, also behind a snapshot", async (t) => {
+t.test("the same log gives the same digests, even across a snapshot", async (t) => {
   const all = digestsOf(new ClusterStore(), log);
   t.ok(all.length >= 3, `${all.length} digests`);
   t.ok(all.length < 12, "and far fewer than entries");
@@ -79,21 +79,21 @@ t.test("one different byte in one entry shows in every later digest", async (t) 
   }
 });
 
-t.test("a digest is remembered for others to be compared with, but not for ever", async (t) => {
+t.test("digestAt returns recent digests, and nothing for other indexes", async (t) => {
   const store = new ClusterStore();
   const digests = digestsOf(store, log);
   for (const digest of digests) t.equal(store.digestAt(digest?.index ?? 0), digest?.value);
   t.equal(store.digestAt(2), undefined);
 });
 
-/** A trail after entries of these sizes, from index 1 on, over a state that stays the same. */
+/** A chain after entries of these sizes, starting at index 1, over a constant state. */
 function trailAfter(sizes: readonly number[], state = Buffer.from("skein")): DigestTrail {
   const trail = new DigestTrail();
   for (const [i, bytes] of sizes.entries()) trail.applied({ index: i + 1, bytes }, () => state);
   return trail;
 }
 
-t.test("a digest is due after 4 KiB of entries, or as much as a larger state has", async (t) => {
+t.test("a digest is due after 4 KiB of entries, or the state's size if that is larger", async (t) => {
   const trail = trailAfter([4_095, 1, 4_999, 1, 7], Buffer.alloc(5_000));
   t.strictSame(
     [1, 2, 3, 4, 5].filter((index) => trail.at(index) !== undefined),
@@ -102,20 +102,20 @@ t.test("a digest is due after 4 KiB of entries, or as much as a larger state has
 });
 
 t.test(
-  "the values of digests stay as they are, for other releases compare with them",
+  "digest values are stable, since other releases compare them",
   async (t) => {
     const trail = trailAfter([4_096, 4_096]);
     t.strictSame([trail.at(1), trail.at(2)], [2_339_059_537_017_239, 8_016_421_461_927_770]);
   },
 );
 
-t.test("the last 64 digests are remembered", async (t) => {
+t.test("the last 64 digests are kept", async (t) => {
   const trail = trailAfter(Array.from({ length: 65 }, () => 4_096));
   t.equal(trail.at(1), undefined);
   t.type(trail.at(2), "number");
 });
 
-t.test("a snapshot from before there were digests begins a new trail", async (t) => {
+t.test("a snapshot without a digest starts a new chain", async (t) => {
   const trail = trailAfter([4_096, 7]);
   trail.restore(undefined);
   t.strictSame(trail.store(), { bytesSince: 0, stateBytes: 0, last: undefined });

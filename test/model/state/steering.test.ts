@@ -11,7 +11,7 @@ function steer(action: "restart" | "stop" | "start"): Command {
   return { kind: "steer_service", service: web, action, nowMs: 9 };
 }
 
-t.test("a restart is a revision like the one before, that the same file does not undo", (t) => {
+t.test("a restart creates an identical revision, which redeploying does not undo", (t) => {
   const service = webAfter(put, steer("restart"));
   t.match(service, { revision: 2, restartedAtRevision: 2, rollout: "normal", updatedAtMs: 9 });
   t.match(service.revisions?.at(-1), { revision: 2, cause: "restart" });
@@ -20,7 +20,7 @@ t.test("a restart is a revision like the one before, that the same file does not
   t.end();
 });
 
-t.test("another file after a restart is an update like any other", (t) => {
+t.test("a changed spec after a restart is a normal update", (t) => {
   const next = serviceSpec({ template: template({ image: "web:2" }) });
   const updated: Command = { kind: "put_services", specs: [next], nowMs: 10 };
   const service = webAfter(put, steer("restart"), updated);
@@ -29,7 +29,7 @@ t.test("another file after a restart is an update like any other", (t) => {
   t.end();
 });
 
-t.test("only a roll-out that is going on can be paused", (t) => {
+t.test("only a rollout in progress can be paused", (t) => {
   const pause: Command = { kind: "steer_rollout", service: web, action: "pause", nowMs: 9 };
   const running = applyAll([put, updateTasks({ create: [task()] })], clusterOf("n1"));
   t.match(apply(running, 9, pause).outcome, { code: "conflict", message: /No roll-out/ });
@@ -37,20 +37,20 @@ t.test("only a roll-out that is going on can be paused", (t) => {
   t.end();
 });
 
-t.test("stopped until it is started, scaled or submitted again", (t) => {
+t.test("a stopped service stays stopped until it is started, scaled or deployed", (t) => {
   t.equal(webAfter(put, steer("stop")).spec.isStopped, true);
   const scale: Command = { kind: "scale_service", service: web, replicas: 5, nowMs: 10 };
   for (const back of [steer("start"), put, scale]) {
     const service = webAfter(put, steer("stop"), back);
     t.notOk(service.spec.isStopped, back.kind);
-    t.equal(service.revision, 1, "of the same description");
+    t.equal(service.revision, 1, "the revision is unchanged");
   }
   const stopped = webAfter(put, steer("stop"));
-  t.equal(webAfter(put, steer("stop"), steer("stop")).version, stopped.version, "twice is once");
+  t.equal(webAfter(put, steer("stop"), steer("stop")).version, stopped.version, "stop is idempotent");
   t.end();
 });
 
-t.test("what cannot be done says what can", (t) => {
+t.test("an invalid action is rejected with the command to use instead", (t) => {
   const job = serviceSpec({
     mode: { kind: "replicated-job", completions: 1, parallelism: 1, retries: 0 },
   });

@@ -19,7 +19,7 @@ const result = (outcome: "succeeded" | "failed") =>
   updateTasks({ results: [{ id: t1, result: { outcome, message: "", atMs: 9 } }] });
 const taken = "stale: Slot 1 of shop/web has a task already.";
 
-t.test("a task is created once, of a service, a revision and a node that exist", async (t) => {
+t.test("a new task needs a unique id and an existing service, revision and node", async (t) => {
   const state = stateAfter(put(), create({}));
   t.strictSame([...state.tasks.values()], [task({ createdAtIndex: 3 })]);
   for (const [wrong, message] of [
@@ -32,7 +32,7 @@ t.test("a task is created once, of a service, a revision and a node that exist",
   }
 });
 
-t.test("a slot takes a second task only where the first is on its way out", async (t) => {
+t.test("a slot accepts a second task only if the first is being replaced or has ended", async (t) => {
   const drain: Command = { kind: "set_eligibility", nodeId: nodeId("n1"), eligibility: "drain" };
   const completed = "stale: Slot 1 of shop/web has been completed already.";
   for (const [name, since, second, expected] of [
@@ -44,7 +44,7 @@ t.test("a slot takes a second task only where the first is on its way out", asyn
     ["its node drains", [drain], {}, "accepted"],
     ["it has failed", [result("failed")], {}, "accepted"],
     ["it has succeeded", [result("succeeded")], { replaces: t1 }, completed],
-    ["its first result stands", [result("succeeded"), result("failed")], {}, completed],
+    ["its first result is final", [result("succeeded"), result("failed")], {}, completed],
     ["it succeeded and was stopped", [result("succeeded"), stop], {}, "accepted"],
   ] as const) {
     const state = stateAfter(put(), create({}), ...since);
@@ -53,13 +53,13 @@ t.test("a slot takes a second task only where the first is on its way out", asyn
   t.equal(verdict(stateAfter(put()), create({}, { id: t2 })), taken, "both in one plan");
 });
 
-t.test("in a global service the place of a task is its node", async (t) => {
+t.test("a global service has one slot per node", async (t) => {
   const state = stateAfter(put({ mode: { kind: "global" } }), create({}));
   t.equal(verdict(state, create({ id: t2 })), taken);
   t.equal(verdict(state, create({ id: t2, nodeId: n2 })), "accepted");
 });
 
-t.test("a task that was forgotten does not come back by a stop or a result", async (t) => {
+t.test("a stop or result does not recreate a deleted task", async (t) => {
   const state = stateAfter(
     put(),
     create({}),
@@ -70,24 +70,24 @@ t.test("a task that was forgotten does not come back by a stop or a result", asy
   t.equal(state.tasks.size, 0);
 });
 
-t.test("a plan that saw no service is good only while there is none", async (t) => {
+t.test("a plan based on version 0 is stale once the service exists", async (t) => {
   const plan = updateTasks({ basedOn: { [web]: 0 } });
   t.equal(verdict(stateAfter(), plan), "accepted");
   t.match(verdict(stateAfter(put()), plan), /^stale/);
 });
 
-t.test("a plan leaves a service that it does not touch the very same", async (t) => {
+t.test("a plan preserves the identity of services that it does not change", async (t) => {
   const state = stateAfter(put());
   t.equal(applyAll([create({})], state).services.get(web), state.services.get(web));
 });
 
-t.test("a template is kept while a task is made of it", async (t) => {
+t.test("a template is kept while a task uses it", async (t) => {
   const updates = [..."abcdefghi"].map((image) => putImage(image));
   const { templates } = webAfter(...updates, create({}, { id: t2, revision: 2 }));
   t.strictSame([...templates.keys()], [1, 2, 4, 5, 6, 7, 8, 9]);
 });
 
-t.test("a node is in use by its own tasks that should run and have not ended", async (t) => {
+t.test("a node is in use only while it has an active task", async (t) => {
   const remove: Command = { kind: "remove_node", nodeId: nodeId("n1"), onlyIfUnused: true };
   const both = [put(), create({}, { id: t2, slot: 2, nodeId: n2 })];
   t.match(verdict(stateAfter(...both), remove), /^conflict/);
@@ -96,7 +96,7 @@ t.test("a node is in use by its own tasks that should run and have not ended", a
   }
 });
 
-t.test("from the second rules on, a task of a removed service says what it holds", async (t) => {
+t.test("from cluster version 2, a removed service's task records its resources", async (t) => {
   const port = { target: 53, protocol: "udp", mode: "host", appProtocol: "auto" } as const;
   const large = put({
     template: template({
@@ -112,16 +112,16 @@ t.test("from the second rules on, a task of a removed service says what it holds
   };
   const held = { cpuMillis: 500, hostPorts: ["53/udp"] };
   t.strictSame(heldAfter(large, create({})), [held]);
-  t.strictSame(heldAfter(large, create({}), remove), [{}], "not by the first rules");
+  t.strictSame(heldAfter(large, create({}), remove), [{}], "not in cluster version 1");
   t.strictSame(
     heldAfter(rules, large, create({}), remove, put()),
     [held],
-    "whatever has its name now",
+    "even if the name is reused",
   );
   t.strictSame(
     heldAfter(rules, put(), create({}), remove, large),
     [{}],
-    "also where that is nothing",
+    "even if it holds nothing",
   );
 });
 
@@ -144,7 +144,7 @@ t.test("the tasks of a service are ordered by slot, then by id", async (t) => {
 t.test("a task is named by its slot, in a global service by its node", async (t) => {
   const third = task({ slot: 3 });
   t.equal(fullTaskName(stateAfter(put()), third), "shop/web.3");
-  t.equal(taskName(stateAfter(), third), "web.3", "also when its service is gone");
+  t.equal(taskName(stateAfter(), third), "web.3", "even if its service is removed");
   const renamed: Command = {
     kind: "admit_node",
     node: clusterNode("n1", { name: "alpha" }),
@@ -155,6 +155,6 @@ t.test("a task is named by its slot, in a global service by its node", async (t)
   t.equal(
     taskName(state, task({ nodeId: nodeId("n9") })),
     "web.n9",
-    "a node that is gone by its id",
+    "a removed node is shown by its id",
   );
 });

@@ -24,7 +24,7 @@ const declared = { isStaged: true, goesWithUsers: true } as const;
 const remove: Command = { kind: "remove_value", value: db };
 const down: Command = { kind: "remove_services", services: [web] };
 const back: Command = { kind: "roll_back_service", service: web, nowMs: 9 };
-/** Any decision of the scheduler lets old revisions go. */
+/** Any plan prunes old revisions. */
 const tidy: Command = {
   kind: "update_tasks",
   basedOn: {},
@@ -46,24 +46,24 @@ const used = ({ services }: ClusterState) =>
 const kept = (state: ClusterState) =>
   findValue(state, db)?.versions.flatMap(({ version, body }) => (body ? version : []));
 
-t.test("One entry gives every user of a value a new revision, and nobody else", async (t) => {
+t.test("a new secret version gives exactly its users a new revision, in one entry", async (t) => {
   const state = stateAfter(set(1), use(1), use(1, "api"), put({ name: "other" }), set(2));
   t.strictSame(used(state), [2, 2, undefined]);
   t.strictSame(
     [...state.services.values()].map(({ revision }) => revision),
     [2, 2, 1],
   );
-  t.match(verdict(state, set(2)), /^conflict/, "of two at once the second is told");
+  t.match(verdict(state, set(2)), /^conflict/, "the second of two concurrent writes conflicts");
   t.match(verdict(state, set(1, { body: undefined })), /^conflict/);
 });
 
-t.test("A staged version changes nothing until a service names it", async (t) => {
+t.test("a staged version changes nothing until a service refers to it", async (t) => {
   const staged = stateAfter(set(1), use(1), use(1, "api"), set(2, declared));
   t.strictSame([used(staged), findValue(staged, db)?.current], [[1, 1], 1]);
   t.strictSame(used(applyAll([use(2)], staged)), [2, 2]);
 });
 
-t.test("No service comes to name what is not there", async (t) => {
+t.test("no service can refer to a missing secret or version", async (t) => {
   const { state, outcome } = apply(stateAfter(set(1)), 9, use(2));
   t.match(outcome, { code: "not_found", message: "Version 2 of secret shop_db" });
   t.strictSame([state.services.size, state.index], [0, 9]);
@@ -74,18 +74,18 @@ t.test("No service comes to name what is not there", async (t) => {
   t.equal(
     verdict(supposed, { kind: "put_services", specs, nowMs: 1 }),
     "accepted",
-    "but in a dry run",
+    "except in a dry run",
   );
 });
 
-t.test("What a manifest brought goes with its last user, what a person set stays", async (t) => {
+t.test("a secret from a manifest is removed with its last user, but one set by a user stays", async (t) => {
   t.equal(stateAfter(set(1, declared), use(1), down).values, undefined);
   t.strictSame(kept(stateAfter(set(1, declared), use(1), use(1, "api"), down)), [1]);
   t.strictSame(kept(stateAfter(set(1, declared), use(1), set(2), down)), [2]);
   t.strictSame(kept(stateAfter(set(1), use(1), set(2, declared), down)), [1, 2]);
 });
 
-t.test("Whatever happens, just the versions are kept that something may need", async (t) => {
+t.test("after random commands, exactly the needed versions are kept", async (t) => {
   const random = seededRandom(20);
   let state = stateAfter(set(1));
   const wrong: number[] = [];
@@ -110,13 +110,13 @@ t.test("Whatever happens, just the versions are kept that something may need", a
   t.strictSame(decodeState(encodeState(state)).state.values, state.values);
 });
 
-t.test("Sealed values have a limit together", async (t) => {
+t.test("the total size of sealed values is limited", async (t) => {
   const body = { kind: "sealed", key: "", box: "x".repeat(9 * 2 ** 20) };
   const other = set(1, { body, value: { ...db, name: "other" } });
   t.match(verdict(stateAfter(set(1, { body })), other), "more than 16 MiB");
 });
 
-t.test("The commands are read as written, and wait for an upgraded cluster", async (t) => {
+t.test("stored value commands round-trip and require cluster version 3", async (t) => {
   const facts = { state: { ...stateAfter(), rules: 2 }, observations: noObservations };
   for (const command of [set(1, { ...declared, isTemplate: true, labels: { a: "b" } }), remove]) {
     t.strictSame(decodeCommand(encodeCommand(command)), command);
@@ -124,7 +124,7 @@ t.test("The commands are read as written, and wait for an upgraded cluster", asy
   }
 });
 
-t.test("A promoted service gets the secrets of its new namespace", async (t) => {
+t.test("a promoted service gets the secrets of its new namespace", async (t) => {
   const spec = promotedSpec(webAfter(set(1), use(1)), undefined, {
     namespace: "prod",
     isWhole: true,

@@ -17,7 +17,7 @@ const place = (slot: number, node = n1) =>
   updateTasks({ create: [task({ id: taskId(`t${slot}`), slot, nodeId: node })] });
 const forget = (slot: number) => updateTasks({ forget: [taskId(`t${slot}`)] });
 
-t.test("only named volumes bind a task, and none in a service that runs everywhere", async (t) => {
+t.test("only named volumes pin a task, and never in a global service", async (t) => {
   const mixed = template({
     mounts: [
       volume("data"),
@@ -33,7 +33,7 @@ t.test("only named volumes bind a task, and none in a service that runs everywhe
   t.strictSame(bound({ ...serviceSpec(), mode: { kind: "global" } }), []);
 });
 
-t.test("a volume lies where its slot first ran, while that node is a member", async (t) => {
+t.test("a volume is located where its slot first ran, while that node is a member", async (t) => {
   const state = stateAfter(
     put({ template: withData }),
     place(1),
@@ -46,7 +46,7 @@ t.test("a volume lies where its slot first ran, while that node is a member", as
   t.strictSame(Object.fromEntries(volumeHomes), { "data#2": n2 });
 });
 
-t.test("twenty thousand homes are remembered, the newest ones", async (t) => {
+t.test("the newest 20,000 legacy volume locations are kept", async (t) => {
   const volumeHomes = new Map(Array.from({ length: 19_999 }, (_, i) => [`old#${i}`, n1]));
   const state = { ...stateAfter(put({ template: withData })), volumeHomes };
   const ends = (...plans: readonly Command[]) => {
@@ -57,7 +57,7 @@ t.test("twenty thousand homes are remembered, the newest ones", async (t) => {
   t.strictSame(ends(place(1), place(2)), ["old#1", "data#2"]);
 });
 
-t.test("the volumes that would be missed are named in order, with all who need them", async (t) => {
+t.test("neededVolumesOn lists volumes in order, with the services that need them", async (t) => {
   const both = template({ mounts: [volume("logs"), volume("data")] });
   const state = stateAfter(
     put({ template: both }),

@@ -8,7 +8,7 @@ const patterns = [
 
 export type ChangeLine = { readonly text: string; readonly change?: FieldChange | undefined };
 
-/** Pairs the lines of a difference with their fields. An older daemon sends only the lines. */
+/** Pairs the lines of a spec diff with their fields. An older daemon sends only the lines. */
 export function pairChangeLines(
   lines: readonly string[],
   fields: readonly FieldChange[] | undefined,

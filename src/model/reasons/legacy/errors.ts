@@ -1,9 +1,11 @@
+// Derives reason codes from the API error messages of 0.1 and 0.2 daemons.
+
 import type { ErrorFields } from "../codes.ts";
 
 const addressTaken =
   /^(?<summary>Service (?<service>\S+) cannot have .*: service (?:(?<owner>\S+)|.*) has it)\. (?<remedy>[^,]+)/;
 
-/** The remedy for a refused token in 0.2. `apply` keeps it, since its results must not change. */
+/** The remedy for a refused token in 0.2. `apply` uses it too, and clients recognize it. */
 export const legacyAdminRemedy =
   "Set SKEIN_TOKEN to one of the least ROLE that you need (viewer, deploy or admin), made on a member with: skein token create --role ROLE";
 

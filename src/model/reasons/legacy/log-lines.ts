@@ -1,6 +1,6 @@
 import { mask } from "../mask.ts";
 
-/** Where a sentence quotes a command or its output. The first group stays. */
+/** Patterns for log text that quotes a command or its output. The first group is kept. */
 const quotations: readonly RegExp[] = [
   /((?:The command|The (?:health )?check of the image) ended with exit code -?\d+[.;] ).+/is,
   /(It ended with status -?\d+[.;] It printed last: ).+/is,

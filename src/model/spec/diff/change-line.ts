@@ -1,11 +1,13 @@
+// Compares one field of two specs, and shortens its values for display in a diff.
+
 import type { FieldChange } from "../../reasons/field-change.ts";
 
 const maxShownLength = 60;
-/** Of longer values: so much before the first difference, and at least so much from there on. */
+/** Characters of a long value shown before the first difference, and at least shown from it on. */
 const shownBefore = 20;
 const shownAfter = 20;
 
-/** What has become of one fact; undefined where nothing has. */
+/** Returns the change to a field, or undefined if it is unchanged. */
 export function compareField(
   field: string,
   {
@@ -24,7 +26,7 @@ export function compareField(
   if (before === undefined) return { field, kind: "added", ...(!isBare && { after: value }) };
   if (after === undefined) return { field, kind: "removed", ...(!isBare && { before: value }) };
   if (isPrivate) return { field, kind: "changed" };
-  // Values that differ in their white space only would look alike on one line.
+  // Values that differ only in white space would look equal on one line.
   const isSpace = oneLine(before) === oneLine(after);
   const lineOf = isSpace ? (text: string) => JSON.stringify(text) : oneLine;
   const isAlike = withShortDigests(before) === withShortDigests(after);
@@ -35,7 +37,7 @@ export function compareField(
   return { field, kind: "changed", before: shown(left, from), after: shown(right, from) };
 }
 
-/** From where on two values are shown, so that it is seen where they differ. */
+/** Returns the offset from which to show two values so that their first difference is visible. */
 function firstShown(before: string, after: string): number {
   let same = 0;
   while (same < before.length && before[same] === after[same]) same += 1;

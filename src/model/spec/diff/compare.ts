@@ -1,3 +1,5 @@
+// Compares service specs: whether a new revision is needed, and a field-by-field diff for users.
+
 import { durationLiteral } from "../../../lib/units.ts";
 import { type FieldChange, formatFieldChange } from "../../reasons/field-change.ts";
 import { networkName, usualAttachment } from "../network/network-names.ts";
@@ -10,14 +12,13 @@ import { renderStrategy } from "./render-rollout.ts";
 import { renderHttps, renderRouteOptions } from "./route-keys.ts";
 
 /**
- * The canonical text of a template: equal for templates that make equal containers,
- * whatever the order of their keys, and different for others.
+ * Serializes a template canonically: equal templates give the same text, whatever their key order.
  */
 export function specRevisionFingerprint(template: TaskTemplate): string {
   return canonical(template);
 }
 
-/** Whether both make the same container, so that no new revision is needed. */
+/** Whether two templates produce the same containers, so that no new revision is needed. */
 export function sameTemplate(left: TaskTemplate, right: TaskTemplate): boolean {
   return canonical(left) === canonical(right);
 }
@@ -32,18 +33,18 @@ function canonical(value: unknown): string {
 }
 
 /**
- * Facts whose values may be secret, whatever they are called: who asks for a plan, or for the
- * history, has them in a log or on a screen.
+ * Fields whose values may be secret, whatever their keys are. They are hidden because plans and
+ * histories end up in logs and on screens.
  */
 const privateFacts =
   /^(?:service label|ingress \S+ (?:basic_auth|request_headers)|network \S+ label|extension|(?:container \S+ )?(?:environment|label|command|entrypoint|post start|pre stop|health check test|volume (?:options|labels) at|engine logging options|engine storage options))(?: |$)/;
 
-/** `hasValues`: also those of variables, commands and the like, which may be secret. */
+/** `hasValues` also shows values that may be secret, such as variables and commands. */
 export type DifferenceOptions = { readonly hasValues?: boolean };
 
 /**
- * What changes from one service to another, a line each: `image web:1 -> web:2`.
- * `undefined` stands for a service that is not there. Empty when nothing changes.
+ * Formats a spec diff, one line per field: `image web:1 -> web:2`. An `undefined` spec means that
+ * the service does not exist. Returns no lines if nothing changed.
  */
 export function describeDifference(
   before: ServiceSpec | undefined,
@@ -60,9 +61,9 @@ export function compareSpecs(
   after: ServiceSpec,
   { hasValues = false }: DifferenceOptions = {},
 ): FieldChange[] {
-  const old = facts(before);
+  const old = flattenSpec(before);
   const changes: FieldChange[] = [];
-  const current = facts(after);
+  const current = flattenSpec(after);
   for (const name of new Set([...old.keys(), ...current.keys()])) {
     const isPrivate = hasValues
       ? [old, current].some((side) => holdsPassword(name, side.get(name)))
@@ -77,14 +78,17 @@ export function compareSpecs(
   return changes;
 }
 
-/** That of a file server is not shown even on request: no `secrets` entry can take its place. */
+/**
+ * Whether a volume option contains a password. It is always hidden, since it cannot be moved to
+ * `secrets`.
+ */
 function holdsPassword(fact: string, value = ""): boolean {
   const option = /^(?:container \S+ )?volume options at .* (\S+)$/s.exec(fact)?.[1];
   return option !== undefined && shownOption(option, value, "") !== value;
 }
 
-/** Everything that a service says, under the names that a user knows. */
-function facts(spec: ServiceSpec): ReadonlyMap<string, string> {
+/** Flattens a spec into display values, keyed by field names that users recognize. */
+function flattenSpec(spec: ServiceSpec): ReadonlyMap<string, string> {
   const { template, mode, placement } = spec;
   const facts = new Map<string, string>();
   const set = (name: string, value: unknown) => flatten(facts, name, value);
@@ -176,7 +180,7 @@ function networkFacts(facts: Map<string, string>, { namespace, network = {} }: S
   each(facts, "external name", Object.entries(externals));
 }
 
-/** What one container says beside its image and its ports. */
+/** Adds a container's fields, except its image and ports. */
 function containerFacts(
   facts: Map<string, string>,
   prefix: string,
@@ -267,7 +271,10 @@ function each(
   for (const [key, value] of entries) facts.set(`${name} ${key}`, value);
 }
 
-/** `{limits: {memoryBytes: 1}}` as `limits memory bytes`: field names become words. */
+/**
+ * Adds nested fields under space-separated names: `{limits: {cpuMillis: 1}}` becomes `limits cpu
+ * millis`.
+ */
 function flatten(facts: Map<string, string>, name: string, value: unknown): void {
   if (value === undefined) return;
   if (typeof value !== "object" || value === null) {

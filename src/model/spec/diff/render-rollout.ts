@@ -1,3 +1,5 @@
+// Renders a spec's rollout and failover settings as Compose keys, omitting defaults.
+
 import { durationLiteral } from "../../../lib/units.ts";
 import { stopsFirst } from "../exclusive.ts";
 import { usualRollback } from "../service-queries.ts";

@@ -1,6 +1,8 @@
+// Helpers that leave default and empty values out of a rendered manifest.
+
 import type { Json } from "../service-spec.ts";
 
-/** Nothing for what is the default. */
+/** Renders a value, or returns undefined if it equals the default. */
 export function unless<Value extends Json>(
   value: Value,
   usual: Value,
@@ -9,7 +11,10 @@ export function unless<Value extends Json>(
   return value === usual ? undefined : show(value);
 }
 
-/** Without what is not set, and without lists and maps of nothing (but an empty command counts). */
+/**
+ * Drops unset keys and empty lists and maps. An empty `command` or `entrypoint` is meaningful and
+ * stays.
+ */
 export function present(keys: Readonly<Record<string, unknown>>): Record<string, Json> {
   const kept = Object.entries(keys).filter(([key, value]) => {
     if (value === undefined) return false;

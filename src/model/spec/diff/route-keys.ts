@@ -3,7 +3,7 @@ import type { RouteOptions } from "../network/ingress-spec.ts";
 import type { FileSpec, IngressRule, Json, ServiceSpec } from "../service-spec.ts";
 import { present } from "./render-values.ts";
 
-/** All keys of a manifest that bear on the requests of one rule. */
+/** Renders all manifest keys that affect the requests of one ingress rule. */
 export function routeKeys(
   spec: ServiceSpec,
   { https, options }: IngressRule,
@@ -39,10 +39,10 @@ export function renderBalance({ balance = {} }: ServiceSpec): Readonly<Record<st
   });
 }
 
-/** How a field of {@link RouteOptions} stands in an entry of `x-ingress`. */
+/** Maps a field of {@link RouteOptions} to its key in an `x-ingress` entry. */
 type Option<Value> = {
   readonly key: string;
-  /** Absent: as it is stored. */
+  /** Absent if the stored value is used unchanged. */
   readonly render?: (value: Value) => Json;
 };
 
@@ -100,7 +100,7 @@ export const table: { readonly [F in Field]: Option<NonNullable<RouteOptions[F]>
 
 export const fields = Object.keys(table) as readonly Field[];
 
-/** As the keys of a manifest. */
+/** Renders route options as manifest keys. */
 export function renderRouteOptions(options: RouteOptions = {}): Record<string, Json> {
   return Object.fromEntries(fields.flatMap((field) => rendered(field, options[field])));
 }

@@ -1,11 +1,11 @@
 type Pairs = Readonly<Record<string, string>>;
 
-/** How the image of one service of a file is built. Only the machine that reads the file knows it. */
+/** The `build` section of a service. It stays on the host that reads the manifest. */
 export type BuildSpec = {
-  /** As the file calls it, also where it is a container of a pod. */
+  /** The service's name in the file, even if it becomes a container of a pod. */
   readonly service: string;
   readonly image: string;
-  /** Under the keys of Compose. Paths are seen from the project's directory. */
+  /** The settings under their Compose keys. Paths are relative to the project directory. */
   readonly keys: {
     readonly context: string;
     readonly dockerfile: string | undefined;
@@ -34,19 +34,19 @@ export type BuildSpec = {
   };
 };
 
-/** Whether a context is a directory, and no URL, image or service. */
+/** Whether a build context is a directory, not a URL, image or service. */
 export function isLocalContext(context: string): boolean {
   return !/^(?:[a-z][a-z0-9+-]*:\/\/|git@|github\.com\/|service:)/.test(context);
 }
 
-/** The service whose image a context stands for. */
+/** Returns the service that a `service:NAME` build context refers to. */
 export function serviceOfContext(context: string): string | undefined {
   return /^service:(.*)$/s.exec(context)?.[1];
 }
 
-/** What an image is called that its service builds and does not name. */
+/** The default image name for a service that has `build` but no `image`. */
 export function builtImageName(namespace: string, service: string): string {
-  // Names of services may have what those of images may not: capitals, and signs in a row.
+  // Unlike service names, image names allow no capitals or consecutive separators.
   return `${namespace}-${service}`
     .toLowerCase()
     .replace(/[._-]{2,}/g, "-")

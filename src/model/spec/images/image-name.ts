@@ -1,22 +1,27 @@
-/** A name in DNS, or one of its parts. */
+// Validates image references.
+
+/** One DNS label. */
 const host = "[A-Za-z0-9](?:[A-Za-z0-9-]*[A-Za-z0-9])?";
-/** Without a dot or a port it would be the first part of the path, on the usual registry. */
+/**
+ * A registry needs a dot or a port. Otherwise it is the first path component on the default
+ * registry.
+ */
 const registry = `(?:${host}(?:\\.${host})*:\\d{1,5}|${host}(?:\\.${host})+|localhost)`;
 const part = "[a-z0-9]+(?:(?:[._]|__|-+)[a-z0-9]+)*";
 const digest = "(?:sha256|content):[a-f0-9]{64}|sha512:[a-f0-9]{128}";
 
-/** Registry, path, tag and digest as engines read them; the path is lower-case. */
+/** Registry, path, tag and digest, as engines parse them. The path is lower-case. */
 const reference = new RegExp(
   `^(?:${registry}/)?${part}(?:/${part})*(?::\\w[\\w.-]{0,127})?(?:@(?:${digest}))?$`,
 );
 const maxLength = 1_024;
 
-/** Whether an image can have that name. */
+/** Whether the text is a valid image reference. */
 export function isImageName(text: string): boolean {
   return text.length <= maxLength && reference.test(text);
 }
 
-/** The same name as it can be, where only its capitals are wrong. */
+/** Returns the corrected reference if upper-case letters are its only error. */
 export function lowerCaseImageName(text: string): string | undefined {
   const [, name = "", tag = ""] = /^(.*?)((?::[^:/]*)?(?:@.*)?)$/s.exec(text) ?? [];
   const lower = `${name.toLowerCase()}${tag}`;

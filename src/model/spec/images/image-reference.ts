@@ -1,19 +1,20 @@
 /**
- * An image in a stored service is `NAME`, `NAME@sha256:…` as a registry served it, or
- * `NAME@content:…`: one that no registry has, by the fingerprint of its layers and settings.
+ * Helpers for pinned image references. In a stored spec an image is `NAME`, `NAME@sha256:…` with a
+ * registry digest, or `NAME@content:…` with the fingerprint of its layers and config if no registry
+ * has it.
  */
 
-/** Whether it stands for one image only. */
+/** Whether the reference has a digest or fingerprint. */
 export function isPinned(image: string): boolean {
   return image.includes("@");
 }
 
-/** The image as its file may name it. */
+/** Strips the digest or fingerprint. */
 export function withoutPin(image: string): string {
   return image.split("@")[0] ?? image;
 }
 
-/** Without tag and pin. */
+/** Strips the tag and the pin. */
 export function repositoryOf(image: string): string {
   return withoutPin(image).replace(/:\w[\w.-]*$/, "");
 }
@@ -22,14 +23,14 @@ export function pinnedByContent(image: string, fingerprint: string): string {
   return `${withoutPin(image)}@content:${fingerprint}`;
 }
 
-/** Undefined unless it is pinned by content. */
+/** Returns the fingerprint, or undefined unless the image is pinned by content. */
 export function fingerprintIn(image: string): string | undefined {
   return /@content:([a-f0-9]{64})$/.exec(image)?.[1];
 }
 
 /**
- * The tag under which an engine keeps an image that it has not pulled. Engines know nothing of
- * fingerprints, and take a digest from a registry only.
+ * Returns the tag under which an engine stores an image that it did not pull. Engines do not
+ * support fingerprints, and accept digests only from a registry.
  */
 export function engineTagOf(image: string): string {
   const repository = repositoryOf(image);
@@ -38,7 +39,9 @@ export function engineTagOf(image: string): string {
   return image === repository ? `${image}:latest` : image;
 }
 
-/** Whether it is such a tag for a pin: whatever a registry has under it is something else. */
+/**
+ * Whether a tag was generated for a pin. A registry's image with that tag would be a different one.
+ */
 export function isPinTag(name: string): boolean {
   return /:skein-[a-f0-9]{32}$/.test(name);
 }

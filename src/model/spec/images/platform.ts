@@ -1,9 +1,11 @@
-/** Engines name their machine as its kernel does, and images as Go does. */
+// Checks whether an image's platform matches a node's.
+
+/** Engines report kernel architecture names, while images use Go's. */
 function inImageWords(platform: string): string {
   return platform.replace(/\/armv\d+l$/, "/arm").replace(/\/i[3-6]86$/, "/386");
 }
 
-/** Whether a machine runs an image without an emulator; both as `OS/ARCH`. */
+/** Whether a node runs an image without emulation. Both platforms are `OS/ARCH`. */
 export function runsOn(image: string, machine: string): boolean {
   const isUnsaid = image.endsWith("/");
   return (

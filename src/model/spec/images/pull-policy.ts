@@ -6,7 +6,10 @@ const periods = new Map([
   ["weekly", "every_1w"],
 ]);
 
-/** How long a registry's word on a tag holds; undefined where the policy never asks again. */
+/**
+ * How long a resolved tag stays valid under a `pull_policy`. Undefined if it is never resolved
+ * again.
+ */
 export function refreshAfterMs(policy = ""): number | undefined {
   const period = periods.get(policy) ?? policy;
   // The policy is stored as text, and 0.2 nodes read only whole numbers of these units.
@@ -14,7 +17,7 @@ export function refreshAfterMs(policy = ""): number | undefined {
   return parseDuration(duration);
 }
 
-/** Whether no registry may be asked. */
+/** Whether the policy forbids contacting a registry. */
 export function neverPulls(policy: string | undefined): boolean {
   return policy === "never" || policy === "build";
 }

@@ -1,16 +1,22 @@
-/** What a registry lets somebody in with, in the words of the engine's API. */
+/** A registry credential, with the field names of the engine API. */
 export type RegistryLogin =
   | { readonly username: string; readonly password: string }
   | { readonly identitytoken: string };
 
 const hub = "docker.io";
 
-/** `HOST[:PORT]`, by the engine's own rule: a login must go where the pull goes. */
+/**
+ * Returns an image's registry as `HOST[:PORT]`. It follows the engine's rule, so that a credential
+ * goes only to the registry being pulled from.
+ */
 export function registryOf(image: string): string {
   return registryAt(/^([^/]*[.:A-Z][^/]*|localhost)\//.exec(image)?.[1] ?? hub);
 }
 
-/** `HOST[:PORT]` of an address as people and Docker's files write it: `https://HOST/v1/`. */
+/**
+ * Normalizes an address from a user or Docker's config, such as `https://HOST/v1/`, to
+ * `HOST[:PORT]`.
+ */
 export function registryAt(address: string): string {
   const host = address
     .toLowerCase()
@@ -19,12 +25,12 @@ export function registryAt(address: string): string {
   return host === `index.${hub}` ? hub : host;
 }
 
-/** As engines and credential helpers know it. */
+/** Returns a registry's address as engines and credential helpers expect it. */
 export function serverAddressOf(registry: string): string {
   return registry === hub ? `https://index.${hub}/v1/` : registry;
 }
 
-/** Under which the cluster keeps a login; without a namespace it is for all. */
+/** The name under which a credential is stored. Without a namespace it is cluster-wide. */
 export function loginName(registry: string, namespace?: string): string {
   return namespace === undefined ? registry : `${namespace}@${registry}`;
 }

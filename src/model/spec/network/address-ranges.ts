@@ -1,6 +1,8 @@
+// Parses address ranges: an IP address, a CIDR network, or the keyword `private`.
+
 import { readAddress } from "./port-address.ts";
 
-/** What the word `private` stands for. */
+/** The ranges that `private` expands to. */
 const privateRanges = [
   "10.0.0.0/8",
   "172.16.0.0/12",

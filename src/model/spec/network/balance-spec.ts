@@ -4,14 +4,14 @@ import { balanceStrategies } from "../limits.ts";
 /** `x-balance`: how proxies choose among a service's replicas. Changing it restarts nothing. */
 export const balanceSpec = z.strictObject({
   strategy: z.enum(balanceStrategies).optional(),
-  /** How much more load a replica on the proxy's own machine may have, and still be preferred. */
+  /** How much more load a replica on the proxy's own node may have and still be preferred. */
   preferLocal: z.number().min(0).max(100).optional(),
   slowStartMs: z.int().nonnegative().optional(),
-  /** Server errors in a row after which a replica is set aside; 0: never. */
+  /** Consecutive server errors after which a replica is ejected. 0 disables ejection. */
   maxFails: z.int().nonnegative().optional(),
-  /** Further attempts, as a share of all requests. */
+  /** Maximum retries, as a fraction of all requests. */
   retryBudget: z.number().min(0).max(1).optional(),
-  /** Kept connections do not stay with their replica. */
+  /** Balances each request of a keep-alive connection separately. */
   isPerRequest: z.boolean().optional(),
 });
 

@@ -1,3 +1,5 @@
+// Schemas of an ingress rule and its middleware options.
+
 import { z } from "zod";
 import {
   fieldName,
@@ -13,33 +15,33 @@ const optionalTrue = z.literal(true).optional();
 const positive = z.int().positive();
 const optionalPositive = positive.optional();
 
-/** Each takes the place of the headers of its name; one without a value only removes them. */
+/** Each entry replaces all headers of that name. An empty value only removes them. */
 const headerRules = z
   .array(
     z.strictObject({
       name: text
         .regex(fieldName)
-        .refine((name) => !framingField.test(name), "is written by the proxy alone"),
+        .refine((name) => !framingField.test(name), "can only be set by the proxy"),
       value: text.regex(fieldValue),
     }),
   )
   .optional();
 
 /**
- * What a rule asks of the proxy besides where requests go. It reaches the route table as it is,
- * and changing it restarts nothing. Each field has a key in `ingress-keys.ts`, and is read and
+ * The middleware options of an ingress rule. They are copied unchanged into the route table, and
+ * changing them restarts nothing. Each field has a key in `ingress-keys.ts`, and is read and
  * written by `ingress-options.ts`.
  */
 export const routeOptionsSpec = z.strictObject({
-  /** A cookie keeps each client with its replica. */
+  /** Enables cookie-based sticky sessions. */
   isSticky: optionalTrue,
-  /** Its part of the requests, beside other services with the same host and path. */
+  /** The share of requests, relative to other services with the same host and path. */
   weight: z.int().min(0).max(10_000).optional(),
   /** The replicas speak HTTP/2 without TLS. */
   isH2c: optionalTrue,
-  /** The replica is asked without the rule's path. */
+  /** Strips the rule's path prefix before forwarding. */
   stripsPrefix: optionalTrue,
-  /** It is asked with this in the place of that path. */
+  /** Replaces the rule's path prefix with this one. */
   rewrite: text.regex(plainPath).optional(),
   redirect: z
     .strictObject({
@@ -51,12 +53,12 @@ export const routeOptionsSpec = z.strictObject({
   requestHeaders: headerRules,
   responseHeaders: headerRules,
   maxBodyBytes: optionalPositive,
-  /** From the end of a request to the head of its answer. */
+  /** Timeout from the end of the request to the response headers. */
   timeoutMs: optionalPositive,
   idleTimeoutMs: optionalPositive,
-  /** For each client, on each node. */
+  /** Applies per client and per node. */
   rateLimit: z.strictObject({ requests: positive, perMs: positive, burst: positive }).optional(),
-  /** Who alone gets in. A hash of an unknown kind fits no password. */
+  /** Basic auth users. A hash of an unknown type matches no password. */
   users: z.array(z.strictObject({ name: text, hash: text })).optional(),
   compresses: optionalTrue,
   isInMaintenance: optionalTrue,
@@ -68,7 +70,7 @@ export const routeOptionsSpec = z.strictObject({
       isPreloaded: optionalTrue,
     })
     .optional(),
-  /** Besides those of the daemon. */
+  /** Added to the daemon's trusted proxies. */
   trustedProxies: z.array(text).optional(),
 });
 
@@ -79,15 +81,18 @@ export const ingressRuleSpec = z.strictObject({
   /** Path prefix, always starting with `/`. */
   path: text,
   port: z.int().min(1).max(65_535),
-  /** Absent when nothing of it is set. */
+  /** Absent if no option is set. */
   options: routeOptionsSpec.optional(),
-  /** For the daemons, not the proxy. Absent: a certificate of the cluster's issuer. */
+  /** Read by the daemons, not the proxy. Defaults to a certificate from the cluster's issuer. */
   https: z
     .strictObject({
       mode: z.enum(["local", "off"]).optional(),
-      /** Absent: once clients trust the certificate, unless the name is older than HTTPS. */
+      /**
+       * By default HTTP is redirected once the certificate is trusted by clients, unless the host
+       * was routed before the cluster supported HTTPS.
+       */
       redirects: z.boolean().optional(),
-      /** The names of secrets. Without `key`, the first has that too. */
+      /** Secret names. Without `key`, the certificate's secret also holds the key. */
       certificate: text.optional(),
       key: text.optional(),
     })

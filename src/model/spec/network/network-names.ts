@@ -1,9 +1,11 @@
+// Resolves the cluster-wide names of a service's networks.
+
 import type { Attachment, NetworkSpec } from "./network-spec.ts";
 
-/** Where a service is that names no network. */
+/** The network of a service that lists none. */
 export const usualAttachment: Attachment = { key: "default" };
 
-/** What the whole cluster calls a network. */
+/** The cluster-wide name of a network. */
 export function networkName(namespace: string, { key, name }: Attachment): string {
   return name ?? `${namespace}_${key}`;
 }

@@ -1,3 +1,5 @@
+// Schema of a service's networks, DNS aliases and network policy.
+
 import { z } from "zod";
 
 const text = z.string();
@@ -5,35 +7,38 @@ const texts = z.array(text);
 const stringMap = z.record(text, text);
 const optionalTrue = z.literal(true).optional();
 
-/** One of the networks that a service is on. */
+/** A service's attachment to one network. */
 const attachmentSpec = z.strictObject({
-  /** What its file calls it. */
+  /** The network's key in the manifest. */
   key: text,
-  /** What the whole cluster calls it; absent: `NAMESPACE_KEY`, as Compose does. */
+  /** The cluster-wide name. Defaults to `NAMESPACE_KEY`, as in Compose. */
   name: text.optional(),
-  /** More names of the service, for those on this network. */
+  /** Additional DNS names of the service on this network. */
   aliases: texts.optional(),
-  /** As its file chose them, where programs are told them: see `chosen-addresses.ts`. */
+  /**
+   * The manifest's static address and subnet, if containers refer to them. See
+   * `replace-addresses.ts`.
+   */
   address: text.optional(),
   subnet: text.optional(),
-  /** It gives no way out of the cluster. */
+  /** The network allows no traffic out of the cluster. */
   isInternal: optionalTrue,
-  /** Another file describes it. */
+  /** Another manifest defines the network. */
   isExternal: optionalTrue,
   labels: stringMap.optional(),
 });
 
-/** What a service is called, and whom it meets. Changing it restarts nothing. */
+/** A service's DNS names and who can connect to it. Changing it restarts nothing. */
 export const networkSpec = z.strictObject({
-  /** Absent: the network `default` of its namespace. */
+  /** Defaults to the namespace's `default` network. */
   attachments: z.array(attachmentSpec).min(1).optional(),
-  /** More names on all of its networks, such as its `container_name`. */
+  /** Additional DNS names on all of its networks, such as its `container_name`. */
   aliases: texts.optional(),
-  /** Names that only this service uses, and the name that each stands for. */
+  /** Aliases that only this service resolves, mapped to their targets. */
   links: stringMap.optional(),
-  /** Who alone may call it besides its own tasks: `NAME`, or `NAMESPACE/NAME`. */
+  /** The only services that may connect, besides its own tasks: `NAME` or `NAMESPACE/NAME`. */
   allow: texts.optional(),
-  /** Names in its namespace for what is outside: an IPv4 address or a host name each. */
+  /** DNS names in its namespace for external targets, each an IPv4 address or a host name. */
   externals: stringMap.optional(),
 });
 

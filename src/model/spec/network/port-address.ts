@@ -1,14 +1,16 @@
+// Parses and formats the bind addresses of published ports.
+
 import type { PortSpec } from "../service-spec.ts";
 
-/** What {@link readAddress} makes of those that stand for all that a machine has. */
+/** The normalized wildcard address (`0.0.0.0` or `::`). */
 export const anyAddress = "";
 
 const octet = "(?:25[0-5]|2[0-4]\\d|1\\d\\d|[1-9]?\\d)";
 const ipv4 = new RegExp(`^${octet}(?:\\.${octet}){3}$`);
 
 /**
- * The address of a port in the one spelling by which it is compared; undefined where the text is
- * none. An empty one comes of a variable that is not set.
+ * Parses a bind address into its canonical form, or returns undefined if it is invalid. An empty
+ * string, which comes from an unset variable, is the wildcard.
  */
 export function readAddress(text: string): string | undefined {
   if (text === "" || text === "0.0.0.0") return anyAddress;
@@ -27,19 +29,19 @@ export function isLoopback(address: string | undefined): boolean {
   return address === "::1" || address?.startsWith("127.") === true;
 }
 
-/** `8080`, or `8080-8089`. */
+/** Formats `8080` or `8080-8089`. */
 export function portsText(first: number, count = 1): string {
   return count === 1 ? `${first}` : `${first}-${first + count - 1}`;
 }
 
-/** `:8080->80/tcp`, `127.0.0.1:8000-8009->80-89/udp` */
+/** Formats `:8080->80/tcp` or `127.0.0.1:8000-8009->80-89/udp`. */
 export function endpointText(port: PortSpec): string {
   const { address = anyAddress, published, target, count, protocol } = port;
   const outside = published === undefined ? "?" : portsText(published, count);
   return `${atAddress(address, outside)}->${portsText(target, count)}/${protocol}`;
 }
 
-/** `127.0.0.1:80`, `[::1]:80`; the ports alone where they are on all addresses. */
+/** Formats `127.0.0.1:80` or `[::1]:80`, or only the ports if there is no address. */
 export function atAddress(address: string | undefined, ports: string | number): string {
   if (address === undefined) return `${ports}`;
   return address.includes(":") ? `[${address}]:${ports}` : `${address}:${ports}`;

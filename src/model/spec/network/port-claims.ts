@@ -1,21 +1,23 @@
+// Detects conflicts between published ports, and formats and validates port specs.
+
 import type { PortSpec } from "../service-spec.ts";
 import { atAddress, portsText, readAddress } from "./port-address.ts";
 
 type Claimed = Pick<PortSpec, "published" | "protocol" | "address" | "count">;
 type Claim<Owner> = { readonly port: Claimed; readonly owner: Owner };
 
-/** `8080/tcp`, `127.0.0.1:8080/tcp`, `10000-20000/udp`: what a port takes of a machine. */
+/** Formats the ports claimed on a node: `8080/tcp`, `127.0.0.1:8080/tcp`, `10000-20000/udp`. */
 export function claimText({ published = 0, count, address, protocol }: Claimed): string {
   return `${atAddress(address, portsText(published, count))}/${protocol}`;
 }
 
-/** The left side of `PUBLISHED:TARGET` as it was asked for; undefined for any free port. */
+/** Formats the requested left side of `PUBLISHED:TARGET`. Undefined means any free port. */
 export function askedText({ published, among, count }: PortSpec): string | undefined {
   if (among !== undefined) return `${among.first}-${among.last}`;
   return published === undefined ? undefined : portsText(published, count);
 }
 
-/** A port in the short form of Compose. */
+/** Formats a port in Compose's short syntax. */
 export function portText(port: PortSpec): string {
   const { address, target, count, protocol } = port;
   return `${atAddress(address, askedText(port) ?? "")}:${portsText(target, count)}/${protocol}`;
@@ -25,7 +27,7 @@ export function covers({ published, count = 1 }: Claimed, number: number): boole
   return published !== undefined && published <= number && number < published + count;
 }
 
-/** Whether it is the one at which a node serves host names: its proxy has that, in either mode. */
+/** Whether this is the node's ingress HTTP port, which its proxy binds in either mode. */
 export function isHttpPort(
   { published, protocol }: Claimed,
   httpPort: number | undefined,
@@ -33,7 +35,7 @@ export function isHttpPort(
   return protocol === "tcp" && published !== undefined && published === httpPort;
 }
 
-/** Who has which ports. As for the kernel, one on all addresses leaves room for no other. */
+/** Tracks the owners of ports. As in the kernel, a wildcard bind conflicts with every address. */
 export class PortClaims<Owner> {
   readonly #single = new Map<number, Claim<Owner>[]>();
   readonly #ranges: Claim<Owner>[] = [];
@@ -46,7 +48,7 @@ export class PortClaims<Owner> {
       this.#single.set(port.published, [claim]);
   }
 
-  /** Those who are in its way. */
+  /** Returns the owners of the claims that conflict with a port. */
   rivalsOf(wanted: Claimed): readonly Owner[] {
     const { published, count, protocol, address } = wanted;
     if (published === undefined) return [];
@@ -63,14 +65,17 @@ export class PortClaims<Owner> {
   }
 }
 
-/** What no file compiles to, and another program may submit; undefined for a sound port. */
+/**
+ * Returns the error in a port spec, if any. The Compose compiler never produces these, but API
+ * clients can.
+ */
 export function portFault(port: PortSpec): string | undefined {
   const { published = 0, target, count, among, address, mode } = port;
   if (address !== undefined && readAddress(address) !== address)
-    return "write the address in its shortest form, or leave it out for all";
-  if (among !== undefined && among.first > among.last) return "its range ends before it begins";
+    return "write the address in its shortest form, or omit it to listen on all addresses";
+  if (among !== undefined && among.first > among.last) return "its range ends before it starts";
   if (count === undefined) return undefined;
   if (mode !== "ingress" || among !== undefined || published === 0)
     return "`count` needs mode `ingress` and a fixed `published`";
-  return Math.max(published, target) + count > 65_536 ? "its range goes beyond 65535" : undefined;
+  return Math.max(published, target) + count > 65_536 ? "its range exceeds 65535" : undefined;
 }

@@ -3,13 +3,13 @@ import { fillTexts } from "../templates/swarm-templates.ts";
 import type { Attachment } from "./network-spec.ts";
 
 /**
- * A file may choose addresses (`ipv4_address`, `ipam`) and tell them to its programs. The cluster
- * gives out its own, which are as fixed: programs are told those in their place.
+ * A manifest may set static addresses (`ipv4_address`, `ipam`) and pass them to its programs. The
+ * cluster allocates its own stable addresses, and substitutes them in the container's settings.
  */
 
 const addressOrSubnet = /(?<![\w.])\d{1,3}(?:\.\d{1,3}){3}(?:\/(?:[12]?\d|3[01])\b)?(?!\.?\w)/g;
 
-/** With other addresses and subnets, wherever a container is told any. */
+/** Replaces addresses and subnets in the environment, command, entrypoint and engine options. */
 export function replaceAddresses(
   template: TaskTemplate,
   replace: (written: string) => string | undefined,
@@ -22,8 +22,8 @@ export function replaceAddresses(
 }
 
 /**
- * The subnet for which a service is told the cluster's range. It mostly says whom to trust, so
- * that is the same only where nobody from another network can call.
+ * Returns the subnet to replace with the cluster's range. A subnet usually defines trusted clients,
+ * so the substitution is safe only if the service is on no other network.
  */
 export function soleSubnet(attachments: readonly Attachment[] = []): string | undefined {
   return attachments.length === 1 ? attachments[0]?.subnet : undefined;

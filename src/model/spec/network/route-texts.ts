@@ -1,8 +1,11 @@
-/** The texts of a rule that the proxy writes into heads as they stand. */
+/**
+ * Validation patterns for ingress options, many of which the proxy copies verbatim into HTTP
+ * headers.
+ */
 
 export const fieldName = /^[\w!#$%&'*+.^`|~-]{1,128}$/;
 export const fieldValue = /^[\t -~]{0,8192}$/;
-/** They say where a message ends and what becomes of the connection: that is the proxy's word. */
+/** Headers that control message framing and the connection. Only the proxy may set them. */
 export const framingField =
   /^(?:connection|content-length|expect|keep-alive|te|trailer|transfer-encoding|upgrade)$/i;
 
@@ -12,7 +15,10 @@ export const redirectTarget = /^(?:https?:\/\/[\w[]|\/)[!-~]{0,2048}$/;
 
 export const maxPageLength = 32_768;
 
-/** With the costs that a proxy can bear: bcrypt up to 17, Argon2 below a gigabyte. */
+/**
+ * Supported password hashes, with costs that the proxy can afford: bcrypt up to 17, Argon2 below 1
+ * GB.
+ */
 const hashShapes = {
   bcrypt: /^\$2[aby]\$(?:0[4-9]|1[0-7])\$[./A-Za-z\d]{53}$/,
   md5: /^\$(?:apr)?1\$[^$\s]{1,8}\$[./A-Za-z\d]{22}$/,

@@ -1,7 +1,9 @@
+// Adapts specs to a cluster whose version does not support service discovery yet.
+
 import type { ServiceSpec } from "../service-spec.ts";
 import { networksOf } from "./network-names.ts";
 
-/** Whether a service asks for something that version 0.1, which had no names, cannot do. */
+/** Whether a service needs service discovery, which release 0.1 lacks. */
 export function needsNames({ network, template, ports }: ServiceSpec): boolean {
   return (
     network !== undefined ||
@@ -11,8 +13,8 @@ export function needsNames({ network, template, ports }: ServiceSpec): boolean {
 }
 
 /**
- * The services for a cluster that has no names yet, where all reach each other. Undefined where
- * more would be lost than names: what keeps anything apart is never left out.
+ * Strips network settings for a cluster without service discovery, where all services can reach
+ * each other. Returns undefined if that would lose more than DNS names: isolation is never dropped.
  */
 export function withoutNames(specs: readonly ServiceSpec[]): ServiceSpec[] | undefined {
   const plain = specs.map(({ network: _network, ...spec }) => spec);

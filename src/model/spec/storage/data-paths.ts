@@ -1,9 +1,15 @@
+// Classifies the host paths that a task mounts: application data, IPC with other tasks, or system
+// paths.
+
 import { mountsOf } from "../pod.ts";
 import type { MountSpec, TaskTemplate } from "../service-spec.ts";
 import { joinPath } from "./posix-paths.ts";
 import { machinePathOf } from "./volume-drivers.ts";
 
-/** What every machine has of its own; people mount it without `:ro` also where they only read. */
+/**
+ * System paths that every host has. Manifests often mount them without `:ro` although they only
+ * read.
+ */
 const systemPaths = [
   /^\/(?:|tmp|etc|var\/log|etc\/(?:localtime|timezone|hosts|hostname|machine-id|passwd|group))$/,
   /^\/(?:dev|proc|sys|(?:var\/)?run(?!\/media\/)|lib\/modules|usr\/s?bin)(?:\/|$)/,
@@ -11,7 +17,7 @@ const systemPaths = [
   /^\/var\/lib\/docker(?:\/containers|\/volumes)?$/,
 ];
 
-/** The paths of a machine that may hold an application's data, each in one spelling. */
+/** Returns the normalized host paths that may hold application data. */
 export function dataPaths(
   mounts: readonly MountSpec[],
 ): readonly { readonly path: string; readonly isWritten: boolean }[] {
@@ -36,8 +42,8 @@ const runtimePath = /^\/(?:tmp$|dev\/(?:shm|mqueue)(?:\/|$)|run\/)/;
 const systemSocket = /^\/run\/(?:docker|podman|containerd|dbus|udev|systemd|user|log)(?:[./]|$)/;
 
 /**
- * What a task can use to reach another on the same node, other than data directories: directories
- * for sockets and shared memory, and the host's namespaces. The latter are spelled as in `/proc`.
+ * Returns the paths, other than data directories, through which tasks on one node can communicate:
+ * directories for sockets and shared memory, and the host's namespaces, spelled as in `/proc`.
  */
 export function rendezvousPaths(template: TaskTemplate): ReturnType<typeof dataPaths> {
   const directories = mountsOf(template).flatMap((mount) => {

@@ -1,11 +1,11 @@
 import type { MountSpec } from "../service-spec.ts";
 
-/** Whether its source lies where the manifest is submitted, not on the nodes. */
+/** Whether a mount's source is on the host that deploys the manifest, not on the nodes. */
 export function isLocalMount({ kind, source }: MountSpec): boolean {
   return kind === "bind" && source !== undefined && !source.startsWith("/");
 }
 
-/** The mounts as their manifest has them, whatever has been made of local paths since. */
+/** Returns the mounts as written in the manifest, before file sync rewrote local paths. */
 export function mountsAsWritten(mounts: readonly MountSpec[]): readonly MountSpec[] {
   return mounts.flatMap((mount): readonly MountSpec[] => {
     const { delivery, target, readOnly } = mount;

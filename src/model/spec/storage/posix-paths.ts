@@ -1,9 +1,11 @@
-/** `a/b` for `a/b/c.yaml`; empty for a file beside the manifest. */
+// POSIX path helpers for the paths in a manifest.
+
+/** Returns `a/b` for `a/b/c.yaml`, and an empty string for a file beside the manifest. */
 export function directoryOf(path: string): string {
   return path.slice(0, Math.max(path.lastIndexOf("/"), path.startsWith("/") ? 1 : 0));
 }
 
-/** `path` as seen from where `directory` is seen from, without `.` and, where possible, `..`. */
+/** Resolves `path` against `directory`, removing `.` and, where possible, `..`. */
 export function joinPath(directory: string, path: string): string {
   if (directory === "" || /^[/~]/.test(path)) return path;
   const parts: string[] = [];
@@ -16,7 +18,7 @@ export function joinPath(directory: string, path: string): string {
   return `${directory.startsWith("/") ? "/" : ""}${parts.join("/")}`;
 }
 
-/** The one spelling of a mount's source that is not absolute: `.`, `./a`, `../a` or `~/a`. */
+/** Normalizes a relative mount source to `.`, `./a`, `../a` or `~/a`. */
 export function localPath(directory: string, path: string): string {
   if (path.startsWith("~")) return `~/${joinPath(".", `.${path.slice(1)}`)}`.replace(/\/$/, "");
   const joined = joinPath(directory || ".", path);

@@ -1,15 +1,19 @@
+// Classifies volumes by their driver options, and redacts the passwords in those options.
+
 import type { MountSpec, ServiceSpec } from "../service-spec.ts";
 
 type Options = Readonly<Record<string, string>>;
 
 const fileServer = /^(?:nfs4?|cifs|smb3?|ceph|glusterfs|lustre|beegfs)$/;
 const secretName = /pass|pwd|secret|token|key|credential/i;
-/** In `o`, where CIFS writes a comma of a password twice and knows `user=NAME%PASSWORD`; in a URL. */
+/**
+ * Matches passwords in URLs and in `o`, where CIFS doubles commas and accepts `user=NAME%PASSWORD`.
+ */
 const secretPart =
   /(?<=(?:^|[,\s])(?:[\w.-]{0,32}(?:pass|pwd|secret|token|key)[\w.-]{0,32}=|user(?:name)?=[^,%]{1,256}%))(?:[^,]|,,)+|(?<=\/\/[^/:@]{1,256}:)\S{1,512}(?=@)/gi;
 const hidden = "(hidden)";
 
-/** Where the files of a volume lie. `directory`: one of the machine, as with a bind mount. */
+/** Returns what backs a volume. `directory` is a host directory, as with a bind mount. */
 export function storageKind(
   driver: MountSpec["driver"],
 ): "engine" | "server" | "directory" | "memory" | "device" | "plugin" {
@@ -22,13 +26,13 @@ export function storageKind(
   return device === undefined ? "engine" : "device";
 }
 
-/** The path of the machine that a mount shows, also where it is written as a volume. */
+/** The host path behind a bind mount, or behind a volume with bind options. */
 export function machinePathOf({ kind, source, driver }: MountSpec): string | undefined {
   if (kind === "bind") return source;
   return storageKind(driver) === "directory" ? driver?.options["device"] : undefined;
 }
 
-/** Whether all machines see the same files in it. */
+/** Whether all nodes see the same files in the volume. */
 export function isSharedVolume({
   driver,
   isShared,
@@ -36,7 +40,7 @@ export function isSharedVolume({
   return isShared === true || storageKind(driver) === "server";
 }
 
-/** Whether a task has to stay on the machine where it first used this volume. */
+/** Whether a task must stay on the node where it first used this volume. */
 export function tiesToMachine(mount: MountSpec): boolean {
   return !isSharedVolume(mount) && storageKind(mount.driver) !== "directory";
 }
@@ -54,27 +58,27 @@ export function shownOption(name: string, value: string, mask: string): string {
   return secretName.test(name) ? mask : value.replace(secretPart, mask);
 }
 
-/** The options of a driver as they may be shown. */
+/** Returns driver options with their passwords hidden. */
 export function shownOptions(options: Options): Record<string, string> {
   return Object.fromEntries(
     Object.entries(options).map(([name, value]) => [name, shownOption(name, value, hidden)]),
   );
 }
 
-/** `local (type=nfs o=addr=files)`, without passwords. */
+/** Formats a driver as `local (type=nfs o=addr=files)`, without passwords. */
 export function driverText({ name, options }: NonNullable<MountSpec["driver"]>): string {
   const words = Object.entries(shownOptions(options)).map((pair) => pair.join("="));
   return `${name} (${words.join(" ") || "no options"})`;
 }
 
-/** What an engine or a plugin said, which repeat the options of a mount that failed. */
+/** Hides passwords in an engine or plugin error, which repeats the options of a failed mount. */
 export function withoutPasswords(text: string, options: Options): string {
   return (
     Object.entries(options)
       .flatMap(([name, value]) =>
         secretName.test(name) ? [value] : (value.match(secretPart) ?? []),
       )
-      // In parts: newer engines hide a password themselves, but only up to its first comma.
+      // Match each part: newer engines hide a password themselves, but only up to its first comma.
       .flatMap((secret) => secret.split(",").filter(Boolean))
       .sort((a, b) => b.length - a.length)
       .reduce((rest, secret) => rest.replaceAll(secret, "\0"), text)

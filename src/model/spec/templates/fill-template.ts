@@ -1,3 +1,5 @@
+// Evaluates Go templates, such as `{{.Task.Slot}}`, as Swarm does.
+
 import { formatBytes } from "../../../lib/units.ts";
 import {
   builtInFunctions,
@@ -16,7 +18,7 @@ import {
   type Term,
 } from "./template-syntax.ts";
 
-/** What a template can know of its task, under Swarm's names. */
+/** The data available to a template, under Swarm's field names. */
 export type TemplateFacts = {
   readonly Service: {
     readonly ID: string;
@@ -31,16 +33,16 @@ export type TemplateFacts = {
   readonly Task: { readonly ID: string; readonly Name: string; readonly Slot: string };
 };
 
-/** More functions of one text, such as `env`. What they throw is passed on. */
+/** Additional single-argument functions, such as `env`. Their errors propagate. */
 type Functions = Readonly<Record<string, (argument: string) => string>>;
 
 type Scope = { readonly values: Map<string, Value>; readonly outer?: Scope };
 
-/** Of one template, so that it cannot hold up a daemon: terms worked out, and their characters. */
+/** Limits on evaluated terms and their characters, so that one template cannot stall the daemon. */
 const maxSteps = 100_000;
 const maxCharacters = 16 * 2 ** 20;
 
-/** Fills in a template as Swarm does, or throws a {@link TemplateError} that names the line. */
+/** Expands a template, or throws a {@link TemplateError} with the line number. */
 export function fillTemplate(text: string, facts: TemplateFacts, more: Functions = {}): string {
   const parts = parseTemplate(text);
   const filler = new Filler(more);
@@ -84,7 +86,7 @@ class Filler {
     if (!isTrue(value)) return run(block.otherwise, [value]);
     if (block.kind === "if") return run(block.body, [value]);
     if (block.kind === "with") return run(block.body, [value], value);
-    if (!(value instanceof Map)) cannotFill("`range` needs labels");
+    if (!(value instanceof Map)) cannotFill("`range` only works on labels");
     return sortedEntries(value)
       .map((pair) => run(block.body, pair, pair[1]))
       .join("");
@@ -107,7 +109,7 @@ class Filler {
       return last;
     }
     const values = operands.map((each) => this.#value(each, scope));
-    // The only one whose result can be much more than its arguments.
+    // Only `join` can produce far more text than its arguments.
     if (name === "join") for (const _ of values) this.#counted(values[0] ?? "");
     return (
       own(this.#functions, name)?.(printed(values[0])) ??
@@ -119,11 +121,11 @@ class Filler {
   #counted<Counted extends Value>(value: Counted): Counted {
     this.#characters += printed(value).length;
     if (++this.#steps <= maxSteps && this.#characters <= maxCharacters) return value;
-    return cannotFill(`it takes more than ${maxSteps} steps or ${formatBytes(maxCharacters)}`);
+    return cannotFill(`evaluation exceeds ${maxSteps} steps or ${formatBytes(maxCharacters)}`);
   }
 }
 
-/** One variable of `range` takes the value; two take key and value. */
+/** Binds variables. In `range`, one variable takes the value, and two take key and value. */
 function assign({ variables, isDeclaration }: Action, values: readonly Value[], scope: Scope) {
   for (const [i, name] of variables.entries()) {
     const holder = isDeclaration ? scope.values : holderOf(name, scope);
@@ -141,7 +143,7 @@ function fieldOf(value: Value, name: string): Value {
     return value.get(name) ?? cannotFill(`\`deploy.labels\` has no \`${name}\``);
   }
   if (typeof value !== "object") return unknown(`field \`${name}\``);
-  return own(value, name) ?? unknown(`field \`${name}\` (only ${Object.keys(value).join(", ")})`);
+  return own(value, name) ?? unknown(`field \`${name}\` (available: ${Object.keys(value).join(", ")})`);
 }
 
 function own<Item>(record: Readonly<Record<string, Item>>, key: string): Item | undefined {
@@ -149,5 +151,5 @@ function own<Item>(record: Readonly<Record<string, Item>>, key: string): Item | 
 }
 
 function unknown(what: string): never {
-  throw new TemplateError(`there is no ${what}`);
+  throw new TemplateError(`unknown ${what}`);
 }

@@ -6,9 +6,9 @@ import { type Part, parseTemplate, type Term } from "./template-syntax.ts";
 const placeholder = /\{\{\.(?:Task|Node)\.[\w.]+\}\}/g;
 
 /**
- * Fills in a name as far as it is the same for all tasks of a service. Values that differ by task
- * stay as placeholders, such as `{{.Task.Slot}}`. A template that branches or computes with such
- * values can produce any name, and is returned unchanged.
+ * Expands the parts of a templated name that are the same for all tasks of a service. Values that
+ * differ by task stay as placeholders, such as `{{.Task.Slot}}`. A template that branches or
+ * computes with such values can produce any name, and is returned unchanged.
  */
 export function resolveName(text: string, spec: ServiceSpec): string {
   if (!holdsSwarmTemplate(text)) return text;

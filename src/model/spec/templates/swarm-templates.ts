@@ -3,21 +3,23 @@ import { fillTemplate, type TemplateFacts } from "./fill-template.ts";
 import { TemplateError } from "./template-syntax.ts";
 
 /**
- * Where Swarm fills in templates: values of the environment, the host name, and mounts. Compose
- * fills in none, and its files hold those of other programs. So a text counts as Swarm's only
- * where it names a node, service or task, and nothing that Swarm would not know.
+ * Expands templates where Swarm does: in environment values, the host name and mounts. Compose
+ * expands none, and its files may contain templates for other programs. So a string is expanded
+ * only if it refers to a node, service or task, and to nothing that Swarm does not know.
  */
 
 const namesFacts = /\{\{(?:[^{}]{0,200}[\s($-])?\.(?:Node|Service|Task)\.\w/;
-/** How a stack hands braces on to its program: `{{"{{"}}`. */
+/** Matches the escape that passes literal braces to a program: `{{"{{"}}`. */
 const quotesBraces = /\{\{-?\s*["`][^"`{]*\{\{/;
 
-/** Whether it looks like one: `{{.Task.Slot}}`, `{{index .Service.Labels "a"}}`. */
+/**
+ * Whether a string looks like a Swarm template: `{{.Task.Slot}}`, `{{index .Service.Labels "a"}}`.
+ */
 export function holdsSwarmTemplate(text: string): boolean {
   return namesFacts.test(text) || quotesBraces.test(text);
 }
 
-/** The text as a task has it, or why it cannot be filled in. */
+/** Returns the expanded string, or the error. */
 export function tryToFill(text: string, factsOf: () => TemplateFacts): string | TemplateError {
   try {
     return holdsSwarmTemplate(text) ? fillTemplate(text, factsOf()) : text;
@@ -27,19 +29,22 @@ export function tryToFill(text: string, factsOf: () => TemplateFacts): string | 
   }
 }
 
-/** The same, but what cannot be filled in stays as it is. */
+/** Returns the expanded string, or the original if expansion fails. */
 export function filledText(text: string, factsOf: () => TemplateFacts): string {
   const filled = tryToFill(text, factsOf);
   return typeof filled === "string" ? filled : text;
 }
 
-/** What a container is made of in one task. Throws rather than mount another place. */
+/**
+ * Expands a container's templates for one task. An invalid host name or mount throws, so that the
+ * wrong path is never mounted.
+ */
 export function filledIn(template: TaskTemplate, factsOf: () => TemplateFacts): TaskTemplate {
   const { environment, hostname, mounts } = template;
   const mustFill = (key: string, text: string) => {
     const filled = tryToFill(text, factsOf);
     if (typeof filled === "string") return filled;
-    throw new TemplateError(`\`${key}\` cannot be filled in: ${filled.message}`);
+    throw new TemplateError(`Cannot expand \`${key}\`: ${filled.message}`);
   };
   return {
     ...template,
@@ -49,7 +54,10 @@ export function filledIn(template: TaskTemplate, factsOf: () => TemplateFacts): 
   };
 }
 
-/** Of a mount that is source and target, and the labels and driver's options of its volume. */
+/**
+ * Applies `transform` to every string value in JSON data, such as a mount's source, target, labels
+ * and driver options.
+ */
 export function fillTexts<Data extends object>(data: Data, fill: (text: string) => string): Data {
   return JSON.parse(JSON.stringify(data), (_key, value: unknown) =>
     typeof value === "string" ? fill(value) : value,

@@ -1,8 +1,10 @@
+// Builds the `.Service`, `.Node` and `.Task` values that Swarm templates can read.
+
 import { runsPerNode } from "../service-queries.ts";
 import type { ServiceSpec } from "../service-spec.ts";
 import type { TemplateFacts } from "./fill-template.ts";
 
-/** Which task of a service. What is not known yet stays a template, to be filled in later. */
+/** Identifies a task. Fields that are not known yet stay placeholders, to be expanded later. */
 type Whereabouts = {
   readonly slot: number;
   readonly taskId?: string | undefined;
@@ -10,17 +12,17 @@ type Whereabouts = {
   readonly platform?: { readonly os: string; readonly arch: string } | undefined;
 };
 
-/** Of Swarm's ids. Stacks count on it, as a host name has room for 63 characters. */
+/** The length of Swarm's ids. Stacks rely on it, since a host name is limited to 63 characters. */
 const idLength = 25;
 
-/** Swarm tells what the kernel says. */
+/** Swarm reports the kernel's architecture names. */
 const kernelWords: Readonly<Record<string, string>> = {
   amd64: "x86_64",
   arm64: "aarch64",
   arm: "armv7l",
 };
 
-/** What Swarm would tell a template of this task. */
+/** Builds the context that Swarm would pass to a template of this task. */
 export function templateFacts(spec: ServiceSpec, where: Whereabouts): TemplateFacts {
   const { taskId = "{{.Task.ID}}", node, platform } = where;
   const name = `${spec.namespace}_${spec.name}`;
@@ -33,7 +35,7 @@ export function templateFacts(spec: ServiceSpec, where: Whereabouts): TemplateFa
     "com.docker.stack.image": spec.template.image,
   };
   return {
-    // A service has no other identity than its name.
+    // A service has no id other than its name.
     Service: { ID: name, Name: name, Labels: new Map(Object.entries(labels)) },
     Node: {
       ID: nodeId,

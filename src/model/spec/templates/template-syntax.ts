@@ -1,6 +1,6 @@
 import { CodedError } from "../../../lib/index.ts";
 
-/** The syntax of Go's `text/template`, in which Swarm's templates are written. */
+/** A parser for Go's `text/template` syntax, which Swarm templates use. */
 
 export class TemplateError extends CodedError<"bad_template"> {
   readonly line: number | undefined;
@@ -16,14 +16,14 @@ export class TemplateError extends CodedError<"bad_template"> {
 
 export type Term =
   | { readonly kind: "constant"; readonly value: string | number | boolean }
-  /** Fields of a variable; `.` is the one that `with` and `range` set. */
+  /** Field access on a variable. `.` is the variable that `with` and `range` set. */
   | { readonly kind: "path"; readonly variable: string; readonly fields: readonly string[] }
   | { readonly kind: "call"; readonly name: string; readonly operands: readonly Term[] };
 
 export type Action = {
   readonly line: number;
   readonly term: Term;
-  /** They take the value, which is then not printed. */
+  /** The variables to assign. If there are any, the value is not printed. */
   readonly variables: readonly string[];
   readonly isDeclaration: boolean;
 };
@@ -40,7 +40,10 @@ const maxDepth = 100;
 const closing = /\s+-\}\}\s*|\s*\}\}/y;
 const word = /\s*("(?:[^"\\\n]|\\.)*"|`[^`]*`|:=|[=|(),]|-\d+|[$.\p{L}\p{N}_]+)/uy;
 
-/** Throws a {@link TemplateError} that names the line, and quotes nothing: it may be a secret. */
+/**
+ * Parses a template. A {@link TemplateError} gives the line but quotes no content, which may be
+ * secret.
+ */
 export function parseTemplate(text: string): readonly Part[] {
   return new Parser(text).all();
 }
@@ -49,7 +52,7 @@ class Parser {
   readonly #text: string;
   #at = 0;
   #line = 1;
-  /** What is left of the action that is being read, the next one last. */
+  /** The remaining tokens of the current action, in reverse order. */
   #words: string[] = [];
   #lineOfWords = 1;
 
@@ -59,11 +62,11 @@ class Parser {
 
   all(): readonly Part[] {
     const parts = this.#parts(0);
-    if (this.#next !== undefined) this.#fail(`\`${this.#next}\` belongs to nothing`);
+    if (this.#next !== undefined) this.#fail(`unexpected \`${this.#next}\``);
     return parts;
   }
 
-  /** Up to `else`, `end`, or the end of the text. */
+  /** Parses up to `else`, `end` or the end of the input. */
   #parts(depth: number): Part[] {
     const parts: Part[] = [];
     for (;;) {
@@ -106,7 +109,7 @@ class Parser {
     const sign = this.#words.findLastIndex((each) => each === ":=" || each === "=");
     const [operator, ...left] = sign < 0 ? [] : this.#words.splice(sign);
     const variables = left.reverse().filter((each) => each !== ",");
-    if (!variables.every((each) => /^\$[^.]*$/.test(each))) this.#fail("only `$name` can be set");
+    if (!variables.every((each) => /^\$[^.]*$/.test(each))) this.#fail("only `$name` can be assigned");
     const term = this.#pipeline(depth);
     this.#expectNoMore();
     return { line: this.#lineOfWords, term, variables, isDeclaration: operator === ":=" };
@@ -114,7 +117,7 @@ class Parser {
 
   /** `a | f b` is `f b a`. */
   #pipeline(depth: number, piped?: Term): Term {
-    if (depth > maxDepth) this.#fail(`it is nested more than ${maxDepth} deep`);
+    if (depth > maxDepth) this.#fail(`nesting exceeds ${maxDepth} levels`);
     const isGroup = this.#next === "(";
     let term = this.#term(depth);
     const operands: Term[] = [];
@@ -134,7 +137,7 @@ class Parser {
     const value = constantOf(text);
     if (value !== undefined) return { kind: "constant", value };
     if (/^[a-z_]\w*$/i.test(text)) return { kind: "call", name: text, operands: [] };
-    if (!/^[.$]/.test(text)) this.#fail("a value is missing, or cannot be read");
+    if (!/^[.$]/.test(text)) this.#fail("a value is missing or invalid");
     const [variable, ...fields] = text === "." ? [] : text.split(".");
     return { kind: "path", variable: variable || ".", fields };
   }
@@ -148,7 +151,7 @@ class Parser {
   }
 
   #expectNoMore(): void {
-    if (this.#next !== undefined) this.#fail("there is too much before `}}`");
+    if (this.#next !== undefined) this.#fail("unexpected token before `}}`");
   }
 
   #match(pattern: RegExp): RegExpExecArray | null {

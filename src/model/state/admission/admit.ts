@@ -1,3 +1,6 @@
+// Admission control: checks each command of a non-admin token against its namespaces and the
+// policies.
+
 import { type ServiceKey, splitServiceKey } from "../../../lib/index.ts";
 import { reachOf, type ServiceSpec } from "../../spec/index.ts";
 import { resolveName } from "../../spec/templates/resolve-name.ts";
@@ -122,7 +125,10 @@ function isRetirement(tenant: Tenant, spec: ServiceSpec): boolean {
   return before !== undefined && tenant.has(spec.namespace) && sameValue(emptied(before), spec);
 }
 
-/** Without tasks, ports and host names: a service that is about to be replaced by another. */
+/**
+ * Returns a spec without tasks, ports and ingress rules, for a service that is about to be
+ * replaced.
+ */
 export function emptied({
   autoscale: _scaling,
   schedule: _times,
@@ -162,7 +168,7 @@ export function checkOwner(tenant: Tenant, resource: Ownable) {
 /** `name` is a volume, a host path, or the key of a service for its anonymous volumes. */
 function checkStorage(tenant: Tenant, name: string) {
   if (name.startsWith("/"))
-    return forbidden(`${name} is a host path. That takes a token of the role admin.`);
+    return forbidden(`${name} is a host path, which requires an admin token.`);
   return name.includes("/")
     ? checkNamespace(tenant, name.slice(0, name.indexOf("/")))
     : checkOwner(tenant, { kind: "volume", name });
@@ -176,7 +182,7 @@ export function checkValueChange(tenant: Tenant, value: ValueName): Denial | und
     firstDenial(valueUsers(state).get(valueKey(value)) ?? [], ({ service }) => {
       if (!tenant.hasKey(service))
         return forbidden(
-          tenant.describeLimit(`and a service of another one uses the ${valueKey(value)}`),
+          tenant.describeLimit(`and a service in another namespace uses the ${valueKey(value)}`),
         );
       const spec = value.kind === "login" ? undefined : state.services.get(service)?.spec;
       return spec && checkReach(`change what ${service} reads`, reachOf(spec));
@@ -186,7 +192,7 @@ export function checkValueChange(tenant: Tenant, value: ValueName): Denial | und
 
 function checkQuotaKept({ quotas }: ClusterState, namespace: string) {
   if (!quotas.has(namespace)) return undefined;
-  return forbidden(`Only an admin may remove ${namespace}, as its quota would go with it.`);
+  return forbidden(`Only an admin may remove ${namespace}, because that also removes its quota.`);
 }
 
 function checkOwnedCount({ owners, state }: Tenant, specs: readonly ServiceSpec[]) {

@@ -26,7 +26,7 @@ export function literalPrefix(name: string): string {
   return name.split("{{", 1)[0] ?? "";
 }
 
-/** Reads the name of a port resource. */
+/** Parses the name of a port resource. */
 export function parsePort(name: string) {
   const [, address, first, last = first, protocol] =
     /^(?:(.+):)?(\d{1,5})(?:-(\d{1,5}))?\/(tcp|udp)$/.exec(name) ?? [];

@@ -1,3 +1,5 @@
+// Schemas of the commands that assign and release resource ownership.
+
 import { z } from "zod";
 import { resourceKinds } from "./resource.ts";
 

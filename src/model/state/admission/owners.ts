@@ -1,3 +1,5 @@
+// Determines which namespace owns each volume, secret, network, port and other named resource.
+
 import { splitServiceKey } from "../../../lib/index.ts";
 import { containersOf, fingerprintIn, originOf, type ServiceSpec } from "../../spec/index.ts";
 import type { ClusterState } from "../cluster-state.ts";
@@ -34,7 +36,10 @@ export function ownersOf(state: ClusterState): Owners {
   });
 }
 
-/** Only an admin can give a volume a name of another form, and doing so only lends it. */
+/**
+ * A volume belongs to its creator only if it is named after it. Only an admin can choose another
+ * name, which shares the volume without transferring it.
+ */
 export function volumeOwnership(name: string, creator: string): Ownership {
   const volume = { kind: "volume", name } as const;
   return { ...volume, namespace: isNamedAfter(volume, creator) ? creator : null };
@@ -52,7 +57,7 @@ export function usersOf(state: ClusterState): ReadonlyMap<string, readonly Servi
   });
 }
 
-/** Oldest first. */
+/** The specs of all services, oldest first. */
 export function specsOf({ services }: ClusterState): readonly ServiceSpec[] {
   return [...services.values()].map(({ spec }) => spec);
 }

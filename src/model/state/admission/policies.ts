@@ -1,3 +1,5 @@
+// The admission policies that a service spec from a non-admin token must pass.
+
 import {
   containersOf,
   covers,
@@ -18,7 +20,7 @@ import type { Tenant } from "./tenant.ts";
 
 export type Denial = { readonly code: "forbidden" | "port_taken"; readonly message: string };
 
-/** One service as it will run, and who asks for it. */
+/** A service under admission review, and the tenant that submits it. */
 type Review = {
   readonly tenant: Tenant;
   readonly spec: ServiceSpec;
@@ -57,7 +59,7 @@ export function checkNamespace(tenant: Tenant, namespace: string): Denial | unde
 export function checkReach(action: string, reach: readonly string[]): Denial | undefined {
   if (reach.length === 0) return undefined;
   return forbidden(
-    `Only an admin may ${action}: it reaches out of its containers, by ${reach.join(", ")}.`,
+    `Only an admin may ${action}: it gains access outside its containers through ${reach.join(", ")}.`,
   );
 }
 
@@ -80,7 +82,7 @@ function reachOfPorts({ tenant: { state }, spec, ingressPorts }: Review): readon
   return [
     ...ingressPorts
       .filter((number) => unread.some((port) => covers(port, number)))
-      .map((number) => `port ${number} for itself alone, at which all host names are served`),
+      .map((number) => `exclusive use of port ${number}, which serves all ingress hosts`),
     ...ports.flatMap(({ address }) =>
       address !== undefined && (readAddress(address) !== address || isServiceAddress(address))
         ? `a port on the address ${address}`
@@ -114,17 +116,17 @@ function checkOwnership({ tenant, spec }: Review): Denial | undefined {
     return { code: "port_taken", message };
   }
   if (kind === "host")
-    return limited(`and another one has the host name ${name}. An admin can share it`);
+    return limited(`and another namespace owns the host name ${name}. An admin can share it`);
   if (kind === "dns")
     return limited(
-      `and another one has the DNS name ${name}. Rename it in ${keyOf(spec)}, or ask an admin to deploy that`,
+      `and another namespace owns the DNS name ${name}. Rename it in ${keyOf(spec)}, or ask an admin to deploy the service`,
     );
   if (access === "write") return limited(`and may only read the volume ${name}`);
   if (access === "export") return limited(`and may not schedule exports of the volume ${name}`);
-  return forbidden(tenant.describeForeign(use, ` that ${keyOf(spec)} names`));
+  return forbidden(tenant.describeForeign(use, ` that ${keyOf(spec)} uses`));
 }
 
-/** A longer path would take the requests of a namespace to which an admin has lent a path. */
+/** A longer path would capture the requests of a namespace that an admin has granted a path. */
 function isLentPath(tenant: Tenant, { kind, name, access = "" }: ResourceUse): boolean {
   return (
     kind === "host" &&
@@ -137,7 +139,9 @@ function isLentPath(tenant: Tenant, { kind, name, access = "" }: ResourceUse): b
   );
 }
 
-/** An engine takes a name of hex digits for the start of an image ID, whoever owns that image. */
+/**
+ * An engine reads a name of hex digits as an image ID prefix, regardless of who owns that image.
+ */
 function checkImageNames({ tenant, spec }: Review) {
   const image = containersOf(spec.template)
     .flatMap(({ template }) => imagesOfContainer(template))
@@ -148,7 +152,7 @@ function checkImageNames({ tenant, spec }: Review) {
   if (image === undefined) return undefined;
   return forbidden(
     tenant.describeLimit(
-      `and the image ${image} of ${keyOf(spec)} may stand for any image. Write it as NAME:TAG`,
+      `and the image ${image} of ${keyOf(spec)} could match any image. Write it as NAME:TAG`,
     ),
   );
 }
@@ -169,7 +173,7 @@ function checkDnsNames({ tenant, spec }: Review) {
     if (!isShared || name === undefined) continue;
     return forbidden(
       tenant.describeLimit(
-        `and ${keyOf(spec)} would answer to ${name} on the shared network ${network}. Use a name without dots, or ask an admin to deploy it`,
+        `and ${keyOf(spec)} would have the DNS name ${name} on the shared network ${network}. Use a name without dots, or ask an admin to deploy it`,
       ),
     );
   }
@@ -179,6 +183,6 @@ function checkDnsNames({ tenant, spec }: Review) {
 function checkPriority({ tenant, spec }: Review) {
   if ((spec.placement.priority ?? 0) <= 0) return undefined;
   return forbidden(
-    tenant.describeLimit(`and a priority above 0 lets ${keyOf(spec)} push others aside`),
+    tenant.describeLimit(`and a priority above 0 would let ${keyOf(spec)} preempt other services`),
   );
 }

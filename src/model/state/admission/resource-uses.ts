@@ -1,3 +1,5 @@
+// Lists the cluster-wide resources that a service spec refers to, for ownership checks.
+
 import { repositoryOf } from "../../spec/images/image-reference.ts";
 import {
   claimText,
@@ -16,7 +18,9 @@ import { resolveName } from "../../spec/templates/resolve-name.ts";
 import type { Resource } from "./resource.ts";
 
 export type ResourceUse = Resource & {
-  /** What an admin lends separately: `write` or `export` for a volume, the path for a host. */
+  /**
+   * Access that an admin grants separately: `write` or `export` for a volume, the path for a host.
+   */
   readonly access?: string;
   /** The file expects that something else creates it. */
   readonly isExternal?: boolean;
@@ -24,7 +28,7 @@ export type ResourceUse = Resource & {
 
 const cache = new WeakMap<ServiceSpec, readonly ResourceUse[]>();
 
-/** Every resource that a service names, with templates filled in and names normalised. */
+/** Every resource that a service names, with templates expanded and names normalized. */
 export function resourceUses(spec: ServiceSpec): readonly ResourceUse[] {
   return cache.getOrInsertComputed(spec, () => {
     const { template, ingress } = spec;
@@ -42,7 +46,7 @@ export function resourceUses(spec: ServiceSpec): readonly ResourceUse[] {
   });
 }
 
-/** The one spelling by which a name is compared. */
+/** Returns the resource with its name in canonical form. */
 export function normalize<Named extends Resource>(resource: Named): Named {
   const { kind, name } = resource;
   if (name.includes("{{")) return resource;
@@ -54,7 +58,7 @@ export function normalize<Named extends Resource>(resource: Named): Named {
   return { ...resource, name: repositoryOf(name).replace(implied, "") };
 }
 
-/** The ports that a service may bind. An engine picks from a range anew for each container. */
+/** The ports that a service may bind. The engine picks from a range again for each container. */
 export function boundPorts({ ports, template }: ServiceSpec): readonly PortSpec[] {
   const onHost = containersOf(template)
     .flatMap((each) => each.template.hostPorts)

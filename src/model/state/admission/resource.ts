@@ -1,4 +1,4 @@
-/** The kinds of things that have one name in the whole cluster and belong to a namespace. */
+/** The kinds of resource that have a cluster-wide name and belong to a namespace. */
 export const resourceKinds = [
   "volume",
   "secret",
@@ -16,7 +16,7 @@ export const resourceKinds = [
  */
 export type Resource = { readonly kind: (typeof resourceKinds)[number]; readonly name: string };
 
-/** A null namespace reserves the resource for admins, who may lend it. */
+/** A null namespace reserves the resource for admins, who may share it. */
 export type Ownership = Resource & { readonly namespace: string | null };
 
 /** By {@link resourceKey}, oldest first. */

@@ -1,3 +1,5 @@
+// Decides which resources a namespace-scoped token owns or may use.
+
 import type { ServiceSpec } from "../../spec/index.ts";
 import type { ValueName } from "../../spec/storage/value-spec.ts";
 import type { Grant } from "../authority.ts";
@@ -14,13 +16,13 @@ import {
 } from "./resource.ts";
 import { type ResourceUse, resourceUses } from "./resource-uses.ts";
 
-/** A registry login needs no record: its name contains its namespace. */
+/** A registry credential needs no ownership record: its name contains its namespace. */
 export type Ownable = Resource | ValueName;
 
-/** What the namespaces of one token own and have borrowed, in one cluster state. */
+/** The resources that one token's namespaces own or borrow, in one cluster state. */
 export class Tenant {
   readonly state: ClusterState;
-  /** Absent: all. */
+  /** Undefined means all namespaces. */
   readonly namespaces: readonly string[] | undefined;
   #hasPresumed = false;
   readonly #discovered: readonly Ownership[];
@@ -39,7 +41,10 @@ export class Tenant {
     return this.namespaces === undefined;
   }
 
-  /** Whether {@link owns} has granted data that may exist by its name alone, for want of a record. */
+  /**
+   * Whether {@link owns} has granted possibly existing data by name alone, because it had no
+   * record.
+   */
   get hasPresumed(): boolean {
     return this.#hasPresumed;
   }
@@ -72,7 +77,7 @@ export class Tenant {
     return this.namespaces?.some((each) => each === namespace) ?? true;
   }
 
-  /** Of `shop/web`, or of anything else that begins with a namespace and a slash. */
+  /** Whether a key such as `shop/web` starts with one of the tenant's namespaces. */
   hasKey(key: string): boolean {
     return this.has(key.split("/", 1)[0] ?? "");
   }
@@ -85,7 +90,9 @@ export class Tenant {
     return record === undefined ? this.#mayClaim({ kind, name }) : this.has(record.namespace);
   }
 
-  /** Whether one of its services has this access now. That is how an admin lends a resource. */
+  /**
+   * Whether one of its services already has this access. That is how an admin shares a resource.
+   */
   uses(wanted: ResourceUse): boolean {
     this.#uses ??= Map.groupBy(this.ownSpecs.flatMap(resourceUses), resourceKey);
     return (
@@ -105,13 +112,13 @@ export class Tenant {
 
   describeForeign({ kind, name }: Ownable, where = ""): string {
     const [namespace] = this.namespaces ?? [];
-    const example = kind === "login" ? `is stored with -n ${namespace}` : `is ${namespace}_NAME`;
+    const example = kind === "login" ? `must be stored with -n ${namespace}` : `must be named ${namespace}_NAME`;
     const remedy =
       name.startsWith(`${namespace}_`) ||
       kind === "image" ||
       (kind !== "login" && isAddress({ kind, name }))
         ? "It has another owner. Choose another name, or ask an admin to assign it"
-        : `A ${kind} of its own ${example}`;
+        : `Its own ${kind} ${example}`;
     return this.describeLimit(`not for the ${kind} ${name}${where}. ${remedy}`);
   }
 

@@ -1,13 +1,15 @@
+// The error for a failed attempt to obtain a TLS certificate.
+
 import { CodedError } from "../../../lib/index.ts";
 import type { HostProblem } from "../index.ts";
 
-/** Of what other programs say no more goes into the log. */
+/** Limits how much external error text goes into the Raft log. */
 const maxCauseLength = 500;
 
-/** Why a name gets no certificate now. The message is the cause. */
+/** A host cannot get a certificate at present. The message is the cause. */
 export class CertificateError extends CodedError<HostProblem["kind"]> {
   readonly remedy: string;
-  /** How long the issuer wants to be left alone. */
+  /** The retry delay that the issuer asked for. */
   readonly waitMs: number | undefined;
 
   constructor(

@@ -7,8 +7,9 @@ const defaultIssuer = "https://acme-v02.api.letsencrypt.org/directory";
 type Facts = { readonly state: ClusterState; readonly observations: Observations };
 
 /**
- * The issuer is the cluster's, whoever leads: one machine that names it is enough, and the agreed
- * one stays while any machine names it, or might, not having been heard from.
+ * Chooses the cluster's certificate issuer, independently of which node leads. One node configuring
+ * it is enough. The committed issuer stays while any node names it, or might because it has not
+ * reported yet.
  */
 export function chosenIssuer({ state, observations }: Facts): string {
   const agreed = state.https?.issuer ?? "off";
@@ -31,8 +32,8 @@ export function issuerWarnings({ state, observations }: Facts): readonly NodeWar
   return [
     nodeWarning(
       "issuer_differs",
-      `The cluster's issuer is ${chosen}, not that of ${others.join(", ")}`,
-      { remedy: "Give all daemons the same --issuer." },
+      `The cluster's issuer is ${chosen}, but a different one is configured on ${others.join(", ")}`,
+      { remedy: "Start all daemons with the same --issuer." },
     ),
   ];
 }

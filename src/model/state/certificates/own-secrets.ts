@@ -1,4 +1,7 @@
-/** Follows "Store": how the secrets of an own certificate are filled, one for both or one each. */
+/**
+ * Formats the commands that store a custom certificate in one or two secrets. The text follows the
+ * word "Store".
+ */
 export function toStore([chain, key]: readonly string[]): string {
   return key === undefined
     ? `chain and key as PEM: skein secret set ${chain} FILE`

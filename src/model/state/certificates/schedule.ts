@@ -1,3 +1,5 @@
+// Decides when to order, renew and retry certificates, within the issuer's rate limits.
+
 import { backoffMs } from "../../../lib/index.ts";
 import type { ClusterState, HostCertificate, HostRecord } from "../index.ts";
 import { CertificateError } from "./errors.ts";
@@ -7,21 +9,21 @@ const minuteMs = 60_000;
 const hourMs = 60 * minuteMs;
 export const dayMs = 24 * hourMs;
 
-/** Let's Encrypt takes 300 in this time; the rest is room for those that are under way. */
+/** Let's Encrypt allows 300 orders per window. The rest is headroom for orders in flight. */
 const maxOrders = 280;
 const orderWindowMs = 3 * hourMs;
 const maxWaitMs = 7 * dayMs;
 
-/** A third of its time is left for an issuer that is away. */
+/** Renewal starts with a third of the lifetime left, to ride out issuer outages. */
 export function renewalAtMs({ sinceMs, untilMs }: HostCertificate): number {
   return Math.round(untilMs - (untilMs - sinceMs) / 3);
 }
 
-/** From when on something is to be done for a name. */
+/** Returns when a host's certificate next needs work. */
 export function dueAtMs({ source, secrets }: Wish, record: HostRecord, nowMs: number): number {
   const { certificate, problem, order, isRenewalAsked } = record;
   const retryAtMs = problem?.source === source ? (problem.retryAtMs ?? 0) : 0;
-  // No wait is that long: it was set by a clock that was ahead.
+  // No backoff is that long, so it was set by a clock that was ahead.
   const notBeforeMs = retryAtMs > nowMs + maxWaitMs + dayMs ? 0 : retryAtMs;
   if (certificate?.source !== source || order?.source === source) return notBeforeMs;
   if (secrets.length > 0) return Number.POSITIVE_INFINITY;
@@ -31,8 +33,8 @@ export function dueAtMs({ source, secrets }: Wish, record: HostRecord, nowMs: nu
 }
 
 /**
- * Until when the record of a name without a route is kept: `down` and `up` must neither order
- * again nor shorten a wait.
+ * Returns how long to keep the record of a host without a route, so that `down` and `up` neither
+ * order again nor shorten a backoff.
  */
 export function keptUntilMs({ certificate, problem, orderedAtMs = [] }: HostRecord): number {
   const lastOrderMs = orderedAtMs.at(-1);
@@ -44,20 +46,20 @@ export function recentOrders({ orderedAtMs = [] }: HostRecord, nowMs: number): r
   return orderedAtMs.filter((atMs) => Math.abs(nowMs - atMs) < orderWindowMs);
 }
 
-/** @throws CertificateError where one more order would be too many. */
+/** @throws CertificateError if another order would exceed the rate limit. */
 export function requireRoomForOrder({ https }: ClusterState, nowMs: number): void {
   const times = [...(https?.hosts.values() ?? [])].flatMap(({ record }) =>
     recentOrders(record, nowMs),
   );
   if (times.length < maxOrders) return;
   throw new CertificateError("limit", {
-    cause: `${maxOrders} certificates were ordered within three hours, and issuers take few more`,
-    remedy: "It is ordered later by itself. A wildcard serves many names with one certificate.",
+    cause: `${maxOrders} certificates were ordered within three hours, which is close to the issuer's rate limit`,
+    remedy: "The order is retried automatically. A wildcard certificate can cover many host names.",
     waitMs: times.reduce((a, b) => Math.min(a, b)) + orderWindowMs - nowMs,
   });
 }
 
-/** The record after a failure, with the time of the next try. */
+/** Returns the record updated with a failure and the time of the next attempt. */
 export function afterFailure(
   record: HostRecord,
   error: CertificateError,
@@ -69,7 +71,7 @@ export function afterFailure(
   const { failures = { away: 0, refused: 0 } } = record;
   const ownMs = {
     away: backoffMs(failures.away, { initialMs: 5_000, maxMs: 30 * minuteMs }),
-    // Four in the first hour, where Let's Encrypt bears five.
+    // Four attempts in the first hour. Let's Encrypt allows five.
     refused: backoffMs(failures.refused, { initialMs: minuteMs, maxMs: 12 * hourMs, factor: 4 }),
     limit: waitMs === undefined ? hourMs : minuteMs,
   }[kind];

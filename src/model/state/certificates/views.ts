@@ -1,3 +1,5 @@
+// Derives each ingress host's certificate status, warnings and HTTPS behavior from the state.
+
 import { counted } from "../../../lib/index.ts";
 import type { NodeWarning } from "../../reasons/schemas.ts";
 import { nodeWarning } from "../../reasons/warning.ts";
@@ -9,9 +11,9 @@ import { ingressRules, type Wish, wantedHosts } from "./wanted.ts";
 
 type CertificateView = {
   readonly host: string;
-  /** A `valid` one has a problem too while its renewal fails. */
+  /** A `valid` certificate also has a problem while its renewal fails. */
   readonly state: "valid" | "pending" | "failing" | "expired" | "off";
-  /** `local`, `own`, `off` or the URL of a directory. */
+  /** `local`, `own` (custom), `off` or an ACME directory URL. */
   readonly issuer: string;
   readonly endsAt?: string;
   readonly renewsAt?: string;
@@ -20,7 +22,7 @@ type CertificateView = {
 
 const maxWarnings = 5;
 
-/** Of each name that a rule has, as the rule has it. */
+/** Returns the certificate status of each ingress host, keyed as written in its rule. */
 export function certificateViews(
   state: ClusterState,
   nowMs: number,
@@ -58,12 +60,12 @@ function problemOf(state: ClusterState, wish: Wish, nowMs: number): CertificateV
   if (wish.secrets.length === 0 || certificate?.source !== wish.source) return undefined;
   if (certificate.untilMs - nowMs > 30 * dayMs) return undefined;
   return {
-    cause: "An own certificate is not renewed by the cluster.",
-    remedy: `Of its successor, store ${toStore(wish.secrets)}`,
+    cause: "The cluster does not renew custom certificates.",
+    remedy: `Obtain a new one and store ${toStore(wish.secrets)}`,
   };
 }
 
-/** For `skein status`. */
+/** Returns the certificate warnings for `skein status`. */
 export function certificateWarnings(state: ClusterState, nowMs: number): readonly NodeWarning[] {
   const all = [...certificateViews(state, nowMs).values()].flatMap((view) => {
     const { host, endsAt, problem } = view;
@@ -72,13 +74,13 @@ export function certificateWarnings(state: ClusterState, nowMs: number): readonl
     const what =
       endsAt === undefined
         ? `${host} has no certificate.`
-        : `The certificate of ${host} ${isOver ? "ended" : "ends"} on ${endsAt.slice(0, 10)}.`;
+        : `The certificate of ${host} ${isOver ? "expired" : "expires"} on ${endsAt.slice(0, 10)}.`;
     return problem ? `${what} ${problem.cause} ${problem.remedy}` : what;
   });
   const warning = (message: string) => nodeWarning("certificate_failed", message);
   if (all.length <= maxWarnings) return all.map(warning);
-  const more = counted(all.length - maxWarnings, "more name");
-  return [...all.slice(0, maxWarnings), `The like for ${more}. See: skein certificate ls`].map(
+  const more = counted(all.length - maxWarnings, "more host name");
+  return [...all.slice(0, maxWarnings), `Certificate problems affect ${more}. See: skein certificate ls`].map(
     warning,
   );
 }
@@ -93,7 +95,10 @@ export function servesHttps(
   return https?.mode !== "off" && state.https?.issuer !== "off";
 }
 
-/** Unasked, nobody is sent to a certificate that he has not been told to trust. */
+/**
+ * Whether HTTP is redirected. By default, clients are never redirected to a certificate from the
+ * local CA, which they may not trust.
+ */
 export function redirectsToHttps(state: ClusterState, rule: IngressRule, nowMs: number): boolean {
   if (!servesHttps(state, rule, nowMs)) return false;
   const { host, https } = rule;

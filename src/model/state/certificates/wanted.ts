@@ -2,17 +2,20 @@ import { type ReadableCell, selectChanges, type Watchable } from "../../../lib/i
 import { certificateSecretsOf, type IngressRule } from "../../spec/index.ts";
 import { type ClusterState, findVersion } from "../index.ts";
 
-/** Where the certificate of a name is to come from. Another `source` asks for another one. */
+/** The certificate that an ingress host should have. A change of `source` requires a new one. */
 export type Wish = {
   readonly host: string;
   readonly source: string;
-  /** Of an own certificate: those that hold its chain and key. */
+  /** For a custom certificate, the secrets that hold its chain and key. */
   readonly secrets: readonly string[];
 };
 
-/** Nobody but the machine itself, and addresses. */
+/** Localhost names and IP addresses. */
 const neverOrdered = /(?:^|\.)(?:localhost|\d+)$/;
-/** RFC 2606, 6762, 7686, 8375 and 9476, ICANN's `internal`, and what is in private use by habit. */
+/**
+ * Names reserved by RFC 2606, 6762, 7686, 8375 and 9476, ICANN's `internal`, and common private
+ * TLDs.
+ */
 const reserved =
   /^(?:\*\.)?[^.]+$|(?:^|\.)(?:test|example|example\.(?:com|net|org)|invalid|local|onion|arpa|alt|internal|intranet|private|corp|home|lan|localdomain|docker)$/;
 const publicIssuer = /^https:\/\/[^/]+\.letsencrypt\.org\//;
@@ -21,7 +24,10 @@ export function isAcme(source: string): boolean {
   return source.startsWith("https://");
 }
 
-/** The names that are served over TLS. Where rules of one name differ: own, local, automatic. */
+/**
+ * Returns the hosts served over TLS. If a host's rules differ, the precedence is custom, local,
+ * automatic.
+ */
 export function wantedHosts(state: ClusterState): ReadonlyMap<string, Wish> {
   const { issuer = "off" } = state.https ?? {};
   if (issuer === "off") return new Map();
@@ -45,7 +51,7 @@ function mayOrder(host: string, issuer: string): boolean {
   return !neverOrdered.test(host) && !(publicIssuer.test(issuer) && reserved.test(host));
 }
 
-/** With the time: a secret that is removed and made again counts from 1 again. */
+/** Includes the creation time, because a recreated secret starts at version 1 again. */
 function ownSource(state: ClusterState, secrets: readonly string[]): string {
   const versions = secrets.map((name) => {
     const { version = 0, atMs = 0 } = findVersion(state, { kind: "secret", name }) ?? {};

@@ -10,8 +10,8 @@ import type { Command } from "./command.ts";
 import { namesRules, rulesOf } from "./rules.ts";
 
 /**
- * Follows every command: what has come gets the next free addresses, and what is gone for good
- * gives its own back. None ever changes.
+ * Allocates virtual IP addresses after every command: new services and slots get the next free
+ * ones, and permanently removed ones release theirs. An allocated address never changes.
  */
 export function withAddresses(before: ClusterState, command: Command, applied: Applied): Applied {
   const { state } = applied;
@@ -32,10 +32,11 @@ export function withAddresses(before: ClusterState, command: Command, applied: A
       supply,
     });
     if (entry !== undefined) services.set(key, entry);
-    // A person can be told. What the cluster does by itself goes on, and gets the next free ones.
+    // Only user commands are rejected. Automatic changes proceed, and get addresses as they become
+    // free.
     const isAsked = command.kind === "put_services" || command.kind === "scale_service";
     if (isAsked && supply.missing > missing && spec !== before.services.get(key)?.spec) {
-      const message = `The range ${book.range} has too few addresses left for ${key} and its replicas. Ask for fewer, or remove services: each keeps an address for every replica that it ever had.`;
+      const message = `Address range ${book.range} has too few free addresses for ${key} and its replicas. Reduce the replica count or remove services: each keeps an address for every replica that it ever had.`;
       return rejected({ ...before, index: state.index }, "quota_exceeded", message);
     }
   }
@@ -47,7 +48,7 @@ function newBook(command: Command): AddressBook {
   return { range: asked ?? defaultAddressRange, next: reservedAddresses, services: new Map() };
 }
 
-/** Services that were removed, and of which a task may still run. */
+/** Yields the entries of removed services that may still have a running task. */
 function* leftOver(
   book: AddressBook,
   facts: {
@@ -89,7 +90,10 @@ function entryOf(known: ServiceAddresses | undefined, wants: Wants): ServiceAddr
   return { own, places };
 }
 
-/** A job may have more slots than there are addresses: only those under way have one. */
+/**
+ * Yields the slots that need an address. A job may have more slots than there are addresses, so
+ * only its active ones count.
+ */
 function* wantedPlaces({ spec, tasks }: Wants): Iterable<string> {
   for (let slot = 1; slot <= mostReplicas(spec); slot += 1) yield `${slot}`;
   for (const task of tasks) {
@@ -97,10 +101,10 @@ function* wantedPlaces({ spec, tasks }: Wants): Iterable<string> {
   }
 }
 
-/** Gives out, in turn, the addresses that a book does not hold. */
+/** Allocates free addresses round-robin. */
 class Supply {
   next: number;
-  /** How often there was none. */
+  /** The number of failed allocations. */
   missing = 0;
   readonly #book: AddressBook;
   readonly #size: number;

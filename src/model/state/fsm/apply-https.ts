@@ -1,3 +1,5 @@
+// Applies the commands that change certificates and shared TLS state.
+
 import { type Applied, accepted, type CommandOf, rejected } from "../applied.ts";
 import type { ClusterState } from "../cluster-state.ts";
 import { type Https, storedHost } from "../https.ts";
@@ -15,12 +17,15 @@ export function putHttps(state: ClusterState, { shared }: CommandOf<"put_https">
   return accepted({ ...state, https });
 }
 
-/** Of two that believe to lead, only one gets to order: the other has seen an older version. */
+/**
+ * Compare-and-swap on host records, so that a deposed leader and its successor cannot both place an
+ * order.
+ */
 export function putHosts(state: ClusterState, { changes }: CommandOf<"put_hosts">): Applied {
   const hosts = new Map(state.https?.hosts);
   for (const { host, seen, record } of changes) {
     if (storedHost(state, host).version !== seen) {
-      return rejected(state, "stale", `The certificate of ${host} has just changed. Try again.`);
+      return rejected(state, "stale", `The certificate of ${host} was changed concurrently. Try again.`);
     }
     if (record === undefined) hosts.delete(host);
     else hosts.set(host, { version: state.index, record });
@@ -28,7 +33,7 @@ export function putHosts(state: ClusterState, { changes }: CommandOf<"put_hosts"
   return accepted({ ...state, https: { ...state.https, hosts } });
 }
 
-/** Notes the names that are routed at the moment at which the cluster learns of HTTPS. */
+/** Records the hosts that are routed when the cluster version enables HTTPS. */
 export function withPlainHosts(state: ClusterState): ClusterState {
   const rules = [...state.services.values()].flatMap(({ spec }) => spec.ingress);
   if (rules.length === 0) return state;

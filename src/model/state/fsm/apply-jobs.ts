@@ -1,3 +1,5 @@
+// Applies the commands that start and end job runs and suspend schedules.
+
 import { isFarAhead, maxClockSkewMs, type ServiceKey } from "../../../lib/index.ts";
 import { isJobMode } from "../../spec/index.ts";
 import { type Applied, accepted, type CommandOf, rejected, withEntry } from "../applied.ts";
@@ -5,37 +7,37 @@ import type { ClusterState, Service } from "../cluster-state.ts";
 import { type RunChange, withRunChange } from "../job-run.ts";
 import { rulesOf, storageRules } from "./rules.ts";
 
-/** Starts a run of a job now, whatever its schedule says. */
+/** Starts a run of a job now, regardless of its schedule. */
 export function triggerJob(
   state: ClusterState,
   { service: key, nowMs }: CommandOf<"trigger_job">,
 ): Applied {
   const service = state.services.get(key);
-  if (service === undefined) return rejected(state, "not_found", `No service ${key}.`);
+  if (service === undefined) return rejected(state, "not_found", `Service ${key} not found. See: skein ls`);
   if (!isJobMode(service.spec.mode)) {
-    return rejected(state, "invalid", `Service ${key} is not a job; it runs all the time.`);
+    return rejected(state, "invalid", `Service ${key} is a long-running service, not a job.`);
   }
   const runs = service.runs ?? [];
   const active = runs.find((run) => run.state === "active");
   if (active !== undefined && service.spec.schedule?.overlap !== "allow") {
-    const message = `Run ${active.number} of ${key} is still going on. See: skein ps`;
+    const message = `Run ${active.number} of ${key} is still active. See: skein ps`;
     return rejected(state, "conflict", message);
   }
   const number = Math.max(0, ...runs.map((run) => run.number)) + 1;
   const { revision } = service;
   const run = { number, trigger: "manual", revision, startedAtMs: nowMs, state: "active" } as const;
   const next = afterRunChanges(state, service, [{ kind: "start", run: { ...run, message: "" } }]);
-  if (next === undefined) return rejected(state, "stale", "Another run was started first.");
+  if (next === undefined) return rejected(state, "stale", "Another run was started concurrently.");
   return accepted({ ...state, services: withEntry(state.services, key, next) });
 }
 
-/** Keeps a schedule from starting anything, or lets it go on; what was due meanwhile is not made up for. */
+/** Suspends or resumes a schedule. Runs missed while it was suspended are not made up. */
 export function suspendSchedule(
   state: ClusterState,
   { service: key, isSuspended, nowMs }: CommandOf<"suspend_schedule">,
 ): Applied {
   const service = state.services.get(key);
-  if (service === undefined) return rejected(state, "not_found", `No service ${key}.`);
+  if (service === undefined) return rejected(state, "not_found", `Service ${key} not found. See: skein ls`);
   const { schedule } = service.spec;
   if (schedule === undefined) {
     return rejected(state, "invalid", `Service ${key} has no schedule (x-schedule).`);
@@ -53,8 +55,8 @@ export function suspendSchedule(
 }
 
 /**
- * Whether a job that has ended is to be completed another number of times. That takes a run of
- * its own, and there is one per revision; a run that goes on takes the new number.
+ * Whether the completion count of a finished job changed. That needs a new run, and so a new
+ * revision. An active run just adopts the new count.
  */
 export function isOtherWork({ spec: before, runs = [] }: Service, spec: Service["spec"]): boolean {
   if (before.mode.kind !== "replicated-job" || spec.mode.kind !== "replicated-job") return false;
@@ -63,7 +65,7 @@ export function isOtherWork({ spec: before, runs = [] }: Service, spec: Service[
   return hasEnded && !isSame && spec.schedule === undefined;
 }
 
-/** From when on due times count once the service's spec has changed. */
+/** Computes `dueAfterMs` after a spec change. */
 export function dueAfterChange(
   before: Service | undefined,
   spec: Service["spec"],
@@ -80,7 +82,7 @@ export function dueAfterChange(
   return { dueAfterMs: isSame ? (before?.dueAfterMs ?? fromNowMs) : fromNowMs };
 }
 
-/** The clock of the node that took a change may be behind: what was run is not due again. */
+/** The proposer's clock may be behind, and a due time that has run must not become due again. */
 function afterWhatRan(service: Service | undefined, nowMs: number): number {
   return Math.max(nowMs, ...(service?.runs ?? []).map(({ dueAtMs = 0 }) => dueAtMs));
 }
@@ -99,8 +101,8 @@ export function handledUntilMs(state: ClusterState, service: Service, nowMs: num
 }
 
 /**
- * The service after its runs were started and ended; undefined when a run was started
- * already, by another leader or for the same due time: only one of both may count.
+ * Applies run changes to a service. Returns undefined if a run was already started, by another
+ * leader or for the same due time.
  */
 function afterRunChanges(
   state: ClusterState,
@@ -124,7 +126,7 @@ function afterRunChanges(
   return { ...service, runs, ...(dueAfterMs === undefined ? {} : { dueAfterMs }) };
 }
 
-/** Makes all run changes of a plan; returns false when one of them is stale. */
+/** Applies all run changes of a plan to `services`. Returns false if one is stale. */
 export function withRunChanges(
   state: ClusterState,
   services: Map<ServiceKey, Service>,

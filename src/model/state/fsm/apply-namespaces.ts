@@ -4,14 +4,14 @@ import type { ClusterState } from "../cluster-state.ts";
 import { withoutServices } from "./apply-services.ts";
 import { unexpectedChange } from "./expected-versions.ts";
 
-/** Everything in it and its quota. The data of volumes stays where it is. */
+/** Removes a namespace's services and quota. Volume data is kept. */
 export function removeNamespace(
   state: ClusterState,
   { namespace, expected }: CommandOf<"remove_namespace">,
 ): Applied {
   const keys = servicesIn(state, namespace);
   if (keys.length === 0 && !state.quotas.has(namespace) && expected === undefined) {
-    return rejected(state, "not_found", `There is nothing in namespace ${namespace}.`);
+    return rejected(state, "not_found", `Namespace ${namespace} is empty or does not exist. See: skein ns ls`);
   }
   for (const key of keys) {
     const changed = unexpectedChange(state, key, expected);

@@ -1,3 +1,5 @@
+// Applies the commands for bootstrap, cluster version, node membership and tokens.
+
 import type { NodeId, TaskId } from "../../../lib/index.ts";
 import { type Applied, accepted, type CommandOf, rejected, withEntry } from "../applied.ts";
 import {
@@ -21,7 +23,7 @@ export function bootstrap(
   { clusterId, node, maxVoters, rules }: CommandOf<"bootstrap">,
 ): Applied {
   if (state.clusterId !== "") {
-    return rejected(state, "conflict", `This is cluster ${state.clusterId} already.`);
+    return rejected(state, "conflict", `Cluster ${state.clusterId} is already initialized.`);
   }
   return accepted({
     ...state,
@@ -36,7 +38,7 @@ export function raiseRules(state: ClusterState, { rules }: CommandOf<"raise_rule
   const bringsHttps = rulesOf(state) < httpsRules && rules >= httpsRules;
   return rules > rulesOf(state)
     ? accepted({ ...(bringsHttps ? withPlainHosts(state) : state), rules })
-    : rejected(state, "conflict", `The cluster goes by rules ${rulesOf(state)} already.`);
+    : rejected(state, "conflict", `The cluster is already at cluster version ${rulesOf(state)}.`);
 }
 
 export function admitNode(state: ClusterState, command: CommandOf<"admit_node">): Applied {
@@ -48,7 +50,7 @@ export function admitNode(state: ClusterState, command: CommandOf<"admit_node">)
     return rejected(
       state,
       "name_taken",
-      `Another node is named "${node.name}" already. If it is this machine from before it was set up anew, remove that one on a member: skein node rm --force ${node.name}. Else start this daemon with --name and another name.`,
+      `Another node is already named "${node.name}". If it is an earlier installation of this host, remove it on a member: skein node rm --force ${node.name}. Otherwise start this daemon with a different --name.`,
     );
   }
   const known = state.nodes.get(node.id);
@@ -59,16 +61,16 @@ export function admitNode(state: ClusterState, command: CommandOf<"admit_node">)
       ? rejected(
           state,
           "not_found",
-          `Node ${node.id} is not a member. It has to join with a token.`,
+          `Node ${node.id} is not a member. It must join with a token.`,
         )
       : accepted({ ...state, nodes });
   }
   const token = state.tokens.get(tokenId);
-  // A machine that repeats its join, its first answer having been lost, takes no second use.
+  // A node that retries its join after a lost response does not use up the token again.
   const isRepeated = known !== undefined;
   const refusal = refusalOf(token, nowMs, { isRepeated });
   if (token === undefined || refusal !== undefined) {
-    return rejected(state, "token_invalid", refusal ?? "The join token is not known.");
+    return rejected(state, "token_invalid", refusal ?? "The join token is unknown.");
   }
   const tokens = isRepeated ? state.tokens : withEntry(state.tokens, token.id, used(token));
   const removedNodes = new Set(state.removedNodes);
@@ -76,12 +78,14 @@ export function admitNode(state: ClusterState, command: CommandOf<"admit_node">)
   return accepted({ ...state, nodes, tokens, removedNodes });
 }
 
-/** What was agreed about a node stays; what its daemon says of itself is taken over. */
+/**
+ * Merges a rejoining node: keeps the cluster's settings for it, and takes the rest from its daemon.
+ */
 function returned(node: ClusterNode, known: ClusterNode): ClusterNode {
   const { eligibility, admittedAtMs } = known;
   const merged = { ...node, eligibility, admittedAtMs };
   if (known.assignedLabels === undefined) return merged;
-  // What was taken away and is not there any more need not be remembered.
+  // Drop the removal markers of labels that the daemon no longer sets.
   const kept = Object.entries(known.assignedLabels).filter(
     ([name, value]) => value !== null || Object.hasOwn(node.labels, name),
   );
@@ -93,19 +97,19 @@ function used(token: Token): Token {
   return token.usesLeft === undefined ? token : { ...token, usesLeft: token.usesLeft - 1 };
 }
 
-/** Why a token admits no machine now; undefined when it does. */
+/** Returns an error message if the token does not allow a node to join. */
 export function refusalOf(
   token: Token | undefined,
   nowMs: number,
   { isRepeated }: { readonly isRepeated: boolean },
 ): string | undefined {
-  const remedy = "Make a new one with: skein token create";
+  const remedy = "Create a new one with: skein token create";
   if (token === undefined)
-    return `The join token is not known to this cluster, or was revoked. ${remedy}`;
-  if (token.role !== "node") return `This token is for clients, not for machines. ${remedy}`;
+    return `The join token is unknown to this cluster, or was revoked. ${remedy}`;
+  if (token.role !== "node") return `This is an API token, not a join token. ${remedy}`;
   if (token.expiresAtMs <= nowMs) return `The join token has expired. ${remedy}`;
   if (!isRepeated && token.usesLeft !== undefined && token.usesLeft <= 0) {
-    return `The join token has been used up. ${remedy}`;
+    return `The join token has no uses left. ${remedy}`;
   }
   return undefined;
 }
@@ -115,21 +119,21 @@ export function setEligibility(
   command: CommandOf<"set_eligibility">,
 ): Applied {
   const node = state.nodes.get(command.nodeId);
-  if (node === undefined) return rejected(state, "not_found", `No node ${command.nodeId}.`);
+  if (node === undefined) return rejected(state, "not_found", `Node ${command.nodeId} not found. See: skein node ls`);
   const changed = { ...node, eligibility: command.eligibility };
   return accepted({ ...state, nodes: withEntry(state.nodes, node.id, changed) });
 }
 
 export function labelNode(state: ClusterState, command: CommandOf<"label_node">): Applied {
   const node = state.nodes.get(command.nodeId);
-  if (node === undefined) return rejected(state, "not_found", `No node ${command.nodeId}.`);
+  if (node === undefined) return rejected(state, "not_found", `Node ${command.nodeId} not found. See: skein node ls`);
   const assignedLabels = { ...node.assignedLabels, ...command.labels };
   const count = Object.keys(assignedLabels).length;
   if (count > maxNodeLabels) {
     return rejected(
       state,
       "invalid",
-      `Node ${node.name} would have ${count} labels by command; ${maxNodeLabels} are allowed.`,
+      `Node ${node.name} would have ${count} assigned labels, but the limit is ${maxNodeLabels}.`,
     );
   }
   const labels = effectiveLabels(node.labels, assignedLabels);
@@ -140,13 +144,13 @@ export function labelNode(state: ClusterState, command: CommandOf<"label_node">)
 export function removeNode(state: ClusterState, command: CommandOf<"remove_node">): Applied {
   const { nodeId, onlyIfUnused = false } = command;
   const node = state.nodes.get(nodeId);
-  if (node === undefined) return rejected(state, "not_found", `No node ${nodeId}.`);
+  if (node === undefined) return rejected(state, "not_found", `Node ${nodeId} not found. See: skein node ls`);
   const isUsed = [...state.tasks.values()].some(
-    // A job's task that has ended is only remembered for its output.
+    // A finished job task is kept only for its logs.
     (task) => task.nodeId === nodeId && task.desired === "running" && task.result === undefined,
   );
   if (onlyIfUnused && isUsed) {
-    return rejected(state, "conflict", `Node ${node.name} has got tasks. Try again.`);
+    return rejected(state, "conflict", `Cannot remove node ${node.name}: it has been assigned tasks. Try again.`);
   }
   return accepted(withoutNodes(state, [nodeId]));
 }
@@ -155,7 +159,7 @@ export function recover(state: ClusterState, { lost }: CommandOf<"recover">): Ap
   return accepted(withoutNodes(state, lost));
 }
 
-/** Neither they nor their tasks are part of the cluster any more. */
+/** Removes nodes, with their tasks and storage locations. */
 function withoutNodes(state: ClusterState, gone: readonly NodeId[]): ClusterState {
   const nodes = new Map<NodeId, ClusterNode>(state.nodes);
   const removed = new Set(state.removedNodes);
@@ -171,7 +175,7 @@ function withoutNodes(state: ClusterState, gone: readonly NodeId[]): ClusterStat
   return withoutStorageOn({ ...state, nodes, tasks, removedNodes, volumeHomes }, gone);
 }
 
-/** Tokens that ended long ago make room: nobody has to be told any more why they are refused. */
+/** Stores a token, and prunes the tokens that expired before the retention period. */
 export function putToken(state: ClusterState, { token }: CommandOf<"put_token">): Applied {
   const longAgoMs = token.createdAtMs - tokenMemoryMs;
   const tokens = new Map(
@@ -181,7 +185,7 @@ export function putToken(state: ClusterState, { token }: CommandOf<"put_token">)
     return rejected(
       state,
       "conflict",
-      `There are ${tokens.size} tokens already, the most there may be. See: skein token ls; revoke some: skein token revoke ID`,
+      `The cluster has reached its limit of ${tokens.size} tokens. See: skein token ls; revoke some: skein token revoke ID`,
     );
   }
   return accepted({ ...state, tokens: tokens.set(token.id, token) });
@@ -189,7 +193,7 @@ export function putToken(state: ClusterState, { token }: CommandOf<"put_token">)
 
 export function revokeToken(state: ClusterState, { tokenId }: CommandOf<"revoke_token">): Applied {
   if (!state.tokens.has(tokenId)) {
-    return rejected(state, "not_found", `There is no token ${tokenId}. See: skein token ls`);
+    return rejected(state, "not_found", `Token ${tokenId} not found. See: skein token ls`);
   }
   const tokens = new Map(state.tokens);
   tokens.delete(tokenId);

@@ -1,3 +1,5 @@
+// Applies the ownership commands, and keeps resource owners up to date after all other commands.
+
 import type { ServiceSpec } from "../../spec/index.ts";
 import { newClaims, ownersOf, specsOf, usersOf } from "../admission/owners.ts";
 import { isAddress, type Ownership, type Resource, resourceKey } from "../admission/resource.ts";
@@ -13,7 +15,7 @@ export const maxOwners = 50_000;
 
 export function setOwners(state: ClusterState, command: CommandOf<"set_owners">): Applied {
   if (state.owners === undefined)
-    return rejected(state, "invalid", "Owners need cluster version 7.");
+    return rejected(state, "invalid", "Recording owners requires cluster version 7. Upgrade all nodes first.");
   const owners = new Map(state.owners);
   for (const each of command.owners) owners.set(resourceKey(each), each);
   if (owners.size > Math.max(maxOwners, state.owners.size)) {

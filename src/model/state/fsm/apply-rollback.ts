@@ -1,3 +1,5 @@
+// Maintains a service's revision history and applies rollbacks.
+
 import { isJobMode, type TaskTemplate } from "../../spec/index.ts";
 import { type Applied, accepted, type CommandOf, rejected, withEntry } from "../applied.ts";
 import {
@@ -14,18 +16,18 @@ import { withReplicasKept } from "../scaling.ts";
 import { unexpectedChange } from "./expected-versions.ts";
 import { rulesOf, unrunFirstRules, unrunRules } from "./rules.ts";
 
-/** So many of the newest templates are kept, and as many to go back to. */
+/** Number of newest templates to keep, and also the number of rollback targets to keep. */
 const keptRevisions = 5;
-/** So many revisions are remembered by when and why they were made. */
+/** Length of the revision history. */
 const maxRevisionRecords = 20;
 
-/** Brings an older revision back as a new one: history only goes forward. */
+/** Restores an older revision's template as a new revision. History is append-only. */
 export function rollBackService(
   state: ClusterState,
   { service: key, revision, nowMs, expected }: CommandOf<"roll_back_service">,
 ): Applied {
   const service = state.services.get(key);
-  if (service === undefined) return rejected(state, "not_found", `No service ${key}.`);
+  if (service === undefined) return rejected(state, "not_found", `Service ${key} not found. See: skein ls`);
   const changed = unexpectedChange(state, key, expected);
   if (changed !== undefined) return rejected(state, "conflict", changed);
   const wanted = revision ?? earlierRevisions(service)[0];
@@ -34,8 +36,8 @@ export function rollBackService(
     const which = wanted === undefined ? "earlier revision" : `revision ${wanted}`;
     const what =
       wanted === undefined && service.revision > 1
-        ? `Nothing is left to undo: the earlier revisions of ${key} have failed, never ran, or are the same as what runs.`
-        : `Service ${key} has no ${which} to go back to.`;
+        ? `Nothing to roll back to: the earlier revisions of ${key} failed, never ran, or equal the current one.`
+        : `Service ${key} has no ${which} to roll back to.`;
     const message = `${what} See: skein history ${key}`;
     return rejected(state, "not_found", message);
   }
@@ -56,7 +58,7 @@ export function rollBackService(
   return accepted({ ...state, services });
 }
 
-/** The service with one more revision, and the note of how it came about. */
+/** Returns the service with a new revision and its history record. */
 export function withRevision(
   service: Service,
   template: Service["spec"]["template"],
@@ -84,9 +86,9 @@ export function withRevision(
 }
 
 /**
- * For a service that is about to get another revision. Where older tasks still do all its work, the
- * present one has waited, for another service or for room, and is not known to be good for anything.
- * Nor is that of a job whose last run has failed, or that has had none.
+ * Marks the current revision as unfit for rollback, if it is, before a new one supersedes it. That
+ * applies when only older tasks run, because it waited for a dependency or for capacity, and to a
+ * job whose last run failed or that never ran.
  */
 export function withVerdict(state: ClusterState, service: Service): Service {
   const { spec, templates, revisions = [] } = service;
@@ -107,7 +109,10 @@ export function withVerdict(state: ClusterState, service: Service): Service {
   return hasRun || !tasks.some(({ desired }) => desired === "running") ? service : unrun;
 }
 
-/** Of one without tasks: nobody has stopped or scaled it, and it has other services to wait for. */
+/**
+ * Whether a service without tasks has waited for its dependencies since creation, and was not
+ * stopped or scaled.
+ */
 function waitsFromTheStart({ spec, version, revisions = [] }: Service): boolean {
   const { mode, dependsOn = [], isStopped, autoscale } = spec;
   const isAtRest = isStopped || autoscale || (mode.kind === "replicated" && mode.replicas === 0);
@@ -119,17 +124,17 @@ function waitsFromTheStart({ spec, version, revisions = [] }: Service): boolean 
   );
 }
 
-/** Revisions whose templates are kept though no task is made of them any more. */
+/** Returns the revisions whose templates are kept even if no task uses them. */
 export function keptToGoBack(service: Service): readonly number[] {
-  // Of so few, none has to go: nothing needs to be compared.
+  // Fast path: nothing is dropped, so no templates need comparing.
   if (service.templates.size <= keptRevisions) return [...service.templates.keys()];
   const newest = [...service.templates.keys()].sort((a, b) => b - a).slice(0, keptRevisions);
   return [...newest, ...earlierRevisions(service).slice(0, keptRevisions)];
 }
 
 /**
- * The revisions to go back to, the newest first: they did not fail, and are made of something
- * else than the present one and than each other.
+ * Returns the rollback targets, newest first: revisions that did not fail, and whose templates
+ * differ from the current one and from each other.
  */
 export function earlierRevisions(service: Service): readonly number[] {
   const known = earlier.get(service);
@@ -145,7 +150,10 @@ export function earlierRevisions(service: Service): readonly number[] {
   return found;
 }
 
-/** What the revisions before the present one are made of, the newest first, without those that failed or never ran. */
+/**
+ * Returns the templates of earlier revisions, newest first, excluding those that failed or never
+ * ran.
+ */
 export function templatesBefore({
   revision,
   templates,
@@ -161,7 +169,7 @@ export function templatesBefore({
     .sort(([a], [b]) => b - a);
 }
 
-/** Notes whether the present revision's roll-out was given up. */
+/** Sets or clears the failed mark on the current revision. */
 export function withFailure(service: Service, hasFailed: boolean): Service {
   const last = service.revisions?.at(-1);
   if (last === undefined || (last.hasFailed ?? false) === hasFailed) return service;
@@ -173,5 +181,7 @@ export function withFailure(service: Service, hasFailed: boolean): Service {
   return { ...service, revisions };
 }
 
-/** Templates are compared once per version of a service, however many entries are applied. */
+/**
+ * Memoizes {@link rollbackTargets}, so that templates are compared once per version of a service.
+ */
 const earlier = new WeakMap<Service, readonly number[]>();

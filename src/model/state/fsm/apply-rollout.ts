@@ -6,7 +6,7 @@ import { templatesBefore, withFailure, withRevision } from "./apply-rollback.ts"
 import type { RolloutChange } from "./command.ts";
 import { unexpectedChange } from "./expected-versions.ts";
 
-/** What the planner decided about a roll-out: halted, undone, or going on. */
+/** Applies the scheduler's decision to pause, roll back or continue a rollout. */
 export function withRollout(service: Service, change: RolloutChange, index: number): Service {
   if (change.state === "rolled_back") return rolledBack(service, change, index);
   const { pauseCause: _before, ...before } = service;
@@ -21,7 +21,7 @@ export function withRollout(service: Service, change: RolloutChange, index: numb
   return { ...withFailure(rest, pauseCause === "failed"), rollout: "paused", pauseCause };
 }
 
-/** The last revision that did not fail, brought back as a new one: history only goes forward. */
+/** Restores the last revision that did not fail as a new revision. Pauses if there is none. */
 function rolledBack(service: Service, { atMs }: RolloutChange, index: number): Service {
   const failed = withFailure(service, true);
   const [before] = templatesBefore(failed);
@@ -32,25 +32,25 @@ function rolledBack(service: Service, { atMs }: RolloutChange, index: number): S
   return { ...next, rollout: "rolled_back" };
 }
 
-/** A person halts a roll-out, or lets a halted one go on: its failures so far are forgiven. */
+/** Pauses or resumes a rollout at a user's request. Resuming ignores its failures so far. */
 export function steerRollout(
   state: ClusterState,
   { service: key, action, nowMs, expected }: CommandOf<"steer_rollout">,
 ): Applied {
   const service = state.services.get(key);
-  if (service === undefined) return rejected(state, "not_found", `No service ${key}.`);
+  if (service === undefined) return rejected(state, "not_found", `Service ${key} not found. See: skein ls`);
   const unexpected = unexpectedChange(state, key, expected);
   if (unexpected !== undefined) return rejected(state, "conflict", unexpected);
   const isPaused = service.rollout === "paused";
   if (action === "pause" && isPaused) {
-    return rejected(state, "conflict", `The roll-out of ${key} is paused already.`);
+    return rejected(state, "conflict", `The rollout of ${key} is already paused.`);
   }
   if (action === "pause" && !isRollingOut(state, key, service)) {
-    return rejected(state, "conflict", `No roll-out of ${key} is going on.`);
+    return rejected(state, "conflict", `No rollout of ${key} is in progress.`);
   }
   const isHeld = service.pauseCause === "canary" || (!isPaused && hasCanary(service));
   if (action === "resume" && !isPaused && !isHeld) {
-    return rejected(state, "conflict", `The roll-out of ${key} is not paused.`);
+    return rejected(state, "conflict", `The rollout of ${key} is not paused.`);
   }
   const { pauseCause: _cause, forgivenRestarts: _forgiven, ...rest } = service;
   const changed = { ...rest, version: state.index, updatedAtMs: nowMs };
@@ -66,7 +66,7 @@ export function steerRollout(
   return accepted({ ...state, services: withEntry(state.services, key, next) });
 }
 
-/** Until the new tasks have shown that they serve, one of before is remembered. */
+/** Whether an outdated task exists. One is kept until the new tasks have proven to serve. */
 function isRollingOut(state: ClusterState, key: ServiceKey, service: Service): boolean {
   return tasksOf(state, key).some((task) => !isAlike(service, task.revision, service.revision));
 }

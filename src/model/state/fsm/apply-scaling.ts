@@ -4,25 +4,28 @@ import type { ClusterState, Service } from "../cluster-state.ts";
 import { autoscaleOf, awakeWithin, scalingVersion, withStep } from "../scaling.ts";
 import { unexpectedChange } from "./expected-versions.ts";
 
-/** The `version` stays: a change that a person has queued is in no conflict with the load. */
+/**
+ * Applies an autoscaling decision. It keeps `version`, so that it does not conflict with a user's
+ * queued change.
+ */
 export function autoscaleService(
   state: ClusterState,
   { service: key, basedOn, replicas, reason, ports }: CommandOf<"autoscale_service">,
 ): Applied {
   const service = state.services.get(key);
-  if (service === undefined) return rejected(state, "not_found", `No service ${key}.`);
+  if (service === undefined) return rejected(state, "not_found", `Service ${key} not found. See: skein ls`);
   if (scalingVersion(service) !== basedOn)
-    return rejected(state, "stale", `${key} was changed since.`);
+    return rejected(state, "stale", `${key} changed after the autoscaler read it.`);
   const autoscale = autoscaleOf(service);
   if (autoscale === undefined || replicas < autoscale.min || replicas > autoscale.max) {
-    return rejected(state, "invalid", `${key} does not scale itself to ${replicas}.`);
+    return rejected(state, "invalid", `The autoscaling settings of ${key} do not allow ${replicas} replicas.`);
   }
   const asleep = ports && { slept: { revision: service.revision, ports } };
   const next = withStep(service, { replicas, index: state.index, reason, ...asleep });
   return accepted({ ...state, services: withEntry(state.services, key, next) });
 }
 
-/** A person's number for a service that scales by itself: the load goes on from there. */
+/** Manually scales an autoscaled service. The autoscaler continues from the new count. */
 export function scaleByHand(
   state: ClusterState,
   { service: key, replicas, nowMs, expected }: CommandOf<"scale_service">,
@@ -31,9 +34,9 @@ export function scaleByHand(
   if (replicas !== awakeWithin(autoscale, replicas)) {
     const remedy =
       replicas === 0
-        ? `To have it run nowhere: skein stop ${key}`
-        : `For ${replicas}, change \`x-autoscale\` in its file.`;
-    const message = `${key} scales by itself from ${autoscale.min} to ${autoscale.max}. ${remedy}`;
+        ? `To stop all replicas: skein stop ${key}`
+        : `To run ${replicas}, change \`x-autoscale\` in its Compose file.`;
+    const message = `${key} autoscales between ${autoscale.min} and ${autoscale.max} replicas. ${remedy}`;
     return rejected(state, "invalid", message);
   }
   const changed = unexpectedChange(state, key, expected);
@@ -42,6 +45,7 @@ export function scaleByHand(
   const { isStopped: _before, ...spec } = service.spec;
   const next = withStep(
     { ...service, spec, version: index, updatedAtMs: nowMs },
+    // The reason is stored in the state, so its wording is frozen.
     { replicas, index, reason: "Somebody asked for so many." },
   );
   return accepted({ ...state, services: withEntry(state.services, key, next) });

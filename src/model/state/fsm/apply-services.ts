@@ -1,3 +1,5 @@
+// Applies the commands that create, update, scale and remove services.
+
 import type { ServiceKey, TaskId } from "../../../lib/index.ts";
 import type { ServiceSpec } from "../../spec/index.ts";
 import {
@@ -30,7 +32,7 @@ export function putServices(
 ): Applied {
   const known = specs.map(keyOf).find((key) => state.services.has(key));
   if (onlyNew && known !== undefined) {
-    const message = `There is a service ${known} already. Choose another name, or remove it: skein rm ${known}`;
+    const message = `Service ${known} already exists. Choose another name, or remove it: skein rm ${known}`;
     return rejected(state, "conflict", message);
   }
   const removal = remove
@@ -60,6 +62,7 @@ export function putServices(
   return accepted({ ...removal.state, services });
 }
 
+/** Returns the service after `spec` is submitted, with a new revision if it needs one. */
 export function nextService(
   before: Service | undefined,
   spec: ServiceSpec,
@@ -79,7 +82,7 @@ export function nextService(
       ...dueAfterChange(undefined, spec, nowMs),
     };
   }
-  // Submitting the same file again must change nothing, not even the version.
+  // Deploying the same spec again must change nothing, not even the version.
   if (sameValue(before.spec, spec)) return before;
   const changed = withReplicasKept(before, {
     ...before,
@@ -99,7 +102,7 @@ export function nextService(
 
 export function scaleService(state: ClusterState, command: CommandOf<"scale_service">): Applied {
   const service = state.services.get(command.service);
-  if (service === undefined) return rejected(state, "not_found", `No service ${command.service}.`);
+  if (service === undefined) return rejected(state, "not_found", `Service ${command.service} not found. See: skein ls`);
   if (service.spec.mode.kind !== "replicated") {
     return rejected(state, "invalid", command.service + whyNotScaled(service.spec.mode));
   }
@@ -122,8 +125,8 @@ export function scaleService(state: ClusterState, command: CommandOf<"scale_serv
 
 function whyNotScaled({ kind }: ServiceSpec["mode"]): string {
   return kind === "replicated-job"
-    ? " is a job; change its `deploy.replicas` in its file instead."
-    : ` runs once on every node (mode ${kind}); it cannot be scaled.`;
+    ? " is a job and cannot be scaled. Change `deploy.replicas` in its Compose file instead."
+    : ` cannot be scaled: it runs one task on every node (mode ${kind}).`;
 }
 
 export function removeServices(
@@ -131,9 +134,9 @@ export function removeServices(
   command: CommandOf<"remove_services">,
 ): Applied {
   const missing = command.services.find((key) => !state.services.has(key));
-  // Whoever said what was expected may come late: what is gone is as it was asked for.
+  // A command with expected versions may arrive late. If the service is already gone, it succeeds.
   if (missing !== undefined && command.expected === undefined) {
-    return rejected(state, "not_found", `No service ${missing}.`);
+    return rejected(state, "not_found", `Service ${missing} not found. See: skein ls`);
   }
   for (const key of command.services) {
     const changed = state.services.has(key)
@@ -144,7 +147,7 @@ export function removeServices(
   return accepted(withoutServices(state, command.services));
 }
 
-/** The state without these services, and with their tasks stopped. */
+/** Removes services from the state and stops their tasks. */
 export function withoutServices(state: ClusterState, keys: readonly ServiceKey[]): ClusterState {
   const services = new Map<ServiceKey, Service>(state.services);
   for (const key of keys) services.delete(key);

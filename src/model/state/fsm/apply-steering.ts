@@ -4,13 +4,13 @@ import type { ClusterState, Service } from "../cluster-state.ts";
 import { withRevision, withVerdict } from "./apply-rollback.ts";
 import { unexpectedChange } from "./expected-versions.ts";
 
-/** Restarts, stops and starts a service, whose description stays as it is. */
+/** Restarts, stops or starts a service without changing its template. */
 export function steerService(
   state: ClusterState,
   { service: key, action, nowMs, expected }: CommandOf<"steer_service">,
 ): Applied {
   const service = state.services.get(key);
-  if (service === undefined) return rejected(state, "not_found", `No service ${key}.`);
+  if (service === undefined) return rejected(state, "not_found", `Service ${key} not found. See: skein ls`);
   if (isJobMode(service.spec.mode)) {
     return rejected(state, "invalid", `${key} is a job. ${adviceOnJob(key, service, action)}`);
   }
@@ -32,11 +32,11 @@ function adviceOnJob(
 ): string {
   if (action !== "stop") {
     const isUnderWay = runs.some(({ state }) => state === "active");
-    return isUnderWay ? "It runs now." : `Run it with: skein job run ${key}`;
+    return isUnderWay ? "It is already running." : `Run it with: skein job run ${key}`;
   }
   return schedule === undefined
-    ? `It ends by itself. To end it now, and remove it: skein rm ${key}`
-    : `Stop its schedule with: skein cron suspend ${key}`;
+    ? `It runs to completion. To cancel and remove it: skein rm ${key}`
+    : `Suspend its schedule with: skein cron suspend ${key}`;
 }
 
 function steered(

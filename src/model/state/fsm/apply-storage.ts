@@ -1,3 +1,5 @@
+// Applies the commands that claim, mark, reset, adopt, alias and restore storage records.
+
 import type { NodeId, ServiceKey } from "../../../lib/index.ts";
 import { storageStopReason } from "../../reasons/legacy/state.ts";
 import { networkShareId } from "../../spec/index.ts";
@@ -32,7 +34,7 @@ import { rulesOf, storageRules } from "./rules.ts";
 
 export function applyStorage(state: ClusterState, command: StorageCommand): Applied {
   if (state.storage === undefined) {
-    return rejected(state, "invalid", "Storage records need cluster version 7.");
+    return rejected(state, "invalid", "Storage records require cluster version 7. Upgrade all nodes first.");
   }
   switch (command.kind) {
     case "claim_storage":
@@ -64,12 +66,12 @@ function changedServices(command: Command): readonly ServiceKey[] {
 }
 
 /**
- * All claims or none. Of two tasks that claim one slot on different nodes, the first one wins.
- * A rejection's message is a clause, for the task's status.
+ * Applies a task's claims atomically. If two tasks claim one slot on different nodes, the first
+ * wins. A rejection's message is a clause for the task's status.
  */
 function claimStorage(state: ClusterState, command: CommandOf<"claim_storage">): Applied {
   const task = state.tasks.get(command.taskId);
-  if (task?.desired !== "running") return rejected(state, "stale", "it was stopped meanwhile");
+  if (task?.desired !== "running") return rejected(state, "stale", "it was stopped in the meantime");
   const mounts = storageOfTask(state, task);
   let next = state;
   for (const claim of command.claims) {
@@ -153,7 +155,7 @@ function resetStorage(state: ClusterState, { name, nodes }: CommandOf<"reset_sto
 function adoptStorage(state: ClusterState, command: CommandOf<"adopt_storage">): Applied {
   const { name, nodeId, from, storageKind, namespace, isSingle, imageVolumes } = command;
   const node = state.nodes.get(nodeId);
-  if (node === undefined) return rejected(state, "not_found", `No node ${nodeId}.`);
+  if (node === undefined) return rejected(state, "not_found", `Node ${nodeId} not found. See: skein node ls`);
   const record = storageOf(state).get(name) ?? {
     ...newRecord(name),
     ...(storageKind && { kind: storageKind }),
@@ -170,7 +172,7 @@ function adoptStorage(state: ClusterState, command: CommandOf<"adopt_storage">):
   );
   const other = locations.find((each) => each.nodeId !== nodeId && each.slot !== perNodeSlot);
   if ((isSingle || record.isSingle) && other !== undefined) {
-    const message = `The cluster has ${describeData(name)} on ${other.nodeName}, not on ${node.name}.`;
+    const message = `The cluster records ${describeData(name)} on ${other.nodeName}, not on ${node.name}.`;
     return rejected(state, "conflict", message);
   }
   let slot = 1;
@@ -235,11 +237,11 @@ function newRecord(name: string): StorageRecord {
 function lockRejection(state: ClusterState, name: string): Applied | undefined {
   const lock = state.volumeLocks?.find(({ volumes }) => volumes.includes(name));
   if (lock === undefined) return undefined;
-  const message = `The volume ${name} is being ${lock.purpose}. Wait until that is over.`;
+  const message = `Volume ${name} is being ${lock.purpose}. Try again when that has finished.`;
   return rejected(state, "conflict", message);
 }
 
-/** Tasks must not go on writing to a copy that the cluster has given up. */
+/** Stops the tasks that would keep writing to an abandoned copy. */
 function withUsersStopped(state: ClusterState, name: string, nodes: readonly NodeId[]) {
   const tasks = new Map(state.tasks);
   for (const task of state.tasks.values()) {

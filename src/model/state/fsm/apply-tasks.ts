@@ -11,6 +11,7 @@ import { withRollout } from "./apply-rollout.ts";
 import { removeServices } from "./apply-services.ts";
 import { namesRules, rulesOf, storageRules } from "./rules.ts";
 
+/** Applies a scheduler plan atomically, or rejects it as stale. */
 export function updateTasks(state: ClusterState, command: CommandOf<"update_tasks">): Applied {
   for (const [key, version] of Object.entries(command.basedOn)) {
     const now = state.services.get(key as ServiceKey)?.version ?? 0;
@@ -25,14 +26,14 @@ export function updateTasks(state: ClusterState, command: CommandOf<"update_task
   }
   for (const { id, result } of command.results ?? []) {
     const task = tasks.get(id);
-    // The first result stands: what has succeeded stays so.
+    // The first result is final.
     if (task !== undefined && task.result === undefined) tasks.set(id, { ...task, result });
   }
   for (const id of command.forget) tasks.delete(id);
-  // A plan creates many tasks of few services: only their own are to be looked through each time.
+  // A plan creates many tasks of few services, so index those services' tasks once.
   const siblings = tasksByService(tasks, new Set(command.create.map(({ service }) => service)));
   for (const task of command.create) {
-    if (tasks.has(task.id)) return rejected(state, "stale", `Task ${task.id} exists already.`);
+    if (tasks.has(task.id)) return rejected(state, "stale", `Task ${task.id} already exists.`);
     const others = siblings.get(task.service) ?? [];
     const problem = problemOfNew(task, state, others) ?? lockProblem(task, state);
     if (problem !== undefined) return rejected(state, "stale", problem);
@@ -53,7 +54,7 @@ export function updateTasks(state: ClusterState, command: CommandOf<"update_task
     services.set(key, { ...service, traffic: { revisions: [revision], before, sinceMs: atMs } });
   }
   if (!withRunChanges(state, services, command.runs ?? [])) {
-    return rejected(state, "stale", "A run of a job was started already.");
+    return rejected(state, "stale", "The job run has already been started.");
   }
   const kept = withoutUnusedTemplates(services, tasks);
   const after = { ...state, tasks, services: kept, volumeHomes };
@@ -77,10 +78,9 @@ function tasksByService(
 }
 
 /**
- * Two leaders can both believe, for a moment, that a replica is missing. Only one of their
- * plans may create it: at most one running task per slot (per node, where global) and revision.
- * The task that the new one replaces is no rival: it runs until its successor serves. Neither is
- * one on a draining node.
+ * Enforces at most one running task per slot and revision (per node, for a global service), since
+ * two leaders may briefly both plan the same replica. The task being replaced does not conflict,
+ * because it runs until its successor serves. Neither does a task on a draining node.
  */
 function problemOfNew(
   task: Task,
@@ -95,9 +95,9 @@ function problemOfNew(
   for (const other of siblings) {
     const isSamePlace = isGlobal ? other.nodeId === task.nodeId : other.slot === task.slot;
     if (!isSamePlace || other.run !== task.run) continue;
-    // What was stopped belongs to a service of that name that was removed, or to an old run.
+    // A stopped task belongs to a removed service of the same name, or to an old run.
     if (other.desired === "running" && other.result?.outcome === "succeeded") {
-      return `Slot ${task.slot} of ${task.service} has been completed already.`;
+      return `Slot ${task.slot} of ${task.service} has already completed.`;
     }
     const isRival =
       other.desired === "running" &&
@@ -105,12 +105,15 @@ function problemOfNew(
       other.revision === task.revision &&
       other.id !== task.replaces &&
       state.nodes.get(other.nodeId)?.eligibility !== "drain";
-    if (isRival) return `Slot ${task.slot} of ${task.service} has a task already.`;
+    if (isRival) return `Slot ${task.slot} of ${task.service} already has a task.`;
   }
   return undefined;
 }
 
-/** The holder of a lock that was taken after the plan may be working on the files already. */
+/**
+ * Rejects a task whose volume was locked after planning: the lock holder may already be using the
+ * files.
+ */
 function lockProblem(task: Task, state: ClusterState): string | undefined {
   if (rulesOf(state) < storageRules) return undefined;
   const lock = state.volumeLocks?.find(
@@ -122,7 +125,7 @@ function lockProblem(task: Task, state: ClusterState): string | undefined {
   return lock && `A volume of ${task.service} is being ${lock.purpose}.`;
 }
 
-/** Keeps the templates to go back to, and those that tasks and runs still use. */
+/** Keeps only the templates of rollback targets, existing tasks and active runs. */
 function withoutUnusedTemplates(
   services: ReadonlyMap<ServiceKey, Service>,
   tasks: ReadonlyMap<TaskId, Task>,

@@ -1,3 +1,5 @@
+// Applies the commands that store and remove secrets, configs and registry credentials.
+
 import { mapValueUses, valueUsesOf } from "../../spec/index.ts";
 import { type Applied, accepted, type CommandOf, rejected } from "../applied.ts";
 import { type ClusterState, keyOf } from "../cluster-state.ts";
@@ -14,7 +16,7 @@ import {
 import { nextService } from "./apply-services.ts";
 import type { Command } from "./command.ts";
 
-/** Every member holds all of them in memory, and writes them with each snapshot. */
+/** Every node holds all stored values in memory and writes them to each snapshot. */
 const maxValues = 10_000;
 const maxSealedBytes = 16 * 2 ** 20;
 
@@ -23,7 +25,7 @@ export function putValue(state: ClusterState, command: CommandOf<"put_value">): 
   const before = findValue(state, name);
   const { labels = {}, current = 0, versions = [] } = before ?? {};
   if (!isAsSeen(state, command)) {
-    return rejected(state, "conflict", `The ${valueKey(name)} was changed meanwhile. Try again.`);
+    return rejected(state, "conflict", `The ${valueKey(name)} was changed concurrently. Try again.`);
   }
   const added = body && { version, atMs: nowMs, ...(isTemplate && { isTemplate }), body };
   const stored = withValue(state, {
@@ -36,13 +38,13 @@ export function putValue(state: ClusterState, command: CommandOf<"put_value">): 
   });
   const excess = added && excessOf(stored);
   if (excess !== undefined) {
-    const message = `With ${valueKey(name)} the cluster would hold more than ${excess}. Remove what is not used: skein secret ls, skein config-file ls`;
+    const message = `Cannot store ${valueKey(name)}: the cluster would hold more than ${excess}. Remove unused ones: skein secret ls, skein config-file ls`;
     return rejected(state, "invalid", message);
   }
   return accepted(isStaged ? stored : withCurrent(stored, { ...name, version }, { nowMs }));
 }
 
-/** No number is given twice, and the current one never goes back. */
+/** Checks that no version number is reused and that the current version never decreases. */
 function isAsSeen(state: ClusterState, command: CommandOf<"put_value">): boolean {
   const { value, version, body, isStaged } = command;
   if (!isStaged && version < (findValue(state, value)?.current ?? 0)) return false;
@@ -51,28 +53,28 @@ function isAsSeen(state: ClusterState, command: CommandOf<"put_value">): boolean
 }
 
 function excessOf({ values = new Map<string, StoredValue>() }: ClusterState): string | undefined {
-  if (values.size > maxValues) return `${maxValues} configs, secrets and logins`;
+  if (values.size > maxValues) return `${maxValues} configs, secrets and registry credentials`;
   const bytes = [...values.values()]
     .flatMap(({ versions }) => versions)
     .reduce((sum, { body }) => sum + (body?.kind === "sealed" ? body.box.length : 0), 0);
-  return bytes > maxSealedBytes ? `${maxSealedBytes / 2 ** 20} MiB of sealed values` : undefined;
+  return bytes > maxSealedBytes ? `${maxSealedBytes / 2 ** 20} MiB of secrets and registry credentials` : undefined;
 }
 
 export function removeValue(state: ClusterState, { value }: CommandOf<"remove_value">): Applied {
   const key = valueKey(value);
   const values = new Map(state.values);
-  if (!values.delete(key)) return rejected(state, "not_found", `There is no ${key}.`);
-  // An image may well be there, or be had without a login.
+  if (!values.delete(key)) return rejected(state, "not_found", `The ${key} does not exist.`);
+  // A credential can always be removed: the image may be cached or public.
   const users = value.kind === "login" ? [] : (valueUsers(state).get(key) ?? []);
   if (users.length === 0) return accepted(withValues(state, values));
   const names = [...new Set(users.map(({ service }) => service))].join(", ");
-  const message = `The ${key} is used by ${names}. Take it out of these, or remove them, first.`;
+  const message = `The ${key} is in use by ${names}. Update or remove those services first.`;
   return rejected(state, "conflict", message);
 }
 
 /**
- * What any command means for values: no service comes to name a version that is not there, a
- * staged one becomes current with its first user, and what nothing can need any more goes.
+ * Keeps stored values consistent after any command: rejects references to missing versions, makes a
+ * staged version current with its first user, and prunes unneeded versions.
  */
 export function withValuesSettled(
   before: ClusterState,
@@ -101,7 +103,7 @@ function takeUp(
     for (const use of valueUsesOf(spec.template)) {
       const { version } = use;
       if (version === undefined || findVersion(state, use)?.body === undefined) {
-        const message = `${keyOf(spec)} cannot have ${use.target}. ${missingValueText(use)}`;
+        const message = `${keyOf(spec)} cannot mount ${use.target}. ${missingValueText(use)}`;
         return rejected({ ...before, index: after.index }, "not_found", message);
       }
       if (version <= (findValue(state, use)?.current ?? 0)) continue;
@@ -111,7 +113,7 @@ function takeUp(
   return accepted(state);
 }
 
-/** Makes a version the current one, and gives each user that has another a new revision. */
+/** Makes a version current, and creates a new revision of each service that uses another one. */
 function withCurrent(
   state: ClusterState,
   wanted: ValueName & { readonly version: number },

@@ -1,3 +1,5 @@
+// Applies the commands that lock volumes for a copy or import, and record where the data ends up.
+
 import type { NodeId } from "../../../lib/index.ts";
 import { tiesToMachine } from "../../spec/index.ts";
 import { type Applied, accepted, type CommandOf, rejected } from "../applied.ts";
@@ -20,18 +22,21 @@ export function lockVolumes(state: ClusterState, { lock }: CommandOf<"lock_volum
     return rejected(
       state,
       "conflict",
-      `The volume ${volume} is being ${purpose}. Wait until that is over.`,
+      `Volume ${volume} is being ${purpose}. Try again when that has finished.`,
     );
   }
   if (others.length < maxVolumeLocks) return accepted(withLocks(state, [...others, lock]));
   return rejected(
     state,
     "conflict",
-    `${maxVolumeLocks} volumes are being worked on. Wait for one.`,
+    `The limit of ${maxVolumeLocks} concurrent volume operations is reached. Wait for one to finish.`,
   );
 }
 
-/** One step, and only under the lock: no task can have written to the original since it was read. */
+/**
+ * Releases a lock and records the new location atomically, so that no task can have written to the
+ * original since it was read.
+ */
 export function unlockVolumes(
   state: ClusterState,
   { id, home, standsInFor }: CommandOf<"unlock_volumes">,
@@ -39,7 +44,7 @@ export function unlockVolumes(
   const { volumeLocks = [] } = state;
   const lock = volumeLocks.find((each) => each.id === id);
   if (lock === undefined || (home !== undefined && !state.nodes.has(home))) {
-    return rejected(state, "stale", "The cluster has given the work on the volume up.");
+    return rejected(state, "stale", "The volume operation was cancelled: its lock was released or its target node was removed. Try again.");
   }
   const unlocked = withLocks(
     state,

@@ -35,9 +35,10 @@ import type { Command } from "./command.ts";
 import { rulesOf, storageRules } from "./rules.ts";
 
 /**
- * Applies one command at one log index. Every node calls it in the same order and must end
- * in the same state: it reads no clock, draws no random number and never throws for bad
- * input. A rejected command changes nothing but the index.
+ * The Raft state machine: applies one command at one log index. Every node must reach the same
+ * state, so it reads no clock, uses no randomness and never throws for bad input. A rejected
+ * command changes only the index. Rejection messages are not part of the state, and may differ
+ * between releases.
  */
 export function apply(before: ClusterState, index: number, command: Command): Applied {
   const applied = withValuesSettled(before, command, applyCommand({ ...before, index }, command));
@@ -128,8 +129,8 @@ function applyCommand(state: ClusterState, command: Command): Applied {
 }
 
 /**
- * The same for what was asked for with a token: it is done only where the token is good and the
- * command is admitted when the log comes to it, however long it was under way.
+ * Like {@link apply}, but first checks the command's token and admission as of its position in the
+ * log, however long it was in flight.
  */
 export function applyFor(
   authority: Authority | undefined,
@@ -153,7 +154,7 @@ export function applyFor(
   return rejected({ ...before, index }, "token_invalid", message);
 }
 
-/** What becomes of an entry that no command can be read from: the same on every node. */
+/** Rejects an entry that cannot be decoded, identically on every node. */
 export function applyUnreadable(before: ClusterState, index: number): Applied {
-  return rejected({ ...before, index }, "invalid", "The log entry holds no command.");
+  return rejected({ ...before, index }, "invalid", "The Raft log entry contains no valid command.");
 }

@@ -1,3 +1,5 @@
+// Connects the state machine to Raft: holds this node's copy of the state and submits commands.
+
 import { assert, Cell, type ReadableCell } from "../../../lib/index.ts";
 import { type ClusterState, emptyClusterState } from "../cluster-state.ts";
 import type { CommandLog, StateMachine, SubmitOptions } from "../network/ports.ts";
@@ -9,32 +11,32 @@ import { knownRules, rulesOf } from "./rules.ts";
 import { decodeState, encodeState } from "./snapshot.ts";
 import { DigestTrail, type StateDigest } from "./state-digest.ts";
 
-/** One entry that was accepted, with what it changed. */
+/** An accepted entry, with the state before and after it. */
 export type AppliedEntry = EntryFacts & {
   readonly before: ClusterState;
   readonly after: ClusterState;
   readonly command: Command;
 };
 
-/** Is told what becomes of the state, at once and in the order of the log. Must not throw. */
+/** Receives state changes synchronously and in log order. Must not throw. */
 export type StoreWitness = {
   applied(entry: AppliedEntry): void;
-  /** The state was replaced by a newer one: what led there is not known. */
+  /** A snapshot replaced the state. The entries in between are unknown. */
   restored(before: ClusterState, after: ClusterState): void;
-  /** A snapshot of all up to this index is taken: the entries up to there may go. */
+  /** A snapshot is being taken, so the entries up to `index` may be compacted. */
   snapshotTaken(index: number): void;
 };
 
-/** Outcomes are asked for right after they were applied; a few thousand are plenty. */
+/** Outcomes are read right after they are applied, so a few thousand are enough. */
 const maxRememberedOutcomes = 4_096;
 
-/** Why a change counts as refused that may have been done. */
+/** The rejection message for a committed command that may or may not have taken effect. */
 export const unknownOutcome =
-  "It was agreed while this node had lost touch, and what came of it cannot be told. Look whether things are as you want them: skein ls, skein events";
+  "The change was committed while this node was disconnected, so its result is unknown. Check the current state: skein ls, skein events";
 
 /**
- * The agreed state on this node: what the log applies to, what readers follow, and the one
- * way to change it.
+ * This node's copy of the replicated state. Raft applies entries to it, readers subscribe to it,
+ * and `submit` is the only way to change it.
  */
 export class ClusterStore implements StateMachine {
   readonly #state = new Cell<ClusterState>(emptyClusterState);
@@ -47,22 +49,24 @@ export class ClusterStore implements StateMachine {
     return this.#state;
   }
 
-  /** The wall clock of whoever proposed the entry that led to the state, ms; a snapshot has none. */
+  /**
+   * The proposer's wall-clock time of the last applied entry. Undefined after a snapshot restore.
+   */
   get proposedAtMs(): number | undefined {
     return this.#proposedAtMs;
   }
 
-  /** The last digest of the state; every node with the same log has the same one. */
+  /** The latest state digest. It is equal on all nodes with the same log. */
   get digest(): StateDigest | undefined {
     return this.#digests.last;
   }
 
-  /** The digest taken at an index, to compare with another node's; only the last ones are known. */
+  /** The digest at an index, for comparison with another node's. Only recent ones are kept. */
   digestAt(index: number): number | undefined {
     return this.#digests.at(index);
   }
 
-  /** From now on these, and only these, are told of what is applied. */
+  /** Replaces the observers. */
   tell(...witnesses: readonly StoreWitness[]): void {
     this.#witnesses = witnesses;
   }
@@ -77,7 +81,7 @@ export class ClusterStore implements StateMachine {
         : applyFor(entry.authority, before, index, entry.command);
     if (rulesOf(state) > knownRules) {
       throw new Error(
-        `The cluster has gone over to rules ${rulesOf(state)} of a newer version; this daemon knows up to ${knownRules}. Upgrade it.`,
+        `The cluster is now at cluster version ${rulesOf(state)}, but this daemon supports only up to ${knownRules}. Upgrade it.`,
       );
     }
     this.#outcomes.set(index, outcome);
@@ -113,9 +117,8 @@ export class ClusterStore implements StateMachine {
   }
 
   /**
-   * Proposes `command` and resolves with what came of it, once this node has applied it.
-   * `atMs`: the wall clock now, for those who read the history. `authority`: with which token it
-   * is asked for.
+   * Proposes `command` and resolves with its outcome once this node has applied it. The options
+   * include the {@link EntryMetadata} to store with it.
    * @throws CodedError `no_quorum` from the log.
    */
   async submit(
@@ -127,7 +130,7 @@ export class ClusterStore implements StateMachine {
     if (problem !== undefined) return { kind: "rejected", code: "invalid", message: `${problem}.` };
     const index = await log.propose(encodeCommand(command, atMs, authority, asker), options);
     const outcome = this.#outcomes.get(index);
-    // A snapshot can overtake the entry: it was agreed, but its outcome was never computed here.
+    // If a snapshot covered the entry, it was committed but its outcome was never computed here.
     return (
       outcome ??
       laterOutcome(this.#state.get(), { command, index }) ?? {

@@ -1,3 +1,5 @@
+// Encodes commands as Raft log entries in MessagePack, and validates them when decoding.
+
 import { Packr } from "msgpackr";
 import { z } from "zod";
 import { serviceSpecSchema } from "../../spec/service-spec.ts";
@@ -14,7 +16,7 @@ import type { Command } from "./command.ts";
 import { nodeIdSchema, serviceKeySchema, taskIdSchema } from "./id-schemas.ts";
 import { valueCommandSchemas } from "./value-codec.ts";
 
-/** Records of msgpackr would make the bytes depend on what was encoded before: plain maps only. */
+/** Plain maps only: msgpackr's records would make the bytes depend on earlier encodings. */
 const packr = new Packr({ useRecords: false });
 
 const labelName = z.string().min(1).max(128);
@@ -97,7 +99,7 @@ const expectedSchema = z.record(z.string().max(256), z.array(z.number()).max(1_0
 const rulesSchema = z.int().positive();
 const rangeSchema = z.string().refine((text) => rangeProblem(text) === undefined);
 
-/** Unknown fields of a newer version are dropped, not refused: nodes are upgraded one by one. */
+/** Unknown fields are dropped, not rejected, because nodes are upgraded one at a time. */
 const commandSchema = z.discriminatedUnion("kind", [
   z.object({
     kind: z.literal("bootstrap"),
@@ -266,9 +268,9 @@ const commandSchema = z.discriminatedUnion("kind", [
 ]);
 
 /**
- * Why a command may not be proposed: it would bring in a name that keys cannot hold, and every
- * later command about it would be unreadable. The schemas above do not say so, because what is in
- * a log already is read by them: nodes of different versions must make the same of it.
+ * Returns an error if a command would introduce a name that is invalid in a key, which would make
+ * later commands about it unreadable. The schemas cannot check this: they also decode existing
+ * logs, and all versions must agree on those.
  */
 export function proposalProblem(command: Command): string | undefined {
   switch (command.kind) {
@@ -283,13 +285,13 @@ export function proposalProblem(command: Command): string | undefined {
   }
 }
 
-/** What stands beside a command in the log. */
+/** The metadata stored with a command in the log. */
 export type EntryFacts = {
-  /** The proposer's wall clock, ms: for people to read, nothing is decided by it. */
+  /** The proposer's wall-clock time, for display only. */
   readonly atMs?: number | undefined;
-  /** Absent where nobody asked, or whoever has the machine. */
+  /** Absent for internal commands and requests over the local socket. */
   readonly authority?: Authority | undefined;
-  /** For the audit and for events; absent where a daemon has proposed it by itself. */
+  /** The actor, for the audit log and events. Absent if a daemon proposed the command itself. */
   readonly asker?: Asker | undefined;
 };
 
@@ -307,7 +309,7 @@ export function encodeCommand(
   });
 }
 
-/** Undefined when the bytes hold no command that this version understands. */
+/** Returns undefined unless the bytes are a command that this version understands. */
 export function decodeCommand(bytes: Uint8Array): Command | undefined {
   return decodeEntry(bytes)?.command;
 }
@@ -318,7 +320,7 @@ const factsSchema = z.object({
   asker: askerSchema.optional().catch(undefined),
 });
 
-/** The command, and what was noted beside it. */
+/** Decodes a command and its metadata. */
 export function decodeEntry(
   bytes: Uint8Array,
 ): ({ readonly command: Command } & EntryFacts) | undefined {
@@ -335,7 +337,7 @@ export function decodeEntry(
   return facts.success ? { command, ...facts.data } : { command };
 }
 
-/** zod keeps optional keys absent or undefined; the model knows only absent. */
+/** zod keeps optional keys that are `undefined`, but the model requires them to be absent. */
 function withoutUndefined(value: unknown): unknown {
   if (Array.isArray(value)) return value.map(withoutUndefined);
   if (typeof value !== "object" || value === null) return value;

@@ -19,8 +19,9 @@ import type { StorageCommand } from "../volumes/storage-commands.ts";
 import type { VolumeLock } from "../volumes/storage-record.ts";
 
 /**
- * The only ways to change the agreed state. A command carries what `apply` must not look
- * up itself: ids, the proposer's clock, and the versions that it was made from.
+ * The commands that change the replicated state. Each carries everything that `apply` must not look
+ * up: ids, the proposer's clock, and the versions it was based on. Kinds and field names are part
+ * of the log format.
  */
 export type Command =
   | {
@@ -28,25 +29,25 @@ export type Command =
       readonly clusterId: string;
       readonly node: ClusterNode;
       readonly maxVoters?: number;
-      /** By which the cluster goes from its beginning; absent: the first ones. */
+      /** The initial cluster version. Absent means 1. */
       readonly rules?: number;
-      /** From which services get their addresses; absent: the usual one. */
+      /** The range for service addresses. Defaults to `defaultAddressRange`. */
       readonly addressRange?: string;
     }
-  /** All members know these rules: they hold from here on. */
+  /** Raises the cluster version to `rules`, once all members support it. */
   | {
       readonly kind: "raise_rules";
       readonly rules: number;
-      /** Counts where these are the first rules with addresses. */
+      /** Used only if this raise enables service addresses. */
       readonly addressRange?: string;
     }
   | { readonly kind: "set_max_voters"; readonly maxVoters: number }
   | { readonly kind: "name_cluster"; readonly name: string }
-  /** A new machine, or one that returned with another address, name or labels. */
+  /** Adds a node, or updates one that rejoined with another address, name or labels. */
   | {
       readonly kind: "admit_node";
       readonly node: ClusterNode;
-      /** The token that let it in; one use is taken from it. Absent: it was a member already. */
+      /** The join token, which loses one use. Absent for an existing member. */
       readonly tokenId?: string;
       readonly nowMs: number;
     }
@@ -58,19 +59,19 @@ export type Command =
   | {
       readonly kind: "remove_node";
       readonly nodeId: NodeId;
-      /** Rejected while a task should run there. Absent: its tasks end with its membership. */
+      /** Rejects the command if the node has tasks to run. By default they are removed with it. */
       readonly onlyIfUnused?: boolean;
     }
-  /** Changes the labels that were assigned to a node; null takes one away. */
+  /** Changes a node's assigned labels. Null removes a label. */
   | {
       readonly kind: "label_node";
       readonly nodeId: NodeId;
       readonly labels: Readonly<Record<string, string | null>>;
     }
-  /** The quorum was lost for good: these nodes are no members any more, whatever they know. */
+  /** Removes these nodes after a permanent loss of quorum. */
   | { readonly kind: "recover"; readonly lost: readonly NodeId[] }
   | { readonly kind: "lock_volumes"; readonly lock: VolumeLock }
-  /** With `home`: what lay on the nodes of the lock lies there from now on. */
+  /** Releases a lock. With `home`, the data on the locked nodes is now located on that node. */
   | {
       readonly kind: "unlock_volumes";
       readonly id: string;
@@ -78,15 +79,15 @@ export type Command =
       /** A node that is down. If it is removed before it returns, `home` takes over its data. */
       readonly standsInFor?: NodeId;
     }
-  /** It was removed from that node, and ties nobody to it any more. */
+  /** Records that a volume was deleted from a node, so it no longer pins tasks there. */
   | { readonly kind: "forget_volume"; readonly volume: string; readonly nodeId: NodeId }
   | { readonly kind: "put_token"; readonly token: Token }
   | { readonly kind: "revoke_token"; readonly tokenId: string }
-  /** The services of one file, all or none. Others of the namespace stay as they are. */
+  /** Creates or updates the services of one manifest atomically. Other services are unchanged. */
   | {
       readonly kind: "put_services";
       readonly specs: readonly ServiceSpec[];
-      /** Rejected where one of them exists already. */
+      /** Rejects the command if any of the services already exists. */
       readonly onlyNew?: boolean;
       /** Removed in the same entry, so that a renamed service never exists beside its predecessor. */
       readonly remove?: readonly ServiceKey[];
@@ -100,15 +101,15 @@ export type Command =
       readonly nowMs: number;
       readonly expected?: ExpectedVersions;
     }
-  /** A step that the load asks for. */
+  /** An autoscaling decision. */
   | {
       readonly kind: "autoscale_service";
       readonly service: ServiceKey;
-      /** Rejected as stale unless this is its `scalingVersion`. */
+      /** Must equal the service's `scalingVersion`, or the command is stale. */
       readonly basedOn: number;
       readonly replicas: number;
       readonly reason: string;
-      /** Of one that falls asleep. */
+      /** The listening ports of a service that scales to zero. */
       readonly ports?: ListeningPorts;
     }
   | {
@@ -116,27 +117,33 @@ export type Command =
       readonly services: readonly ServiceKey[];
       readonly expected?: ExpectedVersions;
     }
-  /** All of its services, whichever they are by then, and its quota. */
+  /** Removes a namespace's quota and all services that it has when the command is applied. */
   | {
       readonly kind: "remove_namespace";
       readonly namespace: string;
       readonly expected?: ExpectedVersions;
     }
-  /** What a namespace may have from now on; an empty one takes the quota away. */
+  /** Sets a namespace's quota. An empty quota removes it. */
   | { readonly kind: "set_quota"; readonly namespace: string; readonly quota: Quota }
-  /** A version of a config, secret or login becomes the current one, and all its users roll. */
+  /**
+   * Makes a version of a config, secret or registry credential current, and updates the services
+   * that use it.
+   */
   | {
       readonly kind: "put_value";
       readonly value: ValueName;
       readonly version: number;
-      /** Absent: that version is there already. */
+      /** Absent if the version is already stored. */
       readonly body?: ValueBody;
       readonly isTemplate?: true;
-      /** Absent: as they are. */
+      /** Absent leaves the labels unchanged. */
       readonly labels?: Readonly<Record<string, string>>;
-      /** It is only stored, until a service names it. */
+      /** Stores the version without making it current, until a service refers to it. */
       readonly isStaged?: true;
-      /** Counts while every command about the value has said so. */
+      /**
+       * Removes the value with its last user. Holds only while every `put_value` for it has set
+       * this.
+       */
       readonly goesWithUsers?: true;
       readonly nowMs: number;
     }
@@ -145,28 +152,28 @@ export type Command =
   | DeedCommand
   | OwnerCommand
   | StorageCommand
-  /** Said by its node: the task has written to a volume of delivered files, which stays there. */
+  /** A node reports that its task wrote to a synced volume, which pins the volume to that node. */
   | { readonly kind: "bind_volume"; readonly taskId: TaskId; readonly volume: string }
-  /** The scheduler's decisions. Rejected as stale when a named service has changed since. */
+  /** The scheduler's plan. It is rejected as stale if a service in `basedOn` has changed. */
   | {
       readonly kind: "update_tasks";
-      /** `version` of each service that the plan looked at. */
+      /** The `version` of each service that the plan is based on. */
       readonly basedOn: Readonly<Record<string, number>>;
       readonly create: readonly Task[];
       readonly stop: readonly { readonly id: TaskId; readonly reason: string }[];
-      /** Ended or orphaned tasks that nobody needs to remember. */
+      /** Finished or orphaned tasks to delete from the state. */
       readonly forget: readonly TaskId[];
       readonly rollouts: readonly RolloutChange[];
-      /** Revisions that get all the traffic of their service from now on. */
+      /** Switches all traffic of a service to one revision. */
       readonly traffic?: readonly TrafficMove[];
-      /** Runs of jobs that begin or end. */
+      /** Job runs that start or end. */
       readonly runs?: readonly { readonly service: ServiceKey; readonly change: RunChange }[];
-      /** Jobs that have ended, and are to be removed then. */
+      /** Finished jobs with `removedAtEnd`. */
       readonly remove?: readonly ServiceKey[];
-      /** Tasks of jobs that have ended. */
+      /** The results of finished tasks. */
       readonly results?: readonly { readonly id: TaskId; readonly result: TaskResult }[];
     }
-  /** Brings an older revision back: the one before, or the named one. */
+  /** Rolls back to the given revision, by default the previous one. */
   | {
       readonly kind: "roll_back_service";
       readonly service: ServiceKey;
@@ -174,7 +181,7 @@ export type Command =
       readonly nowMs: number;
       readonly expected?: ExpectedVersions;
     }
-  /** New containers of the same description; or none, until it is started or submitted again. */
+  /** Restarts a service's tasks, or stops them until the service is started or deployed again. */
   | {
       readonly kind: "steer_service";
       readonly service: ServiceKey;
@@ -182,7 +189,7 @@ export type Command =
       readonly nowMs: number;
       readonly expected?: ExpectedVersions;
     }
-  /** A person halts a roll-out, or lets one that was halted go on. */
+  /** Pauses or resumes a rollout at a user's request. */
   | {
       readonly kind: "steer_rollout";
       readonly service: ServiceKey;
@@ -201,31 +208,31 @@ export type Command =
 export type TrafficMove = {
   readonly service: ServiceKey;
   readonly revision: number;
-  /** Proposer's wall clock, ms. */
+  /** The proposer's wall-clock time. */
   readonly atMs: number;
 };
 
-/** What a plan decides about a roll-out. */
+/** The scheduler's decision about a rollout. */
 export type RolloutChange = {
   readonly service: ServiceKey;
   readonly state: RolloutState;
-  /** The revision whose canary is over. */
+  /** The revision whose canary is promoted. */
   readonly promoted?: number;
-  /** Of a pause; absent: failures. */
+  /** The cause of a pause. Defaults to `failed`. */
   readonly cause?: PauseCause;
-  /** Of a roll-out that was resumed: the restarts by task that count no more. */
+  /** After a resume, the restart counts to ignore, by task. */
   readonly forgivenRestarts?: Readonly<Record<string, number>>;
-  /** Proposer's wall clock, ms; absent in entries from before it was noted. */
+  /** The proposer's wall-clock time. Absent in older entries. */
   readonly atMs?: number;
 };
 /**
- * The `version` that each service was seen in by whoever decided, 0 where there was none; any
- * one of several is right. Where the cluster has come to another by now, and not to what is
- * asked for, the command is rejected as a conflict. Absent: whatever is there is changed.
+ * Optimistic concurrency control: the acceptable `version`s of each service, with 0 for a missing
+ * service. A command is rejected as a conflict if a service has another version and is not already
+ * as requested. Without it, a command applies unconditionally.
  */
 export type ExpectedVersions = Readonly<Record<string, readonly number[]>>;
 
-/** What came of a command. A rejection changed nothing. */
+/** The outcome of a command. A rejected command changed nothing. */
 export type Outcome =
   | { readonly kind: "accepted"; readonly index: number }
   | ({

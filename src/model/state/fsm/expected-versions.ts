@@ -6,7 +6,10 @@ import type { ExpectedVersions } from "./command.ts";
 
 const maxToldDifferences = 5;
 
-/** Says how a service differs from what the one who decided had seen. */
+/**
+ * Checks a service against its expected versions (optimistic concurrency). On a conflict, returns a
+ * message that says what changed.
+ */
 export function unexpectedChange(
   { services }: ClusterState,
   key: ServiceKey,
@@ -15,16 +18,16 @@ export function unexpectedChange(
   const service = services.get(key);
   const seen = expected?.[key] ?? [0];
   if (expected === undefined || seen.includes(service?.version ?? 0)) return;
-  if (service === undefined) return `${key} was removed since.`;
+  if (service === undefined) return `${key} was removed in the meantime.`;
   const { revision, version } = service;
-  const since = `${key} was changed since: it is at revision ${revision} by entry ${version} of the log.`;
+  const since = `${key} was changed in the meantime: it is now at revision ${revision} (log index ${version}).`;
   return `${since} ${whatChanged(service, Math.max(...seen))}`.trimEnd();
 }
 
-/** Of earlier versions only templates are kept. Of the rest, it is told how it is now. */
+/** Only templates have a history, so other fields are reported with their current value. */
 function whatChanged(service: Service, seen: number): string {
   const { spec, revisions = [], templates, rollout } = service;
-  if (seen === 0) return "It was not there before.";
+  if (seen === 0) return "It did not exist before.";
   const then = revisions.findLast(({ index }) => index <= seen);
   const template = then && templates.get(then.revision);
   const lines = template === undefined ? [] : describeDifference({ ...spec, template }, spec);
@@ -33,10 +36,10 @@ function whatChanged(service: Service, seen: number): string {
   const present = [
     ...(spec.mode.kind === "replicated" ? [`replicas ${replicasOf(service)}`] : []),
     ...(spec.isStopped ? ["stopped"] : []),
-    ...(rollout === "normal" ? [] : [`roll-out ${rollout.replace("_", " ")}`]),
+    ...(rollout === "normal" ? [] : [`rollout ${rollout.replace("_", " ")}`]),
   ];
   return [
-    ...(news.length > 0 ? [`New: ${news.join(", ")}.`] : []),
+    ...(news.length > 0 ? [`Changes: ${news.join(", ")}.`] : []),
     ...(present.length > 0 ? [`Now: ${present.join(", ")}.`] : []),
   ].join(" ");
 }

@@ -1,3 +1,5 @@
+// Schemas of the branded ids in commands.
+
 import { z } from "zod";
 import { nodeId, type ServiceKey, taskId } from "../../../lib/index.ts";
 

@@ -6,9 +6,9 @@ import { servicesIn } from "./apply-namespaces.ts";
 import type { Command, Outcome } from "./command.ts";
 
 /**
- * What came of a command whose entry was never applied here, because a snapshot overtook it,
- * as far as the state that came tells: its trace is there, or all is as it asked for.
- * `undefined` where neither can be seen.
+ * Infers the outcome of a command that this node never applied, because a snapshot covered it. It
+ * was accepted if the state carries its log index or already matches it. Otherwise returns
+ * `undefined`.
  */
 export function laterOutcome(
   state: ClusterState,

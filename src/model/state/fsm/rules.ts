@@ -10,39 +10,41 @@ import type { Observations } from "../observations.ts";
 import type { Command } from "./command.ts";
 
 /**
- * The newest rules by which this release can apply commands. Every member has to make the same of
- * the log, and machines are upgraded one by one: so the cluster goes by the old rules until all of
- * them say that they know the new ones, and the moment of the change is agreed like all else.
+ * The highest cluster version that this release supports. All nodes must apply the log identically,
+ * but are upgraded one at a time. So the cluster keeps its version until all members report a
+ * higher one, and the raise is itself a log entry. The stored key is `rules`.
  *
- * 1: version 0.1. 2: tokens that are keys, and what tasks of removed services hold. 3: addresses,
- * networks, secrets and all other new settings of services; version 0.2. 4: roles, names and
- * namespaces of tokens, the cluster's name, and what is noted for the audit. 5: nobody goes back
- * unasked to a revision that never ran, or whose job failed. 6: nor where no other had run before.
- * 7: storage records, recorded ownership and the new settings of version 0.3.
+ * 1: release 0.1.
+ * 2: public-key tokens, and the resources held by tasks of removed services.
+ * 3: addresses, networks, secrets and all other new service settings; release 0.2.
+ * 4: token roles, names and namespaces, the cluster name, and audit records.
+ * 5: default rollbacks skip revisions that never ran or whose job failed.
+ * 6: the same if no earlier revision had run.
+ * 7: storage records, recorded ownership and the new settings of release 0.3.
  */
 export const knownRules = 7;
-/** From these on services have addresses. */
+/** Services have addresses from this cluster version on. */
 export const namesRules = 3;
-/** From these on every member knows what to do with an image that is pinned by content. */
+/** All members support images that are pinned by content. */
 export const imageRules = 3;
-/** From these on host names get certificates. */
+/** Ingress hosts get certificates. */
 export const httpsRules = 3;
-/** From these on there are roles, and every member keeps an audit. */
+/** Tokens have roles, and every member keeps an audit log. */
 export const rolesRules = 4;
-/** From these on it is noted of a revision that it never ran, or that its job failed. */
+/** A revision is marked if it never ran, or if its job failed. */
 export const unrunRules = 5;
-/** From these on that is noted also of a job without a run, and of a first deployment that waited. */
+/** The mark also applies to a job without a run, and to a first deployment that only waited. */
 export const unrunFirstRules = 6;
-/** From this cluster version on, storage and its owners have records. Version 0.3. */
+/** Storage and its owners have records (release 0.3). */
 export const storageRules = 7;
 const firstRules = 1;
 
-/** The rules by which the next command is applied, everywhere. */
+/** The cluster version under which every node applies the next command. */
 export function rulesOf({ rules = firstRules }: { readonly rules?: number | undefined }): number {
   return rules;
 }
 
-/** What a command may say only from some rules on: to older ones it is no command at all. */
+/** Command features and the cluster version that each needs. Older daemons cannot decode them. */
 const novelties: readonly {
   readonly rules: number;
   readonly name: string;
@@ -50,12 +52,12 @@ const novelties: readonly {
 }[] = [
   {
     rules: 2,
-    name: "A token whose secret is a key",
+    name: "A public-key token",
     isIn: (command) => command.kind === "put_token" && command.token.publicKey !== undefined,
   },
   {
     rules: 2,
-    name: "The host name that a health check asks for",
+    name: "The host name of an HTTP health check",
     isIn: inSomeService(({ template }) =>
       [template, ...(template.pod?.others ?? [])].some(
         ({ healthCheck: { test } = {} }) => test?.kind === "http" && test.host !== undefined,
@@ -64,7 +66,7 @@ const novelties: readonly {
   },
   {
     rules: imageRules,
-    name: "An image that machines get from each other",
+    name: "Image distribution between nodes",
     isIn: inSomeService((spec) =>
       containersOf(spec.template).some(
         ({ template }) => fingerprintIn(template.image) !== undefined,
@@ -73,7 +75,7 @@ const novelties: readonly {
   },
   {
     rules: namesRules,
-    name: "A volume of delivered files",
+    name: "A file sync volume",
     isIn: ({ kind }) => kind === "bind_volume",
   },
   {
@@ -83,7 +85,7 @@ const novelties: readonly {
   },
   {
     rules: namesRules,
-    name: "How tasks are stopped for work on their volumes",
+    name: "Locking or deleting a volume",
     isIn: ({ kind }) => ["lock_volumes", "unlock_volumes", "forget_volume"].includes(kind),
   },
   {
@@ -93,13 +95,13 @@ const novelties: readonly {
   },
   {
     rules: namesRules,
-    name: "What `networks`, `x-network`, `x-external` and other names of services mean",
+    name: "Service discovery (`networks`, `x-network`, `x-external` and aliases)",
     isIn: inSomeService(({ network }) => network !== undefined),
   },
-  { rules: 3, name: "Scaling by load", isIn: ({ kind }) => kind === "autoscale_service" },
+  { rules: 3, name: "Autoscaling", isIn: ({ kind }) => kind === "autoscale_service" },
   {
     rules: 3,
-    name: "What configs, secrets and logins are",
+    name: "Storing configs, secrets and registry credentials",
     isIn: ({ kind }) => kind === "put_value" || kind === "remove_value",
   },
   {
@@ -109,7 +111,7 @@ const novelties: readonly {
   },
   {
     rules: rolesRules,
-    name: "A token with a name, with namespaces, or of the role viewer or deploy",
+    name: "A token with a name, namespaces, or the role viewer or deploy",
     isIn: (command) => command.kind === "put_token" && !isFirstToken(command.token),
   },
   { rules: storageRules, name: "A storage record", isIn: ({ kind }) => kind.endsWith("_storage") },
@@ -125,14 +127,14 @@ const novelties: readonly {
   },
   {
     rules: storageRules,
-    name: "An import that stands in for a node",
+    name: "A volume import that replaces a node's data",
     isIn: (command) => command.kind === "unlock_volumes" && command.standsInFor !== undefined,
   },
-  { rules: rolesRules, name: "The audit", isIn: ({ kind }) => kind === "note_deed" },
-  { rules: rolesRules, name: "A cluster's name", isIn: ({ kind }) => kind === "name_cluster" },
+  { rules: rolesRules, name: "The audit log", isIn: ({ kind }) => kind === "note_deed" },
+  { rules: rolesRules, name: "A cluster name", isIn: ({ kind }) => kind === "name_cluster" },
   {
     rules: rolesRules,
-    name: "The version that a pause or a resumption expects",
+    name: "An expected version for a pause or resume",
     isIn: (command) => command.kind === "steer_rollout" && command.expected !== undefined,
   },
   {
@@ -150,7 +152,9 @@ function inSomeService(has: (spec: ServiceSpec) => boolean): (command: Command) 
   return (command) => command.kind === "put_services" && command.specs.some(has);
 }
 
-/** Any field of a service that older members would refuse, so that none can be forgotten above. */
+/**
+ * Catches any other spec field that older members would reject, so that none can be missed above.
+ */
 function otherNovelty(command: Command, rules: number) {
   if (rules >= namesRules || command.kind !== "put_services") return undefined;
   const name = newerSetting(command.specs, (path) => path.endsWith("healthCheck.test.host"));
@@ -159,7 +163,9 @@ function otherNovelty(command: Command, rules: number) {
 
 type Facts = { readonly state: ClusterState; readonly observations: Observations };
 
-/** Members that do not say that they know these rules, which includes those not heard from. */
+/**
+ * The members that do not report support for a cluster version, including those without a report.
+ */
 export function membersWithout(
   rules: number,
   { state, observations }: Facts,
@@ -169,7 +175,9 @@ export function membersWithout(
   );
 }
 
-/** Why a command has to wait until machines are upgraded, and which; undefined where it has not. */
+/**
+ * If a command needs a higher cluster version, returns an error that names the nodes to upgrade.
+ */
 export function upgradeNeeded(command: Command, facts: Facts): string | undefined {
   const rules = rulesOf(facts.state);
   const novelty =
@@ -177,16 +185,16 @@ export function upgradeNeeded(command: Command, facts: Facts): string | undefine
     otherNovelty(command, rules);
   if (novelty === undefined) return undefined;
   const remedy = upgradeRemedy(novelty.rules, facts);
-  return `${novelty.name} has to be known to every machine of the cluster. ${remedy}`;
+  return `${novelty.name} requires a newer version of Skein on every node. ${remedy}`;
 }
 
-/** What brings these rules into force, as a sentence. */
+/** Returns a sentence that says how to reach a cluster version. */
 export function upgradeRemedy(rules: number, facts: Facts): string {
   const missing = membersWithout(rules, facts).map(({ id, name }) => {
     const report = facts.observations.reports.get(id);
-    return `${name} (${report === undefined ? "not heard from" : report.skeinVersion})`;
+    return `${name} (${report === undefined ? "version unknown" : report.skeinVersion})`;
   });
   return missing.length === 0
-    ? "All have just been upgraded: try again."
+    ? "All nodes have just been upgraded: try again."
     : `Upgrade first: ${missing.join(", ")}.`;
 }

@@ -1,3 +1,5 @@
+// Encodes and decodes Raft snapshots of the cluster state as MessagePack.
+
 import { Packr } from "msgpackr";
 import type { NodeId, ServiceKey } from "../../../lib/index.ts";
 import { type Ownership, resourceKey } from "../admission/resource.ts";
@@ -14,15 +16,15 @@ const packr = new Packr({ useRecords: false });
 type Entries<M> =
   M extends ReadonlyMap<infer Key, infer Value> ? readonly (readonly [Key, Value])[] : never;
 
-/** Maps travel as lists of entries: plain maps of msgpack have text keys only. */
+/** Maps are stored as entry lists, since plain MessagePack maps decode with string keys only. */
 type StoredService = Omit<Service, "templates"> & {
   readonly templates: Entries<Service["templates"]>;
 };
 
 type Stored = {
   /**
-   * The rules that the state goes by: who does not know them can neither read all of it nor
-   * apply what follows.
+   * The cluster version. A daemon that does not support it can neither read the whole state nor
+   * apply later entries.
    */
   readonly formatVersion: number;
   readonly index: number;
@@ -32,14 +34,14 @@ type Stored = {
   readonly services: readonly (readonly [ServiceKey, StoredService])[];
   readonly tasks: Entries<ClusterState["tasks"]>;
   readonly tokens: Entries<ClusterState["tokens"]>;
-  /** Absent in snapshots from before nodes could be removed. */
+  /** Absent in snapshots that predate node removal. */
   readonly removedNodes?: readonly NodeId[];
   readonly maxVoters?: number;
-  /** Absent in snapshots from before volumes were followed. */
+  /** Absent in snapshots that predate volume tracking. */
   readonly volumeHomes?: Entries<ClusterState["volumeHomes"]>;
   readonly storage?: Entries<StorageRecords>;
   readonly volumeLocks?: ClusterState["volumeLocks"];
-  /** Absent where no namespace has one. */
+  /** Absent if no namespace has a quota. */
   readonly quotas?: Entries<ClusterState["quotas"]>;
   readonly addresses?: Omit<AddressBook, "services"> & {
     readonly services: Entries<AddressBook["services"]>;
@@ -47,11 +49,11 @@ type Stored = {
   readonly values?: Entries<Values>;
   readonly https?: Omit<Https, "hosts"> & { readonly hosts: Entries<Https["hosts"]> };
   readonly owners?: readonly Ownership[];
-  /** Absent in what is digested itself, and in snapshots from before there were digests. */
+  /** Absent in the encoding that is hashed, and in snapshots that predate digests. */
   readonly digest?: StoredDigest;
 };
 
-/** The whole agreed state as bytes. */
+/** Serializes the whole replicated state. */
 export function encodeState(state: ClusterState, digest?: StoredDigest): Uint8Array {
   const stored: Stored = {
     formatVersion: rulesOf(state),
@@ -83,9 +85,9 @@ export function encodeState(state: ClusterState, digest?: StoredDigest): Uint8Ar
 }
 
 /**
- * Reads back what {@link encodeState} wrote. The bytes come from this node's own disk or
- * from the leader, checked by checksum or by the authenticated channel.
- * @throws Error when a newer daemon wrote them.
+ * Decodes the output of {@link encodeState} without validation. The bytes come from the local disk,
+ * with a checksum, or from the leader over an authenticated channel.
+ * @throws Error if a newer daemon wrote them.
  */
 export function decodeState(bytes: Uint8Array): {
   readonly state: ClusterState;
@@ -95,7 +97,7 @@ export function decodeState(bytes: Uint8Array): {
   const rules = stored.formatVersion;
   if (rules > knownRules) {
     throw new Error(
-      `The snapshot has format ${rules}, this daemon reads up to ${knownRules}. Upgrade it.`,
+      `The snapshot has format ${rules}, but this daemon reads only up to ${knownRules}. Upgrade it.`,
     );
   }
   const state = {

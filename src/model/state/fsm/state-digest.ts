@@ -1,22 +1,24 @@
-/** A hash of the agreed state right after the entry at `index`, and of all digests before. */
+/**
+ * A hash of the replicated state after the entry at `index`, chained with all earlier digests.
+ * Nodes compare these to detect divergence.
+ */
 export type StateDigest = { readonly index: number; readonly value: number };
 
-/** As a snapshot keeps it, so that whoever restores it digests at the same indexes. */
+/** The chain as stored in a snapshot, so that a restored node hashes at the same indexes. */
 export type StoredDigest = {
   readonly bytesSince: number;
   readonly stateBytes: number;
   readonly last: StateDigest | undefined;
 };
 
-/** A small state is not hashed for every entry. */
+/** Keeps a small state from being hashed after every entry. */
 const minBytesBetween = 4 * 2 ** 10;
-/** Others' digests arrive late; so many of the own ones can still be compared with them. */
+/** Number of recent digests kept for comparison with those of peers, which arrive late. */
 const maxRemembered = 64;
 
 /**
- * A running hash over the state, so that two nodes that hold different states find out. It is
- * taken whenever as many bytes of entries were applied as the state has itself: that costs no
- * more than the entries did, and every node does it at the same indexes.
+ * A hash chain over the state. A digest is taken whenever the applied entries add up to the size of
+ * the state. That amortizes its cost, and gives the same indexes on every node.
  */
 export class DigestTrail {
   #bytesSince = 0;
@@ -27,7 +29,7 @@ export class DigestTrail {
     return this.#remembered.at(-1);
   }
 
-  /** The digest taken at an index, while it is remembered. */
+  /** The digest taken at an index, if it is still kept. */
   at(index: number): number | undefined {
     return this.#remembered.find((digest) => digest.index === index)?.value;
   }
@@ -47,7 +49,7 @@ export class DigestTrail {
     return { bytesSince: this.#bytesSince, stateBytes: this.#stateBytes, last: this.last };
   }
 
-  /** Goes on from a snapshot. One from before there were digests begins a new trail. */
+  /** Resumes the chain from a snapshot. A snapshot without a digest starts a new chain. */
   restore(stored: StoredDigest | undefined): void {
     this.#bytesSince = stored?.bytesSince ?? 0;
     this.#stateBytes = stored?.stateBytes ?? 0;
@@ -55,7 +57,7 @@ export class DigestTrail {
   }
 }
 
-/** 53 bits over the bytes: two multiplicative hashes side by side, mixed at the end. */
+/** A 53-bit non-cryptographic hash: two multiplicative hashes, mixed at the end. */
 function hashOf(bytes: Uint8Array, seed: number): number {
   let left = 0xdeadbeef ^ (seed >>> 0);
   let right = 0x41c6ce57 ^ Math.floor(seed / 2 ** 32);

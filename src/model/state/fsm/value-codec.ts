@@ -4,7 +4,10 @@ import { valueKinds } from "../../spec/storage/value-spec.ts";
 const value = z.object({ kind: z.enum(valueKinds), name: z.string().min(1).max(400) });
 const optionalTrue = z.literal(true).optional();
 
-/** The commands about configs, secrets and logins, as the log holds them. */
+/**
+ * The Raft log schemas of the commands for configs, secrets and registry credentials. A `piece`
+ * body is a blob.
+ */
 export const valueCommandSchemas = [
   z.object({
     kind: z.literal("put_value"),

@@ -3,31 +3,31 @@ import type { NetworkSpec } from "../../spec/index.ts";
 import type { Task } from "../task.ts";
 import { addressText, rangeOf } from "./address-range.ts";
 
-/** Addresses count from the first one of the range. */
+/** The virtual IP addresses of a service and its slots, as offsets into the cluster's range. */
 export type ServiceAddresses = {
   readonly own: number;
-  /** By slot; of a service that runs on every node, by the node's id. */
+  /** Addresses by slot, or by node id for a global service. */
   readonly places: Readonly<Record<string, number>>;
-  /** Of a service that was removed: whom its last tasks may call until they have ended. */
+  /** The network settings of a removed service, which apply until its last tasks exit. */
   readonly left?: NetworkSpec;
 };
 
-/** The fixed addresses of services and of their places. */
+/** The stable addresses of all services and their slots. */
 export type AddressBook = {
   readonly range: string;
-  /** Where the search for a free one begins: one that was given back is taken last. */
+  /** Where the next allocation starts searching, so that released addresses are reused last. */
   readonly next: number;
   readonly services: ReadonlyMap<ServiceKey, ServiceAddresses>;
 };
 
 type Booked = { readonly addresses?: AddressBook | undefined };
 
-/** Undefined until all machines are upgraded. */
+/** A service's virtual IP. Undefined until all nodes support service discovery. */
 export function serviceAddress({ addresses }: Booked, service: ServiceKey): string | undefined {
   return textOf(addresses, addresses?.services.get(service)?.own);
 }
 
-/** That of its place, which it shares with the tasks before and after it. */
+/** The address of a task's slot, which its predecessors and successors share. */
 export function taskAddress({ addresses }: Booked, task: Placed): string | undefined {
   const entry = addresses?.services.get(task.service);
   return textOf(addresses, entry?.places[placeOf(entry, task)]);
@@ -35,7 +35,7 @@ export function taskAddress({ addresses }: Booked, task: Placed): string | undef
 
 type Placed = Pick<Task, "service" | "slot" | "nodeId">;
 
-/** Under which key of `places` a task has its address. */
+/** The key of a task's address in `places`. */
 export function placeOf({ places }: ServiceAddresses, { slot, nodeId }: Placed): string {
   return Object.hasOwn(places, nodeId) ? nodeId : `${slot}`;
 }

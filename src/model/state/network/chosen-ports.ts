@@ -3,8 +3,9 @@ import { parsePort } from "../admission/overlap.ts";
 import { type ClusterState, keyOf } from "../cluster-state.ts";
 
 /**
- * The services with a port for each that asks for any of a range: the one that it has, else the one
- * that it comes with, else the lowest that is free and not to be `avoided`. None where all are taken.
+ * Allocates a published port for each port spec that gives a range. It prefers the current port,
+ * then the proposed one, then the lowest free one that is not in `avoided`. If the range is
+ * exhausted, the port stays unset.
  */
 export function withChosenPorts(
   specs: readonly ServiceSpec[],
@@ -26,7 +27,7 @@ export function withChosenPorts(
       chosen.set(port, published);
     }
   };
-  // All keep theirs before anybody takes a new one.
+  // Existing allocations are kept before any new port is chosen.
   for (const { spec, port } of open) choose(port, heldFor(port, services.get(keyOf(spec))?.spec));
   // A namespace that is down finds its ports free when it returns.
   for (const { kind, name, namespace } of owners?.values() ?? []) {
@@ -47,17 +48,17 @@ export function withChosenPorts(
   return specs.map((spec) => ({ ...spec, ports: spec.ports.map(settled) }));
 }
 
-/** The first for which {@link withChosenPorts} has found none, as a sentence. */
+/** Returns an error message for the first port that {@link allocatePorts} left unset. */
 export function noFreePort(specs: readonly ServiceSpec[]): string | undefined {
   for (const spec of specs) {
     const port = spec.ports.find(({ among, published }) => among && published === undefined);
     if (port !== undefined)
-      return `Service ${keyOf(spec)} finds no free port for ${portText(port)}. Widen the range, or see who has them: skein ls`;
+      return `Service ${keyOf(spec)} has no free port for ${portText(port)}. Widen the range, or see which services use it: skein ls`;
   }
   return undefined;
 }
 
-/** All that is not up for choice, ports of mode `host` among it. */
+/** Collects the ports that are not up for allocation, including those in mode `host`. */
 function fixedPorts(specs: readonly ServiceSpec[], services: ClusterState["services"]) {
   const claims = new PortClaims<true>();
   const submitted = new Set(specs.map(keyOf));
@@ -70,7 +71,7 @@ function fixedPorts(specs: readonly ServiceSpec[], services: ClusterState["servi
   return claims;
 }
 
-/** That of the same address comes first. */
+/** The ports that the service currently publishes for this target, same address first. */
 function heldFor({ target, protocol, address }: PortSpec, before: ServiceSpec | undefined) {
   return (before?.ports ?? [])
     .filter((port) => port.target === target && port.protocol === protocol)

@@ -9,7 +9,10 @@ import { type ClusterState, tasksOf } from "../cluster-state.ts";
 import { mostReplicas } from "../scaling.ts";
 import { serviceAddress, taskAddress } from "./address-book.ts";
 
-/** A container of a service, told the cluster's addresses in place of those that its file chose. */
+/**
+ * Replaces a manifest's static addresses in a container's settings with those that the cluster
+ * allocated.
+ */
 export function withRealAddresses(
   state: ClusterState,
   { namespace, network }: ServiceSpec,
@@ -26,7 +29,7 @@ export function withRealAddresses(
   });
 }
 
-/** That of a single replica's place is also the one from which its calls come. */
+/** For a single replica, uses the slot's address, which is also the source of its connections. */
 function addressOf(state: ClusterState, service: ServiceKey, spec: ServiceSpec) {
   if (mostReplicas(spec) !== 1) return serviceAddress(state, service);
   const task = tasksOf(state, service).find(({ desired }) => desired === "running");

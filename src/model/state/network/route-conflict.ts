@@ -5,9 +5,9 @@ import type { Service } from "../cluster-state.ts";
 import { compareText } from "../cluster-state.ts";
 
 /**
- * The first address that a submitted service cannot have, as a sentence with the way out: a
- * port published on every node, or a host name and path. Undefined when each address has one
- * owner, or is shared by weights.
+ * Finds the first published port, or ingress host and path, that a submitted service would take
+ * from another service. Weighted rules may share a route. 0.2 clients parse the message, so its
+ * wording is frozen.
  */
 export function findRouteConflict(
   services: ReadonlyMap<ServiceKey, Service>,
@@ -15,7 +15,7 @@ export function findRouteConflict(
 ): (ErrorFields & { readonly message: string }) | undefined {
   const ports = new PortClaims<ServiceKey>();
   const hosts = new Map<string, RouteClaim & { readonly key: ServiceKey }>();
-  // Who was there already has its address; two that come together are told in any order.
+  // Existing services come first and keep their addresses. Ties are broken by key.
   const ordered = [...services].sort(
     ([a], [b]) => Number(submitted.has(a)) - Number(submitted.has(b)) || compareText(a, b),
   );

@@ -1,3 +1,5 @@
+// Determines which revisions of a service get traffic during a blue-green update.
+
 import { isAlike } from "../alike.ts";
 import type { Service } from "../cluster-state.ts";
 import { sameValue } from "../same-value.ts";
@@ -7,17 +9,17 @@ export function getsTraffic(service: Service, revision: number): boolean {
   return service.traffic === undefined || isAmong(service, revision, service.traffic.revisions);
 }
 
-/** Whether tasks of this revision had the traffic before it was moved the last time. */
+/** Whether tasks of this revision had the traffic before the last switch. */
 export function hadTraffic(service: Service, revision: number): boolean {
   return service.traffic !== undefined && isAmong(service, revision, service.traffic.before);
 }
 
-/** Whether the traffic is where it should end up: at the newest revision only. */
+/** Whether the switch is complete, so that only the newest revision gets traffic. */
 export function hasMoved({ traffic, revision }: Service): boolean {
   return traffic === undefined || sameValue(traffic.revisions, [revision]);
 }
 
-/** A new revision gets none before the planner says so; what has it keeps it. */
+/** Keeps traffic on the existing revisions until the scheduler switches it to the new one. */
 export function withTrafficHeld(before: Service, next: Service): Service {
   if (next.spec.update.strategy?.kind !== "blue-green") {
     const { traffic: _traffic, ...mixed } = next;

@@ -1,11 +1,13 @@
+// Garbage-collects unused versions of secrets, configs and registry credentials.
+
 import type { ClusterState } from "../cluster-state.ts";
 import { referencesOfService } from "./value-uses.ts";
 import { lastVersion, type StoredValue, type Values, valueKey } from "./values.ts";
 
-/** So many of the newest versions are remembered by when they were made. */
+/** Number of recent versions whose metadata is kept. */
 const maxVersionRecords = 20;
 
-/** By {@link valueKey}: the versions that some kept revision names. */
+/** The versions that retained revisions refer to, by {@link storedValueKey}. */
 type Named = ReadonlyMap<string, Versions>;
 type Versions = ReadonlySet<number | undefined>;
 
@@ -16,7 +18,7 @@ export function withValues(
   return values.size === 0 ? state : { ...state, values };
 }
 
-/** Forgets the versions that neither a task nor a rollback can need. */
+/** Drops the versions that no task or rollback can need. */
 export function withoutUnneededValues(before: ClusterState, after: ClusterState): ClusterState {
   if (after.values === undefined) return after;
   if (after.values === before.values && hasSameUsers(before, after)) return after;
@@ -39,13 +41,16 @@ function hasSameUsers({ services: before }: ClusterState, { services }: ClusterS
   });
 }
 
-/** The current version, those that revisions name, and the one that was staged last. */
+/** The current version, the last staged one, and those that revisions refer to. */
 function neededOf(value: StoredValue | undefined, named: Named): Versions {
   if (value === undefined) return new Set();
   return new Set([value.current, lastVersion(value), ...(named.get(valueKey(value)) ?? [])]);
 }
 
-/** What was never needed stays: an earlier version is restored before the service that names it. */
+/**
+ * A version that was never referenced keeps its body: a restore stores it before the service that
+ * uses it.
+ */
 function trimmed(
   value: StoredValue,
   needed: Readonly<Record<"was" | "is", Versions>>,

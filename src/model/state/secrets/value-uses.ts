@@ -1,3 +1,5 @@
+// Finds which services refer to which secrets, configs and registry credentials.
+
 import type { ServiceKey } from "../../../lib/index.ts";
 import { loginName, registryOf } from "../../spec/images/registry-login.ts";
 import {
@@ -13,12 +15,17 @@ import { type ClusterState, compareText, templateOf } from "../cluster-state.ts"
 import type { Command } from "../fsm/command.ts";
 import { findVersion, type ValueReference, valueKey } from "./values.ts";
 
-/** The logins that serve an image, the better one first: the submitter's, and the stored one. */
+/**
+ * The names of the credentials for an image, in order of preference: the namespaces', then the
+ * cluster-wide one.
+ */
 export function loginsOf(namespaces: readonly string[], image: string): readonly string[] {
   return [...namespaces, undefined].map((namespace) => loginName(registryOf(image), namespace));
 }
 
-/** All that a task of this template is started with. Its logins need not exist. */
+/**
+ * The stored values needed to start a task of this template. Its registry credentials are optional.
+ */
 export function referencesOf(namespace: string, template: TaskTemplate): readonly ValueReference[] {
   const logins = containersOf(template)
     .flatMap((each) => imagesOfContainer(each.template))
@@ -26,7 +33,7 @@ export function referencesOf(namespace: string, template: TaskTemplate): readonl
   return [...valueUsesOf(template), ...logins.map((name) => ({ kind: "login", name }) as const)];
 }
 
-/** Those of its routes, and of these of its templates. */
+/** The stored values that a service's ingress rules and the given templates refer to. */
 export function referencesOfService(
   spec: ServiceSpec,
   templates: readonly TaskTemplate[],
@@ -39,7 +46,10 @@ export function referencesOfService(
 
 export type ValueUser = { readonly service: ServiceKey; readonly version: number | undefined };
 
-/** By {@link valueKey}: the services that name it, or still have a task that does. */
+/**
+ * The services that use each stored value in their spec or a running task, by {@link
+ * storedValueKey}.
+ */
 export function valueUsers(state: ClusterState): ReadonlyMap<string, readonly ValueUser[]> {
   const tasks = Map.groupBy(state.tasks.values(), ({ service }) => service);
   const users = new Map<string, ValueUser[]>();
@@ -57,7 +67,7 @@ export function valueUsers(state: ClusterState): ReadonlyMap<string, readonly Va
   return users;
 }
 
-/** The service with the current version of each value of which it names none. */
+/** Pins each unversioned config and secret of a spec to its current version. */
 export function withValueVersions(state: ClusterState, spec: ServiceSpec): ServiceSpec {
   return mapValueUses(spec, (use) => {
     const version = findVersion(state, use)?.version;
@@ -65,13 +75,15 @@ export function withValueVersions(state: ClusterState, spec: ServiceSpec): Servi
   });
 }
 
-/** For a dry run, which has stored nothing: what stands in for the versions that are to come. */
+/**
+ * For a dry run, which stores nothing: commands that stage placeholders for the missing versions.
+ */
 export function supposedValues(state: ClusterState, specs: readonly ServiceSpec[]): Command[] {
   const missing = specs
     .flatMap(({ template }) => valueUsesOf(template))
     .filter((use) => findVersion(state, use) === undefined)
     .flatMap(({ kind, name, version }) => (version === undefined ? [] : { kind, name, version }))
-    // A higher one would take the place of what was staged before it.
+    // Highest first, since a higher version would displace one that was staged before it.
     .sort((a, b) => b.version - a.version);
   const distinct = new Map(missing.map((each) => [`${valueKey(each)} ${each.version}`, each]));
   return [...distinct.values()].map(({ version, ...value }) => ({

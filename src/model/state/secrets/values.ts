@@ -1,40 +1,50 @@
+// Secrets, configs and registry credentials with their versions, as held in the replicated state.
+
 import { type ValueName, valueCommands, valueKey } from "../../spec/storage/value-spec.ts";
 
 export { type ValueName, valueKey };
 
-/** Bytes encrypted with a key of their own, and that key sealed for the voters. Both base64. */
+/**
+ * Envelope encryption: `box` is encrypted with its own data key, and `key` is that key sealed for
+ * the voters. Both are base64.
+ */
 export type Envelope = { readonly key: string; readonly box: string };
 
-/** Of a config the log names a piece of content; secrets and logins stand in it, sealed. */
+/**
+ * A config refers to a blob (`piece`). Secrets and registry credentials are stored inline, sealed.
+ */
 export type ValueBody =
   | { readonly kind: "piece"; readonly digest: string; readonly size: number }
   | ({ readonly kind: "sealed" } & Envelope);
 
 export type ValueVersion = {
   readonly version: number;
-  /** Proposer's wall clock, ms. */
+  /** The proposer's wall-clock time. */
   readonly atMs: number;
-  /** It is filled in for each container. */
+  /** The content is a template, expanded for each container. */
   readonly isTemplate?: true;
-  /** Absent once nothing can need it any more. */
+  /** Dropped once nothing can need it. */
   readonly body?: ValueBody;
 };
 
-/** Without a version: the current one. */
+/** Without a version, refers to the current one. */
 export type ValueReference = ValueName & { readonly version?: number | undefined };
 
-/** A config, a secret or a login. */
+/** A config, secret or registry credential. */
 export type StoredValue = ValueName & {
   readonly labels: Readonly<Record<string, string>>;
-  /** What its users get; 0 for none. A later one is staged: it waits for a service to name it. */
+  /**
+   * The version that services get, or 0 for none. A later version is staged until a service refers
+   * to it.
+   */
   readonly current: number;
-  /** In order. */
+  /** In ascending order. */
   readonly versions: readonly ValueVersion[];
-  /** Whoever submits its users brings it along, so it is removed with the last of them. */
+  /** The value is deployed along with its services, and removed with the last of them. */
   readonly goesWithUsers?: true;
 };
 
-/** By {@link valueKey}. */
+/** Keyed by {@link storedValueKey}. */
 export type Values = ReadonlyMap<string, StoredValue>;
 
 type WithValues = { readonly values?: Values };
@@ -48,16 +58,16 @@ export function findVersion(state: WithValues, wanted: ValueReference): ValueVer
   return value?.versions.find(({ version }) => version === (wanted.version ?? value.current));
 }
 
-/** The highest number given so far; 0 where there is none. */
+/** The highest version assigned so far, or 0. */
 export function lastVersion(value: StoredValue | undefined): number {
   return value?.versions.at(-1)?.version ?? 0;
 }
 
-/** For what was asked for and is not there, with the remedy. */
+/** Formats the error for a missing value or version, with its remedy. */
 export function missingValueText(wanted: ValueReference): string {
   const { kind, name, version } = wanted;
-  if (kind === "login") return `There is no login ${name}. See: skein registry ls`;
+  if (kind === "login") return `Registry credential ${name} not found. See: skein registry ls`;
   return version === undefined
-    ? `There is no ${valueKey(wanted)}. Make it with: skein ${valueCommands[kind]} set ${name} FILE`
-    : `Version ${version} of ${valueKey(wanted)} is not kept. Submit the service again: skein up`;
+    ? `The ${valueKey(wanted)} does not exist. Create it with: skein ${valueCommands[kind]} set ${name} FILE`
+    : `Version ${version} of ${valueKey(wanted)} is no longer stored. Deploy the service again: skein up`;
 }

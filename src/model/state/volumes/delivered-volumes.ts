@@ -1,3 +1,5 @@
+// Pins a file sync volume to a node once a task writes to it.
+
 import { type MountSpec, mountsOf } from "../../spec/index.ts";
 import { type Applied, accepted, type CommandOf } from "../applied.ts";
 import { type ClusterState, tasksOf, templateOf } from "../cluster-state.ts";
@@ -8,12 +10,12 @@ import { findLocation } from "./storage.ts";
 import { withRecords } from "./storage-changes.ts";
 import { declaredStorage, isLocalVolume, type StorageMount } from "./storage-mounts.ts";
 
-/** Whether a write to this volume would tie the task's replica to its node, and none has yet. */
+/** Whether the volume is not pinned yet, but a write would pin the task's replica to its node. */
 export function isRoaming(state: ClusterState, task: Task, volume: string): boolean {
   return unboundMount(state, task, volume) !== undefined;
 }
 
-/** A task has written to delivered files: from now on they are data, and have a home. */
+/** Records a task's first write to synced files. From then on they are data and have a location. */
 export function bindVolume(state: ClusterState, command: CommandOf<"bind_volume">): Applied {
   const task = state.tasks.get(command.taskId);
   const mount = task && unboundMount(state, task, command.volume);
@@ -29,8 +31,8 @@ export function bindVolume(state: ClusterState, command: CommandOf<"bind_volume"
 }
 
 /**
- * Whether a task has delivered files that its successor must not use beside it: any writable
- * directory, which it may fill only as it ends, and a single file unless that is only ever read.
+ * Whether a task has synced files that its successor must not use concurrently: any writable
+ * directory, which it may fill only on exit, or a single file that has been written to.
  */
 export function writesDeliveries(state: ClusterState, task: Task): boolean {
   const template = templateOf(state, task);
@@ -48,7 +50,7 @@ function unboundMount(state: ClusterState, task: Task, volume: string): StorageM
     .filter(isLocalVolume)
     .find(({ name }) => name === volume);
   if (mount === undefined || findLocation(state, mount) !== undefined) return;
-  // A successor elsewhere goes on with its own copy, and must not be taken away from that.
+  // A successor on another node has its own copy, and must not be moved away from it.
   const isSuccessor = ({ desired, slot, nodeId }: Task) =>
     desired === "running" && slot === task.slot && nodeId !== task.nodeId;
   const isReplaced = task.desired === "stopped" && tasksOf(state, task.service).some(isSuccessor);

@@ -1,3 +1,5 @@
+// Maps between storage records and the names of engine volumes.
+
 import type { ClusterState } from "../cluster-state.ts";
 import { storageOf } from "./storage.ts";
 import type { StorageLocation, StorageRecords } from "./storage-record.ts";

@@ -11,8 +11,8 @@ import {
 import type { StorageRecord, StorageRecords, VolumeLock } from "./storage-record.ts";
 
 /**
- * Up to cluster version 6 the state only maps `VOLUME#SLOT` to the node of the first task. Old and
- * new daemons must compute the same map, so the functions that change it are frozen.
+ * Volume locations up to cluster version 6: a map from `VOLUME#SLOT` to the node of the first task.
+ * Old and new daemons must compute the same map, so the functions that change it are frozen.
  */
 type VolumeHomes = ClusterState["volumeHomes"];
 
@@ -22,7 +22,7 @@ function volumeOfKey(key: string): string {
   return key.slice(0, key.lastIndexOf("#"));
 }
 
-/** The homes after tasks were created. Version 0.1 fills in no templates. */
+/** Adds the locations of newly created tasks. Release 0.1 expands no templates. */
 export function withNewHomes(
   state: ClusterState,
   created: readonly Task[],
@@ -49,7 +49,7 @@ function unfilledNames(state: ClusterState, task: Task): readonly string[] {
     .flatMap(({ source }) => source ?? []);
 }
 
-/** Adds the homes that are not known yet. */
+/** Adds the locations that are not recorded yet. */
 export function withHomes(
   homes: VolumeHomes,
   found: readonly (readonly [string, NodeId])[],
@@ -74,7 +74,7 @@ export function withHomesMoved(homes: VolumeHomes, lock: VolumeLock, home: NodeI
   return next;
 }
 
-/** Removes the homes on some nodes: all of them, or those of one volume. */
+/** Removes the locations on the given nodes: all of them, or those of one volume. */
 export function withoutHomesOn(
   homes: VolumeHomes,
   nodes: readonly NodeId[],
@@ -85,7 +85,10 @@ export function withoutHomesOn(
   return new Map([...homes].filter((entry) => !isGone(entry)));
 }
 
-/** Homes do not say whether a volume has held data or was moved, so both are assumed. */
+/**
+ * Converts the map to storage records. It does not say whether a volume held data or was moved, so
+ * both are assumed.
+ */
 export function recordsFromHomes(state: ClusterState): StorageRecords {
   const mountsByName = Map.groupBy(allStorageMounts(state), ({ name }) => name);
   const records = new Map<string, StorageRecord>();

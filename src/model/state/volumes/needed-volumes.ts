@@ -1,3 +1,5 @@
+// Finds the data that would be lost if some nodes were removed.
+
 import type { NodeId, ServiceKey } from "../../../lib/index.ts";
 import { networkShareId } from "../../spec/index.ts";
 import { type ClusterState, compareText } from "../cluster-state.ts";

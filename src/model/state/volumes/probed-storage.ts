@@ -1,3 +1,5 @@
+// Chooses the volumes and host paths whose presence each node reports, for placement.
+
 import {
   hostPathOf,
   mountsOf,
@@ -38,7 +40,7 @@ export function probedStorage(state: ClusterState): ReadonlySet<string> {
   });
 }
 
-/** Before cluster version 7 other nodes only answer for these. */
+/** Before cluster version 7, nodes probe only external volumes. */
 function externalVolumes(state: ClusterState): readonly string[] {
   return allStorageMounts(state)
     .flatMap(({ name, service, spec: mount }) => {

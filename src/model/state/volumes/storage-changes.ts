@@ -1,3 +1,5 @@
+// Updates storage records as services change, data moves and nodes are removed.
+
 import type { NodeId, ServiceKey } from "../../../lib/index.ts";
 import { networkShareId } from "../../spec/index.ts";
 import { type ClusterNode, type ClusterState, tasksOf } from "../cluster-state.ts";
@@ -65,7 +67,7 @@ export function movedTo(
   };
 }
 
-/** The record after its data was given up for none, or for data that is not a copy of it. */
+/** Starts a new generation, after the data was discarded or replaced by unrelated data. */
 export function nextGeneration(record: StorageRecord): StorageRecord {
   return { ...record, generation: (record.generation ?? 0) + 1 };
 }

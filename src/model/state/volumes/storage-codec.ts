@@ -1,3 +1,5 @@
+// Schemas of storage records and of the storage commands in the Raft log.
+
 import { z } from "zod";
 import { nodeIdSchema, serviceKeySchema, taskIdSchema } from "../fsm/id-schemas.ts";
 import { lossCauses, storageKinds } from "./storage-record.ts";

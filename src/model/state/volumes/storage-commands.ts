@@ -1,6 +1,7 @@
 import type { NodeId, TaskId } from "../../../lib/index.ts";
 import type { ImageVolume, StorageClaim, StorageKind, StorageRecord } from "./storage-record.ts";
 
+/** The commands that change storage records. */
 export type StorageCommand =
   /** Binds storage to a task's node. The node commits this before it starts the container. */
   | {
@@ -17,16 +18,16 @@ export type StorageCommand =
       /** For volumes and paths whose identity is not recorded, as after a move. */
       readonly identities?: readonly { readonly source: string; readonly identity: string }[];
     }
-  /** Gives up the locations on these nodes, so that their users start empty. Deletes no files. */
+  /** Discards the locations on these nodes, so that their users start empty. Deletes no files. */
   | { readonly kind: "reset_storage"; readonly name: string; readonly nodes: readonly NodeId[] }
-  /** Declares the files on a node to be the data. */
+  /** Makes the files on a node the authoritative copy. */
   | {
       readonly kind: "adopt_storage";
       readonly name: string;
       readonly nodeId: NodeId;
       /** The node whose locations move. Absent: the first free slot gets a location. */
       readonly from?: NodeId;
-      /** These two only count for a new record. */
+      /** `storageKind` and `namespace` apply only to a new record. */
       readonly storageKind?: StorageKind;
       readonly namespace?: string;
       readonly isSingle?: true;

@@ -1,3 +1,5 @@
+// Lists the storage that each replica mounts, under the names of its storage records.
+
 import type { ServiceKey } from "../../../lib/index.ts";
 import {
   dataPaths,
@@ -20,7 +22,7 @@ import type { StorageKind } from "./storage-record.ts";
 /** The slot of a global service's locations, of which each node has one. */
 export const perNodeSlot = 0;
 
-/** One replica's use of one piece of storage. */
+/** One replica's mount of one volume, synced folder or host path. */
 export type StorageMount = {
   /** The name of its storage record. */
   readonly name: string;
@@ -34,11 +36,11 @@ export type StorageMount = {
   readonly isRoaming: boolean;
   /** Absent for anonymous volumes. */
   readonly spec?: MountSpec;
-  /** Of anonymous volumes: the targets at which the template mounts something else. */
+  /** For anonymous volumes, the targets at which the template mounts something else. */
   readonly coveredTargets?: readonly string[];
 };
 
-/** What the engine calls a volume whose name may be a template, as far as `where` tells. */
+/** Expands the templates in a volume's name, as far as `task` determines them. */
 export function volumeName(
   source: string,
   spec: ServiceSpec,
@@ -58,7 +60,7 @@ export function declaredStorage(
     const source = isPath ? dataPaths([mount])[0]?.path : mount.kind === "volume" && mount.source;
     if (!source) return [];
     const name = volumeName(source, spec, { slot });
-    // No later task has a use for storage that is named after its task.
+    // Storage named after a task id is of no use to later tasks.
     if (name !== volumeName(source, spec, { slot, taskId: "0".repeat(12) })) return [];
     return [
       {
@@ -75,7 +77,7 @@ export function declaredStorage(
   });
 }
 
-/** The same, and the anonymous volumes that its image may declare. */
+/** A replica's declared storage, plus the anonymous volumes that its image may declare. */
 export function storageMounts(
   spec: ServiceSpec,
   template: TaskTemplate,
@@ -118,7 +120,7 @@ export function slotCount(spec: ServiceSpec): number {
   return "completions" in mode ? mode.completions : 1;
 }
 
-/** Whether a source may stand for this volume, whatever the templates in it are filled with. */
+/** Whether some expansion of a templated source could match this volume. */
 export function mayName(source: string, volume: string): boolean {
   const [first = "", ...others] = source.split(/\{\{.*?\}\}/);
   const last = others.pop();

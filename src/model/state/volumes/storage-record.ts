@@ -11,7 +11,10 @@ export type StorageRecords = ReadonlyMap<string, StorageRecord>;
 export const storageKinds = ["volume", "synced", "path", "image"] as const;
 export type StorageKind = (typeof storageKinds)[number];
 
-/** One piece of storage. The record outlives the services that use it. See decision 45. */
+/**
+ * The owner and locations of some storage. The record outlives the services that use it. See
+ * decision 45.
+ */
 export type StorageRecord = {
   readonly kind: StorageKind;
   /** The owner. Absent for an external volume. */
@@ -24,7 +27,7 @@ export type StorageRecord = {
   readonly generation?: number;
   /** It was taken over from a Compose project. */
   readonly isFromCompose?: true;
-  /** Of a host path: the relative mount sources that stand for it, such as `./data`. */
+  /** For a host path, the relative mount sources that map to it, such as `./data`. */
   readonly aliases?: readonly { readonly namespace: string; readonly path: string }[];
   /** Empty before the first use, and for a volume that all nodes share. */
   readonly locations: readonly StorageLocation[];
@@ -54,7 +57,7 @@ export type LocationDetails = {
   readonly source?: string;
   /** Changes when the directory is deleted and recreated, or its disk is unmounted. */
   readonly identity?: string;
-  /** Of a path: nodes that report the same id see the same files. */
+  /** For a path: nodes that report the same id see the same files. */
   readonly shareId?: string;
   readonly imageVolumes?: readonly ImageVolume[];
 };
@@ -64,13 +67,13 @@ export type ImageVolume = {
   /** The container's name in its pod; empty for the main container. */
   readonly container: string;
   readonly target: string;
-  /** As in {@link LocationDetails}. */
+  /** See {@link LocationDetails}. */
   readonly identity?: string;
   /** The current revision does not mount it. It is remembered for a rollback. */
   readonly isDetached?: true;
 };
 
-/** What a node found when it looked for a volume or host path. */
+/** The result of a node's check for a volume or host path. */
 export type StorageProbe = {
   readonly name: string;
   readonly isThere: boolean;

@@ -1,3 +1,5 @@
+// Queries over storage records: where a mount's data is, and whether a node may use it.
+
 import type { NodeId, ServiceKey } from "../../../lib/index.ts";
 import type { ClusterState } from "../cluster-state.ts";
 import { unmetConstraint } from "../node-attributes.ts";
@@ -9,7 +11,7 @@ import type { StorageLocation, StorageRecord, StorageRecords } from "./storage-r
 const derived = new WeakMap<ClusterState, StorageRecords>();
 const noRecords: StorageRecords = new Map();
 
-/** The storage records. Before cluster version 7 they are derived from the volume homes. */
+/** The storage records. Before cluster version 7 they are derived from `volumeHomes`. */
 export function storageOf(state: ClusterState): StorageRecords {
   if (state.volumeHomes.size === 0) return state.storage ?? noRecords;
   return derived.getOrInsertComputed(state, recordsFromHomes);
@@ -105,7 +107,7 @@ export function homesOfVolume(state: ClusterState, volume: string): ReadonlySet<
   );
 }
 
-/** A node's last answer to the question whether it has a volume or path. */
+/** A node's last reported probe of a volume or path. */
 export function reportedProbe({ reports }: Observations, node: NodeId, name: string) {
   return reports.get(node)?.volumes?.find((probe) => probe.name === name);
 }

@@ -1,3 +1,5 @@
+// Finds the services and tasks that mount a volume.
+
 import type { NodeId, ServiceKey } from "../../../lib/index.ts";
 import { type MountSpec, mountsOf, type ServiceSpec } from "../../spec/index.ts";
 import { type ClusterState, templateOf } from "../cluster-state.ts";
@@ -11,7 +13,10 @@ export type VolumeUse = {
   readonly mount: MountSpec;
 };
 
-/** Who mounts a volume, or would after a roll-back; of each service the present revision first. */
+/**
+ * The services that mount a volume now or after a rollback. The current revision's mount takes
+ * precedence.
+ */
 export function usesOfVolume({ services }: ClusterState, volume: string): readonly VolumeUse[] {
   return [...services].flatMap(([service, { spec, templates }]) => {
     const mount = [spec.template, ...templates.values()]
@@ -23,13 +28,13 @@ export function usesOfVolume({ services }: ClusterState, volume: string): readon
   });
 }
 
-/** With the service filled in, and a template left for the slot. */
+/** Expands a source for the service, leaving a placeholder for the slot. */
 function inAnySlot(source: string, spec: ServiceSpec): string {
   const slot = Number.MAX_SAFE_INTEGER;
   return volumeName(source, spec, { slot }).replaceAll(String(slot), "{{.Task.Slot}}");
 }
 
-/** The named volumes of a task, each with the source by which its service knows it. */
+/** A task's named volumes, each with its unexpanded source in the spec. */
 export function volumesOfTask(
   state: ClusterState,
   task: Task,
@@ -45,7 +50,7 @@ export function volumesOfTask(
   );
 }
 
-/** The tasks on some nodes that mount one of some volumes, running or not. */
+/** The tasks on the given nodes that mount any of the given volumes, running or not. */
 export function tasksWithVolumes(
   state: ClusterState,
   { volumes, nodes }: { readonly volumes: readonly string[]; readonly nodes: readonly NodeId[] },
@@ -62,10 +67,10 @@ export function tasksWithVolumes(
   );
 }
 
-/** Whether a node's volume is that of a replica which its service has, or would after a roll-back. */
+/** Whether the volume on a node belongs to a current replica, or would after a rollback. */
 export function isHomeOfReplica(state: ClusterState, volume: string, node: NodeId): boolean {
   if (!homesOfVolume(state, volume).has(node)) return false;
-  // What only an earlier revision mounts stays for a roll-back.
+  // A volume that only an earlier revision mounts is kept for a rollback.
   return (
     usesOfVolume(state, volume).some(
       ({ spec, mount }) => !mountsOf(spec.template).includes(mount),
