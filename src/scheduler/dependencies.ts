@@ -8,9 +8,8 @@ import { isUpToDate } from "./facts.ts";
 import { hasSlept } from "./sleepers.ts";
 
 /**
- * What keeps the newest revision of a service from being started for the first time;
- * undefined when nothing does. Once a task of the revision was made, nothing
- * does any more: what was started is started again whatever became of the others.
+ * Returns the `depends_on` condition that blocks the first start of a service's newest revision, if
+ * any. Once the revision has had a task, dependencies no longer block it.
  */
 export function whatIsWaitedFor(
   draft: Draft,
@@ -29,8 +28,8 @@ export function whatIsWaitedFor(
 }
 
 /**
- * The log index since which tasks of a service are to be replaced because of an update of a
- * service that they are bound to; 0 where there is none.
+ * Returns the log index of the latest update among the ready `restart: true` dependencies, or 0.
+ * Older tasks must be replaced.
  */
 export function restartsSince(draft: Draft, service: Service): number {
   const bound = (service.spec.dependsOn ?? []).filter(({ restart }) => restart);
@@ -59,7 +58,7 @@ function whyUnmet(
     details: { dependency: name, condition, ...details },
   });
   if (other === undefined) {
-    return dependency.isRequired ? unmet(", and there is no such service") : undefined;
+    return dependency.isRequired ? unmet(", but that service does not exist") : undefined;
   }
   if (isSwitchedOff(other.spec)) return undefined;
   const run = newestRun(other);
@@ -69,7 +68,7 @@ function whyUnmet(
     if (run.state === "active") return unmet(` (run ${run.number})`);
     return unmet(`: ${endOf(run)}`, run.state === "failed" ? { failedRun: run.number } : {});
   }
-  // It has served, and the first call wakes it.
+  // It has served before, and the first connection wakes it.
   if (isAsleep(other)) return undefined;
   const tasks = draft
     .everyTaskOf(key)
@@ -80,13 +79,16 @@ function whyUnmet(
   return isMet ? undefined : unmet(statusText(draft, tasks));
 }
 
-/** Of what the job is made of now; an older revision's success is none of this one's. */
+/** The latest run of the job's current revision. An older revision's success does not count. */
 function newestRun(service: Service): JobRun | undefined {
   if (!isJobMode(service.spec.mode)) return undefined;
   return service.runs?.findLast((run) => isOfPresent(service, run));
 }
 
-/** A job without a schedule runs for each revision, also for one that is like an earlier one. */
+/**
+ * Whether a run belongs to the current revision. An unscheduled job runs for every revision, even
+ * an equivalent one.
+ */
 export function isOfPresent(service: Service, { revision }: JobRun): boolean {
   return service.spec.schedule === undefined
     ? revision === service.revision
@@ -102,11 +104,11 @@ function hasStarted({ facts }: Draft, task: Task): boolean {
   return phase === "running" || phase === "completed";
 }
 
-/** How far the nearest of its tasks is, in brackets. */
+/** Formats the progress of the dependency's first task, in parentheses. */
 function statusText({ facts }: Draft, [task]: readonly Task[]): string {
   if (task === undefined) return "";
-  if (!facts.isAlive(task.nodeId)) return ` (the machine of ${task.slot} does not answer)`;
+  if (!facts.isAlive(task.nodeId)) return ` (the node of replica ${task.slot} is unreachable)`;
   const status = facts.status(task);
   const state = status?.phase === "running" ? status.health : status?.phase;
-  return ` (${task.slot} is ${state ?? "pending"})`;
+  return ` (replica ${task.slot} is ${state ?? "pending"})`;
 }

@@ -1,3 +1,5 @@
+// Accumulates the changes of one scheduling pass into an `update_tasks` command.
+
 import type { NodeId, ServiceKey, TaskId } from "../lib/index.ts";
 import { reportedFailure } from "../model/reasons/failure.ts";
 import { encodeStoredFailure } from "../model/reasons/legacy/state.ts";
@@ -21,18 +23,18 @@ import { withVolumesLeft } from "./reasons.ts";
 
 export type UpdateTasks = Extract<Command, { readonly kind: "update_tasks" }>;
 
-/** A plan has at most this many changes; the next pass goes on. Keeps log entries small. */
+/** Keeps log entries small. The next pass continues with the remaining changes. */
 const maxChangesPerPlan = 500;
 
-/** The tasks as they will be once the plan is applied, and the changes that lead there. */
+/** A plan under construction: its changes, and the tasks as they will be once it is applied. */
 export class Draft {
   readonly facts: Facts;
   readonly usages: NodeUsages;
   readonly #newTaskId: () => TaskId;
   readonly #tasksByService = new Map<ServiceKey, Map<TaskId, Task>>();
-  /** Sorted lists, until a task of the service changes. */
+  /** Cache of sorted lists, invalidated when a task of the service changes. */
   readonly #sorted = new Map<ServiceKey, readonly Task[]>();
-  /** Stopped tasks by service: few, and asked for at every placement. */
+  /** Stopped tasks by service. They are few, but read at every placement. */
   readonly #stopped = new Map<ServiceKey, Map<TaskId, Task>>();
   readonly #create: Task[] = [];
   readonly #stop: { readonly id: TaskId; readonly reason: string }[] = [];
@@ -42,12 +44,12 @@ export class Draft {
   readonly #results: { readonly id: TaskId; readonly result: TaskResult }[] = [];
   readonly #remove: ServiceKey[] = [];
   readonly #touched = new Set<ServiceKey>();
-  /** Made when it is first asked for: most plans need it not. */
+  /** Built lazily, since most plans do not need it. */
   #byNode: Map<NodeId, Map<TaskId, Task>> | undefined;
   readonly #explanations = new Map<ServiceKey, Pending[]>();
   readonly #delayedUntilMs = new Map<ServiceKey, number>();
   readonly #traffic: TrafficMove[] = [];
-  /** Absent: all are in view. */
+  /** The active task filter, if any. */
   #isInView: ((task: Task) => boolean) | undefined;
   #nextWakeMs: number | undefined;
 
@@ -65,8 +67,8 @@ export class Draft {
   }
 
   /**
-   * Lets `action` see only these tasks, as if there were no others: each of two revisions that
-   * stand side by side is planned as if it were the whole service.
+   * Runs `action` with only the matching tasks visible. A blue-green update uses this to plan each
+   * revision as if it were the whole service.
    */
   within(isInView: (task: Task) => boolean, action: () => void): void {
     const before = this.#isInView;
@@ -84,7 +86,7 @@ export class Draft {
     return this.#isInView === undefined ? tasks : tasks.filter(this.#isInView);
   }
 
-  /** The same, whatever is in view. */
+  /** Like {@link tasksOf}, but ignores the filter. */
   everyTaskOf(service: ServiceKey): readonly Task[] {
     const known = this.#sorted.get(service);
     if (known !== undefined) return known;
@@ -94,7 +96,7 @@ export class Draft {
     return tasks;
   }
 
-  /** The stopped tasks of one service that are remembered, ordered by slot, then id. */
+  /** The stopped tasks of one service, ordered by slot, then id. */
   stoppedOf(service: ServiceKey): readonly Task[] {
     const isInView = this.#isInView ?? (() => true);
     const tasks = [...(this.#stopped.get(service)?.values() ?? [])].filter(isInView);
@@ -112,7 +114,7 @@ export class Draft {
     return [...(this.#byNode.get(nodeId)?.values() ?? [])];
   }
 
-  /** How many of the tasks that should run each node has, without those that leave. */
+  /** Counts a service's desired-running tasks per node, excluding the `leaving` ones. */
   siblingsOf(service: ServiceKey, leaving: ReadonlySet<TaskId>): ReadonlyMap<NodeId, number> {
     const counts = new Map<NodeId, number>();
     for (const task of this.#tasksByService.get(service)?.values() ?? []) {
@@ -127,7 +129,7 @@ export class Draft {
     return this.tasksOf(service).filter((task) => task.desired === "running");
   }
 
-  /** Of a job: the tasks that have not ended yet. */
+  /** The tasks that should run and have no result yet. */
   activeOf(service: ServiceKey): readonly Task[] {
     return this.runningOf(service).filter((task) => task.result === undefined);
   }
@@ -156,7 +158,7 @@ export class Draft {
   }
 
   stop(task: Task, why: string): void {
-    // Those of a job go with it.
+    // A job's anonymous volumes are removed with its task.
     const leavesVolumes = task.run === undefined && this.facts.status(task)?.holdsVolumes === true;
     const reason = leavesVolumes ? withVolumesLeft(why) : why;
     this.#stop.push({ id: task.id, reason });
@@ -164,12 +166,12 @@ export class Draft {
     this.#touched.add(task.service);
   }
 
-  /** Stops a task that is out of reach: it may run on, or have ended. */
+  /** Stops an unreachable task, which may or may not still be running. */
   stopLost(task: Task): void {
     this.stop(task, `Its ${this.facts.whatWasLost(task)} was lost.`);
   }
 
-  /** A task has ended by itself, as its node says, and is never to be started again. */
+  /** Records the result that a task's node reported. The task never starts again. */
   finish(task: Task, status: TaskStatus): void {
     const { phase, exitCode, sinceMs } = status;
     const message = encodeStoredFailure(reportedFailure(status));
@@ -186,7 +188,7 @@ export class Draft {
     this.#touched.add(service);
   }
 
-  /** Its tasks are stopped with it. */
+  /** Removes a service, which also stops its tasks. */
   remove(service: ServiceKey): void {
     this.#remove.push(service);
     this.#touched.add(service);
@@ -210,7 +212,7 @@ export class Draft {
     this.#touched.add(service);
   }
 
-  /** From the moment that it is agreed, only tasks of this revision get traffic. */
+  /** Switches all traffic to this revision once the plan is committed. */
   moveTraffic(service: ServiceKey, revision: number): void {
     this.#traffic.push({ service, revision, atMs: this.facts.now });
     this.#touched.add(service);
@@ -222,13 +224,13 @@ export class Draft {
     else known.push(pending);
   }
 
-  /** An update waits out its `delay`. No replica is pending for that: all of them run. */
+  /** Records that an update is waiting for its `delay`. No replica is pending meanwhile. */
   delayUpdate(service: ServiceKey, untilMs: number): void {
     this.#delayedUntilMs.set(service, untilMs);
     this.wakeAt(untilMs);
   }
 
-  /** Asks for another pass at that time, though nothing may have changed by then. */
+  /** Requests another pass at that time, even if nothing changes. */
   wakeAt(timeMs: number): void {
     if (timeMs <= this.facts.now) return;
     this.#nextWakeMs = Math.min(timeMs, this.#nextWakeMs ?? timeMs);
@@ -251,7 +253,7 @@ export class Draft {
   #command(): UpdateTasks {
     const basedOn: Record<string, number> = {};
     for (const key of [...this.#touched].sort(compareText)) {
-      // Of a removed service only tasks are left; there is no version to be stale.
+      // A removed service has no version to check.
       const service: Service | undefined = this.facts.state.services.get(key);
       if (service !== undefined) basedOn[key] = service.version;
     }
@@ -288,7 +290,7 @@ export class Draft {
   }
 }
 
-/** How many tasks of a list each node has. */
+/** Counts tasks per node. */
 export function countByNode(tasks: readonly Task[]): ReadonlyMap<NodeId, number> {
   const counts = new Map<NodeId, number>();
   for (const task of tasks) counts.set(task.nodeId, (counts.get(task.nodeId) ?? 0) + 1);

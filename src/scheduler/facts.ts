@@ -1,3 +1,5 @@
+// The scheduler's read-only view of the cluster for one pass, including when tasks count as lost.
+
 import type { NodeId, ServiceKey, TaskId } from "../lib/index.ts";
 import { fenceNoticeMs, PortClaims } from "../model/spec/index.ts";
 import {
@@ -18,15 +20,21 @@ import {
 import type { PlannedReport } from "./planned-report.ts";
 
 export type SchedulerSettings = {
-  /** How long a node must have been failed before its tasks are replaced. */
+  /** How long a node must be marked failed before its tasks are replaced. */
   readonly replaceAfterMs: number;
-  /** Or, if that is sooner: how long a failed node must have been silent, suspected or failed. */
+  /** Or, if that is sooner, how long a failed node must have been suspect or failed in total. */
   readonly replaceSilentAfterMs: number;
-  /** Of one whose daemon ended or said goodbye: its containers go on, and it mostly comes back. */
+  /**
+   * The delay if only the daemon exited or left. Its containers keep running, and it usually
+   * returns.
+   */
   readonly replaceEndedAfterMs: number;
-  /** The same for a node that this leader has never heard of: gossip may still be converging. */
+  /** The delay for a node that this leader has never seen, since gossip may still be converging. */
   readonly replaceUnknownAfterMs: number;
-  /** Of one that says that its container engine has long been silent: nothing is started again there. */
+  /**
+   * The delay for a node that reports an unresponsive container engine, and so cannot restart
+   * tasks.
+   */
   readonly replaceEngineSilentAfterMs: number;
 };
 
@@ -38,7 +46,10 @@ export const defaultSchedulerSettings: SchedulerSettings = {
   replaceEngineSilentAfterMs: 10_000,
 };
 
-/** For a daemon that ends or falls silent in an upgrade: its machine has fallen back within this. */
+/**
+ * The delay for a node that goes down during an upgrade. A failed upgrade rolls back within this
+ * time.
+ */
 const upgradeGraceMs = 60_000;
 
 export type FactsInput = {
@@ -47,38 +58,41 @@ export type FactsInput = {
   /** Wall clock, ms. */
   readonly now: number;
   readonly settings: SchedulerSettings;
-  /** Since when this leader has been looking; a node it never heard of is missed since then. */
+  /** When this node became leader. A node that it has never seen counts as missing since then. */
   readonly leaderSinceMs: number;
-  /** Of nodes that are suspect or failed, or whose engine is silent: for how long this leader has seen that. */
+  /** How long this leader has seen each node as suspect, failed, or with an unresponsive engine. */
   readonly silentForMs?: ReadonlyMap<NodeId, number>;
-  /** Of stopped tasks: for how long this leader has seen that; absent: just now. */
+  /** How long this leader has seen each task as stopped. Defaults to 0. */
   readonly stoppedForMs?: ReadonlyMap<TaskId, number>;
 };
 
-/** One node as both truths describe it. */
+/** The replicated and observed state of one node. */
 export type NodeFacts = {
   readonly node: ClusterNode;
   readonly status: MemberStatus;
   readonly report: PlannedReport | undefined;
-  /** When its tasks count as lost, wall clock, ms; undefined while it is well or suspect. */
+  /**
+   * The wall-clock time at which its tasks count as lost. Undefined while it is healthy or only
+   * suspect.
+   */
   readonly lostAtMs: number | undefined;
   /**
-   * When this leader learnt of the status, or of its engine's silence, wall clock, ms. Absent where
-   * it has heard nothing of the node.
+   * The wall-clock time at which this leader learned of the status or the engine outage. Absent if
+   * it has never seen the node.
    */
   readonly sinceMs?: number;
 };
 
-/** The agreed and the observed truth, indexed for one pass of the planner. */
+/** The desired and observed state, indexed for one scheduling pass. */
 export class Facts {
   readonly state: ClusterState;
   readonly now: number;
   readonly nodes: ReadonlyMap<NodeId, NodeFacts>;
-  /** By id, so that equal candidates are always met in the same order. */
+  /** Sorted by id, so that ties are broken deterministically. */
   readonly nodesInOrder: readonly NodeFacts[];
-  /** Which service publishes a port on every node, where no task can have it as host port. */
+  /** The ports that services publish on every node, which no task can use as host ports. */
   readonly publishedPorts: PortClaims<ServiceKey>;
-  /** Of all services; nobody has to make room where all are equal. */
+  /** The lowest priority of any service. A service at this priority cannot preempt. */
   readonly lowestPriority: number;
   readonly #statuses: ReadonlyMap<TaskId, TaskStatus>;
   readonly #leaderSinceMs: number;
@@ -98,7 +112,7 @@ export class Facts {
     this.#statuses = indexStatuses(input);
   }
 
-  /** As the task's own node reported it last. */
+  /** The status that the task's own node last reported. */
   status(task: Task): TaskStatus | undefined {
     return this.#statuses.get(task.id);
   }
@@ -107,58 +121,61 @@ export class Facts {
     return this.nodes.get(nodeId)?.status === "alive";
   }
 
-  /** Whether its node has been gone for so long that its tasks are to run elsewhere. */
+  /** Whether the task's node has been down long enough for the task to be replaced. */
   isLost(task: Task): boolean {
     const lostAtMs = this.lostAtMs(task);
     return lostAtMs !== undefined && lostAtMs <= this.now;
   }
 
-  /** When it counts as lost by its service's own clock, wall clock, ms; undefined: not at all. */
+  /**
+   * The wall-clock time at which a task counts as lost under its service's failover settings, if
+   * any.
+   */
   lostAtMs(task: Task): number | undefined {
     const node = this.nodes.get(task.nodeId);
     if (node?.lostAtMs === undefined) return undefined;
     const failover = this.state.services.get(task.service)?.spec.failover;
-    // No lease ends what a node without its engine cannot stop: only the engine can tell.
+    // A node without its engine cannot enforce the lease, so only the engine can confirm the stop.
     if (failover?.isFenced === true && node.status === "alive") return undefined;
     if (failover?.afterMs === undefined) return node.lostAtMs;
     const afterMs = failover.isFenced === true ? fenceNoticeMs : failover.afterMs;
-    // Nobody has seen an unknown node go: gossip may still be converging.
+    // An unknown node was never seen to fail, and gossip may still be converging.
     if (node.sinceMs === undefined) return Math.max(node.lostAtMs, this.#leaderSinceMs + afterMs);
-    // Safe with a fence too: its lease is counted from the stop, however late that is agreed.
+    // This is safe with fencing: the lease counts from the stop, however late that is committed.
     const isUpgrading = node.status !== "alive" && node.report?.isUpgrading === true;
     return Math.max(node.sinceMs + afterMs, isUpgrading ? node.lostAtMs : -Infinity);
   }
 
-  /** People know a task by its machine: its id tells them nothing. */
+  /** The name of a task's node. Messages use it, since task ids mean nothing to users. */
   nodeNameOf(task: Task): string {
     return nodeName(this.state, task.nodeId);
   }
 
-  /** Of a lost task: what it was lost with, to be told to people. */
+  /** The component that a lost task was lost with, as worded in its stop reason. */
   whatWasLost(task: Task): "node" | "node's container engine" {
     return this.isAlive(task.nodeId) ? "node's container engine" : "node";
   }
 
-  /** For how long this leader has seen that a task is to stop, by its monotonic clock. */
+  /** How long this leader has seen the task as stopped, by its monotonic clock. */
   stoppedForMs(task: Task): number {
     return this.#stoppedForMs.get(task.id) ?? 0;
   }
 
-  /** Whether it does its work: it serves on a live node, or it has completed. */
+  /** Whether a task is serving or has completed, on a live node. */
   isSettled(task: Task): boolean {
     const status = this.status(task);
     if (status === undefined || !this.#isWithinReach(task)) return false;
     return isServing(status) || status.phase === "completed";
   }
 
-  /** When a settled task began to be so, at most `now`: the node's clock may be ahead of ours. */
+  /** When a task became ready, capped at `now` because its node's clock may be ahead. */
   settledSinceMs(task: Task): number | undefined {
     const status = this.status(task);
     if (status === undefined || !this.isSettled(task)) return undefined;
     return Math.min(this.now, Math.max(status.sinceMs, task.createdAtMs));
   }
 
-  /** Whether every node that is alive knows that it serves, and so may send it requests. */
+  /** Whether every live node has seen the task serving, and so may route requests to it. */
   isKnownEverywhere(task: Task): boolean {
     const createdAtIndex = task.createdAtIndex ?? 0;
     for (const { status, report } of this.nodes.values()) {
@@ -170,11 +187,13 @@ export class Facts {
     return true;
   }
 
-  /** Of a stopped task: whether its node has said, knowing that, that it runs no more. */
+  /**
+   * Whether a stopped task's node has applied the stop and confirmed that the task no longer runs.
+   */
   hasEnded(task: Task): boolean {
     const node = this.nodes.get(task.nodeId);
     if (node === undefined) return true;
-    // A report from before the stop may not know of the task at all, one without an engine neither.
+    // A report from before the stop, or from a node without its engine, may omit a running task.
     if (node.report === undefined || task.stoppedAtIndex === undefined) return false;
     if (node.report.isEngineSilent === true) return false;
     if (node.report.appliedIndex < task.stoppedAtIndex) return false;
@@ -182,7 +201,7 @@ export class Facts {
     return status === undefined || status.phase === "completed" || status.phase === "failed";
   }
 
-  /** Whether its container may still exist: it was reported, and has not ended. */
+  /** Whether the task's container may still exist: it was reported and has not terminated. */
   mayStillRun(task: Task): boolean {
     const status = this.status(task);
     if (status === undefined || !this.#isWithinReach(task)) return false;
@@ -195,9 +214,8 @@ export class Facts {
 }
 
 /**
- * Whether tasks of `revision` are what the service asks for now. Going back makes a new
- * revision of an old template: tasks that have this template already need not be replaced. A
- * restart makes one that they do not do for.
+ * Whether tasks of `revision` match the current spec. A rollback creates a new revision from an old
+ * template, and tasks that already have that template are kept. A restart outdates them all.
  */
 export function isUpToDate(service: Service, revision: number): boolean {
   if (revision === service.revision) return true;
@@ -210,7 +228,7 @@ export function isUpToDate(service: Service, revision: number): boolean {
   return isSame;
 }
 
-/** Templates are compared once per version of a service, however many tasks it has. */
+/** Memoizes {@link isUpToDate}, so that templates are compared once per version of a service. */
 const upToDate = new WeakMap<Service, Map<number, boolean>>();
 
 function nodeFactsOf(node: ClusterNode, input: FactsInput): NodeFacts {
@@ -237,9 +255,9 @@ function nodeFactsOf(node: ClusterNode, input: FactsInput): NodeFacts {
 }
 
 /**
- * The failure detector takes its time over a node that is only silent, and that time counts. Where
- * only the daemon has ended, its containers serve on through its proxy: it has the time to be
- * started again, on a busy machine too.
+ * Computes when a node's tasks count as lost. Time spent in failure detection counts toward the
+ * delay. If only the daemon exited, its containers keep serving through the proxy, so it gets time
+ * to restart even on a busy host.
  */
 function lostAtMsOf(
   { id }: ClusterNode,
@@ -259,7 +277,7 @@ function indexStatuses({ state, observations }: FactsInput): ReadonlyMap<TaskId,
   const statuses = new Map<TaskId, TaskStatus>();
   for (const [reporter, report] of observations.reports) {
     for (const status of report.tasks) {
-      // A node speaks for its own tasks only, whatever its report says.
+      // Trust a node's report only for its own tasks.
       if (state.tasks.get(status.taskId)?.nodeId === reporter) {
         statuses.set(status.taskId, status);
       }

@@ -1,3 +1,6 @@
+// Handles failed tasks: stops them, computes backoff, and attributes each failure to the revision
+// or the node.
+
 import { backoffMs, type NodeId, type ServiceKey, type TaskId } from "../lib/index.ts";
 import { reportedFailure } from "../model/reasons/failure.ts";
 import { wasStoppedAsFailed } from "../model/reasons/legacy/state.ts";
@@ -18,13 +21,13 @@ import { failedReason, notStartedReason, wasNotStarted } from "./reasons.ts";
 const backOffFirstMs = 1_000;
 const backOffMaxMs = 60_000;
 
-/** More of them would not make the pause any longer. */
+/** More failures would not lengthen the backoff. */
 export const maxRememberedFailures = 7;
 
 /**
- * Stops the tasks that their nodes gave up, and forgets those of nodes that were removed, so
- * that their places are filled anew; one that must not be restarted stays as it ended. Also wakes
- * the planner when a missed node becomes lost.
+ * Stops terminally failed tasks and deletes those of removed nodes, so that their slots are
+ * refilled. A task that must not restart keeps its result. Also schedules a pass for when a missing
+ * node counts as lost.
  */
 export function stopFailedTasks(draft: Draft, key: ServiceKey): void {
   for (const task of draft.runningOf(key)) {
@@ -39,12 +42,12 @@ export function stopFailedTasks(draft: Draft, key: ServiceKey): void {
     if (moveToAnother(draft, task)) continue;
     if (status?.phase !== "failed") continue;
     if (isReplaceable(draft.facts, task)) draft.stop(task, failedReason(reportedFailure(status)));
-    // Agreed: its node would start it anew once the daemon there has forgotten how it ended.
+    // Commit the result, or the node would start the task again once its daemon loses track of it.
     else if (task.result === undefined) draft.finish(task, status);
   }
 }
 
-/** The failed tasks of one position and revision that the state still remembers, oldest first. */
+/** The failed tasks of one slot and revision that are still in the state, oldest first. */
 export function rememberedFailures(
   draft: Draft,
   { service, slot, only }: Pick<Position, "service" | "slot" | "only">,
@@ -57,7 +60,7 @@ export function rememberedFailures(
     .sort((a, b) => failedAtMs(draft.facts, a) - failedAtMs(draft.facts, b));
 }
 
-/** When a place may be filled again after the failures there: 1 s, 2 s, 4 s … after the last. */
+/** When a slot may be refilled: 1 s, 2 s, 4 s … after its last failure. */
 export function retryAtMs(facts: Facts, failures: readonly Task[]): number {
   const last = failures.at(-1);
   if (last === undefined) return facts.now;
@@ -68,7 +71,7 @@ export function retryAtMs(facts: Facts, failures: readonly Task[]): number {
   return failedAtMs(facts, last) + pauseMs;
 }
 
-/** What speaks against a node for a task: its place failed there, or nothing of its kind starts. */
+/** Counts per node the failures of this slot, and the failed starts of the whole revision. */
 export function failuresAgainst(
   draft: Draft,
   position: Pick<Position, "service" | "slot" | "only">,
@@ -88,13 +91,13 @@ export function failuresByNode(failures: readonly Task[]): ReadonlyMap<NodeId, n
 }
 
 /**
- * Whether a task of the newest revision goes wrong: it was given up, is unhealthy, or crashes
- * again and again. One restart alone may be an accident of its surroundings.
+ * Whether a task of the newest revision is failing: it failed terminally, is unhealthy, or is
+ * crash-looping. A single restart may have an external cause.
  */
 export function isFailing(facts: Facts, service: Service, task: Task): boolean {
   if (isMachinesFault(facts, service, task)) return false;
   if (wasStoppedAsFailed(task)) {
-    // One that this very plan stops has no index yet.
+    // A task stopped by this plan has no index yet.
     return (task.stoppedAtIndex ?? Number.POSITIVE_INFINITY) > (service.resumedAtIndex ?? 0);
   }
   const status = facts.status(task);
@@ -109,8 +112,8 @@ export function isFailing(facts: Facts, service: Service, task: Task): boolean {
 }
 
 /**
- * How often the tasks of the newest revision were started again. One that is down now is about to
- * be, or stays down for somebody to look at: that counts as done.
+ * Counts the restarts of each task of the newest revision. A task that is down counts one more,
+ * whether it is about to restart or is kept for debugging.
  */
 export function restartsSoFar(
   draft: Draft,
@@ -128,8 +131,8 @@ export function restartsSoFar(
 }
 
 /**
- * Whether a task stays down for good, and somebody let the roll-out go on all the same; or a
- * machine cannot start what has to run on every one.
+ * Whether a rollout skips a task: it stays down and a user resumed anyway, or it is a global task
+ * that its node cannot start.
  */
 export function isPassedOver(facts: Facts, service: Service, task: Task): boolean {
   if (runsEverywhere(service) && isMachinesFault(facts, service, task)) return true;
@@ -142,15 +145,15 @@ export function isPassedOver(facts: Facts, service: Service, task: Task): boolea
   );
 }
 
-/** Those that may be a fault of the task: a restart of its engine or its machine is none. */
+/** Excludes restarts caused by the engine or host. */
 function ownRestarts({ restarts, interruptions = 0 }: TaskStatus): number {
   return restarts - interruptions;
 }
 
-/** A start is tried so often on one machine before another one is. */
+/** Failed starts on one node before another node is tried. */
 const startsBeforeMove = 2;
 
-/** Stops a task that its machine cannot start, where another one can or has yet to be asked. */
+/** Stops a task that its node cannot start, if another node can or has not been tried. */
 export function moveToAnother(draft: Draft, task: Task): boolean {
   const { facts } = draft;
   const service = facts.state.services.get(task.service);
@@ -165,8 +168,8 @@ export function moveToAnother(draft: Draft, task: Task): boolean {
 }
 
 /**
- * Whether a start that failed says nothing against the revision: a full disk, a missing driver or a
- * broken mount is one machine's. It does where two machines refuse, and none has started it.
+ * Whether a failed start is the node's fault, such as a full disk, missing driver or broken mount.
+ * It is the revision's fault once two nodes fail and none has started it.
  */
 function isMachinesFault(facts: Facts, service: Service, task: Task): boolean {
   if (!hasStartFailed(facts, task)) return false;
@@ -175,7 +178,8 @@ function isMachinesFault(facts: Facts, service: Service, task: Task): boolean {
   );
   const failed = alike.filter((each) => hasStartFailed(facts, each));
   const refusing = new Set(failed.map(({ nodeId }) => nodeId));
-  // Back on the machine where it failed: no other one can take it, as where its volume lies.
+  // It is back on the node where it failed, so no other can take it, for example because of a
+  // volume.
   const isBack = failed.some(
     ({ id, slot, nodeId }) => id !== task.id && slot === task.slot && nodeId === task.nodeId,
   );
@@ -186,7 +190,7 @@ function isMachinesFault(facts: Facts, service: Service, task: Task): boolean {
   return runs || (refusing.size < 2 && hasAnother(facts, service, task));
 }
 
-/** Whether its tasks have their machines, and no other one can take them. */
+/** Whether the service's tasks are tied to their nodes. */
 function runsEverywhere({ spec: { mode } }: Service): boolean {
   return mode.kind === "global" || mode.kind === "global-job";
 }
@@ -195,7 +199,7 @@ function hasStartFailed(facts: Facts, task: Task): boolean {
   return wasNotStarted(task) || (facts.status(task)?.startFailures ?? 0) > 0;
 }
 
-/** Whether there is another machine on which tasks of the service may run. */
+/** Whether another node is eligible for the service's tasks. */
 function hasAnother({ nodesInOrder }: Facts, service: Service, { nodeId }: Task): boolean {
   return nodesInOrder.some(
     (each) =>
@@ -216,14 +220,14 @@ function isDown(
   return phase === "failed" || (health === "unhealthy" && !isAwaited);
 }
 
-/** The time of a failure by our clock: the node's may be ahead, or its report gone. */
+/** The time of a failure, clamped because the node's clock may be ahead or its report missing. */
 function failedAtMs(facts: Facts, task: Task): number {
   const status = facts.status(task);
   const reportedMs = status?.phase === "failed" ? status.sinceMs : task.createdAtMs;
   return Math.min(facts.now, Math.max(task.createdAtMs, reportedMs));
 }
 
-/** A service that is never to be restarted is not replaced either: its failure stays visible. */
+/** A task that must never restart is not replaced either, so that its failure stays visible. */
 function isReplaceable(facts: Facts, task: Task): boolean {
   return templateOf(facts.state, task)?.restart.condition !== "none";
 }

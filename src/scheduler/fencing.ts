@@ -1,25 +1,28 @@
+// The scheduler's side of failover: waiting out fencing leases, and keeping originals for
+// `keep-original`.
+
 import { leaseMs } from "../model/spec/index.ts";
 import type { Service, Task } from "../model/state/index.ts";
 import type { Draft } from "./draft.ts";
 import type { LeavingCause, Position } from "./positions.ts";
 
-/** Whether a place of the service may never have two tasks, whatever happens to its node. */
+/** Whether a slot of the service must never run two tasks, even during a partition. */
 export function isFenced({ spec }: Service): boolean {
   return leaseMs(spec) !== undefined;
 }
 
 /**
- * Whether a fenced task that was told to stop may still run where nobody sees it. Its node
- * has stopped it by itself when its lease has passed since the stop was agreed.
+ * Whether a stopped fenced task may still be running unobserved. Its node has stopped it once a
+ * lease period has passed since the stop was committed.
  */
 export function mayRunUnseen(draft: Draft, { spec }: Service, task: Task): boolean {
   const lease = leaseMs(spec);
   const node = draft.facts.nodes.get(task.nodeId);
-  // Whoever removes a machine from the cluster says that it is gone.
+  // Removing a node asserts that it is down.
   if (lease === undefined || node === undefined) return false;
   if (node.status === "alive") {
     const { report } = node;
-    // Only the engine can say that it has ended.
+    // Only the engine can confirm that the task has exited.
     if (report?.isEngineSilent === true) return true;
     const hasHeard = (report?.appliedIndex ?? 0) >= (task.stoppedAtIndex ?? Infinity);
     const phase = draft.facts.status(task)?.phase;
@@ -30,14 +33,16 @@ export function mayRunUnseen(draft: Draft, { spec }: Service, task: Task): boole
   return leftMs > 0;
 }
 
-/** Whether a lost task keeps its place in case that its node comes back with it. */
+/** Whether a lost task keeps its slot in case its node reconnects. */
 export function mayReturn({ spec }: Service, task: Task, cause: LeavingCause): boolean {
   return (
     cause === "lost" && spec.failover?.reconnect === "keep-original" && task.desired === "running"
   );
 }
 
-/** The lost task of a place that may come back with its node: others only stand in for it. */
+/**
+ * Finds a slot's lost task that may return with its node. Other tasks in the slot are temporary.
+ */
 export function originalAt(
   draft: Draft,
   service: Service,

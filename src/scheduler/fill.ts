@@ -1,3 +1,5 @@
+// Creates the task for an empty slot, and replaces tasks that are lost, draining or outdated.
+
 import type { ServiceKey, TaskId } from "../lib/index.ts";
 import { reservationOf, type TaskTemplate } from "../model/spec/index.ts";
 import {
@@ -41,7 +43,7 @@ const unmetReason = "Its node does not meet the constraints any more.";
 
 type Wanted = { readonly revision: number; readonly template: TaskTemplate };
 
-/** The stopped predecessor that a position waits for, where tasks must not overlap. */
+/** Finds the stopped predecessor that a slot must wait for, if tasks must not overlap. */
 function waitsForStop(
   draft: Draft,
   service: Service,
@@ -57,8 +59,8 @@ function waitsForStop(
 }
 
 /**
- * Gives an empty position its task, unless it backs off or its predecessor has not ended.
- * Returns whether the position is on its way: its task was created, or will be shortly.
+ * Creates a task in an empty slot, unless it is backing off or its predecessor is still stopping.
+ * Returns whether the task was created or will be shortly.
  */
 export function fillPosition(
   draft: Draft,
@@ -66,7 +68,7 @@ export function fillPosition(
   position: Position,
   all: readonly Position[],
 ): boolean {
-  // A node that is away cannot start anything; its global tasks come with its return.
+  // A node that is down gets its global tasks when it returns.
   if (position.only !== undefined && !draft.facts.isAlive(position.only)) return false;
   const before = waitsForStop(draft, service, position);
   if (before !== undefined) {
@@ -80,7 +82,7 @@ export function fillPosition(
   const placement = placeAt(draft, service, position, all, wanted, []);
   if (placement.kind === "unplaceable") {
     const request = requestOf(draft, service, position, all, wanted, []);
-    // A blue-green update fills places of its own, and can wait for room as any update can.
+    // A blue-green update fills its own slots, and like any update waits instead of preempting.
     const isUpdate = !getsTraffic(service, wanted.revision);
     if (!isUpdate && makeRoom(draft, request, placement.refusals)) return true;
     const preempted = whyMissed(draft, service, position);
@@ -90,15 +92,15 @@ export function fillPosition(
   const failed = rememberedFailures(draft, position, wanted.revision).at(-1);
   const reason =
     failed === undefined
-      ? "Fills a free place of the service."
+      ? "Fills an empty slot of the service."
       : `Replaces the task that failed on ${draft.facts.nodeNameOf(failed)}.`;
   createAt(draft, position, placement, wanted, reason);
   return true;
 }
 
 /**
- * Starts the successor of the task that leaves a position, or stops it to make room.
- * Returns whether it did.
+ * Starts the successor of a slot's leaving task, or stops that task first. Returns whether it did
+ * either.
  */
 export function replacePosition(
   draft: Draft,
@@ -109,7 +111,7 @@ export function replacePosition(
   const [first] = position.leaving;
   if (first === undefined) return false;
   if (position.only !== undefined && !draft.facts.isAlive(position.only)) return false;
-  // A fenced task leaves an empty place behind, and that is filled with the newest revision.
+  // A fenced task leaves an empty slot, which is then filled with the newest revision.
   const needsNewest = first.cause === "revision" || (isFenced(service) && first.cause !== "lost");
   if (needsNewest && waitsForOthers(draft, service, position)) return false;
   if (
@@ -157,7 +159,7 @@ export function replacePosition(
     const before = original ?? first.task;
     createAt(draft, position, placement, wanted, reasonOf(draft, first), before.id);
     if (before.id === first.task.id) return true;
-    // The state lets a new task stand beside one of its revision that still runs, not beside two.
+    // The state machine allows a new task beside one running task of its revision, but not two.
     if (first.cause === "lost") draft.stopLost(first.task);
     else if (first.cause === "constraint") draft.stop(first.task, unmetReason);
     return true;
@@ -170,7 +172,7 @@ export function replacePosition(
     for (const { task } of position.leaving) draft.stop(task, updateReason(service));
     return true;
   }
-  // An update can wait for room; what has lost its node cannot.
+  // An update can wait for capacity, but a task that lost its node may preempt.
   if (first.cause !== "revision") {
     const request = requestOf(draft, service, position, all, wanted, []);
     if (makeRoom(draft, request, placement.refusals)) return true;
@@ -185,7 +187,7 @@ function explainNoRoom(draft: Draft, position: Position, placement: Placement): 
   }
 }
 
-/** Why the place is empty, where its last task had to make room. */
+/** The stop reason of the slot's last preempted task, if any. */
 function whyMissed(draft: Draft, { spec }: Service, position: Position): string | undefined {
   const isGlobal = spec.mode.kind === "global";
   return draft
@@ -196,8 +198,8 @@ function whyMissed(draft: Draft, { spec }: Service, position: Position): string 
 }
 
 /**
- * Whether only the leaving tasks' own host ports are in the way: then starting first is
- * impossible for good, and the position is updated by stopping first.
+ * Whether only the leaving tasks' own host ports block the successor. Start-first can then never
+ * succeed, so the slot is updated stop-first.
  */
 function blocksItself(
   draft: Draft,
@@ -212,8 +214,8 @@ function blocksItself(
 }
 
 /**
- * Whether an update waits for room that the failing task has which it replaces: nothing is lost by
- * stopping that first, and what mends it may find room nowhere else.
+ * Whether the successor lacks only the capacity that its failing predecessor holds. Stopping that
+ * first loses nothing, and the fix may fit nowhere else.
  */
 function holdsRoomInVain(
   { facts, usages }: Draft,
@@ -230,7 +232,7 @@ function holdsRoomInVain(
   const isShort = refusal?.code === "insufficient_cpu" || refusal?.code === "insufficient_memory";
   const before = templateOf(facts.state, task);
   if (!isShort || node?.report === undefined || before === undefined) return false;
-  // One that is up again for the moment serves somebody.
+  // A task that is currently up is still serving clients.
   if (!isFailing(facts, service, task) || facts.isSettled(task)) return false;
   const used = usages.of(task.nodeId);
   const { capacity } = node.report;
@@ -256,7 +258,7 @@ function requestOf(
   leaving: readonly Task[],
 ): PlacementRequest {
   const key = position.service;
-  // Leaving tasks are no siblings: their successors spread as if they were gone already.
+  // Leaving tasks do not count as siblings, so successors spread as if they were already gone.
   const going = new Set(all.flatMap((each) => each.leaving.map(({ task }) => task.id)));
   const emptied = draft
     .stoppedOf(key)
@@ -267,7 +269,7 @@ function requestOf(
     template,
     slot: position.slot,
     siblings: draft.siblingsOf(key, going),
-    // Elsewhere a database that fails may well start: with nothing in it.
+    // Ignore failures: on another node, a failing database might start, but empty.
     failures: dataHome === undefined ? failuresAgainst(draft, position, revision) : new Map(),
     only: position.only,
     home: dataHome ?? emptied.at(-1)?.nodeId,
@@ -289,8 +291,9 @@ function createAt(
 }
 
 /**
- * The room of a place that an update has emptied may go to another place of the service, whose
- * node was lost or drains: then no fewer run because of the update, which need not wait for more.
+ * The capacity freed by a stop-first update may go to another slot whose node was lost or is
+ * draining. The update then no longer lowers the replica count, so its emptied slot stops counting
+ * against it.
  */
 function forgetDebt(draft: Draft, service: ServiceKey, slot: number): void {
   const emptied = draft.stoppedOf(service).filter(wasStoppedFirst);
@@ -310,7 +313,7 @@ function backsOff(draft: Draft, position: Position, { revision }: Wanted): boole
   return true;
 }
 
-/** Whether the newest revision has not been started yet, and must not be now. */
+/** Whether an unmet dependency blocks the first start of the newest revision. */
 function waitsForOthers(draft: Draft, service: Service, position: Position): boolean {
   const what = whatIsWaitedFor(draft, position.service, service);
   if (what !== undefined) draft.explain(explainDependency(position, what));
@@ -318,8 +321,8 @@ function waitsForOthers(draft: Draft, service: Service, position: Position): boo
 }
 
 /**
- * While a roll-out is paused, its canary is judged, or it waits for another service, a task
- * that only has to move keeps its revision: what worked there is not traded for what may not.
+ * Chooses the successor's revision. While the rollout is paused, baking a canary or waiting for a
+ * dependency, a task that only has to move keeps its known-good revision.
  */
 function wantedOf(
   draft: Draft,
@@ -344,7 +347,7 @@ function reasonOf({ facts }: Draft, { task: before, cause }: Position["leaving"]
     case "drain":
       return `Replaces ${task}, which is draining.`;
     case "constraint":
-      return `Replaces ${task}, which does not meet the constraints any more.`;
+      return `Replaces ${task}, which no longer meets the constraints.`;
     case "dependency":
     case "revision":
       return `Updates ${task} from revision ${before.revision}.`;

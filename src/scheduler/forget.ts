@@ -1,3 +1,5 @@
+// Deletes stopped tasks from the state once later plans no longer need them.
+
 import type { ServiceKey } from "../lib/index.ts";
 import { hasLeftVolumes, wasStoppedAsFailed } from "../model/reasons/legacy/state.ts";
 import { isJobMode } from "../model/spec/index.ts";
@@ -9,23 +11,23 @@ import { wasLockedOut, wasPreempted, wasStoppedFirst } from "./reasons.ts";
 import { wasStoppedForUpdate } from "./rollout/rollout.ts";
 import { lastWithVolumes } from "./rollout/stops-first.ts";
 
-/** A failure is remembered for so long at most, for the back-off and for people. */
+/** Maximum retention of a failed task, for backoff and for display. */
 const rememberFailureMs = 600_000;
 
-/** After this long without trouble a place starts with a clean record. */
+/** A slot's failure history is cleared after it has been ready for this long. */
 const cleanAfterMs = 60_000;
 
 /**
- * Forgets the stopped tasks whose containers are gone, except for the little that later
- * plans need: the last failures of each place, and one sign that a roll-out is not over. Of a
- * service that is to run nothing, no later plan needs anything.
+ * Deletes stopped tasks whose containers are gone. It keeps what later plans need, such as each
+ * slot's recent failures and one outdated task that marks a rollout as unfinished. Nothing is kept
+ * for a service without replicas.
  */
 export function forgetEnded(draft: Draft, key: ServiceKey, known: Service | undefined): void {
   const service = known === undefined || wantsNothing(known) ? undefined : known;
   const ended = draft
     .tasksOf(key)
     .filter((task) => task.desired === "stopped" && draft.facts.hasEnded(task));
-  // A job has no roll-out: its runs say what they are made of.
+  // A job has no rollout: each run has its own revision.
   const hasRollout = service !== undefined && !isJobMode(service.spec.mode);
   const sign = !hasRollout ? undefined : rolloutSign(draft, key, service, ended);
   for (const task of ended) {
@@ -45,14 +47,17 @@ function isNeeded(draft: Draft, service: Service, task: Task): boolean {
   );
 }
 
-/** After scaling down the slots that are left may be any, and another one has other volumes. */
+/**
+ * Keeps the slot number across a volume lock. After a scale-down any slots may remain, and each has
+ * its own volumes.
+ */
 function keepsSlot(draft: Draft, service: Service, task: Task): boolean {
   if (service.spec.mode.kind !== "replicated" || !wasLockedOut(task)) return false;
   const running = draft.runningOf(task.service);
   return running.length < replicasOf(service) && !running.some(({ slot }) => slot === task.slot);
 }
 
-/** Nothing else tells where volumes without a name are, until the next task of the place runs. */
+/** Until the slot's next task is ready, only this task records where its anonymous volumes are. */
 function showsWhereVolumesLie(draft: Draft, service: Service, task: Task): boolean {
   if (service.spec.mode.kind !== "replicated" || !hasLeftVolumes(task)) return false;
   if (lastWithVolumes(draft, task) !== task) return false;
@@ -79,7 +84,7 @@ function rolloutSign(
   return outdated.toSorted((a, b) => (b.stoppedAtIndex ?? 0) - (a.stoppedAtIndex ?? 0))[0];
 }
 
-/** Whether all tasks have been serving for as long as the roll-out watches them. */
+/** Whether all tasks have been serving for the rollout's monitor period. */
 function isProven(draft: Draft, key: ServiceKey, service: Service): boolean {
   const running = draft.runningOf(key);
   let isProven = running.length > 0;
@@ -93,8 +98,8 @@ function isProven(draft: Draft, key: ServiceKey, service: Service): boolean {
 }
 
 /**
- * A place whose task had to make room shows why it is empty until it is filled again. So does one
- * that an update has emptied: it counts as one of those that may be empty at a time.
+ * Keeps a preempted task until its slot is refilled, to explain the gap. Likewise for a slot
+ * emptied by an update, which counts against its parallelism.
  */
 function isMissed(draft: Draft, service: Service, task: Task): boolean {
   const { mode } = service.spec;

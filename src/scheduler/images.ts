@@ -1,15 +1,17 @@
+// Delays a stop-first update until the node has pulled the new image.
+
 import { imagesAhead, maxImagesAhead, rulesOf, type Task } from "../model/state/index.ts";
 import type { Draft } from "./draft.ts";
 import { explainAwaitedImage, explainMissingImage } from "./explain/explain.ts";
 import type { Facts } from "./facts.ts";
 import type { Position } from "./positions.ts";
 
-/** With so many attempts in vain it is the version that is wrong. */
+/** After this many failed pulls, the revision counts as faulty. */
 const hopelessFailures = 3;
 
 /**
- * Whether what leaves a place has to stay still, as its node has not fetched the image of its
- * successor yet: nothing would serve meanwhile, and for ever if there is no such image.
+ * Whether a slot's leaving task must keep running because its node lacks the successor's image.
+ * Otherwise nothing would serve during the pull, or ever again if the image does not exist.
  */
 export function awaitsImage(draft: Draft, position: Position): boolean {
   const { facts } = draft;
@@ -28,16 +30,16 @@ export function awaitsImage(draft: Draft, position: Position): boolean {
   return false;
 }
 
-/** Whether the node of a task has tried in vain, again and again, to fetch what is to follow it. */
+/** Whether a task's node has repeatedly failed to pull its successor's image. */
 export function hasHopelessImage(facts: Facts, task: Task): boolean {
   return missingImages(facts, task).some(({ failures }) => failures >= hopelessFailures);
 }
 
-/** Whether the node of a place is still at fetching what is to follow there. */
+/** Whether a slot's node is still pulling the successor's image. */
 export function isFetching(facts: Facts, { leaving }: Position): boolean {
   return leaving.some(
     ({ task }) =>
-      // Without an engine it does not even fail at it, and would hold up all others for ever.
+      // Without an engine the pull never even fails, and would block all other slots forever.
       facts.nodes.get(task.nodeId)?.report?.isEngineSilent !== true &&
       missingImages(facts, task).some(({ failures }) => failures < hopelessFailures),
   );
@@ -45,7 +47,7 @@ export function isFetching(facts: Facts, { leaving }: Position): boolean {
 
 function missingImages(facts: Facts, task: Task) {
   const report = facts.nodes.get(task.nodeId)?.report;
-  // An older daemon fetches nothing ahead, and a report may have no room for all.
+  // Older daemons do not prefetch, and a full list may be incomplete.
   if (report === undefined || rulesOf(report) < 2) return [];
   const known = new Map((report.images ?? []).map((each) => [each.image, each]));
   if (known.size >= maxImagesAhead) return [];

@@ -1,6 +1,6 @@
 /**
- * Decides what runs where: agreed and observed facts become one `update_tasks` command.
- * Pure and without memory; only the leader acts on it. Also says why a replica is pending.
+ * The scheduler turns desired and observed state into one `update_tasks` command, and explains why
+ * replicas are pending. Planning is pure and stateless; only the leader acts on it.
  */
 export {
   type Explanations,

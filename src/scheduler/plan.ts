@@ -1,3 +1,5 @@
+// One scheduling pass: computes the task changes that move all services toward their desired state.
+
 import type { NodeId, ServiceKey, TaskId } from "../lib/index.ts";
 import { storageStopReason } from "../model/reasons/legacy/state.ts";
 import { isJobMode } from "../model/spec/index.ts";
@@ -30,33 +32,33 @@ export type PlanInput = {
   readonly observations: Observations;
   /** Wall clock, ms. */
   readonly now: number;
-  /** A new id at every call; the only thing about a plan that may differ between leaders. */
+  /** Generates a task id. Ids are the only part of a plan that may differ between leaders. */
   readonly newTaskId: () => TaskId;
   readonly settings?: SchedulerSettings;
-  /** Since when this leader has been looking, wall clock, ms; absent: for ever. */
+  /** The wall-clock time at which this node became leader. Defaults to the infinite past. */
   readonly leaderSinceMs?: number;
-  /** Of nodes that are suspect or failed, or whose engine is silent: for how long this leader has seen that, ms. */
+  /** How long this leader has seen each node as suspect, failed, or with an unresponsive engine. */
   readonly silentForMs?: ReadonlyMap<NodeId, number>;
-  /** Of stopped tasks: for how long this leader has seen that, by its monotonic clock, ms. */
+  /** How long this leader has seen each task as stopped, by its monotonic clock. */
   readonly stoppedForMs?: ReadonlyMap<TaskId, number>;
-  /** For who only asks why these are pending: all others are left as they are. */
+  /** Plans only these services, for callers that just want their pending reasons. */
   readonly only?: ReadonlySet<ServiceKey>;
 };
 
 export type Plan = {
-  /** What to submit; absent when all is as it should be, as far as that is possible now. */
+  /** The command to submit. Undefined if nothing can or needs to change now. */
   readonly command: UpdateTasks | undefined;
   readonly explanations: Explanations;
-  /** Of updates that wait out their `delay`: when they go on, wall clock, ms. */
+  /** The wall-clock time at which each update that waits for its `delay` continues. */
   readonly delayedUntilMs?: ReadonlyMap<ServiceKey, number>;
-  /** When to plan again though nothing has changed, wall clock, ms. */
+  /** The wall-clock time at which to plan again even without a change. */
   readonly nextWakeMs?: number;
 };
 
 /**
- * Decides which tasks should run where. Pure and without memory: progress is visible in the
- * tasks, so that the next leader goes on by planning again. One plan need not reach the
- * goal; it is called again after every change.
+ * Decides which tasks should run where. Pure and stateless: progress is visible in the tasks, so a
+ * new leader continues by planning again. One plan need not converge, since it runs after every
+ * change.
  */
 export function plan(input: PlanInput): Plan {
   const settings = input.settings ?? defaultSchedulerSettings;
@@ -65,7 +67,7 @@ export function plan(input: PlanInput): Plan {
   const draft = new Draft(facts, input.newTaskId);
   stopLockedOut(draft);
   stopMisplaced(draft);
-  // The higher ones choose first, so that nobody is given a place only to lose it again.
+  // Plan higher priorities first, so that no task is placed only to be preempted.
   const services = [...input.state.services].sort(
     ([a, left], [b, right]) => priorityOf(right) - priorityOf(left) || compareText(a, b),
   );
@@ -114,7 +116,7 @@ function positionsOf(draft: Draft, key: ServiceKey, service: Service): readonly 
   return [...occupied, ...vacantSlots(draft, key, service, occupied)];
 }
 
-/** Tasks whose volumes somebody works on. That of a job is waited for instead. */
+/** Stops tasks whose volumes are locked. Job tasks are left to finish instead. */
 function stopLockedOut(draft: Draft): void {
   const { state } = draft.facts;
   for (const lock of state.volumeLocks ?? []) {
@@ -126,7 +128,10 @@ function stopLockedOut(draft: Draft): void {
   }
 }
 
-/** Tasks that cannot start because their data is lost or elsewhere. Placement decides anew. */
+/**
+ * Stops tasks that cannot start because their data is lost or elsewhere, so that they are placed
+ * again.
+ */
 function stopMisplaced(draft: Draft): void {
   const { facts } = draft;
   if (!facts.state.storage?.size) return;
@@ -142,14 +147,14 @@ function stopMisplaced(draft: Draft): void {
   }
 }
 
-/** What is left of a job that was changed into a service that runs all the time. */
+/** Stops the leftover tasks of a job that became a long-running service. */
 function stopRuns(draft: Draft, key: ServiceKey): void {
   for (const task of draft.runningOf(key)) {
     if (task.run !== undefined) draft.stop(task, "The service is no job any more.");
   }
 }
 
-/** Tasks of a service that does not exist: removing it stops them, so this only makes sure. */
+/** Stops the tasks of a missing service. This is a safeguard: removal already stops them. */
 function stopOrphans(draft: Draft, key: ServiceKey): void {
   for (const task of draft.runningOf(key)) draft.stop(task, "The service was removed.");
 }

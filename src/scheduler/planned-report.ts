@@ -1,6 +1,8 @@
+// The part of a node report that affects scheduling, so that other changes trigger no pass.
+
 import { type NodeReport, type Observations, sameValue } from "../model/state/index.ts";
 
-/** What makes most reports, and decides nothing here. All else may, also what is added later. */
+/** Fields that change often and never affect a plan. Any other field may, including future ones. */
 const unread = [
   "usage",
   "eventsHead",
@@ -13,12 +15,12 @@ const unread = [
   "onsets",
 ] as const satisfies readonly (keyof NodeReport)[];
 
-/** A report as far as the planner may read it. */
+/** The fields of a report that the scheduler may read. */
 export type PlannedReport = Omit<NodeReport, (typeof unread)[number]>;
 
 const blanks = Object.fromEntries(unread.map((key) => [key, undefined]));
 
-/** Whether the planner would make the same of both. */
+/** Whether both sets of reports lead to the same plan. */
 export function areReportsAlike(
   left: Observations["reports"],
   right: Observations["reports"],

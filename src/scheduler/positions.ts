@@ -1,3 +1,5 @@
+// Groups a service's tasks by slot, and classifies each as staying or due for replacement.
+
 import type { NodeId, ServiceKey } from "../lib/index.ts";
 import { type Service, type Task, unmetConstraint } from "../model/state/index.ts";
 import { restartsSince, whatIsWaitedFor } from "./dependencies.ts";
@@ -7,23 +9,20 @@ import { isApartFromSource } from "./placement/volume-sources.ts";
 import { eligibleNodes } from "./places.ts";
 import { holdsOthers } from "./rollout/canary.ts";
 
-/** Why a task has to make room for another one. `lost` ones run nowhere that we know of. */
+/** Why a task must be replaced. A `lost` task is not known to be running. */
 export type LeavingCause = "lost" | "drain" | "constraint" | "revision" | "dependency";
 
-/**
- * A place of a service where exactly one task is wanted: a slot of a replicated service,
- * a node of a global one.
- */
+/** A slot that needs exactly one task: a replica number, or a node for a global service. */
 export type Position = {
   readonly service: ServiceKey;
   readonly slot: number;
-  /** The node of a global service's position. */
+  /** The slot's node, for a global service. */
   readonly only: NodeId | undefined;
-  /** What people call that node. */
+  /** The name of that node. */
   readonly nodeName?: string;
-  /** Tasks that are as they should be; more than one only by accident. */
+  /** Tasks that match the desired state. More than one is a duplicate. */
   readonly staying: readonly Task[];
-  /** Tasks that stop once a staying one does their work. */
+  /** Tasks to stop once a staying task is ready. */
   readonly leaving: readonly { readonly task: Task; readonly cause: LeavingCause }[];
 };
 
@@ -44,7 +43,7 @@ export function occupiedSlots(
     .sort(([a], [b]) => a - b)
     .map(([slot, tasks]) => {
       const place = { service: key, slot, only: undefined };
-      // Then the successor has the old revision, and has to stay until the move is over.
+      // The successor then has the old revision, and must stay until the move is complete.
       const isMoving = isWaiting && tasks.some((task) => misfit(draft.facts, service, task));
       const mayUpdate = !isMoving && (!isHeld || hasNewest(service, tasks));
       const causeOf = (task: Task) =>
@@ -54,8 +53,8 @@ export function occupiedSlots(
 }
 
 /**
- * The nodes that should run one task of a global service, with what runs there. A node that
- * failed keeps its task: nobody else takes its place, so it may simply go on when it returns.
+ * Returns one slot per eligible node of a global service. A failed node keeps its task: nothing
+ * replaces it, so it simply continues when the node returns.
  */
 export function globalPositions(
   draft: Draft,
@@ -90,9 +89,9 @@ function sortOut(
 
 type Placed = {
   readonly task: Task;
-  /** Whether its place has the newest revision by now, or may get it. */
+  /** Whether the slot already has the newest revision or may get it. */
   readonly mayUpdate: boolean;
-  /** Tasks from before this index of the log are to be made anew. */
+  /** Tasks created before this log index must be recreated. */
   readonly sinceIndex: number;
 };
 
@@ -107,7 +106,7 @@ function leavingCause(facts: Facts, service: Service, placed: Placed): LeavingCa
   return cause ?? (isApartFromSource(facts, service, task) ? "dependency" : undefined);
 }
 
-/** Why it cannot stay on its node. */
+/** Returns why a task cannot stay on its node, if it cannot. */
 function misfit(facts: Facts, { spec }: Service, task: Task): LeavingCause | undefined {
   const node = facts.nodes.get(task.nodeId);
   if (node?.node.eligibility === "drain") return "drain";
@@ -115,9 +114,8 @@ function misfit(facts: Facts, { spec }: Service, task: Task): LeavingCause | und
 }
 
 /**
- * A paused roll-out replaces nothing: both revisions are as they should be. While a canary is
- * judged, so are the places that it leaves alone. Nor is a task replaced whose making was not
- * noted by an older daemon, or is decided by this very plan.
+ * A paused rollout replaces nothing, and a canary leaves the other slots alone. A task without a
+ * creation index, from an older daemon or from this plan, is not restarted for a dependency.
  */
 function revisionCause(
   service: Service,

@@ -9,11 +9,12 @@ import type { Task } from "../model/state/index.ts";
 import type { Facts } from "./facts.ts";
 
 /**
- * The stop reasons that later plans read back, on any leader: the planner has no memory of its own.
- * A task has no field for a code, so `stopPrefixes` encodes it in the sentence.
+ * The stop reasons that later plans read back, on any leader, since the scheduler is stateless. A
+ * task has no field for a code, so `stopPrefixes` encodes it in the sentence. The wording is
+ * frozen.
  */
 
-/** Why a task stops whose place depends on a service that was updated. */
+/** The stop reason for a task whose dependency was updated. */
 export const dependencyReason = stopPrefixes.dependency_update;
 
 const maxDetailLength = 500;
@@ -23,7 +24,9 @@ export function failedReason(failure: TaskFailure | undefined): string {
   return `${stopPrefixes.failed}${detail}`.slice(0, maxDetailLength);
 }
 
-/** Of a task whose machine is perhaps the reason: another one is tried. */
+/**
+ * The stop reason for a task that may have failed because of its node, and is retried on another.
+ */
 export function notStartedReason(nodeName: string, failure: TaskFailure | undefined): string {
   const message = encodeStoredFailure(failure);
   return `${stopPrefixes.not_started}${nodeName}: ${message}`.slice(0, maxDetailLength);
@@ -49,28 +52,31 @@ export function lockedReason(purpose: string): string {
   return `${stopPrefixes.volume_locked}${purpose}.`;
 }
 
-/** Whether it was stopped for work on a volume: the data is that of its slot, and of no other. */
+/**
+ * Whether a task was stopped for a volume lock. Its slot must be reused, since the data belongs to
+ * it.
+ */
 export function wasLockedOut(task: Task): boolean {
   return stopCodeOf(task) === "volume_locked";
 }
 
-/** Any reason, of a task that has volumes which no manifest names. */
+/** Marks a stop reason to show that the task has anonymous volumes. */
 export function withVolumesLeft(reason: string): string {
   return `${reason}${volumesLeftSuffix}`;
 }
 
-/** Whether the scheduler stopped this task so that another could start in its place. */
+/** Whether the scheduler stopped this task before starting its replacement. */
 export function wasStoppedFirst(task: Task): boolean {
   const code = stopCodeOf(task);
   return code === "update" || code === "dependency_update";
 }
 
-/** Whether the scheduler stopped this task to make room for one of a higher priority. */
+/** Whether the scheduler stopped this task for one of higher priority. */
 export function wasPreempted(task: Task): boolean {
   return stopCodeOf(task) === "preempted";
 }
 
-/** Whether it was stopped because its machine could not start it. */
+/** Whether the task was stopped because its node could not start it. */
 export function wasNotStarted(task: Task): boolean {
   return stopCodeOf(task) === "not_started";
 }

@@ -1,3 +1,5 @@
+// Scales a service: chooses the replicas to stop and the slots to fill.
+
 import { counted, type ServiceKey } from "../lib/index.ts";
 import { wasStoppedAsFailed } from "../model/reasons/legacy/state.ts";
 import {
@@ -15,9 +17,9 @@ import { wasLockedOut, wasStoppedFirst } from "./reasons.ts";
 import { hasProven } from "./rollout/rollout.ts";
 
 /**
- * Stops what a replicated service has too much of: first what does not serve, then what has not
- * shown for long enough that it does, then what nobody knows by its number, then what would be
- * replaced anyway, then the newest, then what shares its node with the most siblings.
+ * Stops excess replicas. It prefers, in order: those not serving, those not yet stable, those whose
+ * slot number does not matter, those due for replacement, the newest, and those with the most
+ * siblings on their node.
  */
 export function stopExcessReplicas(draft: Draft, key: ServiceKey, service: Service): void {
   const wanted = replicasOf(service);
@@ -31,7 +33,7 @@ export function stopExcessReplicas(draft: Draft, key: ServiceKey, service: Servi
   }
 }
 
-/** Stops the tasks of a global service on nodes that should not run it any more. */
+/** Stops a global service's tasks on nodes that are no longer eligible. */
 export function stopMisplacedGlobals(
   draft: Draft,
   key: ServiceKey,
@@ -44,7 +46,7 @@ export function stopMisplacedGlobals(
   }
 }
 
-/** The slots of a replicated service that have no task, in the order of filling. */
+/** The empty slots of a replicated service, in the order in which to fill them. */
 export function vacantSlots(
   draft: Draft,
   key: ServiceKey,
@@ -59,8 +61,8 @@ export function vacantSlots(
     taken.add(slot);
     slots.push(slot);
   };
-  // A slot that failed is filled before a fresh one, or its back-off would be evaded.
-  // But it does not take the place of a slot that has data.
+  // Refill a failed slot before a fresh one, or its backoff would be bypassed. Slots with data
+  // still come first.
   const withData = missing > 0 ? slotsWithData(draft.facts.state, service.spec) : [];
   const traces = draft.tasksOf(key).filter((task) => leavesTraces(draft, service, task));
   const yields = (task: Task) =>
@@ -93,7 +95,8 @@ function chooseVictim(
   const loadOf = (slot: Position) =>
     Math.max(0, ...tasksAt(slot).map((task) => draft.usages.of(task.nodeId).tasks));
   const provenOf = (slot: Position) => Math.min(standingOf(draft, service, slot), 2);
-  // `db.1` is called as the primary. Replicas with data of their own go in the order of numbers.
+  // Clients address `db.1` as the primary. Replicas with their own data are removed highest slot
+  // first.
   const hasData = tyingVolumes(service.spec, 1).length > 0;
   const numberOf = ({ slot }: Position) => (hasData ? slot : Math.min(slot, 2));
   return slots.toSorted(
@@ -108,7 +111,10 @@ function chooseVictim(
   )[0];
 }
 
-/** How much a replica is worth keeping: an update on its way must not be begun again by those left. */
+/**
+ * Scores how much a replica is worth keeping. Updated ones rank highest, so that a rollout does not
+ * start over.
+ */
 function standingOf(draft: Draft, service: Service, slot: Position): number {
   const serving = tasksAt(slot).filter((task) => draft.facts.isSettled(task));
   const proven = serving.filter((task) => hasProven(draft, service, task));
@@ -116,7 +122,7 @@ function standingOf(draft: Draft, service: Service, slot: Position): number {
   return slot.staying.some((task) => proven.includes(task)) ? 3 : 2;
 }
 
-/** A replica is as old as its oldest task: an update does not make it younger than a new one. */
+/** A replica is as old as its oldest task, so an update does not make it younger. */
 function createdMs(slot: Position): number {
   return Math.min(...tasksAt(slot).map((task) => task.createdAtMs));
 }

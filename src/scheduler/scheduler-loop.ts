@@ -1,3 +1,5 @@
+// Runs the scheduler on the leader: plans after each relevant change and submits the result.
+
 import {
   type Abortable,
   Cell,
@@ -20,11 +22,14 @@ import { Pace } from "./rollout/pace.ts";
 import { SilenceWatch } from "./silence-watch.ts";
 import { StopWatch } from "./stop-watch.ts";
 
-/** Changes come in bursts: the first is acted on at once, the others within so long together. */
+/**
+ * The first change of a burst triggers a pass at once. Further ones within this window are
+ * coalesced.
+ */
 const coalesceMs = 20;
 const resyncMs = 5_000;
 const retryMaxMs = 5_000;
-/** A new leader waits at most so long for the reports of its members. */
+/** How long a new leader waits at most for its members' reports. */
 const graceMs = 2_000;
 const taskIdLength = 12;
 
@@ -40,17 +45,16 @@ export type SchedulerLoopOptions = {
   readonly settings?: SchedulerSettings;
 };
 
-/** A running scheduler. Disposing it stops it; what it decided stays. */
+/** A running scheduler. Disposing it stops planning and undoes nothing. */
 export interface SchedulerLoop extends AsyncDisposable {
-  /** Why replicas are pending, as of the last pass; empty on a node that does not lead. */
+  /** Why replicas are pending, as of the last pass. Empty unless this node leads. */
   readonly explanations: ReadableCell<Explanations>;
 }
 
 type Leadership = { readonly monotonicMs: number };
 
 /**
- * Plans after every change of what the planner reads, for as long as this node leads, and submits
- * what it decides.
+ * While this node leads, plans after every change to the scheduler's inputs and submits the plan.
  */
 export async function startSchedulerLoop(options: SchedulerLoopOptions): Promise<SchedulerLoop> {
   return new RunningSchedulerLoop(options);
@@ -63,9 +67,9 @@ class RunningSchedulerLoop implements SchedulerLoop {
   readonly #controller: Controller;
   readonly #subscriptions = new DisposableStack();
   #isGathering = false;
-  /** Whether there was a change since the last one that was acted on. */
+  /** Whether a change arrived during the current coalescing window. */
   #hasGathered = false;
-  /** While reports wait for the next pass. */
+  /** Set while report changes wait for the throttle. */
   #resting: AbortController | undefined;
   #observed: Observations;
   #leadership: Leadership | undefined;
@@ -142,8 +146,8 @@ class RunningSchedulerLoop implements SchedulerLoop {
     if (outcome.kind === "accepted") {
       logger.info({ index: outcome.index, ...counts }, "tasks updated");
     } else {
-      // As an error it makes the loop plan anew, with a pause that grows while it goes on.
-      throw new Error(`The plan was refused (${outcome.code}): ${outcome.message}`);
+      // Throwing makes the controller plan again, with backoff.
+      throw new Error(`The plan was rejected (${outcome.code}): ${outcome.message}`);
     }
   }
 
@@ -156,7 +160,7 @@ class RunningSchedulerLoop implements SchedulerLoop {
     } else this.#leadership ??= { monotonicMs: clock.monotonic() };
   }
 
-  /** That a node comes or goes never waits, as little as what is agreed, or a deadline. */
+  /** Only report changes are throttled. Membership changes, commits and deadlines never are. */
   #noteObserved(): void {
     const { observations, clock } = this.#options;
     const [before, observed] = [this.#observed, observations.get()];
@@ -187,12 +191,12 @@ class RunningSchedulerLoop implements SchedulerLoop {
   }
 
   #after(ms: number, signal: AbortSignal, action: () => void): void {
-    // Rejects only by the abort, which means that nobody waits any more.
+    // The sleep rejects only on abort, when the action is no longer needed.
     this.#options.clock.sleep(ms, { signal }).then(action, () => undefined);
   }
 }
 
-/** Whether every member that is alive has reported, and every node has been heard of. */
+/** Whether every node has a membership status and every live one has reported. */
 function hasAllReports(state: ClusterState, { members, reports }: Observations): boolean {
   for (const node of state.nodes.keys()) if (!members.has(node)) return false;
   for (const [node, { status }] of members) {

@@ -2,14 +2,13 @@ import type { NodeId } from "../lib/index.ts";
 import type { Observations } from "../model/state/index.ts";
 
 /**
- * For how long a leader has not had a sign of life of nodes that are suspect or given up, or
- * of their container engines, by the monotonic clock and since it looked. The next leader
- * begins anew.
+ * Tracks how long this leader has seen each node as suspect or failed, or its engine as
+ * unresponsive. It uses the monotonic clock, and a new leader starts from zero.
  */
 export class SilenceWatch {
   readonly #sinceMs = new Map<NodeId, number>();
 
-  /** Ages in ms; call it for every change of what is observed. */
+  /** Returns the durations in ms. Call it on every change of the observations. */
   ages({ members, reports }: Observations, monotonicMs: number): ReadonlyMap<NodeId, number> {
     const ages = new Map<NodeId, number>();
     for (const [id, { status }] of members) {

@@ -1,16 +1,20 @@
+// Rollout checks for services that were scaled to zero, and so have no old tasks.
+
 import { rolloutOf, type Service } from "../model/state/index.ts";
 import { isUpToDate } from "./facts.ts";
 
-/** For an image to be fetched and a first check to fail. */
+/** Time allowed for an image pull and a first failed health check. */
 const firstStartMs = 300_000;
 
-/** Whether its present revision has served before it fell asleep. */
+/** Whether the current revision served before the service scaled to zero. */
 export function hasSlept(service: Service): boolean {
   const slept = service.scaling?.slept;
   return slept !== undefined && isUpToDate(service, slept.revision);
 }
 
-/** Whether an update has woken it lately: then no old task shows that there is a way back. */
+/**
+ * Whether an update recently woke the service. No old task then shows that a rollback is possible.
+ */
 export function isUpdatedInSleep(service: Service, nowMs: number): boolean {
   const { scaling, revisions } = service;
   if (scaling?.slept === undefined || hasSlept(service)) return false;

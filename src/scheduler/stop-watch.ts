@@ -2,14 +2,14 @@ import type { TaskId } from "../lib/index.ts";
 import type { ClusterState } from "../model/state/index.ts";
 
 /**
- * For how long a leader has seen that tasks are to stop. Only by the monotonic clock, and
- * only since it saw it agreed: the time by which fenced tasks are known to have stopped must
- * never be counted too long. The next leader begins anew.
+ * Tracks how long this leader has seen each fenced task as stopped. The elapsed lease must never be
+ * overestimated, so it counts on the monotonic clock from when the leader saw the commit. A new
+ * leader starts from zero.
  */
 export class StopWatch {
   readonly #sinceMs = new Map<TaskId, number>();
 
-  /** Ages in ms of all stopped tasks of fenced services; call it for every newly agreed state. */
+  /** Returns the durations in ms. Call it for every newly committed state. */
   ages({ tasks, services }: ClusterState, monotonicMs: number): ReadonlyMap<TaskId, number> {
     const ages = new Map<TaskId, number>();
     for (const task of tasks.values()) {

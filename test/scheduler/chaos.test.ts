@@ -5,7 +5,7 @@ import { World } from "./world.ts";
 const names = ["n1", "n2", "n3", "n4"];
 const wanted = 6;
 
-/** One random misfortune or recovery; n1 stays, so that there always is a place to run. */
+/** Injects one random fault or recovery. n1 stays up, so that tasks can always be placed. */
 function disturb(world: World, random: ReturnType<typeof seededRandom>): void {
   const name = names[1 + randomBelow(random, names.length - 1)] ?? "n2";
   const running = world.running();
@@ -29,7 +29,7 @@ function disturb(world: World, random: ReturnType<typeof seededRandom>): void {
 }
 
 for (const seed of [1, 2, 3, 4, 5, 6]) {
-  t.test(`seed ${seed}: after any misfortunes exactly the wanted number runs again`, async (t) => {
+  t.test(`seed ${seed}: after random faults, exactly the desired replica count runs again`, async (t) => {
     const random = seededRandom(seed);
     const world = new World(names, { seed });
     world.put({ mode: { kind: "replicated", replicas: wanted } });
@@ -51,6 +51,6 @@ for (const seed of [1, 2, 3, 4, 5, 6]) {
     t.equal(world.running().length, wanted);
     t.equal(world.serving().length, wanted);
     t.equal(new Set(world.running().map(({ slot }) => slot)).size, wanted);
-    t.equal(world.state.tasks.size, wanted, "nothing is remembered for ever");
+    t.equal(world.state.tasks.size, wanted, "all stopped tasks are deleted");
   });
 }

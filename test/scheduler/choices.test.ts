@@ -24,7 +24,9 @@ import {
   upFor,
 } from "./scene.ts";
 
-/** Who stops of two tasks; asked in both orders, so that neither id nor slot decides. */
+/**
+ * Returns which of two tasks is stopped. It tries both orders, so that neither id nor slot decides.
+ */
 function loserOf(
   service: ServiceSketch,
   [stays, goes]: readonly [TaskSketch, TaskSketch],
@@ -49,14 +51,14 @@ const pairs: Readonly<Record<string, readonly [TaskSketch, TaskSketch]>> = {
 };
 
 for (const [what, pair] of Object.entries(pairs)) {
-  t.test(`of two tasks that one goes which ${what}`, async (t) => {
-    t.equal(loserOf({}, pair), "the second", "in one place");
+  t.test(`of two tasks, the scheduler stops the one that ${what}`, async (t) => {
+    t.equal(loserOf({}, pair), "the second", "in one slot");
     t.equal(loserOf({ revision: 2 }, pair), "the second", "both outdated");
     t.equal(loserOf({}, pair, { slots: [2, 3] }), "the second", "when scaling down");
   });
 }
 
-t.test("of two revisions the older goes, unless the roll-out is paused", async (t) => {
+t.test("of two revisions the older is stopped, unless the rollout is paused", async (t) => {
   t.equal(
     loserOf({ revision: 2, template: { image: "same" } }, [{ ...young, revision: 2 }, {}]),
     "the second",
@@ -68,7 +70,7 @@ t.test("of two revisions the older goes, unless the roll-out is paused", async (
   t.equal(loserOf({ revision: 2, ...paused }, [young, { revision: 2 }]), "the second");
 });
 
-t.test("of two that both have to leave, one is kept until they are replaced", async (t) => {
+t.test("of two leaving tasks, one is kept until the slot has a replacement", async (t) => {
   t.equal(
     loserOf({ revision: 2 }, [young, { on: "n2" }], { nodes: { n2: draining } }),
     "the second",
@@ -80,11 +82,11 @@ t.test("of two that both have to leave, one is kept until they are replaced", as
   t.strictSame(
     stepsOf({ revision: 2 }, { a: starting, b: unheard }, { n2: suspect }),
     ["start web.1 r2 on n1"],
-    "and one that may be all that serves",
+    "an unreachable task that may be the only one serving is kept too",
   );
 });
 
-t.test("among equals every leader keeps the first", async (t) => {
+t.test("among equal tasks, the lowest id or slot is kept", async (t) => {
   t.strictSame(stepsOf({}, { b: {}, a: {} }), ["stop b"]);
   t.strictSame(stepsOf({ revision: 2, ...stopFirst }, { b: {}, a: {} }), ["stop b", "stop a"]);
   t.strictSame(
@@ -97,7 +99,7 @@ t.test("among equals every leader keeps the first", async (t) => {
 });
 
 t.test(
-  "scaling down relieves the node with most siblings, then that with most tasks",
+  "scaling down prefers the node with the most siblings, then the most tasks",
   async (t) => {
     const busy = (on: string) => many(3, () => ({ ...stopping, of: "db", on }));
     const c = { slot: 3, on: "n2" };
@@ -124,7 +126,7 @@ t.test("scaling down keeps the first replica, and the lowest of those with data"
   t.strictSame(
     stepsOf({ revision: 2 }, { first, third: { ...third, revision: 2 } }).slice(0, 1),
     ["stop third"],
-    "also before an update has reached it",
+    "even before an update has reached it",
   );
   t.strictSame(stepsOf({}, { first: starting, third }), ["stop first"], "unless it does not serve");
   t.strictSame(stepsOf({ replicas: 2 }, { first, second, third }), ["stop second"]);
@@ -134,7 +136,7 @@ t.test("scaling down keeps the first replica, and the lowest of those with data"
   ]);
 });
 
-t.test("packing takes the node that is fullest by its scarcest part, then by tasks", async (t) => {
+t.test("pack prefers the node with the highest dominant share, then the most tasks", async (t) => {
   const chosen = (first: NonNullable<TaskSketch["held"]>, second: typeof first, more: Tasks = {}) =>
     stepsOf(
       { placement: { constraints: [], strategy: "pack" } },
@@ -151,7 +153,7 @@ t.test("packing takes the node that is fullest by its scarcest part, then by tas
 });
 
 t.test(
-  "where preferences leave a choice, siblings decide, then free memory, then the id",
+  "when spread preferences tie, siblings decide, then free memory, then the id",
   async (t) => {
     const service = {
       replicas: 2,
@@ -169,7 +171,7 @@ t.test(
 );
 
 for (const what of ["cpuMillis", "memoryBytes"] as const) {
-  t.test(`for ${what} that a higher priority lacks`, async (t) => {
+  t.test(`preemption for ${what}`, async (t) => {
     const ranked = (priority: number) => ({ placement: { constraints: [], priority } });
     const holding = (amount: number, more: TaskSketch = {}): TaskSketch => ({
       of: "low",
@@ -199,7 +201,7 @@ for (const what of ["cpuMillis", "memoryBytes"] as const) {
       };
     }
 
-    t.test("the lowest goes, then what is no job, then the youngest", async (t) => {
+    t.test("prefers the lowest priority, then non-job tasks, then the youngest", async (t) => {
       for (const [a, b] of [
         [{ ...young, of: "mid" }, {}],
         [{ ...young, run: 1 }, {}],
@@ -219,7 +221,7 @@ for (const what of ["cpuMillis", "memoryBytes"] as const) {
       );
     });
 
-    t.test("the node with the fewest victims is taken, then that with the lowest", async (t) => {
+    t.test("prefers the node with the fewest victims, then the lowest priority", async (t) => {
       const three = (on: string) => many(3, () => holding(33, { on }));
       t.equal(victimsOf({ ...three("n1"), b: holding(100, { on: "n2", of: "mid" }) }).ids, "b");
       t.equal(victimsOf({ ...three("n2"), a: holding(100, { of: "mid" }) }).ids, "a");
@@ -230,7 +232,7 @@ for (const what of ["cpuMillis", "memoryBytes"] as const) {
       t.equal(victimsOf({ a: holding(100), b: holding(100, { on: "n2" }) }).ids, "a");
     });
 
-    t.test("what stops already counts as free, for one task", async (t) => {
+    t.test("counts stopping tasks as free capacity, but only once", async (t) => {
       const tasks = { a: holding(50), b: holding(50, stopping), c: holding(50, gone) };
       t.strictSame(victimsOf(tasks), {
         ids: "",
@@ -241,7 +243,7 @@ for (const what of ["cpuMillis", "memoryBytes"] as const) {
   });
 }
 
-t.test("where both are short, CPU and memory count by their shares, not their units", async (t) => {
+t.test("if CPU and memory are both short, victims are weighed by share, not by unit", async (t) => {
   const amounts = [
     [0, 10],
     [700, 0],

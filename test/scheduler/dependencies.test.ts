@@ -20,7 +20,7 @@ function on(condition: DependencySpec["condition"], part: Partial<DependencySpec
   return { dependsOn: [{ service: "db", condition, isRequired: true, restart: false, ...part }] };
 }
 
-/** `hangs` is a task that runs and never becomes healthy; images decide who does what. */
+/** The image name selects a task's behavior. `hangs` runs but never becomes healthy. */
 function world(options: WorldOptions = {}): World {
   return new World(["n1", "n2"], {
     behaviourOf: (image) =>
@@ -40,14 +40,14 @@ function putDb(of: World, image: string, part: Partial<ServiceSpec> = {}): void 
   of.put({ name: "db", mode, template: template({ image }), ...part });
 }
 
-/** Becomes healthy; the model's tasks do so only when they are told. */
+/** Marks db healthy, which a fake task never does by itself. */
 function heal(of: World): void {
   for (const { id } of of.running(db)) of.setStatus(id, { health: "healthy" });
 }
 
 const why = (of: World) => of.lastPlan.explanations.get(web)?.map(({ message }) => message);
 
-t.test("A service is started when the one before it is as far as it has to be", async (t) => {
+t.test("a service starts once its dependency is", async (t) => {
   t.test("healthy", async (t) => {
     const shop = world();
     putDb(shop, "hang:1");
@@ -72,7 +72,7 @@ t.test("A service is started when the one before it is as far as it has to be", 
     putDb(shop, "hang:1");
     shop.put({ mode: two, ...on("started") });
     shop.plan();
-    t.strictSame([shop.tasks(db).length, shop.tasks().length], [1, 0], "the other one comes first");
+    t.strictSame([shop.tasks(db).length, shop.tasks().length], [1, 0], "the dependency starts first");
     shop.run(10_000);
     t.equal(shop.serving().length, 2);
   });
@@ -88,7 +88,7 @@ t.test("A service is started when the one before it is as far as it has to be", 
     t.equal(shop.serving().length, 2);
   });
 
-  t.test("completed anew, where that is changed back to what once succeeded", async (t) => {
+  t.test("completed again, after reverting to a revision that once succeeded", async (t) => {
     const shop = world({ workMs: 20_000 });
     putDb(shop, "work:1", { mode: jobMode });
     shop.run(30_000);
@@ -102,7 +102,7 @@ t.test("A service is started when the one before it is as far as it has to be", 
     t.equal(shop.serving().length, 2);
   });
 
-  t.test("not at all, while that one fails", async (t) => {
+  t.test("completed, but not if the job fails", async (t) => {
     const shop = world();
     putDb(shop, "bad:1", { mode: jobMode });
     shop.put({ mode: two, ...on("completed") });
@@ -111,7 +111,7 @@ t.test("A service is started when the one before it is as far as it has to be", 
     t.match(why(shop)?.[0], /waits for db to complete: its run 1 failed \(task 1 failed once/);
   });
 
-  t.test("not while there is no such service, unless it need not exist", async (t) => {
+  t.test("present, unless it is optional", async (t) => {
     const shop = world();
     shop.put({ mode: two, ...on("started") });
     shop.run(5_000);
@@ -122,7 +122,7 @@ t.test("A service is started when the one before it is as far as it has to be", 
     t.equal(shop.serving().length, 2);
   });
 
-  t.test("a job, too", async (t) => {
+  t.test("healthy, also if the service is a job", async (t) => {
     const shop = world();
     putDb(shop, "hang:1");
     shop.put({ mode: jobMode, template: template({ image: "work:1" }), ...on("healthy") });
@@ -135,7 +135,7 @@ t.test("A service is started when the one before it is as far as it has to be", 
   });
 });
 
-t.test("What was started once waits for nothing any more", async (t) => {
+t.test("a revision that has started no longer waits for dependencies", async (t) => {
   const shop = world();
   putDb(shop, "hang:1");
   shop.put({ mode: two, ...on("healthy") });
@@ -152,7 +152,7 @@ t.test("What was started once waits for nothing any more", async (t) => {
   t.equal(shop.serving().length, 2, "and those of a lost node");
 });
 
-t.test("An update waits as well, and the old version serves meanwhile", async (t) => {
+t.test("an update waits for dependencies while the old revision serves", async (t) => {
   for (const order of ["start-first", "stop-first"] as const) {
     t.test(order, async (t) => {
       const shop = world({ workMs: 30_000 });
@@ -173,7 +173,7 @@ t.test("An update waits as well, and the old version serves meanwhile", async (t
       shop.run(10_000, () => t.equal(shop.serving().length, 2));
       t.ok(shop.running().every(({ revision }) => revision === 1));
       t.match(why(shop)?.[0], /waits for db to complete \(run 2\)/);
-      t.test("a task whose node is lost moves with its old version", async (t) => {
+      t.test("a task whose node is lost moves with its old revision", async (t) => {
         shop.setMember("n1", "failed");
         shop.run(12_000);
         t.ok(shop.running().every(({ nodeId: id }) => id === nodeId("n2")));
@@ -190,7 +190,7 @@ t.test("An update waits as well, and the old version serves meanwhile", async (t
   }
 });
 
-t.test("While an update waits, what has to move does so once, with its old version", async (t) => {
+t.test("while an update waits, an evicted task moves once and keeps its revision", async (t) => {
   const waiting = (spec: Partial<ServiceSpec> = {}) => {
     const shop = world();
     const put = (more: Partial<ServiceSpec>) =>
@@ -216,19 +216,19 @@ t.test("While an update waits, what has to move does so once, with its old versi
 
   const drained = waiting().shop;
   drained.drain("n1");
-  t.strictSame(seenIn(drained), [3, { n2: 2 }, [1, 1]], "from a node that drains");
+  t.strictSame(seenIn(drained), [3, { n2: 2 }, [1, 1]], "from a draining node");
 
   const { shop, update } = waiting();
   const constraints = [{ key: "node.hostname", operator: "==", value: "n2" }] as const;
   update({ placement: { ...serviceSpec().placement, constraints: [...constraints] } });
-  t.strictSame(seenIn(shop), [3, { n2: 2 }, [1, 1]], "from one that does not fit any more");
+  t.strictSame(seenIn(shop), [3, { n2: 2 }, [1, 1]], "from a node that no longer meets the constraints");
 
   const fenced = waiting({ failover: { afterMs: 30_000, isFenced: true } }).shop;
   fenced.drain("n1");
-  t.strictSame(seenIn(fenced), [2, { n1: 1, n2: 1 }, [1, 1]], "not what would have to stop first");
+  t.strictSame(seenIn(fenced), [2, { n1: 1, n2: 1 }, [1, 1]], "a task that must stop first stays");
 });
 
-t.test("However it updates, a service that waits comes to rest after a disturbance", async (t) => {
+t.test("with every strategy, a waiting service converges after a fault", async (t) => {
   const disturbances: Record<string, (shop: World) => void> = {
     drain: (shop) => shop.drain("n1"),
     loss: (shop) => shop.setMember("n1", "failed"),
@@ -262,13 +262,13 @@ t.test("However it updates, a service that waits comes to rest after a disturban
       shop.run(60_000);
       t.ok(
         shop.serving().some(({ revision }) => revision === 2),
-        "and then it goes on",
+        "then the update continues",
       );
     }
   }
 });
 
-t.test("With `restart`, tasks are replaced when the service before them was updated", async (t) => {
+t.test("with `restart`, tasks are replaced after their dependency is updated", async (t) => {
   const shop = world();
   putDb(shop, "db:1");
   shop.put({ mode: two, ...on("started", { restart: true }) });
@@ -288,14 +288,14 @@ t.test("With `restart`, tasks are replaced when the service before them was upda
   t.notOk(after.some(({ id }) => before.includes(id)));
   t.ok(
     after.every(({ revision }) => revision === 1),
-    "it is the same version",
+    "the revision is unchanged",
   );
   const count = shop.commands.length;
   shop.run(60_000);
-  t.equal(shop.commands.length, count, "once is enough");
+  t.equal(shop.commands.length, count, "tasks are replaced only once");
 });
 
-t.test("A dependency with no replicas is not waited for", async (t) => {
+t.test("a dependency with no replicas is not waited for", async (t) => {
   for (const condition of ["started", "healthy", "completed"] as const) {
     const shop = world();
     putDb(shop, "db:1", { mode: { kind: "replicated", replicas: 0 } });
@@ -305,7 +305,7 @@ t.test("A dependency with no replicas is not waited for", async (t) => {
   }
 });
 
-t.test("A job that is switched on again runs before the next revision", async (t) => {
+t.test("a re-enabled job runs before its dependent starts", async (t) => {
   const shop = world();
   putDb(shop, "work:1", { mode: { kind: "replicated", replicas: 0 } });
   shop.run(10_000);
@@ -316,7 +316,7 @@ t.test("A job that is switched on again runs before the next revision", async (t
   t.equal(shop.serving().length, 2);
 });
 
-t.test("Tasks with `volumes_from` run on the node of their source, and follow it", async (t) => {
+t.test("tasks with `volumes_from` run on the node of their source, and follow it", async (t) => {
   const shop = world();
   const volumeSources = [{ service: "db", container: "", readOnly: false }];
   shop.put({

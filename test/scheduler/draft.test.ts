@@ -16,7 +16,7 @@ import { web } from "./world.ts";
 const ids = (tasks: readonly { readonly id: string }[]) => tasks.map(({ id }) => id).join(" ");
 const n1 = nodeId("n1");
 
-t.test("a draft lists tasks by slot, then id, as they will be", async (t) => {
+t.test("a draft lists tasks by slot, then id, including its own changes", async (t) => {
   const scene = new Scene({}, { c: gone, a: { ...gone, slot: 2 }, b: gone, d: {} });
   const draft = scene.draft();
   const lists = () => [draft.tasksOf(web), draft.stoppedOf(web), draft.onNode(n1)].map(ids);
@@ -29,7 +29,7 @@ t.test("a draft lists tasks by slot, then id, as they will be", async (t) => {
   t.strictSame(draft.onNode(nodeId("n2")), []);
 });
 
-t.test("a view hides the other tasks for as long as it lasts", async (t) => {
+t.test("a filter hides other tasks only during its action", async (t) => {
   const draft = new Scene(
     {},
     { a: {}, b: gone, c: { slot: 2 }, d: { ...gone, slot: 2 }, e: {} },
@@ -53,7 +53,7 @@ t.test("a view hides the other tasks for as long as it lasts", async (t) => {
   );
 });
 
-t.test("the next pass is asked for at the earliest time that is still to come", async (t) => {
+t.test("the next wake time is the earliest requested time in the future", async (t) => {
   const draft = new Scene().draft();
   draft.wakeAt(now);
   t.strictSame(draft.outcome(), { command: undefined, explanations: new Map() });
@@ -61,7 +61,7 @@ t.test("the next pass is asked for at the earliest time that is still to come", 
   t.equal(draft.outcome().nextWakeMs, now + 1);
 });
 
-t.test("a command holds what was decided, and the versions of services that exist", async (t) => {
+t.test("the command has the draft's changes and the versions of existing services", async (t) => {
   t.strictSame(planOf({ isStopped: true }, { a: {}, z: { of: "z" }, b: { of: "b" } }).command, {
     kind: "update_tasks",
     basedOn: { [web]: 7 },
@@ -104,7 +104,7 @@ t.test("a plan ends after 500 changes of any kind", async (t) => {
   ]);
 });
 
-t.test("services choose by priority, then by name", async (t) => {
+t.test("services are planned by priority, then by name", async (t) => {
   const scene = new Scene()
     .beside("z", { placement: { constraints: [], priority: 1 } })
     .beside("a");

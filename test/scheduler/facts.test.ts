@@ -45,7 +45,7 @@ function seen(
   };
 }
 
-t.test("when a task is lost depends on how its node went", async (t) => {
+t.test("the time until a task is lost depends on how its node failed", async (t) => {
   const since = { ...lost, sinceMs: now };
   const silent = { silentForMs: new Map([[n1, 2_000]]) };
   const engine = { report: { isEngineSilent: true } };
@@ -65,7 +65,7 @@ t.test("when a task is lost depends on how its node went", async (t) => {
   );
 });
 
-t.test("a daemon in an upgrade has 60 s, however it went and whatever the service", async (t) => {
+t.test("an upgrading node gets at least 60 s, for every failure mode and service", async (t) => {
   const hung = { ...lost, sinceMs: now, report: { isUpgrading: true } };
   const silent = { silentForMs: new Map([[n1, 2_000]]) };
   for (const node of [hung, { ...hung, isGone: true }, { ...hung, status: "left" } as const]) {
@@ -77,7 +77,7 @@ t.test("a daemon in an upgrade has 60 s, however it went and whatever the servic
   t.equal(seen({}, engine, {}, silent).lostAtMs, now + 8_000);
 });
 
-t.test("a node that was never heard of has 15 s, or the longer time of the service", async (t) => {
+t.test("a node that was never seen gets 15 s, or the service's longer failover time", async (t) => {
   const unheard = { observations: { members: new Map(), reports: new Map() }, leaderSinceMs: 100 };
   t.strictSame(
     [1_000, 60_000].map((afterMs) => seen({}, {}, { failover: { afterMs } }, unheard).lostAtMs),
@@ -85,7 +85,7 @@ t.test("a node that was never heard of has 15 s, or the longer time of the servi
   );
 });
 
-t.test("a task is settled no sooner than it was made, and no later than now", async (t) => {
+t.test("a task's ready time is clamped between its creation and now", async (t) => {
   t.equal(seen({ createdAtMs: 7 }).settledSinceMs, 7);
   t.equal(seen(upFor(-5)).settledSinceMs, now);
   t.equal(seen({ status: { phase: "completed", sinceMs: 9 } }).settledSinceMs, 9);
@@ -93,7 +93,7 @@ t.test("a task is settled no sooner than it was made, and no later than now", as
   t.equal(seen({}, suspect).settledSinceMs, undefined);
 });
 
-t.test("a task is known everywhere when no live proxy is behind or may await it", async (t) => {
+t.test("a task is routed everywhere once no live proxy lags or may still await it", async (t) => {
   const isKnown = (node: NodeSketch) => seen({ createdAtIndex: 9 }, node).isKnown;
   t.strictSame(
     [8, 9].map((routesIndex) => isKnown({ report: { routesIndex } })),
@@ -108,7 +108,7 @@ t.test("a task is known everywhere when no live proxy is behind or may await it"
   t.equal(isKnown({ report: null }), true);
 });
 
-t.test("a stopped task has ended once its node says so, knowing of the stop", async (t) => {
+t.test("a stopped task has ended once its node has applied the stop and confirms it", async (t) => {
   const cases: readonly (readonly [TaskSketch, NodeSketch, boolean])[] = [
     [gone, { report: { appliedIndex: 50 } }, true],
     [gone, { report: { appliedIndex: 49 } }, false],
@@ -130,7 +130,7 @@ t.test("a stopped task has ended once its node says so, knowing of the stop", as
   }
 });
 
-t.test("what has ended by itself, or stops out of reach, holds no room", async (t) => {
+t.test("a task that terminated, or is stopping on an unreachable node, holds no resources", async (t) => {
   for (const each of [
     seen({ status: { phase: "failed" } }),
     seen({ status: { phase: "completed" } }),
@@ -148,12 +148,12 @@ t.test("a fenced task on a lost node may run until its lease is over", async (t)
   t.equal(after(25_000).isUnseen, false);
 });
 
-t.test("a node speaks for its own tasks only", async (t) => {
+t.test("a node's report is trusted only for its own tasks", async (t) => {
   const { observations } = new Scene({}, { a: { on: "n2" }, unknown: {} });
   t.equal(seen({}, {}, {}, { observations }).mayStillRun, false);
 });
 
-t.test("a silence counts from when this leader saw it begin", async (t) => {
+t.test("an outage is timed from when this leader first saw it", async (t) => {
   const watch = new SilenceWatch();
   const ageAt = (ms: number, node: NodeSketch) =>
     watch.ages(new Scene({}, {}, { n1: node }).observations, ms).get(n1);
@@ -170,7 +170,7 @@ t.test("a silence counts from when this leader saw it begin", async (t) => {
   t.equal(ageAt(9, lost), 0);
 });
 
-t.test("so does the stop of a fenced task", async (t) => {
+t.test("a fenced task's stop is timed from when this leader first saw it", async (t) => {
   const watch = new StopWatch();
   const ageAt = (ms: number, a: TaskSketch, service: ServiceSketch = fenced) =>
     watch.ages(new Scene(service, { a }).state, ms).get(taskId("a"));
@@ -182,7 +182,7 @@ t.test("so does the stop of a fenced task", async (t) => {
   t.equal(ageAt(9, gone), 0);
 });
 
-t.test("times of others are believed within a second of what this leader saw", async (t) => {
+t.test("a reported time is trusted within a second of this leader's observation", async (t) => {
   const ageOf = (ms: number, before: NodeSketch = {}) => {
     const times = new WallTimes();
     times.inThePast(
@@ -196,10 +196,10 @@ t.test("times of others are believed within a second of what this leader saw", a
     return now - (observations.reports.get(n1)?.tasks[0]?.sinceMs ?? 0);
   };
   t.strictSame([ageOf(-1), ageOf(1_000), ageOf(1_001)], [0, 1_000, 0]);
-  t.equal(ageOf(9_000, suspect), 9_000, "it has seen nothing of a node that was away");
+  t.equal(ageOf(9_000, suspect), 9_000, "the leader did not observe changes on an unreachable node");
 });
 
-t.test("no task was made or has ended in the future, and no node has failed there", async (t) => {
+t.test("future task and membership times are capped at now", async (t) => {
   const at = (ms: number) =>
     new Scene(
       {},

@@ -7,7 +7,7 @@ import { matchWhole } from "../match-whole.ts";
 import { perTier } from "../tier.ts";
 import { World, web } from "./world.ts";
 
-/** What becomes of the tasks of a node that is lost, and that may come back. */
+/** Tests failover: what happens to a node's tasks when it fails and when it returns. */
 
 const names = ["n1", "n2", "n3"];
 
@@ -46,7 +46,7 @@ t.test("x-failover.after is the time after which a task is replaced", async (t) 
   }
 });
 
-t.test("the time that a node was suspected counts, and not more than was suspected", async (t) => {
+t.test("the time that a node was suspect counts toward the replacement delay", async (t) => {
   const cases = [
     { suspectMs: 3_000, status: "failed", afterMs: 5_000 },
     { suspectMs: 500, status: "failed", afterMs: 5_000 },
@@ -76,7 +76,7 @@ t.test("the time that a node was suspected counts, and not more than was suspect
   }
 });
 
-t.test("a node that objects is counted anew", async (t) => {
+t.test("refuting a suspicion resets the replacement delay", async (t) => {
   const world = single({});
   const lost = home(world);
   world.setMember(lost, "suspect");
@@ -102,7 +102,7 @@ t.test("a node that is back in time keeps its task", async (t) => {
 });
 
 t.test("when a node comes back", async (t) => {
-  t.test("the replacement stays, unless the service says otherwise", async (t) => {
+  t.test("the replacement stays by default", async (t) => {
     const world = single({ afterMs: 1_000 });
     const [original] = world.running();
     world.setMember(home(world), "failed");
@@ -114,7 +114,7 @@ t.test("when a node comes back", async (t) => {
   });
 
   t.test(
-    "before the replacement serves, it keeps its task, which served all the time",
+    "before the replacement serves, the original is kept and serves throughout",
     async (t) => {
       const world = new World(names, { startMs: { min: 15_000, max: 16_000 } });
       world.put({ mode: { kind: "replicated", replicas: 1 } });
@@ -129,20 +129,20 @@ t.test("when a node comes back", async (t) => {
     },
   );
 
-  t.test("with keep-original its task stays and the replacement goes", async (t) => {
+  t.test("with keep-original, the original stays and the replacement stops", async (t) => {
     const world = single({ afterMs: 1_000, reconnect: "keep-original" });
     const [original] = world.running();
     world.setMember(home(world), "failed");
     world.run(10_000);
     t.equal(world.serving().length, 1, "another one serves meanwhile");
-    t.equal(world.running().length, 2, "the original was not told to stop");
+    t.equal(world.running().length, 2, "the original is not stopped");
     world.setMember(original?.nodeId ?? "", "alive");
     world.run(10_000, () => t.ok(world.serving().length >= 1));
     t.strictSame(world.running(), [original]);
     t.equal(world.state.tasks.size, 1);
   });
 
-  t.test("with keep-original a task that does not serve any more has to go", async (t) => {
+  t.test("with keep-original, an original that no longer serves is stopped", async (t) => {
     const world = single({ afterMs: 1_000, reconnect: "keep-original" });
     const [original] = world.running();
     world.setMember(home(world), "failed");
@@ -154,7 +154,7 @@ t.test("when a node comes back", async (t) => {
     t.not(world.running()[0]?.id, original?.id);
   });
 
-  t.test("with keep-original the loss of the replacement too leaves one to serve", async (t) => {
+  t.test("with keep-original, a lost replacement is replaced too", async (t) => {
     const world = single({ afterMs: 1_000, reconnect: "keep-original" });
     const [original] = world.running();
     world.setMember(home(world), "failed");
@@ -170,7 +170,7 @@ t.test("when a node comes back", async (t) => {
     t.strictSame(world.running(), [original]);
   });
 
-  t.test("with keep-original an outdated task is not kept", async (t) => {
+  t.test("with keep-original, an outdated original is not kept", async (t) => {
     const world = single({ afterMs: 1_000, reconnect: "keep-original" });
     const [original] = world.running();
     world.setMember(home(world), "failed");
@@ -188,8 +188,8 @@ t.test("when a node comes back", async (t) => {
   });
 });
 
-t.test("where the container engine of a node does not answer any more", async (t) => {
-  t.test("its tasks are started elsewhere, and it stops them when it is back", async (t) => {
+t.test("when a node's container engine is unresponsive", async (t) => {
+  t.test("its tasks are replaced, and stopped once it recovers", async (t) => {
     const world = single({});
     const [original] = world.running();
     const from = world.now;
@@ -204,14 +204,14 @@ t.test("where the container engine of a node does not answer any more", async (t
       desired: "stopped",
       stopReason: /^Its node's container engine was lost; a new task on n\d replaces it\.$/,
     });
-    t.equal(world.serving().length, 2, "the old one may run on, out of reach");
+    t.equal(world.serving().length, 2, "the old task may keep running");
     world.silenceEngine(original?.nodeId ?? "", false);
     world.run(10_000);
     t.equal(world.serving().length, 1);
     t.equal(world.state.tasks.size, 1);
   });
 
-  t.test("one that is back in time keeps them", async (t) => {
+  t.test("its tasks are kept if it recovers in time", async (t) => {
     const world = single({});
     const before = world.running();
     world.silenceEngine(home(world));
@@ -221,7 +221,7 @@ t.test("where the container engine of a node does not answer any more", async (t
     t.strictSame(world.running(), before);
   });
 
-  t.test("a fenced task stays: nobody can stop it, nor say that it has ended", async (t) => {
+  t.test("a fenced task is not replaced, since its stop cannot be confirmed", async (t) => {
     const world = single({ afterMs: 30_000, isFenced: true });
     const before = world.running();
     world.silenceEngine(home(world));
@@ -229,17 +229,17 @@ t.test("where the container engine of a node does not answer any more", async (t
     t.strictSame(world.running(), before);
   });
 
-  t.test("what is to stop there has not ended because nobody reports it", async (t) => {
+  t.test("a stopped task missing from the report does not count as ended", async (t) => {
     const world = single({ afterMs: 30_000, isFenced: true });
     const [before] = world.running();
     world.silenceEngine(home(world));
     if (before !== undefined) world.loseSight(before.id);
     world.drain(home(world));
     world.run(60_000);
-    matchWhole(t, world.tasks(), [{ id: before?.id, desired: "stopped" }], "nor is it replaced");
+    matchWhole(t, world.tasks(), [{ id: before?.id, desired: "stopped" }], "it is not replaced");
   });
 
-  t.test("a job for every node ends without it", async (t) => {
+  t.test("a global job finishes without the node", async (t) => {
     const world = new World(names, { behaviourOf: () => "completes", workMs: 5_000 });
     world.put({ mode: { kind: "global-job", retries: 0 } });
     world.run(2_000);
@@ -253,7 +253,7 @@ t.test("a fenced service", async (t) => {
   const failover = { afterMs: 30_000, isFenced: true } as const;
   const lease = leaseMs({ failover }) ?? 0;
 
-  t.test("is replaced after the time that it says, and not before", async (t) => {
+  t.test("is replaced after its failover time, and not before", async (t) => {
     const world = single(failover);
     world.setMember(home(world), "failed");
     const from = world.now;
@@ -268,7 +268,7 @@ t.test("a fenced service", async (t) => {
     t.equal(world.serving().length, 1);
   });
 
-  t.test("says what it waits for", async (t) => {
+  t.test("reports that it waits for the old task to stop", async (t) => {
     const world = single(failover);
     world.setMember(home(world), "failed");
     world.run(10_000);
@@ -277,13 +277,13 @@ t.test("a fenced service", async (t) => {
 
   for (const seed of Array.from({ length: perTier({ gate: 10, full: 40 }) }, (_, i) => i + 1)) {
     t.test(
-      `seed ${seed}: never has two tasks, whoever leads and whenever the node is back`,
+      `seed ${seed}: never runs two tasks, across leader changes and reconnects`,
       async (t) => {
         const random = seededRandom(seed);
         const world = single(failover, seed);
         const [victim] = world.running();
         const node = victim?.nodeId ?? nodeId("");
-        // Cut off: the leader learns of it later, and the node stops its task by its own clock.
+        // Partitioned: the leader notices later, and the node stops its task by its own clock.
         const cutAt = world.now;
         const diesAt = cutAt + lease - fenceMarginMs;
         const noticedAt = cutAt + 1_500 + randomBelow(random, 9_000);
@@ -303,7 +303,7 @@ t.test("a fenced service", async (t) => {
           if (randomBelow(random, 20) === 0) world.changeLeader();
           const others = world.serving().filter(({ id }) => id !== victim?.id);
           const there = world.serving().some(({ id }) => id === victim?.id) || runsThere();
-          t.ok(others.length + (there ? 1 : 0) <= 1, "one at the most");
+          t.ok(others.length + (there ? 1 : 0) <= 1, "at most one task runs");
         });
         world.run(60_000);
         t.equal(world.serving().length, 1, "and one in the end");
@@ -320,7 +320,7 @@ t.test("a fenced service", async (t) => {
     t.equal(world.running().length, 1);
   });
 
-  t.test("is not given another place while its old one may still run", async (t) => {
+  t.test("does not fill a new slot while the lost task may still run", async (t) => {
     const world = new World(names);
     const spec = { failover, update: { ...serviceSpec().update, order: "stop-first" } } as const;
     world.put({ ...spec, mode: { kind: "replicated", replicas: 2 } });
@@ -337,7 +337,7 @@ t.test("a fenced service", async (t) => {
     t.equal(world.serving().length, 2);
   });
 
-  t.test("is replaced at once when its machine is removed", async (t) => {
+  t.test("is replaced at once when its node is removed", async (t) => {
     const world = single(failover);
     const node = nodeId(home(world));
     world.setMember(node, "failed");
@@ -347,7 +347,7 @@ t.test("a fenced service", async (t) => {
   });
 });
 
-t.test("[B6] a task that its node gives up is started on another one", async (t) => {
+t.test("[B6] a terminally failed task is replaced on another node", async (t) => {
   const world = single({});
   const [first] = world.running();
   if (first !== undefined) world.fail(first.id, "exited with code 1, six times in a row");
@@ -358,7 +358,7 @@ t.test("[B6] a task that its node gives up is started on another one", async (t)
 });
 
 t.test(
-  "keep-unhealthy: of a paused roll-out the task that is unhealthy stays to be looked at",
+  "keep-unhealthy: a paused rollout keeps its unhealthy task for debugging",
   async (t) => {
     const check: HealthCheckSpec = {
       test: { kind: "tcp", port: 80 },

@@ -54,7 +54,7 @@ function judged(a: TaskSketch, service: ServiceSketch = {}, others: Tasks = {}, 
   };
 }
 
-t.test("the pause after failures doubles up to a minute, from the last one", async (t) => {
+t.test("the backoff after the last failure doubles up to a minute", async (t) => {
   t.strictSame(
     [1, 2, 6, 7].map(
       (count) =>
@@ -75,7 +75,7 @@ t.test("the pause after failures doubles up to a minute, from the last one", asy
   );
 });
 
-t.test("a failure counts from when it was reported, but not from the future", async (t) => {
+t.test("a failure counts from its reported time, capped at now", async (t) => {
   const pauseOf = (ms: number, phase: "failed" | "stopping" = "failed") =>
     planOf({}, { a: { ...failedAgo(500), status: { phase, sinceMs: now - ms } } }).wakesInMs;
   t.strictSame(
@@ -84,7 +84,7 @@ t.test("a failure counts from when it was reported, but not from the future", as
   );
 });
 
-t.test("a failure holds up its own place and revision only", async (t) => {
+t.test("a backoff applies only to the failure's slot and revision", async (t) => {
   t.strictSame(stepsOf({ replicas: 2 }, { a: { ...failedAgo(0), slot: 3 } }), [
     "start web.1 r1 on n1",
   ]);
@@ -94,7 +94,7 @@ t.test("a failure holds up its own place and revision only", async (t) => {
   ]);
 });
 
-t.test("a start that failed speaks against its node for every place of the revision", async (t) => {
+t.test("a failed start counts against its node for every slot of the revision", async (t) => {
   const scene = new Scene(
     {},
     {
@@ -110,13 +110,13 @@ t.test("a start that failed speaks against its node for every place of the revis
   );
 });
 
-t.test("a reason for a failure is never empty, nor longer than 500 characters", async (t) => {
+t.test("a failure's stop reason is non-empty and at most 500 characters long", async (t) => {
   t.equal(failedReason(undefined), "Failed: its node gave it up.");
   t.equal(failedReason(uncoded("x".repeat(600))), "Failed: ".padEnd(500, "x"));
   t.equal(notStartedReason("n1", uncoded("x".repeat(600))).length, 500);
 });
 
-t.test("a reason is read back from stopped tasks that have it, and no others", async (t) => {
+t.test("a stop reason is recognized only on a stopped task that has it", async (t) => {
   for (const [test, stopReason] of [
     [wasStoppedAsFailed, failedReason(undefined)],
     [wasNotStarted, notStarted.stopReason],
@@ -136,7 +136,7 @@ t.test("a reason is read back from stopped tasks that have it, and no others", a
   }
 });
 
-t.test("the failure of what is never restarted is agreed once", async (t) => {
+t.test("the failure of a task that never restarts is committed once", async (t) => {
   const result = { outcome: "failed", message: "boom", atMs: 5 } as const;
   const status = { phase: "failed", message: "boom", sinceMs: 5 } as const;
   for (const code of [{}, { exitCode: 3 }]) {
@@ -149,7 +149,7 @@ t.test("the failure of what is never restarted is agreed once", async (t) => {
 });
 
 t.test(
-  "a task fails by two restarts of its own, until it has served for long enough",
+  "a task with two crashes is failing until it has served for the monitor period",
   async (t) => {
     const status = { restarts: 2, sinceMs: now - 4_999 };
     t.equal(judged({ status }).fails, true);
@@ -161,7 +161,7 @@ t.test(
   },
 );
 
-t.test("what failed before a roll-out was resumed is forgiven", async (t) => {
+t.test("failures from before a rollout was resumed are forgiven", async (t) => {
   t.strictSame(
     [49, 50].map((resumedAtIndex) => judged(failedAgo(0), { agreed: { resumedAtIndex } }).fails),
     [true, false],
@@ -179,7 +179,7 @@ t.test("what failed before a roll-out was resumed is forgiven", async (t) => {
   t.strictSame(restartsSoFar(scene.draft(), web, scene.service), { a: 1, b: 2 });
 });
 
-t.test("a task is passed over where it is down for good, and that was forgiven", async (t) => {
+t.test("a rollout skips a permanently down task whose failure was forgiven", async (t) => {
   const agreed = { forgivenRestarts: { a: 1 } };
   const healthCheck = {
     test: { kind: "tcp", port: 80 },
@@ -207,12 +207,12 @@ t.test("a task is passed over where it is down for good, and that was forgiven",
         { a: sick, b: {}, c: { status: null } },
       ).command?.stop.map(({ id }) => id),
       ["c"],
-      "it stays to be looked at",
+      "the unhealthy task is kept for debugging",
     );
   }
 });
 
-t.test("a task that its machine cannot start", async (t) => {
+t.test("a task that its node cannot start", async (t) => {
   t.test("moves after the second attempt, or the last", async (t) => {
     t.strictSame(judged(refused), { fails: false, isPassed: false, moves: true });
     t.equal(judged({ status: { phase: "preparing", startFailures: 1 } }).moves, false);
@@ -223,7 +223,7 @@ t.test("a task that its machine cannot start", async (t) => {
     );
   });
 
-  t.test("stays where no other machine may take it", async (t) => {
+  t.test("stays if no other node is eligible", async (t) => {
     const others = { b: { on: "n2", slot: 2 } };
     for (const n2 of [suspect, draining]) t.equal(judged(refused, {}, others, { n2 }).moves, false);
     t.equal(judged(refused, notOn("n2")).moves, false);
@@ -236,7 +236,7 @@ t.test("a task that its machine cannot start", async (t) => {
     t.equal(judged(notStarted, {}, {}, { n2: draining }).fails, true);
   });
 
-  t.test("stays where it is back, or two machines refuse what no third one runs", async (t) => {
+  t.test("stays if it failed there before, or if two nodes fail and no third runs it", async (t) => {
     const moves = (others: Tasks) => judged(refused, {}, others, { n3: {} }).moves;
     const b = { ...notStarted, on: "n2" };
     t.equal(moves({ b: notStarted }), false);

@@ -30,7 +30,7 @@ import {
 const updating = { ...stopFirst, revision: 2 };
 const keepOriginal = { failover: { reconnect: "keep-original" } } as const;
 
-t.test("a place waits for its own predecessor, where the two must not overlap", async (t) => {
+t.test("a slot waits for its own predecessor if the two must not overlap", async (t) => {
   const waits = ["shop/web.1 waits until its predecessor on n1 has stopped."];
   t.strictSame(stepsOf({}, { a: { ...stopping, slot: 2 }, b: stopping }), ["start web.1 r1 on n2"]);
   t.strictSame(planOf({ template: hostPort }, { a: stopping }).pending, waits);
@@ -45,7 +45,7 @@ t.test("a place waits for its own predecessor, where the two must not overlap", 
   t.strictSame(stepsOf({ ...stopFirst, ...everywhere }, { a: stopping }), ["start web.1 r1 on n2"]);
 });
 
-t.test("a node that is away is neither given its global task nor updated", async (t) => {
+t.test("an unreachable node's global task is neither created nor updated", async (t) => {
   for (const more of [{}, { a: {} }]) {
     const { steps, pending } = planOf(
       { ...updating, ...everywhere },
@@ -56,7 +56,7 @@ t.test("a node that is away is neither given its global task nor updated", async
   }
 });
 
-t.test("a task and its successor both say why the one follows the other", async (t) => {
+t.test("a task and its successor both record the cause of the replacement", async (t) => {
   const cases: readonly (readonly [ServiceSketch, NodeSketch, string, string])[] = [
     [
       {},
@@ -109,7 +109,7 @@ t.test("a fenced task stops before it moves, and only if it has somewhere to go"
   ]);
 });
 
-t.test("a stand-in that has to move is followed by another stand-in of the original", async (t) => {
+t.test("with keep-original, a moved replacement still replaces the original", async (t) => {
   const tasks = { a: {}, b: { on: "n2", createdAtMs: 1 } };
   for (const [service, n2, stops] of [
     [{}, lost, ["stop b"]],
@@ -126,12 +126,12 @@ t.test("a stand-in that has to move is followed by another stand-in of the origi
   t.strictSame(
     stepsOf({}, tasks, { n1: lost, n2: draining }),
     ["stop a"],
-    "else the lost one goes",
+    "by default the lost task is stopped",
   );
   t.strictSame(
     stepsOf(keepOriginal, tasks, { n1: draining }),
     ["stop a"],
-    "as does one that is not lost",
+    "an original that is not lost is stopped",
   );
   t.strictSame(
     planOf(
@@ -143,7 +143,7 @@ t.test("a stand-in that has to move is followed by another stand-in of the origi
   );
 });
 
-t.test("an update stops first only if a node that may have the task is large enough", async (t) => {
+t.test("an update stops first only if an eligible node is large enough", async (t) => {
   const large = {
     ...updating,
     template: { reservations: { cpuMillis: 4_000, memoryBytes: 8 * GiB } },
@@ -159,7 +159,7 @@ t.test("an update stops first only if a node that may have the task is large eno
   ]);
 });
 
-t.test("a place that backs off is passed over by an update", async (t) => {
+t.test("an update skips a slot that is backing off", async (t) => {
   const tasks = { a: upFor(9_000), b: { slot: 2 }, c: { ...failedAgo(0), revision: 2 } };
   for (const [order, step] of [
     ["stop-first", "stop b"],
@@ -185,7 +185,7 @@ t.test("an update waits for its image until the third attempt has failed", async
   t.strictSame(
     [1, 2].map((rules) => withReport({ rules, images: [] }).steps),
     [["stop a"], []],
-    "an older daemon fetches nothing",
+    "an older daemon does not prefetch",
   );
   const others = (length: number) =>
     Array.from({ length }, (_, i) => ({ image: `other:${i}`, isThere: true, failures: 0 }));
@@ -208,7 +208,7 @@ t.test("an update waits for its image until the third attempt has failed", async
 });
 
 for (const what of ["cpuMillis", "memoryBytes"] as const) {
-  t.test(`a failing task gives its ${what} to its update, where that is enough`, async (t) => {
+  t.test(`a failing task is stopped first if its ${what} is enough for the successor`, async (t) => {
     const steps = (a: TaskSketch, amount: number) =>
       stepsOf(
         { revision: 2, template: { reservations: { [what]: 100 } } },
@@ -222,13 +222,13 @@ for (const what of ["cpuMillis", "memoryBytes"] as const) {
   });
 }
 
-t.test("a failing task stays where room is not what its successor lacks", async (t) => {
+t.test("a failing task stays if its successor is not blocked by capacity", async (t) => {
   t.strictSame(stepsOf({ revision: 2 }, { a: sick }, { n1: suspect, n2: draining }), []);
   t.strictSame(stepsOf({ template: hostPort }, { a: sick }, { n1: draining, n2: draining }), []);
 });
 
 t.test(
-  "a successor goes where its predecessor made room, first of all to its volumes",
+  "a successor prefers its predecessor's node, above all the one with its volumes",
   async (t) => {
     const [stopReason = ""] = planOf(
       { revision: 2 },
@@ -249,7 +249,7 @@ t.test(
 );
 
 t.test(
-  "the room of an emptied place is owed no more once another place has taken it",
+  "an emptied slot stops counting once another slot takes its capacity",
   async (t) => {
     const service = { replicas: 2, template: { reservations: { cpuMillis: 4_000 } } };
     const b = { ...emptied, slot: 2, on: "n2" };
@@ -270,7 +270,7 @@ t.test(
   },
 );
 
-t.test("while a roll-out is paused, new and moved tasks get what runs already", async (t) => {
+t.test("while a rollout is paused, new and moved tasks get the running revision", async (t) => {
   const service = { revision: 4, ...paused };
   t.strictSame(stepsOf(service, { a: {} }, { n1: draining }), ["start web.1 r1 on n2"]);
   t.strictSame(stepsOf({ revision: 4 }, { a: {} }, { n1: draining }), ["start web.1 r4 on n2"]);

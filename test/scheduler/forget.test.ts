@@ -31,7 +31,7 @@ function forgotten(...sketches: Parameters<typeof planOf>): readonly string[] {
 
 const preempted = { ...gone, stopReason: preemptedReason("db.1", { higher: 1, lower: 0 }) };
 
-t.test("the last seven failures of a place are remembered, for ten minutes", async (t) => {
+t.test("the last seven failures of a slot are kept for ten minutes", async (t) => {
   t.strictSame(
     forgotten({}, { a: failedAgo(600_000), b: failedAgo(600_001), c: stopping, d: gone }),
     ["b", "d"],
@@ -41,19 +41,19 @@ t.test("the last seven failures of a place are remembered, for ten minutes", asy
   t.strictSame(forgotten(everywhere, onTwo), []);
 });
 
-t.test("a place that has served for a minute has a clean record", async (t) => {
+t.test("a slot's failures are pruned once it has served for a minute", async (t) => {
   const a = failedAgo(90_000);
   t.strictSame(forgotten({}, { a, b: upFor(59_999), c: { slot: 2 }, d: starting }), []);
   t.strictSame(forgotten({}, { a, b: { ...upFor(60_000), on: "n2" }, c: starting }), ["a"]);
   t.strictSame(forgotten(everywhere, { a, b: { ...a, on: "n2" }, c: {} }), ["a"]);
 });
 
-t.test("nothing is remembered of a service that is to run nothing", async (t) => {
+t.test("all stopped tasks of a service without replicas are pruned", async (t) => {
   for (const service of [{ replicas: 0 }, { isStopped: true }] as const)
     t.strictSame(forgotten(service, { a: failedAgo(0), b: preempted }), ["a", "b"]);
 });
 
-t.test("the old task that stopped last is kept until the new ones have proven", async (t) => {
+t.test("the last stopped old task is kept until the new ones are stable", async (t) => {
   const old = { a: gone, b: { ...gone, stoppedAtIndex: 60 }, c: gone };
   const beside = (sketch: TaskSketch) => ({ ...old, d: { revision: 2, ...sketch } });
   t.strictSame(forgotten({ revision: 2 }, old), ["a", "c"]);
@@ -70,10 +70,10 @@ t.test("the old task that stopped last is kept until the new ones have proven", 
 });
 
 for (const [what, a] of [
-  ["made room", preempted],
+  ["was preempted", preempted],
   ["stopped for an update", emptied],
 ] as const) {
-  t.test(`the last task that ${what} is kept while its place is empty`, async (t) => {
+  t.test(`the last task that ${what} is kept while its slot is empty`, async (t) => {
     t.strictSame(
       forgotten(
         { replicas: 3 },
@@ -85,7 +85,7 @@ for (const [what, a] of [
   });
 }
 
-t.test("an update owes nothing for a place that would be empty without it", async (t) => {
+t.test("a task stopped for an update is pruned if its slot would be empty anyway", async (t) => {
   const a = emptied;
   t.strictSame(forgotten({}, { a, b: { slot: 2 } }), ["a"]);
   t.strictSame(forgotten({}, { a, b: { ...a, slot: 2, on: "removed" } }, { n1: lost }), ["a", "b"]);
@@ -96,11 +96,11 @@ t.test("an update owes nothing for a place that would be empty without it", asyn
   }
 });
 
-t.test("that an older revision had to make room is forgotten", async (t) => {
+t.test("a preempted task of an older revision is pruned", async (t) => {
   t.strictSame(forgotten({ revision: 2, ...paused }, { a: preempted }), ["a"]);
 });
 
-t.test("an empty place tells for whom its own task made room", async (t) => {
+t.test("an empty slot's pending reason names the task that preempted it", async (t) => {
   const nodes = { n1: sized(1), n2: sized(1) };
   for (const mode of [{ replicas: 2 }, everywhere]) {
     const { pending } = planOf(

@@ -11,14 +11,14 @@ t.test("[D5] a global service runs once on every node", async (t) => {
   world.run(4_000);
   t.strictSame(world.perNode(), { n1: 1, n2: 1, n3: 1 });
 
-  t.test("also on one that joins later, by itself", async (t) => {
+  t.test("including a node that joins later", async (t) => {
     world.join("n4");
     world.run(4_000);
     t.strictSame(world.perNode(), { n1: 1, n2: 1, n3: 1, n4: 1 });
     t.equal(world.serving().length, 4);
   });
 
-  t.test("not on a drained one, and again once it takes tasks", async (t) => {
+  t.test("except on a drained node, until it is active again", async (t) => {
     world.drain("n2");
     world.run(3_000);
     t.strictSame(world.perNode(), { n1: 1, n3: 1, n4: 1 });
@@ -29,7 +29,7 @@ t.test("[D5] a global service runs once on every node", async (t) => {
     t.strictSame(world.perNode(), { n1: 1, n2: 1, n3: 1, n4: 1 });
   });
 
-  t.test("a node that fails keeps its task, and nobody else gets a second one", async (t) => {
+  t.test("a failed node keeps its task, and no other node gets a second one", async (t) => {
     world.setMember("n3", "failed");
     world.run(20_000);
     t.strictSame(world.perNode(), { n1: 1, n2: 1, n3: 1, n4: 1 });
@@ -50,7 +50,7 @@ t.test("[D5] a global service runs once on every node", async (t) => {
 });
 
 t.test(
-  "[D5] an update goes on where a node with its first new task is lost for good",
+  "[D5] an update continues if the node with its first new task is lost",
   async (t) => {
     const world = new World(["n1", "n2", "n3"]);
     world.put({ mode: { kind: "global" } });
@@ -70,7 +70,7 @@ t.test(
 );
 
 t.test(
-  "[D5] a node without room for its global task is named; the others run theirs",
+  "[D5] a node without capacity for its global task is reported, and the others run theirs",
   async (t) => {
     const world = new World(["n1", "n2"]);
     world.setCapacity("n1", { cpuMillis: 100, memoryBytes: 2 ** 30 });
@@ -96,7 +96,7 @@ t.test(
   },
 );
 
-t.test("[D5] a node without room for the next revision does not keep others from it", async (t) => {
+t.test("[D5] a node without capacity for the next revision does not block the others", async (t) => {
   const world = new World(["n1", "n2", "n3"]);
   world.setCapacity("n1", { cpuMillis: 1_000, memoryBytes: 2 ** 30 });
   const reservations = { cpuMillis: 600 };
@@ -108,7 +108,7 @@ t.test("[D5] a node without room for the next revision does not keep others from
   t.strictSame(revisions.sort(), ["n1 1", "n2 2", "n3 2"]);
 });
 
-t.test("shares of a global service are of the nodes that run it", async (t) => {
+t.test("a global service's percentages are relative to its eligible nodes", async (t) => {
   const updated = (image: string, how: Partial<ServiceSpec["update"]>) => {
     const world = new World(["n1", "n2", "n3", "n4"], {
       behaviourOf: (each) => (each === "bad" ? "fails" : "serves"),

@@ -3,7 +3,7 @@ import type { ServiceSpec } from "../../src/model/spec/index.ts";
 import { serviceSpec, template } from "../builders.ts";
 import { all, World, web } from "./world.ts";
 
-/** Where an update has to stop the old task first, its node fetches the image before. */
+/** Before an update stops the old task first, its node prefetches the new image. */
 
 const next = template({ image: "web:2" });
 const stopFirst: Partial<ServiceSpec> = {
@@ -13,11 +13,11 @@ const port = { target: 80, published: 8080, protocol: "tcp", mode: "host", appPr
 const hostPorts = [port as never];
 
 for (const [what, spec, image] of [
-  ["an update that stops first", stopFirst, template()],
-  ["one of a service on every node", { ...stopFirst, mode: { kind: "global" } }, template()],
-  ["one whose tasks cannot share a host port", {}, template({ hostPorts })],
+  ["a stop-first update", stopFirst, template()],
+  ["a stop-first update of a global service", { ...stopFirst, mode: { kind: "global" } }, template()],
+  ["an update with a static host port", {}, template({ hostPorts })],
 ] as const) {
-  t.test(`${what} stops nothing before the new image is there`, (t) => {
+  t.test(`${what} stops nothing until the new image is pulled`, (t) => {
     let isThere = false;
     const world = new World(["n1", "n2", "n3"], { imageOf: () => ({ isThere, failures: 0 }) });
     world.put({ ...spec, template: image });
@@ -39,7 +39,7 @@ for (const [what, spec, image] of [
   });
 }
 
-t.test("an image that cannot be fetched takes the update back, and nothing was stopped", (t) => {
+t.test("an image that cannot be pulled rolls the update back without stopping any task", (t) => {
   let failures = 1;
   const imageOf = () => ({ isThere: false, failures, message: "no such image" });
   const world = new World(["n1", "n2", "n3"], { imageOf });
@@ -53,7 +53,7 @@ t.test("an image that cannot be fetched takes the update back, and nothing was s
     cause: "waiting_for_dependency",
     message: /n1 cannot fetch web:2: no such image$/,
   });
-  t.equal(world.state.services.get(web)?.rollout, "normal", "it is tried again");
+  t.equal(world.state.services.get(web)?.rollout, "normal", "the pull is retried");
   failures = 3;
   world.run(5_000);
   t.match(world.state.services.get(web), { rollout: "rolled_back", revision: 3 });
@@ -61,14 +61,14 @@ t.test("an image that cannot be fetched takes the update back, and nothing was s
   t.end();
 });
 
-t.test("a place that was emptied gets its new task where the image is", (t) => {
+t.test("an emptied slot is refilled on the node that prefetched the image", (t) => {
   const world = new World(["n1", "n2"]);
   const spec = { ...stopFirst, mode: { kind: "replicated", replicas: 2 } } as const;
   world.put(spec);
   world.run(10_000);
   const nodes = () => world.running().map(({ slot, nodeId }) => [slot, nodeId]);
   const before = nodes();
-  // It has nothing yet, so that it would be the first choice.
+  // An empty node would otherwise be the first choice.
   world.join("n3");
   world.put({ ...spec, template: next });
   world.run(60_000);

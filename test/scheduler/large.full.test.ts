@@ -1,7 +1,7 @@
 import t from "tap";
 import { World } from "./world.ts";
 
-t.test("[A9] 2,000 tasks find their places on 100 nodes within 30 s", async (t) => {
+t.test("[A9] 2,000 tasks are placed on 100 nodes within 30 s", async (t) => {
   const names = Array.from({ length: 100 }, (_, number) => `n${number + 1}`);
   const world = new World(names, { seed: 1 });
   world.put({ mode: { kind: "replicated", replicas: 2_000 } });

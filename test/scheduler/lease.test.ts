@@ -11,7 +11,7 @@ import { startSchedulerLoop } from "../../src/scheduler/scheduler-loop.ts";
 import { VirtualClock } from "../agent/virtual-clock.ts";
 import { applyAll, clusterOf, serviceSpec } from "../builders.ts";
 
-/** The two clocks of a machine are not one: somebody may set the first. */
+/** A clock whose wall time can be stepped independently of its monotonic time. */
 class Clock extends VirtualClock {
   aheadMs = 0;
   override now(): number {
@@ -32,7 +32,7 @@ const report = (id: NodeId): NodeReport => ({
   tasks: [],
 });
 
-t.test("a wall clock that jumps ends no lease of a fenced task", async (t) => {
+t.test("a wall clock step does not shorten a fenced task's lease", async (t) => {
   const clock = new Clock();
   const nodes = ["n1", "n2"].map(nodeId);
   const spec = serviceSpec({
@@ -71,10 +71,10 @@ t.test("a wall clock that jumps ends no lease of a fenced task", async (t) => {
   observations.set(observe(first?.nodeId));
   const isStopped = () => state.get().tasks.get(first?.id ?? ("" as never))?.desired === "stopped";
   for (let i = 0; i < 60 && !isStopped(); i += 1) await clock.advance(500);
-  t.ok(isStopped(), "its place is to be given to another node");
+  t.ok(isStopped(), "the task is stopped");
   clock.aheadMs = 60_000;
   await clock.advance(6_000);
-  t.equal(state.get().tasks.size, 1, "but not before its lease has passed");
+  t.equal(state.get().tasks.size, 1, "no replacement starts during the lease");
   await clock.advance(40_000);
-  t.equal(state.get().tasks.size, 2, "and then it is");
+  t.equal(state.get().tasks.size, 2, "the replacement starts after the lease");
 });

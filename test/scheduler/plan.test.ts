@@ -42,7 +42,7 @@ t.test("placement", async (t) => {
     t.strictSame(world.perNode(), { n2: 1, n3: 1 });
   });
 
-  t.test("the same facts in another order give the same plan", async (t) => {
+  t.test("the order of the nodes does not affect the plan", async (t) => {
     const one = new World(["n1", "n2", "n3"]);
     const other = new World(["n3", "n2", "n1"]);
     for (const world of [one, other]) {
@@ -52,7 +52,7 @@ t.test("placement", async (t) => {
     t.strictSame(one.lastPlan.command?.create, other.lastPlan.command?.create);
   });
 
-  t.test("says with numbers why no node fits, and places once there is room", async (t) => {
+  t.test("explains with numbers why no node fits, and places the task once one does", async (t) => {
     const world = new World(["n1", "n2"], { capacity: { cpuMillis: 1_000, memoryBytes: GiB } });
     world.put({ mode: replicas(1), template: reserving(1_500) });
     world.plan();
@@ -97,12 +97,12 @@ t.test("placement", async (t) => {
       codes: ["constraint", "constraint"],
     },
     {
-      name: "of several machines, none of which is here, none is found",
+      name: "an `in` constraint that lists no member refuses all nodes",
       spec: { mode: replicas(1), placement: on("node.hostname", "in", "n3,n4") },
       codes: ["constraint", "constraint"],
     },
     {
-      name: "a machine that is not among several is refused",
+      name: "an `in` constraint refuses an unlisted node",
       spec: {
         mode: replicas(2),
         placement: { ...on("node.hostname", "in", "n2,n3"), maxReplicasPerNode: 1 },
@@ -189,7 +189,7 @@ t.test("scaling", async (t) => {
     );
   });
 
-  t.test("[B5] among equals the most crowded node gives one up", async (t) => {
+  t.test("[B5] among equal tasks, one on the fullest node is stopped", async (t) => {
     const world = new World(["n1", "n2"]);
     world.put({ mode: replicas(3) });
     world.run(3_000);
@@ -199,7 +199,7 @@ t.test("scaling", async (t) => {
   });
 
   t.test(
-    "amid an update, what would be replaced anyway goes before what was replaced",
+    "during an update, outdated tasks are stopped before updated ones",
     async (t) => {
       const world = new World(["n1", "n2", "n3"]);
       const spec = {
@@ -220,7 +220,7 @@ t.test("scaling", async (t) => {
     },
   );
 
-  t.test("to nothing stops all and forgets them once they are gone", async (t) => {
+  t.test("to zero stops all tasks and deletes them once they have exited", async (t) => {
     const world = new World(["n1"]);
     world.put();
     world.run(3_000);
@@ -230,7 +230,7 @@ t.test("scaling", async (t) => {
   });
 });
 
-t.test("nodes that go and come", async (t) => {
+t.test("node failures and returns", async (t) => {
   t.test("a failed node's tasks are replaced after five seconds, not before", async (t) => {
     const world = new World(["n1", "n2", "n3"]);
     world.put();
@@ -240,12 +240,12 @@ t.test("nodes that go and come", async (t) => {
     t.equal(world.lastPlan.nextWakeMs, world.now + 5_000);
     world.now += 5_000;
     t.ok(world.plan());
-    t.strictSame(world.perNode(), { n1: 2, n2: 1, n3: 1 }, "its own may come back until then");
+    t.strictSame(world.perNode(), { n1: 2, n2: 1, n3: 1 }, "the lost task is kept until its replacement serves");
     world.run(3_000);
     t.strictSame(world.perNode(), { n1: 2, n3: 1 });
   });
 
-  t.test("when it returns, exactly the wanted number runs and the rest is forgotten", async (t) => {
+  t.test("when it returns, exactly the desired count runs and the rest are deleted", async (t) => {
     const world = new World(["n1", "n2", "n3"]);
     world.put();
     world.run(3_000);
@@ -269,7 +269,7 @@ t.test("nodes that go and come", async (t) => {
     t.strictSame(world.running(), before);
   });
 
-  t.test("a task that nobody else can take stays with its failed node", async (t) => {
+  t.test("a task that no other node can take stays on its failed node", async (t) => {
     const world = new World(["n1", "n2"]);
     world.put({ mode: replicas(1), placement: on("node.id", "==", "n2") });
     world.run(3_000);
@@ -280,7 +280,7 @@ t.test("nodes that go and come", async (t) => {
     t.match(world.lastPlan.explanations.get(web)?.[0]?.message, /n2: the node failed \d+ s ago/);
   });
 
-  t.test("a node that was never heard of counts as gone only after a while", async (t) => {
+  t.test("a node that was never seen counts as lost only after a delay", async (t) => {
     const world = new World(["n1", "n2"]);
     world.put({ mode: replicas(2) });
     world.run(3_000);
@@ -298,7 +298,7 @@ t.test("nodes that go and come", async (t) => {
     matchWhole(t, planAfter(15_000).command?.create, [{ nodeId: "n1" }]);
   });
 
-  t.test("a drained node is left start-first, also where updates stop first", async (t) => {
+  t.test("a drain is start-first, even if updates are stop-first", async (t) => {
     for (const order of ["start-first", "stop-first"] as const) {
       const world = new World(["n1", "n2", "n3"]);
       world.put({ update: { ...serviceSpec().update, order } });
@@ -310,7 +310,7 @@ t.test("nodes that go and come", async (t) => {
     }
   });
 
-  t.test("a removed node's tasks are filled elsewhere", async (t) => {
+  t.test("a removed node's tasks are replaced elsewhere", async (t) => {
     const world = new World(["n1", "n2", "n3"]);
     world.put();
     world.run(3_000);
@@ -334,7 +334,7 @@ t.test("global services", async (t) => {
     t.strictSame(world.perNode(), { n1: 1, n3: 1, n4: 1 });
   });
 
-  t.test("keep their task while their node is away", async (t) => {
+  t.test("keep their task while their node is down", async (t) => {
     const world = new World(["n1", "n2"]);
     world.put({ mode: { kind: "global" } });
     world.run(3_000);
@@ -344,7 +344,7 @@ t.test("global services", async (t) => {
     t.strictSame(world.running(), before);
   });
 
-  t.test("with a static host port are updated, although that has to stop first", async (t) => {
+  t.test("with a static host port are updated stop-first", async (t) => {
     const world = new World(["n1", "n2"]);
     const spec = { mode: { kind: "global" } } as const;
     world.put({ ...spec, template: template({ hostPorts: [hostPort(9100)] }) });
@@ -362,8 +362,8 @@ t.test("global services", async (t) => {
   });
 });
 
-t.test("tasks that fail", async (t) => {
-  t.test("are replaced on another node, with pauses that grow", async (t) => {
+t.test("terminated tasks", async (t) => {
+  t.test("that failed are replaced on another node, with growing backoff", async (t) => {
     const world = new World(["n1", "n2"], {
       behaviourOf: () => "fails",
       startMs: { min: 0, max: 1 },
@@ -382,10 +382,10 @@ t.test("tasks that fail", async (t) => {
     );
     const first = world.commands.slice(0, 3).flatMap(({ create }) => create);
     t.not(first[0]?.nodeId, first[1]?.nodeId);
-    t.ok(world.state.tasks.size <= 8, "few are remembered");
+    t.ok(world.state.tasks.size <= 8, "few failed tasks are kept");
   });
 
-  t.test("while they back off, the explanation says when they are tried again", async (t) => {
+  t.test("that back off are explained with their retry time", async (t) => {
     const world = new World(["n1"]);
     world.put({ mode: replicas(1) });
     world.run(3_000);
@@ -400,10 +400,10 @@ t.test("tasks that fail", async (t) => {
     world.run(3_000);
     t.equal(world.serving().length, 1);
     world.run(65_000);
-    t.equal(world.state.tasks.size, 1, "after a quiet minute the failure is forgotten");
+    t.equal(world.state.tasks.size, 1, "the failure is pruned after a healthy minute");
   });
 
-  t.test("that completed make way at once for a successor that has, and run again", async (t) => {
+  t.test("that completed are replaced as soon as their successor completes, even on a revert", async (t) => {
     const world = new World(["n1"], { behaviourOf: () => "completes" });
     const restart = { condition: "none", delayMs: 0, windowMs: 0 } as const;
     const update = { ...serviceSpec().update, order: "start-first", monitorMs: 60_000 } as const;
@@ -422,13 +422,13 @@ t.test("tasks that fail", async (t) => {
     const [task] = world.running();
     world.fail(task?.id ?? taskId(""));
     world.run(3_000);
-    // How it ended is agreed: its node may forget it.
+    // The result is committed, so its node may forget it.
     matchWhole(t, world.running(), [{ ...task, result: { outcome: "failed" } }]);
-    t.notOk(world.plan(), "there is nothing more to agree on");
+    t.notOk(world.plan(), "nothing more is planned");
   });
 });
 
-t.test("a report from before the stop is no sign that the task has ended", async (t) => {
+t.test("a report from before the stop does not prove that the task has ended", async (t) => {
   const world = new World(["n1"]);
   world.put({ mode: replicas(1) });
   world.plan();

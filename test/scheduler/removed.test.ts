@@ -5,7 +5,7 @@ import type { Command } from "../../src/model/state/index.ts";
 import { template } from "../builders.ts";
 import { World } from "./world.ts";
 
-/** What leaves its node has what it has until its container is gone. */
+/** A stopped task holds its resources until its container is gone. */
 
 const old = serviceKey("shop", "old");
 const mode = { kind: "replicated", replicas: 1 } as const;
@@ -33,7 +33,7 @@ for (const [how, command] of Object.entries(ends)) {
       world.put({ namespace: "next", name: "new", mode, template: template(needs) });
       while (world.plan());
       const next = serviceKey("next", "new");
-      t.equal(world.serving(old).length, 1, "the old container runs still");
+      t.equal(world.serving(old).length, 1, "the old container is still running");
       t.equal(world.running(next).length, 0, "so the new one waits");
       world.run(5_000, () => t.ok(world.serving(old).length + world.serving(next).length <= 1));
       t.equal(world.serving(next).length, 1, "and then it starts");
@@ -42,7 +42,7 @@ for (const [how, command] of Object.entries(ends)) {
   }
 }
 
-t.test("what is removed counts as what it was, though a smaller one has its name now", (t) => {
+t.test("a removed service's task keeps its reservation when a smaller service reuses the name", (t) => {
   const world = new World(["n1"]);
   world.put({ name: "old", mode, template: template(needed["CPU"]) });
   world.run(5_000);
@@ -56,7 +56,7 @@ t.test("what is removed counts as what it was, though a smaller one has its name
   t.end();
 });
 
-t.test("a task that was stopped before its node had said anything of it has its room", (t) => {
+t.test("a task stopped before its node first reported it still holds its resources", (t) => {
   const world = new World(["n1"]);
   world.put({ name: "old", mode, template: template(needed["CPU"]) });
   while (world.plan());

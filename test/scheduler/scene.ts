@@ -1,3 +1,5 @@
+// Builds a cluster state declaratively and runs a single scheduling pass on it.
+
 import { type NodeId, nodeId, serviceKey, taskId } from "../../src/lib/index.ts";
 import type { RolloutSpec, ServiceSpec, TaskTemplate } from "../../src/model/spec/index.ts";
 import {
@@ -24,7 +26,7 @@ export const now = 1_000_000;
 export const GiB = 2 ** 30;
 
 export type NodeSketch = Partial<Member & Pick<ClusterNode, "eligibility" | "labels">> & {
-  /** Null: it has not reported. */
+  /** Null if the node has not reported. */
   readonly report?: Partial<NodeReport> | null;
 };
 
@@ -40,7 +42,7 @@ export type ServiceSketch = Partial<Omit<ServiceSpec, "template" | "update">> & 
 export type TaskSketch = Partial<Task> & {
   readonly on?: string;
   readonly of?: string;
-  /** Null: its node does not report it. */
+  /** Null if its node does not report the task. */
   readonly status?: Partial<TaskStatus> | null;
 };
 
@@ -85,7 +87,7 @@ export function sized(cpuMillis: number, memoryBytes = 8 * GiB): NodeSketch {
   return { report: { capacity: { cpuMillis, memoryBytes } } };
 }
 
-/** `t1`, `t2` … as `sketchOf` says by their numbers. */
+/** Builds the tasks `t1`, `t2` … from their numbers. */
 export function many(count: number, sketchOf: (n: number) => TaskSketch): Tasks {
   return Object.fromEntries(
     Array.from({ length: count }, (_, i) => [`t${i + 1}`, sketchOf(i + 1)]),
@@ -93,9 +95,9 @@ export function many(count: number, sketchOf: (n: number) => TaskSketch): Tasks 
 }
 
 /**
- * One moment of a cluster, written down as it is, where a `World` would have to be led there.
- * Unless they say otherwise `shop/web` wants one replica, a task has long served in slot 1 on `n1`,
- * and `n1` and `n2` are alive and know the whole log.
+ * A cluster state written out directly, which a `FakeCluster` would have to be driven to. By
+ * default `shop/web` has one replica, a task has long been serving in slot 1 on `n1`, and `n1` and
+ * `n2` are alive and have applied the whole log.
  */
 export class Scene {
   readonly now = now;
@@ -162,7 +164,7 @@ export class Scene {
     return new Draft(this.facts(more), newIds());
   }
 
-  /** One pass; `steps` is all that it decides, in short. */
+  /** Runs one pass. `steps` summarizes its decisions. */
   plan() {
     const { command, explanations, nextWakeMs } = plan({ ...this, newTaskId: newIds() });
     const {

@@ -19,7 +19,7 @@ class Rig implements AsyncDisposable {
   readonly state: Cell<ClusterState>;
   readonly observations = new Cell<Observations>(observe(["n1", "n2"], ["n1", "n2"]));
   readonly submitted: Command[] = [];
-  /** What answers instead of the cluster. */
+  /** Overrides the outcome of submissions. */
   answer: (() => Promise<Outcome>) | undefined;
   readonly #open: AsyncDisposable[] = [];
 
@@ -80,7 +80,7 @@ function observe(alive: readonly string[], reporting: readonly string[]): Observ
 }
 
 t.test("the scheduler loop", async (t) => {
-  t.test("plans as leader, and comes to rest", async (t) => {
+  t.test("plans as leader, and converges", async (t) => {
     await using rig = new Rig();
     await rig.start();
     await rig.clock.advance(10_000);
@@ -88,7 +88,7 @@ t.test("the scheduler loop", async (t) => {
     t.equal(rig.submitted.length, 1);
   });
 
-  t.test("does nothing on other nodes, and starts when it is made leader", async (t) => {
+  t.test("is idle on a follower, and starts when the node becomes leader", async (t) => {
     await using rig = new Rig();
     rig.isLeader.set(false);
     await rig.start();
@@ -99,7 +99,7 @@ t.test("the scheduler loop", async (t) => {
     t.equal(rig.state.get().tasks.size, 3);
   });
 
-  t.test("waits for the reports of its members, but not for long", async (t) => {
+  t.test("waits a bounded time for its members' reports", async (t) => {
     await using rig = new Rig();
     rig.observations.set(observe(["n1", "n2"], ["n1"]));
     await rig.start();
@@ -113,7 +113,7 @@ t.test("the scheduler loop", async (t) => {
     await other.start();
     other.observations.set(observe(["n1", "n2"], ["n1", "n2"]));
     await other.clock.advance(30);
-    t.equal(other.submitted.length, 1, "goes on as soon as they are there");
+    t.equal(other.submitted.length, 1, "plans as soon as they arrive");
   });
 
   t.test("reacts to a change at once, and to a burst of changes once", async (t) => {
@@ -129,7 +129,7 @@ t.test("the scheduler loop", async (t) => {
     t.equal(rig.state.get().tasks.size, 6);
   });
 
-  t.test("says why something is pending, for as long as it leads", async (t) => {
+  t.test("publishes pending reasons only while it leads", async (t) => {
     await using rig = new Rig();
     rig.observations.set({ ...observe([], []) });
     const loop = await rig.start();
@@ -140,7 +140,7 @@ t.test("the scheduler loop", async (t) => {
     t.equal(loop.explanations.get().size, 0);
   });
 
-  t.test("plans anew, with a pause, after a refusal or a lost quorum", async (t) => {
+  t.test("retries with backoff after a rejection or a lost quorum", async (t) => {
     await using rig = new Rig();
     rig.answer = async () => ({ kind: "rejected", code: "stale", message: "Changed." });
     await rig.start();

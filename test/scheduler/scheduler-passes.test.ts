@@ -9,7 +9,9 @@ import {
 import { WatchedClock } from "../agent/watched-clock.ts";
 import { failedAgo, fenced, lost, now, Scene, stopping } from "./scene.ts";
 
-/** A loop that is made leader at second 1, and whose commands are accepted and change nothing. */
+/**
+ * Starts a loop that becomes leader after one second. Its commands are accepted but change nothing.
+ */
 async function lead(
   scene: Pick<Scene, "state" | "observations">,
   more: Partial<SchedulerLoopOptions> = {},
@@ -77,7 +79,7 @@ t.test("changes within 20 ms of a pass are planned together, later ones at once"
   t.strictSame([rig.passes, rig.logged], [[0, 20, 100], []]);
 });
 
-t.test("a report is planned for only if it changes what the planner reads", async (t) => {
+t.test("a report triggers a pass only if it changes a field that the scheduler reads", async (t) => {
   await using rig = await lead(new Scene({}, { a: {} }));
   const usage = { cpuMillis: 1, memoryBytes: 1, diskBytes: 1, diskCapacityBytes: 2 };
   for (const change of [{ usage }, { eventsHead: 7 }, {}, { routesIndex: 99 }, { tasks: [] }]) {
@@ -88,7 +90,7 @@ t.test("a report is planned for only if it changes what the planner reads", asyn
   t.strictSame(rig.passes, [0, 400, 500]);
 });
 
-t.test("reports wait nine times as long as passes take, and a second at the most", async (t) => {
+t.test("reports are throttled by nine times the pass cost, up to one second", async (t) => {
   for (const [costsMs, passes] of [
     [[1], [0, 100, 200, 300, 400, 500]],
     [
@@ -108,7 +110,7 @@ t.test("reports wait nine times as long as passes take, and a second at the most
   }
 });
 
-t.test("what is agreed, and a node that goes, do not wait with the reports", async (t) => {
+t.test("commits and membership changes bypass the throttle", async (t) => {
   await using rig = await lead(new Scene({}, { a: {} }), {}, [100]);
   for (let routesIndex = 101; routesIndex <= 103; routesIndex += 1) {
     await rig.clock.advance(100);
@@ -138,7 +140,7 @@ t.test(
   },
 );
 
-t.test("a node that was never heard of is missed since this one leads", async (t) => {
+t.test("a node that was never seen counts as missing since this node became leader", async (t) => {
   const { state } = new Scene({}, { a: { on: "n3" } }, { n3: {} });
   await using rig = await lead(
     { state, observations: new Scene().observations },
@@ -150,9 +152,9 @@ t.test("a node that was never heard of is missed since this one leads", async (t
 
 for (const [what, scene, ms] of [
   ["a lease", new Scene(fenced, { a: stopping }, { n1: lost }), 25_000],
-  ["a silence", new Scene({}, { a: {} }, { n1: { report: { isEngineSilent: true } } }), 10_000],
+  ["an engine outage", new Scene({}, { a: {} }, { n1: { report: { isEngineSilent: true } } }), 10_000],
 ] as const) {
-  t.test(`who leads again counts ${what} anew`, async (t) => {
+  t.test(`a re-elected leader times ${what} from zero`, async (t) => {
     await using rig = await lead(scene);
     await rig.clock.advance(3_000);
     rig.isLeader.set(false);
@@ -162,14 +164,14 @@ for (const [what, scene, ms] of [
   });
 }
 
-t.test("a refused plan is logged as a failed pass", async (t) => {
+t.test("a rejected plan is logged as a failed pass", async (t) => {
   await using rig = await lead(new Scene(), {
     submit: async () => ({ kind: "rejected", code: "stale", message: "Changed." }),
   });
   t.strictSame(rig.logged, ["scheduler pass failed"]);
 });
 
-t.test("a loop that was disposed of leaves no timer", async (t) => {
+t.test("a disposed loop leaves no timer", async (t) => {
   const rig = await lead(new Scene({}, { a: failedAgo(0) }));
   await rig[Symbol.asyncDispose]();
   await rig.clock.advance(0);

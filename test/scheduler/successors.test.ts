@@ -4,17 +4,17 @@ import { withVolumesLeft } from "../../src/scheduler/reasons.ts";
 import { stopsFirst } from "../../src/scheduler/rollout/stops-first.ts";
 import { failedAgo, gone, lost, Scene, sick, stepsOf, stopFirst } from "./scene.ts";
 
-t.test("no more slots that failed are filled again than replicas are wanted", async (t) => {
+t.test("failed slots are refilled only up to the replica count", async (t) => {
   const failed = { a: failedAgo(30_000), b: { ...failedAgo(30_000), slot: 2 } };
   t.strictSame(stepsOf({}, failed), ["start web.1 r1 on n2"]);
 });
 
-t.test("where volumes lie is forgotten of a slot that is wanted no more", async (t) => {
+t.test("a scaled-down slot's task with anonymous volumes is pruned", async (t) => {
   const b = { ...gone, slot: 2, stopReason: withVolumesLeft("Scaled.") };
   t.strictSame(stepsOf({}, { a: {}, b }), ["forget b"]);
 });
 
-t.test("one leaving task with volumes is enough for its place to stop first", async (t) => {
+t.test("one leaving task with anonymous volumes makes its slot stop first", async (t) => {
   const scene = new Scene({ revision: 2 }, { a: {}, b: { status: { holdsVolumes: true } } });
   const withLeaving = (...ids: string[]) =>
     stopsFirst(
@@ -26,7 +26,7 @@ t.test("one leaving task with volumes is enough for its place to stop first", as
   t.ok(withLeaving("a", "b"));
 });
 
-t.test("a stand-in that is lost as well goes, and the original may still come back", async (t) => {
+t.test("a lost replacement is stopped, while the original may still return", async (t) => {
   const failover = { reconnect: "keep-original", afterMs: 1_000 } as const;
   const tasks = { a: {}, b: { on: "n2", createdAtMs: 5, replaces: taskId("a") } };
   t.strictSame(stepsOf({ failover }, tasks, { n1: lost, n2: lost, n3: {} }), [
@@ -35,7 +35,7 @@ t.test("a stand-in that is lost as well goes, and the original may still come ba
   ]);
 });
 
-t.test("a place that is down and waits for its image counts as one that is updated", async (t) => {
+t.test("an unhealthy slot that awaits its image counts against the parallelism", async (t) => {
   const web = { ...stopFirst, replicas: 2, revision: 2 };
   const b = { on: "n2", slot: 2 };
   const nodes = { n1: { report: { images: [] } } };
@@ -43,7 +43,7 @@ t.test("a place that is down and waits for its image counts as one that is updat
   t.strictSame(stepsOf(web, { a: {}, b }, nodes), ["stop b"]);
 });
 
-t.test("a place on a node without an engine holds up no update", async (t) => {
+t.test("a slot on a node with an unresponsive engine does not block an update", async (t) => {
   const web = { ...stopFirst, replicas: 2, revision: 2 };
   const nodes = { n1: { report: { images: [], isEngineSilent: true } } };
   t.strictSame(stepsOf(web, { a: sick, b: { on: "n2", slot: 2 } }, nodes), ["stop b"]);

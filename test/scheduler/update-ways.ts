@@ -6,6 +6,7 @@ const fence = { afterMs: 30_000, isFenced: true } as const;
 const share = { kind: "percent", percent: 30 } as const;
 const canary = { kind: "canary", share, bakeMs: 8_000 } as const;
 
+/** The update and failover settings that table-driven tests iterate over. */
 export const ways: Readonly<Record<string, Pick<ServiceSpec, "update" | "failover" | "rollback">>> =
   {
     "batch by batch": { update: { ...base, parallelism: 2 } },

@@ -1,3 +1,5 @@
+// A fake cluster for scheduler tests: the real planner and state machine, with simulated nodes.
+
 import {
   type NodeId,
   nodeId,
@@ -38,7 +40,7 @@ import { clusterNode, clusterOf, serviceSpec } from "../builders.ts";
 export const web = serviceKey("shop", "web");
 const GiB = 2 ** 30;
 
-/** Like `every`, but not true of nothing. */
+/** Like `every`, but false for an empty list. */
 export function all<Item>(list: readonly Item[], test: (item: Item) => boolean): boolean {
   return list.length > 0 && list.every(test);
 }
@@ -50,13 +52,13 @@ export type WorldOptions = {
     image: string,
     task: Task,
   ) => "serves" | "fails" | "crashes" | "hangs" | "completes" | "dies";
-  /** How long a task is up that dies, to be started again at once; default 3 s. */
+  /** How long a `dies` task runs before it restarts. Defaults to 3 s. */
   readonly livesMs?: number;
-  /** What a node says of an image that it is to fetch ahead; by default it is there. */
+  /** The prefetch status that nodes report for an image. By default it is present. */
   readonly imageOf?: (image: string) => Omit<ImageAhead, "image">;
-  /** How long a task works that completes; default 1 s. */
+  /** How long a `completes` task runs. Defaults to 1 s. */
   readonly workMs?: number;
-  /** By how much the wall clock of a node is wrong; that of the leader, at a time. */
+  /** The wall clock error of each node, and of the leader over time. */
   readonly nodeAheadMs?: (node: NodeId) => number;
   readonly leaderAheadMs?: (nowMs: number) => number;
   readonly startMs?: { readonly min: number; readonly max: number };
@@ -79,13 +81,13 @@ function checkStopReason(reason: string): void {
   throw new Error(`Add this stop reason to model/reasons/legacy/state.ts: ${reason}`);
 }
 
-/** A model of a cluster: applies what is planned, and lets its nodes do as they are told. */
+/** Applies each plan, and simulates the nodes that carry it out. */
 export class World {
   state: ClusterState;
   now = 1_000_000;
   lastPlan: Plan = { command: undefined, explanations: new Map() };
   readonly commands: Extract<Command, { kind: "update_tasks" }>[] = [];
-  /** What nodes find on their disks, by `NODE:NAME`. All else is missing. */
+  /** The volumes and paths that exist, by `NODE:NAME`. */
   readonly disks = new Map<string, Partial<StorageProbe>>();
   readonly #members = new Map<NodeId, Member>();
   readonly #capacities = new Map<NodeId, NodeReport["capacity"]>();
@@ -142,7 +144,7 @@ export class World {
     this.#platforms.set(nodeId(name), platform);
   }
 
-  /** Its engine does not answer, or does again. */
+  /** Makes a node's engine unresponsive, or responsive again. */
   silenceEngine(name: string, isSilent = true): void {
     if (isSilent) this.#silentEngines.add(nodeId(name));
     else this.#silentEngines.delete(nodeId(name));
@@ -156,17 +158,17 @@ export class World {
     this.#capacities.set(nodeId(name), capacity);
   }
 
-  /** Its node does not report the task any more. */
+  /** Removes a task from its node's report. */
   loseSight(id: TaskId): void {
     this.#bodies.delete(id);
   }
 
-  /** From now on this node does not say that it knows these tasks to serve. */
+  /** Makes a node report that it has not seen these tasks serving. */
   setAwaiting(name: string, isAwaited: (task: Task) => boolean): void {
     this.#awaiting.set(nodeId(name), isAwaited);
   }
 
-  /** The task is given up by its node, and nothing of it runs any more. */
+  /** Fails a task terminally, with no container left. */
   fail(id: TaskId, message = "exited with code 1"): void {
     const body = this.#bodies.get(id);
     if (body === undefined) return;
@@ -179,7 +181,9 @@ export class World {
     if (body !== undefined) body.status = { ...body.status, ...change };
   }
 
-  /** Another leader: it knows what is agreed, and nothing of what the one before had seen. */
+  /**
+   * Simulates a new leader, which has the replicated state but none of its predecessor's timers.
+   */
   changeLeader(): void {
     this.#wallTimes = new WallTimes();
     this.#silences.forget();
@@ -209,7 +213,7 @@ export class World {
     return true;
   }
 
-  /** Time passes and the nodes act; nobody plans. */
+  /** Advances time and lets the nodes act, without planning. */
   pass(ms: number): void {
     this.now += ms;
     for (const id of this.state.nodes.keys()) {
@@ -221,7 +225,7 @@ export class World {
   run(ms: number, check: () => void = () => undefined, stepMs = 250): void {
     for (let passed = 0; passed < ms; passed += stepMs) {
       for (let round = 0; this.plan(); round += 1) {
-        if (round > 50) throw new Error("The planner does not come to rest.");
+        if (round > 50) throw new Error("The scheduler does not converge.");
         check();
       }
       this.pass(stepMs);
@@ -237,7 +241,7 @@ export class World {
     return this.tasks(key).filter((task) => task.desired === "running");
   }
 
-  /** Tasks that serve on nodes that are not dead, wanted or not. */
+  /** The tasks that serve on live nodes, whatever their desired state. */
   serving(key: ServiceKey = web): readonly Task[] {
     return this.tasks(key).filter((task) => {
       const body = this.#bodies.get(task.id);
@@ -255,7 +259,7 @@ export class World {
   #act(id: NodeId): void {
     const own = [...this.state.tasks.values()].filter((task) => task.nodeId === id);
     const known = new Set(own.map((task) => task.id));
-    // Without its engine it can neither start nor stop anything, nor see what ends.
+    // Without its engine, a node can neither start, stop nor observe containers.
     if (!this.#silentEngines.has(id)) for (const task of own) this.#advance(task);
     for (const [task, body] of this.#bodies) {
       const isHere = body.nodeId === id;

@@ -1,3 +1,6 @@
+// Builds the reasons why a replica is pending, and suggests remedies. 0.2 nodes and clients parse
+// how these messages begin: see `model/reasons/legacy/pending.ts`.
+
 import type { NodeId, ServiceKey } from "../../lib/index.ts";
 import { quoted } from "../../lib/index.ts";
 import { formatBytes, formatCpus, formatCpusCompact } from "../../lib/units.ts";
@@ -26,32 +29,31 @@ export type Refusal = {
   readonly nodeName: string;
   readonly code: RefusalCode;
   readonly message: string;
-  /** Of `volume_elsewhere`: the volume whose data is on another node. */
+  /** For `volume_elsewhere`: the volume whose data is on another node. */
   readonly volume?: string;
-  /** Of `volume_elsewhere`: the refusal ends by itself, with this event. */
+  /** For `volume_elsewhere`: the refusal is temporary, and waits for this event. */
   readonly wait?: "locating_storage" | "awaiting_stop";
-  /** Of `volume_elsewhere`: the operator has to say which data the task is to start on. */
+  /** For `volume_elsewhere`: the operator must choose the data that the task starts on. */
   readonly decision?: "lost" | "ambiguous" | "outdated";
-  /** Of `constraint`: the address of a host port that the node does not have. */
+  /** For `constraint`: the bind address of a host port that the node lacks. */
   readonly address?: string;
-  /** How much more of it would have to be free, where that is what is short. */
+  /** The additional free CPU or memory that the task would need. */
   readonly missing?: { readonly cpuMillis?: number; readonly memoryBytes?: number };
-  /** Only of a node that would not have as much if nothing else ran there. */
+  /** Set if the task would not fit even on the empty node. */
   readonly tooSmall?: { readonly needs: Amounts; readonly capacity: Amounts };
 };
 
-/** Why one replica is not where it should be yet. */
+/** Why one replica is pending. */
 export type Pending = PendingReason & {
   readonly service: ServiceKey;
   readonly slot: number;
-  /** Of a service that runs on every node: the one where it is missing. */
+  /** For a global service, the node that lacks its task. */
   readonly nodeName?: string;
   /**
-   * - `unplaceable`: no node can take it now; `nodes` says why, node by node.
-   * - `backing_off`: it failed lately and is tried again at `retryAtMs`.
-   * - `waiting_for_stop`: the task that it replaces has to end first, or its node to be ready for it.
-   * - `waiting_for_dependency`: a service that comes first is not as far as it has to be, or its
-   *   image cannot be had.
+   * - `unplaceable`: no node can take it now. `nodes` has the reason for each.
+   * - `backing_off`: it failed recently and is retried at `retryAtMs`.
+   * - `waiting_for_stop`: its predecessor must stop first, or its node is not ready for it.
+   * - `waiting_for_dependency`: a dependency is not met, or its image is unavailable.
    */
   readonly cause: "unplaceable" | "backing_off" | "waiting_for_stop" | "waiting_for_dependency";
   readonly nodes: readonly Refusal[];
@@ -59,7 +61,7 @@ export type Pending = PendingReason & {
   readonly retryAtMs?: number;
 };
 
-/** Of each service that is not as it should be; others are absent. */
+/** The pending replicas of each service that has any. */
 export type Explanations = ReadonlyMap<ServiceKey, readonly Pending[]>;
 
 type Replica = Pick<Pending, "service" | "slot" | "nodeName">;
@@ -87,11 +89,11 @@ function pending(
 export function explainUnplaceable(
   place: Replica,
   refusals: readonly Refusal[],
-  /** Why its last task was stopped, where that was to make room for another one. */
+  /** The stop reason of its last task, if that was preempted. */
   preempted?: string,
 ): Pending {
   const waiting = refusals.find(({ wait }) => wait !== undefined);
-  if (waiting?.wait) return pending(place, waiting.wait, `waits: ${waiting.message}.`);
+  if (waiting?.wait) return pending(place, waiting.wait, `is waiting: ${waiting.message}.`);
   const nodes = [...Map.groupBy(refusals.toSorted(byName), ({ message }) => message)]
     .map(([message, alike]) => `${alike.map(({ nodeName }) => nodeName).join(", ")}: ${message}`)
     .join("; ");
@@ -99,7 +101,7 @@ export function explainUnplaceable(
   const help = refusals.some(({ decision }) => decision)
     ? ` Resolve it by ${whatWouldHelp(refusals)}.`
     : "";
-  const predicate = `is pending: ${nodes || "the cluster has no node for it"}.${before}${help}`;
+  const predicate = `is pending: ${nodes || "the cluster has no eligible node"}.${before}${help}`;
   const volume = refusals.toSorted(byName).find((each) => each.volume !== undefined)?.volume;
   return { ...pending(place, "unplaceable", predicate, volume ? { volume } : {}), nodes: refusals };
 }
@@ -112,20 +114,20 @@ export function explainBackOff(
     now,
   }: { readonly failures: number; readonly retryAtMs: number; readonly now: number },
 ): Pending {
-  // Tasks are counted, of which each may have been started many times.
+  // This counts tasks. Each may have been restarted many times.
   const tasks = failures === 1 ? "" : ` with ${failures} tasks in a row`;
   const seconds = Math.max(1, Math.ceil((retryAtMs - now) / 1_000));
   const predicate = `has failed${tasks}; a new task is tried in ${seconds} s.`;
   return { ...pending(place, "backing_off", predicate), retryAtMs };
 }
 
-/** It has a higher priority than what is stopping there now, or was told to stop for it. */
+/** Explains that a replica waits for preempted or already stopping tasks to exit. */
 export function explainMakingRoom(
   place: Replica,
   { nodeName, victims }: { readonly nodeName: string; readonly victims: readonly string[] },
 ): Pending {
-  const whom = victims.length === 0 ? "what stops there now" : victims.join(", ");
-  const predicate = `waits for room on ${nodeName}: until ${whom} has stopped.`;
+  const whom = victims.length === 0 ? "other tasks" : victims.join(", ");
+  const predicate = `waits for room on ${nodeName}: ${whom} must stop first.`;
   return pending(place, "preempting", predicate, { node: nodeName });
 }
 
@@ -162,16 +164,16 @@ export function explainDependency(place: Replica, { text, details }: UnmetDepend
 }
 
 /**
- * What could be done for a replica that fits nowhere, with the smallest amounts; empty where
- * there is no short answer.
+ * Suggests the smallest change that would make a replica schedulable. Empty if there is no simple
+ * one.
  */
 export function whatWouldHelp(refusals: readonly Refusal[]): string {
   const { decision, volume = "" } = refusals.find((each) => each.decision !== undefined) ?? {};
   if (decision === "lost")
-    return `bringing the data back, or starting empty with \`skein volume reset ${quoted(volume)}\``;
+    return `restoring the data, or starting empty with \`skein volume reset ${quoted(volume)}\``;
   if (decision !== undefined)
     return `choosing a copy with \`skein volume adopt ${volume} --node NODE\``;
-  // Where its data lies is where it runs: no other node can help, not even a new one.
+  // A task must run where its data is, so no other node helps, not even a new one.
   if (refusals.some(({ code }) => code === "volume_elsewhere")) {
     const homes = refusals.filter(({ code }) => code !== "volume_elsewhere");
     const home = leastShort(homes) ?? homes.toSorted(byName)[0];
@@ -184,7 +186,7 @@ export function whatWouldHelp(refusals: readonly Refusal[]): string {
     : `${freeing(least)}, or ${others}`;
 }
 
-/** Where the least would have to be freed; of equal ones the first by name, as people see them. */
+/** Finds the node with the smallest shortfall. Ties are broken by name. */
 export function leastShort(refusals: readonly Refusal[]): Refusal | undefined {
   return refusals
     .filter(({ missing, tooSmall }) => missing !== undefined && tooSmall === undefined)
@@ -195,7 +197,7 @@ function byName(a: Refusal, b: Refusal): number {
   return compareText(a.nodeName, b.nodeName);
 }
 
-/** What a machine would have to have, where nothing that is freed makes room enough. */
+/** Describes the node that would be needed, if no existing one is large enough even when empty. */
 function largerMachine(refusals: readonly Refusal[]): string | undefined {
   const small = refusals.flatMap(({ tooSmall }) => tooSmall ?? []);
   const needs = small[0]?.needs;
@@ -212,12 +214,12 @@ function largerMachine(refusals: readonly Refusal[]): string | undefined {
       ? [{ wanted: wantedMemory, most: formatBytes(memoryBytes) }]
       : []),
   ];
-  if (short.length === 0) return `a machine with ${wantedCpu} and ${wantedMemory}; none has both`;
-  // One that is drained, say, may be larger.
+  if (short.length === 0) return `a node with ${wantedCpu} and ${wantedMemory}; none has both`;
+  // An ineligible node, such as a drained one, may be larger.
   const largest =
-    small.length === refusals.length ? "the largest" : "the largest that is open to it";
+    small.length === refusals.length ? "the largest" : "the largest eligible one";
   const [wanted, most] = [short.map((each) => each.wanted), short.map((each) => each.most)];
-  return `a machine with ${wanted.join(" and ")}; ${largest} has ${most.join(" and ")}`;
+  return `a node with ${wanted.join(" and ")}; ${largest} has ${most.join(" and ")}`;
 }
 
 function whatWouldHelpAtHome(refusal: Refusal): string {
@@ -227,7 +229,7 @@ function whatWouldHelpAtHome(refusal: Refusal): string {
     return `reserving no more than ${nodeName} has, where the data is: ${formatCpus(cpuMillis)} and ${formatBytes(memoryBytes)}`;
   }
   if (missing !== undefined) return freeing(refusal);
-  if (code === "not_alive") return `the return of ${nodeName}, which has the data`;
+  if (code === "not_alive") return `bringing back ${nodeName}, which has the data`;
   if (code === "draining") return `resuming ${nodeName}, which has the data`;
   return "";
 }
@@ -237,7 +239,7 @@ function freeing({ nodeName, missing: { cpuMillis, memoryBytes = 0 } = {} }: Ref
   return `freeing ${amount} on ${nodeName}`;
 }
 
-/** CPUs and memory are not comparable; a core counts as much as 4 GiB here. */
+/** Combines CPU and memory into one number, counting a core as 4 GiB. */
 function shortfall({ missing }: Refusal): number {
   return (missing?.cpuMillis ?? 0) / 1_000 + (missing?.memoryBytes ?? 0) / (4 * 2 ** 30);
 }

@@ -1,3 +1,5 @@
+// Simulates the scheduler on a hypothetical change, for dry runs and capacity planning.
+
 import { type NodeId, nodeId, type ServiceKey, taskId } from "../../lib/index.ts";
 import {
   apply,
@@ -15,23 +17,23 @@ import { isUpToDate, type SchedulerSettings } from "../facts.ts";
 import { plan } from "../plan.ts";
 import type { Explanations } from "./explain.ts";
 
-/** What is to be supposed. */
+/** The hypothetical changes to simulate. */
 export type Supposition = {
-  /** Services to submit or to scale, as commands that nobody proposes. */
+  /** Commands that deploy or scale services. They are never proposed. */
   readonly commands: readonly Command[];
-  /** Nodes that fail for good. */
+  /** Nodes that fail permanently. */
   readonly kill: readonly NodeId[];
-  /** Machines that join, with nothing on them. */
+  /** Empty nodes that join. */
   readonly addNodes: readonly { readonly cpuMillis: number; readonly memoryBytes: number }[];
 };
 
 export type WhatIf =
   | {
       readonly kind: "planned";
-      /** What would run in the end: nothing on a node that fails, also where nobody replaces it. */
+      /** The final state. It has no tasks on failed nodes, even if they were not replaced. */
       readonly state: ClusterState;
       readonly explanations: Explanations;
-      /** Whether the planner came to rest; else it was stopped after many rounds. */
+      /** Whether planning converged within `maxRounds`. */
       readonly isComplete: boolean;
     }
   | Extract<Outcome, { readonly kind: "rejected" }>;
@@ -45,14 +47,14 @@ export type WhatIfInput = {
 };
 
 const maxRounds = 500;
-/** Long enough for every back-off to be over; an update may pause for longer. */
+/** Simulated time per round. It outlasts any backoff, but an update's delay may be longer. */
 const roundMs = 120_000;
-/** Since when a node is away that is supposed to be: nothing has to be waited for any more. */
+/** The failure time of simulated failed nodes, so that all replacement delays have passed. */
 const sinceEverMs = Number.NEGATIVE_INFINITY;
 
 /**
- * Lets the planner itself play through what would happen: it plans, the plan is applied, and
- * every task that it starts is supposed to run well, until there is nothing left to decide.
+ * Runs the real scheduler and state machine in a loop until nothing is left to plan, assuming that
+ * every started task becomes healthy.
  */
 export function whatIf(input: WhatIfInput, supposition: Supposition): WhatIf {
   let state = withoutTime(withNodes(input.state, supposition));
@@ -78,7 +80,7 @@ export function whatIf(input: WhatIfInput, supposition: Supposition): WhatIf {
       created += 1;
       return taskId(`supposed-${created}`);
     };
-    // Whoever was cut off has stopped by then.
+    // Assume that all fencing leases have expired.
     const stoppedForMs = new Map([...state.tasks.keys()].map((id) => [id, Infinity]));
     const step = plan({ state, observations, now, newTaskId, stoppedForMs, ...settings });
     explanations = step.explanations;
@@ -105,7 +107,10 @@ function isUpdating({ tasks, services }: ClusterState): boolean {
   });
 }
 
-/** A task that has nowhere else to go stays agreed on its node, in case that this comes back. */
+/**
+ * Drops the tasks on failed nodes. The real state keeps those that cannot move, in case the node
+ * returns.
+ */
 export function withoutLost(state: ClusterState, gone: ReadonlySet<NodeId>): ClusterState {
   const left = [...state.tasks].filter(([, task]) => !gone.has(task.nodeId));
   return { ...state, tasks: new Map(left) };
@@ -122,8 +127,8 @@ function withNodes(state: ClusterState, { addNodes }: Supposition): ClusterState
 }
 
 /**
- * Hours pass while the planner plays; no job is to become due by that. Nor is waited for a
- * job to complete: where tasks will be is what is asked, not when.
+ * Suspends schedules and drops dependencies. Simulated hours must not trigger jobs, and the result
+ * is about where tasks run, not when.
  */
 function withoutTime(state: ClusterState): ClusterState {
   const services = new Map(state.services);
@@ -151,7 +156,7 @@ function supposed(
       continue;
     }
     const status = members.get(id)?.status ?? "alive";
-    // Whoever is away stays away; that it is only suspect for a moment is taken for nothing.
+    // Nodes that are down stay down. Suspect nodes count as alive.
     const isAway = status === "failed" || status === "left";
     nextMembers.set(
       id,
@@ -167,7 +172,7 @@ function supposed(
     const images = [...new Set(own.flatMap((task) => imagesAhead(state, task, undefined)))].map(
       (image) => ({ image, isThere: true, failures: 0 }),
     );
-    // Nodes have not looked for the storage of a service that is only supposed.
+    // Nodes have not probed the storage of a hypothetical service.
     const volumes = [...probedStorage(state)].map(
       (name) => report.volumes?.find((probe) => probe.name === name) ?? { name, isThere: false },
     );
@@ -176,7 +181,7 @@ function supposed(
   return { members: nextMembers, reports: nextReports };
 }
 
-/** A task does what it was started for; one that has ended already stays so. */
+/** Reports a task as running, unless it has already terminated. */
 function statusOf(task: Task, known: TaskStatus | undefined, now: number): TaskStatus {
   if (known?.phase === "completed" || known?.phase === "failed") return known;
   return {
@@ -191,7 +196,7 @@ function statusOf(task: Task, known: TaskStatus | undefined, now: number): TaskS
   };
 }
 
-/** The reports that added machines would send. */
+/** The reports that the added nodes would send. */
 function reportsOfNew(
   addNodes: Supposition["addNodes"],
   like: NodeReport | undefined,
@@ -214,22 +219,22 @@ function reportsOfNew(
   });
 }
 
-/** What differs for one service between what should run before and after. */
+/** How the tasks of one service differ between two states. */
 export type ServiceOutcome = {
   readonly service: ServiceKey;
-  /** Tasks that should run. */
+  /** The number of tasks that should run. */
   readonly before: number;
   readonly after: number;
   readonly moves: readonly {
     readonly slot: number;
-    /** Undefined for a place that was free. */
+    /** Undefined if the slot was empty. */
     readonly from: NodeId | undefined;
-    /** Undefined for a place that is given up, or whose task is lost and waits for room. */
+    /** Undefined if the slot is removed, or its task is lost and pending. */
     readonly to: NodeId | undefined;
   }[];
 };
 
-/** The differences, service by service; only of those where there is one. */
+/** Compares two states, listing only the services that differ. */
 export function compareOutcome(before: ClusterState, after: ClusterState): ServiceOutcome[] {
   const keys = new Set([...before.services.keys(), ...after.services.keys()]);
   return [...keys].sort().flatMap((service) => {

@@ -1,3 +1,6 @@
+// Explains a service's placement for `skein why`, by running the scheduler without submitting its
+// plan.
+
 import { type NodeId, type ServiceKey, taskId } from "../../lib/index.ts";
 import { runsPerNode } from "../../model/spec/index.ts";
 import type { ClusterState, Observations } from "../../model/state/index.ts";
@@ -10,7 +13,7 @@ import { fitsWhenEmpty, type Needs, needsOf, refusalOf } from "../placement/refu
 import { type Plan, type PlanInput, plan } from "../plan.ts";
 import type { Pending } from "./explain.ts";
 
-/** What one node says to one more task of a service. */
+/** Whether one node could take another task of a service, and why. */
 export type NodeVerdict = {
   readonly nodeId: NodeId;
   readonly nodeName: string;
@@ -21,13 +24,13 @@ export type NodeVerdict = {
 export type ServiceExplanation = {
   readonly pending: readonly Pending[];
   readonly nodes: readonly NodeVerdict[];
-  /** When its update goes on, if that waits out its `delay`; wall clock, ms. */
+  /** The wall-clock time at which an update that waits for its `delay` continues. */
   readonly delayedUntilMs: number | undefined;
 };
 
 /**
- * Why a service's tasks are where they are: what each node would say to one more, and why
- * some are not placed. Any node can tell, from the same facts that the leader decides by.
+ * Explains why a service's replicas are pending, and whether each node could take one more. Any
+ * node can compute this from the same inputs as the leader.
  */
 export function explainService(
   input: {
@@ -40,7 +43,7 @@ export function explainService(
 ): ServiceExplanation | undefined {
   const service = input.state.services.get(key);
   if (service === undefined) return undefined;
-  const newTaskId = () => taskId("nobody");
+  const newTaskId = () => taskId("dry-run");
   const { explanations, delayedUntilMs } = plan({ ...input, newTaskId });
   const leaderSinceMs = Number.NEGATIVE_INFINITY;
   const facts = new Facts({ ...input, settings: defaultSchedulerSettings, leaderSinceMs });
@@ -61,7 +64,7 @@ export function explainService(
   const nodes = facts.nodesInOrder.map((node): NodeVerdict => {
     const { id, name } = node.node;
     if (isPerNode && siblings.has(id) && facts.isAlive(id)) {
-      return { nodeId: id, nodeName: name, fits: false, message: "it has its one task already" };
+      return { nodeId: id, nodeName: name, fits: false, message: "it already runs its one task" };
     }
     const refusal = refusalOf(facts, draft.usages, request, node, needs);
     const message = refusal?.message ?? describeLoad(draft.usages, request, node);
@@ -70,7 +73,7 @@ export function explainService(
   return { pending: explanations.get(key) ?? [], nodes, delayedUntilMs: delayedUntilMs?.get(key) };
 }
 
-/** Whether some node would take a task of a service, if the room of those that it has were free. */
+/** Whether any node could take a task of a service if the service's current tasks were gone. */
 export function wouldFindPlace(
   input: Pick<PlanInput, "state" | "observations" | "now">,
   key: ServiceKey,
@@ -93,7 +96,7 @@ export function wouldFindPlace(
     only: undefined,
     leaving: new Set<never>(),
   };
-  // Others may have to make room for it.
+  // It could preempt other services.
   if (priorityOf(service) > facts.lowestPriority) return fitsWhenEmpty(facts, request);
   const usages = new NodeUsages(facts);
   const needs = lastingNeeds(facts, usages, request);
@@ -102,14 +105,14 @@ export function wouldFindPlace(
   );
 }
 
-/** Without the short waits of a real placement: no node probes for a task that is only supposed. */
+/** Ignores transient waits, since no node probes storage for a hypothetical task. */
 function lastingNeeds(facts: Facts, usages: NodeUsages, request: PlacementRequest): Needs {
   const needs = needsOf(facts, usages, request);
   const isPerNode = runsPerNode(request.service.spec.mode);
   return { ...needs, volumes: needs.volumes.filter(({ wait }) => !wait && !isPerNode) };
 }
 
-/** Why replicas of these services are pending, and when that may change by itself. */
+/** Returns why replicas of these services are pending, and when that may change by itself. */
 export function explainPending(
   input: Pick<
     PlanInput,
@@ -119,7 +122,7 @@ export function explainPending(
   let ids = 0;
   const newTaskId = () => {
     ids += 1;
-    return taskId(`nobody${ids}`);
+    return taskId(`dry-run-${ids}`);
   };
   return plan({ ...input, newTaskId });
 }

@@ -7,9 +7,9 @@ import type { Draft } from "../draft.ts";
 import { explainDependency } from "../explain/explain.ts";
 
 /**
- * Starts what is due: a run per due time of a schedule, or one per revision of a job that has
- * none. The due time is part of a run's agreed identity, so a leader that takes over knows
- * what its predecessor has started, whatever their clocks say. Returns the runs as they are then.
+ * Starts the job runs that are due: one per due time, or one per revision of an unscheduled job.
+ * The due time is part of a run's replicated identity, so a new leader never repeats a run,
+ * whatever its clock says. Returns the updated runs.
  */
 export function startDueRuns(draft: Draft, key: ServiceKey, service: Service): readonly JobRun[] {
   const runs = service.runs ?? [];

@@ -1,3 +1,5 @@
+// Plans jobs: starts attempts, retries failures with backoff, and ends runs.
+
 import { backoffMs, type NodeId, type ServiceKey } from "../../lib/index.ts";
 import { encodeRunFailure } from "../../model/reasons/legacy/state.ts";
 import type { ServiceSpec, TaskTemplate } from "../../model/spec/index.ts";
@@ -19,31 +21,31 @@ import { startDueRuns } from "./job-schedule.ts";
 
 type JobMode = Extract<ServiceSpec["mode"], { readonly kind: "replicated-job" | "global-job" }>;
 
-/** One thing that a run has to get done: a slot, or a node of a job that runs on every one. */
+/** One completion that a run needs: a slot, or a node for a global job. */
 type Place = {
   readonly slot: number;
   readonly only: NodeId | undefined;
   readonly nodeName?: string;
 };
 
-/** A place where nobody is at work. */
+/** A slot without an active attempt. */
 type OpenPlace = {
   readonly place: Place;
   readonly failures: readonly Task[];
-  /** The task of a lost node, which may still do the work. */
+  /** A task on a lost node, which may still be running. */
   readonly lost: Task | undefined;
 };
 
-/** The output of the tasks of so many ended runs is kept. */
+/** Number of finished runs whose tasks and logs are kept. */
 const keptRuns = 5;
-/** How long a job that is removed at its end is kept after it. */
+/** How long a `removedAtEnd` job is kept after it finishes. */
 const keptAfterEndMs = 10_000;
 const backOffFirstMs = 1_000;
 const backOffMaxMs = 60_000;
 
 /**
- * Brings the runs of a job forward: starts what is due, notes what has ended, tries again
- * what failed, and ends a run when all its places succeeded or one failed too often.
+ * Advances a job: records results, starts due runs, retries failures, and ends a run when all its
+ * slots have succeeded or one is out of retries.
  */
 export function planJob(draft: Draft, key: ServiceKey, service: Service, mode: JobMode): void {
   noteResults(draft, key);
@@ -56,7 +58,7 @@ export function planJob(draft: Draft, key: ServiceKey, service: Service, mode: J
   if (service.spec.removedAtEnd) removeEnded(draft, key, runs);
 }
 
-/** Not at once, so that there is a moment to see how it ended. */
+/** Removes a finished job after a delay, so that clients can still read its result. */
 function removeEnded(draft: Draft, key: ServiceKey, runs: readonly JobRun[]): void {
   const last = runs.at(-1);
   if (last === undefined || runs.some(({ state }) => state === "active")) return;
@@ -65,7 +67,7 @@ function removeEnded(draft: Draft, key: ServiceKey, runs: readonly JobRun[]): vo
   else draft.remove(key);
 }
 
-/** Agrees on what nodes report of tasks that ended, and stops those whose node drains. */
+/** Commits the results that nodes report, and stops tasks on draining nodes. */
 function noteResults(draft: Draft, key: ServiceKey): void {
   for (const task of draft.runningOf(key)) {
     if (task.run === undefined) draft.stop(task, "The service became a job.");
@@ -104,7 +106,7 @@ function advance(draft: Draft, input: RunInput): void {
     end(draft, input, "failed", `Revision ${run.revision} is not known any more.`);
     return;
   }
-  // Stopped ones do not count: of a service that was removed and made anew, runs have old numbers.
+  // Ignore stopped tasks: a recreated service reuses the run numbers of its predecessor.
   const tasks = Map.groupBy(
     draft.runningOf(key).filter((task) => task.run === run.number),
     (task) => (mode.kind === "global-job" ? task.nodeId : task.slot),
@@ -137,9 +139,9 @@ function advance(draft: Draft, input: RunInput): void {
 }
 
 /**
- * Stops all tasks of a place but the one that has been at work the longest, or all when its work
- * is `done`. One whose node is lost may have completed unseen, or be back with it: it is only
- * stopped when another one has completed.
+ * Stops all attempts of a slot except the longest-running one, or all of them once it is `done`. An
+ * attempt on a lost node may have completed unobserved or may return, so it is stopped only when
+ * another has completed.
  */
 function keepOne(
   draft: Draft,
@@ -167,7 +169,7 @@ function placesOf(draft: Draft, { key, service, mode, run }: RunInput): readonly
   if (mode.kind === "replicated-job") {
     return Array.from({ length: mode.completions }, (_, i) => ({ slot: i + 1, only: undefined }));
   }
-  // A node that is missed for a moment may still be at work; one that is lost is not.
+  // A briefly unreachable node may still be running its task. A lost node is skipped.
   const atWork = new Set(
     draft.activeOf(key).flatMap((task) => (task.run === run.number ? task.nodeId : [])),
   );
@@ -231,7 +233,7 @@ function startAttempt(
   return true;
 }
 
-/** They were tried elsewhere, and are no attempts of the job. */
+/** Failed starts that were rescheduled. They do not count as attempts. */
 function startsThatFailed(draft: Draft, key: ServiceKey, run: JobRun): readonly Task[] {
   return draft.stoppedOf(key).filter((task) => task.run === run.number && wasNotStarted(task));
 }
@@ -245,16 +247,16 @@ function reasonOf(
   const last = failures.at(-1);
   return last === undefined
     ? `Run ${run} of the job.`
-    : `Tries again in run ${run}: attempt ${failures.length} failed on ${facts.nodeNameOf(last)}.`;
+    : `Retry in run ${run}: attempt ${failures.length} failed on ${facts.nodeNameOf(last)}.`;
 }
 
-/** 1 s, 2 s, 4 s … after the last failure, and never sooner than the manifest says. */
+/** 1 s, 2 s, 4 s … after the last failure, but no sooner than the restart policy's delay. */
 function retryAt(template: TaskTemplate, failures: readonly Task[], now: number): number {
   const pauseMs = backoffMs(failures.length - 1, {
     initialMs: backOffFirstMs,
     maxMs: backOffMaxMs,
   });
-  // A node whose clock is ahead must not make us wait longer.
+  // A node whose clock is ahead must not extend the backoff.
   const failedAtMs = Math.min(now, Math.max(...failures.map(({ result }) => result?.atMs ?? 0)));
   return failedAtMs + Math.max(pauseMs, template.restart.delayMs);
 }
@@ -279,7 +281,7 @@ function whyFailed({ slot, only }: Place, failures: readonly Task[]): string {
   return encodeRunFailure(only === undefined ? slot : undefined, failures.length, message);
 }
 
-/** Stops what belongs to no run that goes on, and forgets the output of old ones. */
+/** Stops active tasks of finished runs, and discards the tasks and logs of old runs. */
 function dropOldRuns(draft: Draft, key: ServiceKey, runs: readonly JobRun[]): void {
   const withTasks = runs.filter(({ state }) => state !== "active" && state !== "skipped");
   const kept = new Set(withTasks.slice(-keptRuns).map(({ number }) => number));
@@ -292,15 +294,15 @@ function dropOldRuns(draft: Draft, key: ServiceKey, runs: readonly JobRun[]): vo
   }
 }
 
-/** One that was interrupted with its engine has begun anew, however old it is. */
+/** When the task last started running. After an engine interruption it has started over. */
 function atWorkSinceMs({ facts }: Draft, task: Task): number {
   const status = facts.status(task);
   return status?.phase === "running" ? status.sinceMs : Number.MAX_SAFE_INTEGER;
 }
 
 /**
- * Whether something of an attempt that is over still runs: the container itself where it is
- * unhealthy, or another one of its pod. The next attempt may write to the same volume.
+ * Whether a finished attempt still has a running container: an unhealthy one, or another in its
+ * pod. The next attempt may write to the same volume.
  */
 function isEnding({ facts }: Draft, task: Task): boolean {
   return facts.status(task)?.containerId !== undefined && facts.isAlive(task.nodeId);

@@ -1,3 +1,5 @@
+// Corrects the timestamps in the scheduler's input for clock skew and clock steps.
+
 import type { NodeId, ServiceKey, TaskId } from "../../lib/index.ts";
 import type {
   ClusterState,
@@ -10,34 +12,35 @@ import type {
 
 type Now = { readonly wallMs: number; readonly monotonicMs: number };
 
-/** Since when something is as it is. */
+/** When something entered its current state. */
 type Begun = {
-  /** As it was said, by the wall clock of whoever said it. */
+  /** The reported time, by the reporter's wall clock. */
   readonly saidMs: number;
   readonly what: string;
-  /** By this leader's monotonic clock. */
+  /** The same time on this leader's monotonic clock. */
   readonly atMs: number;
 };
 
-/** News takes its time, and so far the clocks of machines differ that are kept right. */
+/** Allowance for propagation delay and for the skew between synchronized clocks. */
 const toleranceMs = 1_000;
 
 /**
- * Makes facts fit for a planner that reckons with wall clocks: those differ between machines, and
- * this one's may be set while it leads. Whoever waits for something to have lasted five seconds
- * would else wait for a day, or not at all. What this leader saw begin counts from then, by its
- * monotonic clock; for what it found, the word of the others has to do, but nothing begins in the
- * future.
+ * Rebases timestamps onto this leader's wall clock. Clocks differ between nodes and may be stepped,
+ * which could turn a five-second wait into a day, or into none. A change that this leader observed
+ * is timed on its monotonic clock. An earlier one keeps its reported time, capped at now.
  */
 export class WallTimes {
   #tasks = new Map<string, Begun>();
   #services = new Map<string, Begun>();
   #statuses = new Map<string, Begun>();
   #members = new Map<string, Begun>();
-  /** Nodes that told how their tasks were when this leader last looked. */
+  /** The live nodes that had a report in the previous pass. */
   #heard: ReadonlySet<NodeId> = new Set();
 
-  /** The same facts, with times that this clock can be compared with; if all can, the very same. */
+  /**
+   * Returns the input with times comparable to this node's clock. Unchanged objects keep their
+   * identity.
+   */
   inThePast(
     { state, observations }: { readonly state: ClusterState; readonly observations: Observations },
     now: Now,
@@ -84,7 +87,7 @@ export class WallTimes {
   }
 }
 
-/** When things of one kind began, as known from before and as they are now. */
+/** Carries the transitions of one kind of object from the previous pass to this one. */
 class Ages {
   readonly after = new Map<string, Begun>();
   readonly #before: ReadonlyMap<string, Begun>;
@@ -95,7 +98,7 @@ class Ages {
     this.#now = now;
   }
 
-  /** By this machine's wall clock as it is now. */
+  /** Returns the time of a transition by this node's current wall clock. */
   begun(id: string, what: string, saidMs: number, isWitnessed = false): number {
     const { wallMs, monotonicMs } = this.#now;
     const before = this.#before.get(id);
@@ -119,7 +122,7 @@ function taskInThePast(task: Task, ages: Ages): Task {
   return { ...task, createdAtMs, ...ended };
 }
 
-/** Corrects the times that the planner waits from: the last traffic switch, revision and run. */
+/** Corrects the times that the scheduler waits from: the last traffic switch, revision and run. */
 function serviceInThePast(key: ServiceKey, service: Service, ages: Ages): Service {
   const { traffic, revisions = [], runs = [] } = service;
   const [revision, run] = [revisions.at(-1), runs.at(-1)];
@@ -147,7 +150,7 @@ function statusInThePast(status: TaskStatus, ages: Ages, isWitnessed: boolean): 
   return sinceMs === status.sinceMs ? status : { ...status, sinceMs };
 }
 
-/** The map with each value as `change` gives it; the very same map when nothing changes. */
+/** Maps the values of a map. Returns the same map if no value changes. */
 function changed<Key extends NodeId | ServiceKey | TaskId, Value>(
   map: ReadonlyMap<Key, Value>,
   change: (value: Value, key: Key) => Value,

@@ -24,7 +24,10 @@ export function equipmentNeedsOf(template: TaskTemplate): EquipmentNeeds {
   };
 }
 
-/** What a node lacks, in words. Devices are shared, as in Compose; resources are not, as in Swarm. */
+/**
+ * Describes the GPU, CDI device or generic resource that a node lacks for a task, if any. Devices
+ * are shared, as in Compose. Generic resources are exclusive, as in Swarm.
+ */
 export function missingEquipment(
   needs: EquipmentNeeds,
   equipment: Equipment = bare,
@@ -51,7 +54,7 @@ function missingByName(
   { drivers, devices }: Equipment,
 ): string | undefined {
   if (!drivers.includes("cdi"))
-    return "its engine has no CDI, which needs Docker 25 or newer with the feature cdi on";
+    return "its engine does not support CDI, which needs Docker 25 or newer with the cdi feature enabled";
   const absent = ids.find((id) => devices?.includes(id) === false);
   return absent === undefined ? undefined : `its engine reports no device ${absent}`;
 }
@@ -64,15 +67,15 @@ function missingGpus(
     drivers.includes(each),
   );
   if (chosen === undefined)
-    return `its engine reports no ${driver === undefined ? "driver for GPUs" : `device driver ${driver}`}`;
-  // Each is listed by its number, and again by other names.
+    return `its engine reports no ${driver === undefined ? "GPU driver" : `device driver ${driver}`}`;
+  // Each GPU is listed by index, and again under other names.
   const prefix = `${chosen}.com/gpu=`;
   const isNumber = (id: string) => /^\d+$/.test(id);
   const numbers = devices
     .filter((id) => id.startsWith(prefix))
     .map((id) => id.slice(prefix.length))
     .filter(isNumber);
-  if (numbers.length === 0) return undefined; // Only a start will tell.
+  if (numbers.length === 0) return undefined; // Unknown until the container starts.
   const absent = ids.find((id) => isNumber(id) && !numbers.includes(id));
   if (absent !== undefined) return `its engine reports no GPU ${absent}`;
   return count > numbers.length

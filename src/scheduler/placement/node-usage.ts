@@ -16,13 +16,13 @@ import {
 } from "../../model/state/index.ts";
 import type { Facts } from "../facts.ts";
 
-/** What is taken of one node by tasks that run there, will run there, or are still stopping. */
+/** The resources reserved on one node by tasks that are running, planned or still stopping. */
 export type NodeUsage = {
   readonly tasks: number;
   readonly cpuMillis: number;
   readonly memoryBytes: number;
   readonly resources: readonly GenericResource[];
-  /** Which task holds a static host port; the key is such as `8080/tcp`. */
+  /** The holder of each static host port, keyed like `8080/tcp`. */
   readonly hostPorts: ReadonlyMap<string, Task>;
 };
 
@@ -34,6 +34,7 @@ const noUsage: NodeUsage = {
   hostPorts: new Map(),
 };
 
+/** Tracks reserved resources and storage claims per node while a plan is built. */
 export class NodeUsages {
   readonly #usages = new Map<NodeId, NodeUsage>();
   readonly #counted = new Set<TaskId>();
@@ -42,7 +43,7 @@ export class NodeUsages {
   #claimants: Map<string, NodeId> | undefined;
   #writers: Map<string, Task[]> | undefined;
   readonly #newPlaces = new Map<string, NodeId>();
-  /** Made when it is first asked for: most plans need it not. */
+  /** Built lazily, since most plans do not need it. */
   #places: ReadonlyMap<string, readonly Task[]> | undefined;
 
   constructor(facts: Facts) {
@@ -57,7 +58,7 @@ export class NodeUsages {
     return this.#usages.get(nodeId) ?? noUsage;
   }
 
-  /** Where a volume lies, or will once the plan is applied. */
+  /** The node that has a volume, or will have it once the plan is applied. */
   homeOf(mount: StorageMount): NodeId | undefined {
     return findLocation(this.#state, mount)?.nodeId ?? this.claimantOf(mount);
   }
@@ -104,7 +105,7 @@ export class NodeUsages {
     return this.#claimants;
   }
 
-  /** Where a replica runs once the plan is applied, or else ran, as far as that is remembered. */
+  /** The node where a replica will run after the plan, or else where it last ran, if known. */
   lastNodeOf(service: ServiceKey, slot: number): NodeId | undefined {
     const key = placeKey({ service, slot });
     this.#places ??= Map.groupBy(this.#state.tasks.values(), placeKey);
@@ -155,8 +156,8 @@ function placeKey({ service, slot }: Pick<Task, "service" | "slot">): string {
 }
 
 /**
- * A stopped task holds what it has until its node has said that its container is gone, which may be
- * starting just now; an ended one holds nothing.
+ * Whether a task holds resources. A stopped task does until its node confirms that the container is
+ * gone, since it may be starting just now.
  */
 export function occupies(task: Task, facts: Facts): boolean {
   if (task.result !== undefined) return false;

@@ -1,3 +1,5 @@
+// Chooses the node for a task: filters the nodes by feasibility, then ranks the rest.
+
 import { counted, type NodeId } from "../../lib/index.ts";
 import { formatBytes, formatCpus, formatCpusCompact } from "../../lib/units.ts";
 import { containersOf, cpuLimitOn } from "../../model/spec/index.ts";
@@ -14,21 +16,26 @@ export type Placement =
   | {
       readonly kind: "placed";
       readonly nodeId: NodeId;
-      /** The arithmetic of the choice, for people. */
+      /** Human-readable explanation of the choice. */
       readonly why: string;
     }
   | { readonly kind: "unplaceable"; readonly refusals: readonly Refusal[] };
 
-/** One node's numbers; the lower one wins, number by number. */
+/** A node's scores, compared lexicographically. Lower is better. */
 type Ranked = { readonly node: NodeFacts; readonly rank: readonly number[] };
 
 /**
- * Chooses the node for one more replica: where those who share its volumes can follow, then
- * not where it failed lately, then where its predecessor made room for it, then where its
- * directories and those who share them are, then where its project's volumes are, then by the
- * service's preferences, then where the fewest siblings are, so that losing a node costs the
- * fewest replicas, then the fewest tasks, then the most free memory. With `pack` it is the fullest
- * node instead. Equal candidates are ordered by node id, so every leader decides alike.
+ * Chooses the node for one replica. Feasible nodes are ranked by, in order:
+ * 1. whether the services that share its volumes can follow;
+ * 2. its recent failures there;
+ * 3. its predecessor's node;
+ * 4. its host paths, and the services that share them;
+ * 5. the volumes of its project;
+ * 6. the service's spread preferences;
+ * 7. fewest siblings, so that a node failure costs the fewest replicas, then fewest tasks, then
+ * most free memory. With `pack`, the fullest node instead.
+ *
+ * Ties are broken by node id, so that every leader makes the same choice.
  */
 export function place(facts: Facts, usages: NodeUsages, request: PlacementRequest): Placement {
   const refusals: Refusal[] = [];
@@ -57,7 +64,7 @@ export function place(facts: Facts, usages: NodeUsages, request: PlacementReques
   return { kind: "placed", nodeId: best.node.node.id, why };
 }
 
-/** What a node has that decides between it and others, for people. */
+/** Formats the load by which a node is ranked. */
 export function describeLoad(
   usages: NodeUsages,
   { siblings, template }: PlacementRequest,
@@ -69,10 +76,10 @@ export function describeLoad(
   const freeMemory = (report?.capacity.memoryBytes ?? 0) - usage.memoryBytes;
   const own = siblings.get(node.id) ?? 0;
   const limits = report === undefined ? "" : changedLimits(template, report.capacity.cpuMillis);
-  return `${own} ${siblingsText}, ${counted(usage.tasks, "task")} in all, ${formatCpus(freeCpu)} and ${formatBytes(freeMemory)} unreserved${limits}`;
+  return `${own} ${siblingsText}, ${counted(usage.tasks, "task")} in total, ${formatCpus(freeCpu)} and ${formatBytes(freeMemory)} unreserved${limits}`;
 }
 
-/** A limit is no need: a node that cannot set it takes the task, and sets the nearest that it can. */
+/** A CPU limit does not affect placement: a node clamps a limit that it cannot set. */
 function changedLimits(template: PlacementRequest["template"], capacityMillis: number): string {
   return containersOf(template)
     .flatMap((each) => each.template.limits.cpuMillis ?? [])
@@ -80,7 +87,7 @@ function changedLimits(template: PlacementRequest["template"], capacityMillis: n
       const given = cpuLimitOn(capacityMillis, wanted);
       return given === wanted
         ? ""
-        : `, and sets a limit of ${formatCpus(given)} for ${formatCpusCompact(wanted)}`;
+        : `, and sets a limit of ${formatCpus(given)} instead of ${formatCpusCompact(wanted)}`;
     })
     .join("");
 }
@@ -95,9 +102,9 @@ function whyChosen(
     readonly refused: number;
   },
 ): string {
-  if (request.only !== undefined) return "Every node that meets the constraints runs one.";
+  if (request.only !== undefined) return "Every node that meets the constraints runs one task.";
   const { best, second, fitting, refused } = found;
-  // It is read long after, and tasks that were about to be replaced did not count.
+  // Past tense, since this is read much later. Tasks about to be replaced were not counted.
   const load = ({ node }: Ranked) =>
     `${node.node.name} had ${describeLoad(usages, request, node, "of this service staying")}`;
   if (second === undefined) return `${load(best)}. No other node could take it.`;
@@ -133,7 +140,7 @@ function ranking(
     const failed = failures.get(id) ?? 0;
     const away = Number(home !== undefined && id !== home);
     if (isPlain) {
-      // Most services; half a million such lists are made for one large plan.
+      // Fast path for most services: a large plan builds half a million of these lists.
       const free = usage.memoryBytes - capacity.memoryBytes;
       return [
         objections(candidate),
@@ -167,7 +174,7 @@ function ranking(
   };
 }
 
-/** How many siblings the nodes with each value of an attribute have together. */
+/** Counts siblings per value of a node attribute. */
 function crowdsBy(
   facts: Facts,
   siblings: ReadonlyMap<NodeId, number>,
@@ -183,7 +190,7 @@ function crowdsBy(
   return crowds;
 }
 
-/** How full a node is by what is scarcest on it, from 0 to 1. */
+/** The utilization of a node's scarcest resource, from 0 to 1. */
 function shareOf(
   used: { readonly cpuMillis: number; readonly memoryBytes: number },
   capacity: { readonly cpuMillis: number; readonly memoryBytes: number },
@@ -195,7 +202,7 @@ function shareOf(
 }
 
 function compareRanks(a: readonly number[], b: readonly number[]): number {
-  // By index: it is asked for every node at every placement, and an iterator costs as much again.
+  // An indexed loop: this runs for every node at every placement, and an iterator doubles its cost.
   for (let i = 0; i < a.length; i += 1) {
     const difference = (a[i] ?? 0) - (b[i] ?? 0);
     if (difference !== 0) return difference;

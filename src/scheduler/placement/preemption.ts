@@ -19,10 +19,9 @@ import { type Candidate, chooseVictims } from "./victims.ts";
 type Room = { readonly node: NodeFacts; readonly victims: readonly Candidate[] };
 
 /**
- * Finds a node where a task that fits nowhere would fit if some of a lower priority were not
- * there, and stops those: the fewest, of the lowest priority. They are on their way out for a
- * moment, and the place that they leave is spoken for until it is free, in this plan and in
- * every later one. Returns whether there is such a node.
+ * Preempts lower-priority tasks for a task that fits nowhere, choosing the node with the fewest and
+ * lowest victims. The freed capacity is reserved in this and later plans until the victims have
+ * exited. Returns whether such a node exists.
  */
 export function makeRoom(
   draft: Draft,
@@ -47,11 +46,11 @@ export function makeRoom(
   for (const { task, priority: lower } of best.victims) {
     draft.stop(task, preemptedReason(coming, { higher: priority, lower }));
   }
-  // Of no task that exists, but with the numbers of the one that comes.
+  // Reserve the capacity with a placeholder task.
   draft.usages.add(
     {
       ...place,
-      id: taskId(`place-of-${place.service}.${slot}-on-${id}`),
+      id: taskId(`reserved-for-${place.service}.${slot}-on-${id}`),
       revision: service.revision,
       nodeId: id,
       desired: "running",
@@ -74,7 +73,7 @@ function isShortOfRoom(code: Refusal["code"]): boolean {
   );
 }
 
-/** Whom it would take on one node; nobody where what stops there now leaves enough. */
+/** Chooses the victims on one node. There are none if its stopping tasks free enough. */
 function roomOn(draft: Draft, request: PlacementRequest, nodeId: NodeId): Room | undefined {
   const { facts, usages } = draft;
   const node = facts.nodes.get(nodeId);
@@ -106,7 +105,7 @@ function roomOn(draft: Draft, request: PlacementRequest, nodeId: NodeId): Room |
       holders.delete(task.id);
     }
   }
-  // Somebody whom it may not ask to go holds a port.
+  // A task that cannot be preempted holds a needed port.
   if (holders.size > 0) return undefined;
   const needs = reservationOf(request.template);
   const victims = chooseVictims(candidates, {
@@ -119,12 +118,12 @@ function roomOn(draft: Draft, request: PlacementRequest, nodeId: NodeId): Room |
   return victims === undefined ? undefined : { node, victims };
 }
 
-/** What asks for nothing fits also where too much was promised already. */
+/** A task that reserves nothing fits even on an overcommitted node. */
 function shortOf(needed: number | undefined, free: number): number {
   return needed === undefined ? 0 : needed - free;
 }
 
-/** Fewer victims, then lower ones. */
+/** Prefers fewer victims, then lower priorities. */
 function costsLess(a: Room, b: Room): boolean {
   const highest = ({ victims }: Room) => Math.max(...victims.map(({ priority }) => priority));
   if (a.victims.length !== b.victims.length) return a.victims.length < b.victims.length;

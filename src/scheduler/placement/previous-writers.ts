@@ -1,3 +1,5 @@
+// Keeps a task from starting while a predecessor may still write to the same storage.
+
 import { leaseMs, type TaskTemplate } from "../../model/spec/index.ts";
 import {
   declaredStorage,
@@ -16,7 +18,8 @@ import type { StorageNeed } from "./storage-search.ts";
 
 /** The storage that a task writes to, unless its file asks for old and new tasks to overlap. */
 export function exclusiveStorage(service: Service, template: TaskTemplate, slot: number) {
-  // Start-first is the default with synced folders, so there it is no request for an overlap.
+  // Start-first is the default with synced folders, so there it does not imply consent to an
+  // overlap.
   const mayOverlap = rolloutOf(service).order === "start-first";
   return declaredStorage(service.spec, template, slot).filter(
     ({ isWritten, kind }) => isWritten && (!mayOverlap || kind === "synced"),
@@ -49,7 +52,7 @@ export function previousWriters(
   );
 }
 
-/** Tells a predecessor from a service that shares the storage on purpose. */
+/** Distinguishes a predecessor from a service that shares the storage on purpose. */
 function isSucceeded({ state }: Facts, task: Task, name: string, request: PlacementRequest) {
   const spec = state.services.get(task.service)?.spec;
   if (spec === undefined || task.held !== undefined) return true;
@@ -64,7 +67,8 @@ function isSucceeded({ state }: Facts, task: Task, name: string, request: Placem
   }
   const mounts = declaredStorage(spec, spec.template, task.slot);
   if (mounts.some((mount) => mount.name === name && mount.isWritten)) return false;
-  // The task's service is giving the storage up. A service that shared it before need not wait.
+  // The task's service no longer writes to the storage. A service that shared it before need not
+  // wait.
   return !storageOf(state)
     .get(name)
     ?.locations.some(({ users }) => users.includes(key));
@@ -73,7 +77,7 @@ function isSucceeded({ state }: Facts, task: Task, name: string, request: Placem
 function mayWrite(facts: Facts, task: Task, successor: Service): boolean {
   if (task.result !== undefined || facts.hasEnded(task)) return false;
   if (!facts.isLost(task)) return true;
-  // Without a fence, failover goes before exclusion.
+  // Without fencing, failover takes precedence over exclusion.
   const lease = leaseMs(successor.spec);
   return lease !== undefined && facts.stoppedForMs(task) < lease;
 }

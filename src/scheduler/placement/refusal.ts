@@ -19,7 +19,9 @@ import type { StorageNeed } from "./storage-search.ts";
 
 type Shortage = Pick<Refusal, "code" | "message" | "missing" | "tooSmall">;
 
-/** Why a node cannot take one more task: the first predicate that fails, with its numbers. */
+/**
+ * Checks whether a node can take a task. Returns the first predicate that fails, with its numbers.
+ */
 export function refusalOf(
   facts: Facts,
   usages: NodeUsages,
@@ -34,7 +36,7 @@ export function refusalOf(
     code,
     message,
   });
-  // First of all: that the data is elsewhere explains more than that there is no room here.
+  // Check storage first: data on another node explains more than a lack of capacity here.
   const elsewhere = needs.volumes.find(({ nodes }) => !nodes.includes(node.id));
   if (elsewhere !== undefined) {
     const { why, nodes: _nodes, ...details } = elsewhere;
@@ -47,7 +49,7 @@ export function refusalOf(
   if (report === undefined)
     return refuse("no_report", "the node has not reported its capacity yet");
   if (report.isEngineSilent === true)
-    return refuse("engine_silent", "its container engine does not answer");
+    return refuse("engine_silent", "its container engine is not responding");
   const address = lackingAddress(request, report);
   if (address !== undefined)
     return {
@@ -60,10 +62,10 @@ export function refusalOf(
   if (most !== undefined && siblings >= most) {
     return refuse(
       "max_replicas_per_node",
-      `it has ${counted(siblings, "replica")} of at most ${most}`,
+      `it has ${counted(siblings, "replica")} and the limit is ${most}`,
     );
   }
-  // Before what others may be stopped for, which would not help with this.
+  // Check devices before the shortages that trigger preemption, which would not help here.
   const lacking = missingEquipment(needs.equipment, report.equipment, usages.of(node.id).resources);
   if (lacking !== undefined) return refuse("equipment", lacking);
   const shortage = shortageOf(usages, request, candidate);
@@ -77,8 +79,8 @@ export function refusalOf(
 }
 
 /**
- * Whether a node that meets the constraints has as much as the task reserves, if nothing else
- * ran there. One that has not reported yet may have.
+ * Whether the task would fit on some empty node that meets its constraints. A node without a report
+ * is assumed to fit.
  */
 export function fitsWhenEmpty(
   { nodesInOrder }: Facts,
@@ -116,7 +118,7 @@ export function storageRefusals(
   return facts.nodesInOrder.flatMap((node) => refusalOf(facts, usages, request, node, needs) ?? []);
 }
 
-/** What is the same for every node that is asked, so that it is worked out once. */
+/** The task's node-independent requirements, computed once per placement. */
 export type Needs = {
   readonly volumes: readonly StorageNeed[];
   readonly ports: readonly string[];
@@ -131,12 +133,14 @@ export function needsOf(facts: Facts, usages: NodeUsages, request: PlacementRequ
   };
 }
 
-/** With how long it has been so, where that is known, and when its tasks are given to others. */
+/**
+ * Describes a node that is not alive, with how long it has been so and when its tasks are replaced.
+ */
 function notAliveMessage({ now }: Facts, { status, lostAtMs, sinceMs }: NodeFacts): string {
   const wait = lostAtMs === undefined ? 0 : lostAtMs - now;
-  const outlook = wait > 0 ? `, and its tasks are replaced in ${seconds(wait)} s` : "";
-  // It is planned for as a failed one, but may just be joining.
-  if (sinceMs === undefined) return `the node has not been heard from yet${outlook}`;
+  const outlook = wait > 0 ? `, and its tasks will be replaced in ${seconds(wait)} s` : "";
+  // The node is treated as failed, but may just be joining.
+  if (sinceMs === undefined) return `the node has not been seen yet${outlook}`;
   const age = Number.isFinite(sinceMs) ? `${seconds(now - sinceMs)} s` : undefined;
   const [timed, untimed] =
     status === "suspect"
@@ -173,7 +177,7 @@ function shortageOf(
   return undefined;
 }
 
-/** Nothing where it would fit if nothing else ran there. */
+/** Sets `tooSmall` if the task would not fit even on the empty node. */
 function tooSmall(
   { cpuMillis = 0, memoryBytes = 0 }: ReturnType<typeof reservationOf>,
   capacity: NodeReport["capacity"],

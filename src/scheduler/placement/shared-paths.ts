@@ -22,9 +22,9 @@ type Groups = ReadonlyMap<ServiceSpec, readonly ServiceSpec[]>;
 const groupsByServices = new WeakMap<object, Groups>();
 
 /**
- * Services that hand each other files through a directory of the machine have to meet on one, and
- * a successor wants the directory that its predecessor had. Gives how much speaks for a node. It is
- * no need: the directory may be a file server's, which all machines have.
+ * Scores a node's affinity by host paths: services that exchange files through a directory should
+ * share a node, and a successor should get its predecessor's directory. This is only a preference,
+ * since the directory may be a network mount that all nodes have.
  */
 export function pullOfPaths(
   { state }: Facts,
@@ -50,7 +50,9 @@ export function pullOfPaths(
   };
 }
 
-/** Each service with data paths, and all that paths and volumes tie to it, also by way of others. */
+/**
+ * Maps each service with data paths to its connected component, linked by shared paths and volumes.
+ */
 function groupsOf({ services }: ClusterState): Groups {
   const specs = [...services.values()]
     .map(({ spec }) => spec)
@@ -90,7 +92,7 @@ function tiesBySyncedFiles(specs: readonly ServiceSpec[]) {
   return [...Map.groupBy(ties, ({ by }) => by).values()].filter(({ length }) => length > 1).flat();
 }
 
-/** With the namespace before each path, for only services of one are brought together. */
+/** Prefixes each path with the namespace, since only services of one namespace are co-located. */
 function pathUses(spec: ServiceSpec) {
   return [...dataPaths(mountsOf(spec.template)), ...rendezvousPaths(spec.template)].map(
     ({ path, isWritten }) => ({
@@ -101,7 +103,7 @@ function pathUses(spec: ServiceSpec) {
   );
 }
 
-/** A mount ties to each mounted directory that it is or lies in, if either is written to. */
+/** Links a mount to each mounted directory that equals or contains it, if either is written to. */
 function tiesByPaths(uses: ReturnType<typeof pathUses>) {
   const mounted = new Set(uses.map(({ path }) => path));
   const written = new Set(uses.filter(({ isWritten }) => isWritten).map(({ path }) => path));

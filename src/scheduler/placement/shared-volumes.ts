@@ -9,7 +9,10 @@ import type { PlacementRequest } from "./placement-request.ts";
 
 const usersByServices = new WeakMap<object, ReadonlyMap<string, readonly ServiceSpec[]>>();
 
-/** The other services whose replica of the same slot has to be on the same node. */
+/**
+ * Finds the services that share local volumes with this one, directly or transitively. Their
+ * replicas of the same slot must run on the same node.
+ */
 export function sharersOf(
   state: ClusterState,
   { service, slot }: PlacementRequest,

@@ -1,3 +1,5 @@
+// Storage-related penalties for ranking nodes.
+
 import type { NodeId } from "../../lib/index.ts";
 import { hostPathsOf, slotCount, unmetConstraint } from "../../model/state/index.ts";
 import type { Facts, NodeFacts } from "../facts.ts";

@@ -47,7 +47,7 @@ export function storageNeeds(
   return [...exclusions, ...own, ...searches];
 }
 
-/** The needs of the services that have to follow this task, because they share a volume. */
+/** The constraints of the services that must follow this task because they share a volume. */
 export function needsOfSharers(facts: Facts, usages: NodeUsages, request: PlacementRequest) {
   const { slot, siblings } = request;
   return sharersOf(facts.state, request).flatMap((spec) =>

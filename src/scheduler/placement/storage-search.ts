@@ -1,3 +1,5 @@
+// Locates volumes and host paths that have no recorded location, from the nodes' probes.
+
 import type { NodeId } from "../../lib/index.ts";
 import { type MountSpec, type ServiceSpec, storageKind } from "../../model/spec/index.ts";
 import {
@@ -14,7 +16,7 @@ import {
 import type { Refusal } from "../explain/explain.ts";
 import type { Facts, NodeFacts } from "../facts.ts";
 
-/** Storage lets a task run on these nodes only. */
+/** Restricts a task to the nodes that its storage allows. */
 export type StorageNeed = Pick<Refusal, "volume" | "wait" | "decision"> & {
   readonly nodes: readonly NodeId[];
   readonly why: string;
@@ -38,7 +40,7 @@ export function findVolume(facts: Facts, replica: Replica, mount: StorageMount):
   const fitting = nodesInOrder.filter((node) => fits(replica, node));
   const asked = isExternal ? fitting : nodesInOrder;
   const holders = asked.filter((node) => probeOf(node, name)?.isThere);
-  // An external volume is said to exist, so a node that is down may be the one that has it.
+  // An external volume is declared to exist, so a node that is down may have it.
   const mustExist = isExternal && !record?.hasOutdatedCopies;
   const isFound = holders.some((node) => !needsLocation || !probeOf(node, name)?.isEmpty);
   const waits = awaitProbes(asked, name, { includesDown: mustExist && !isFound });
@@ -70,14 +72,17 @@ type HostPath = {
   readonly data?: StorageMount;
 };
 
-/** The same for a host path. A directory with files comes before an empty one, and that before none. */
+/**
+ * Uses the probes to place a host path. A directory with files beats an empty one, which beats
+ * none.
+ */
 export function findPath(facts: Facts, replica: Replica, path: HostPath): StorageNeed[] {
   const { state, nodesInOrder } = facts;
   const { name, mount, data } = path;
   const needsLocation = data?.isWritten === true && !data.isShared;
   if (state.storage === undefined) return [];
   if (!(needsLocation ? canBeProbed(name) : probedStorage(state).has(name))) return [];
-  // Only data is worth waiting for, and only until the operator has given it up.
+  // Only data is worth waiting for, and only until the operator resets it.
   const waitsForNode = data?.isShared === false;
   if (waitsForNode && state.storage.get(name)?.hasOutdatedCopies) return [];
   const fitting = nodesInOrder.filter(
@@ -129,7 +134,7 @@ function awaitProbes(
   const awaited = reachable ?? (includesDown ? silent[0] : undefined);
   if (awaited === undefined) return [];
   const what = name.startsWith("/") ? "path" : "volume";
-  const why = `${awaited.node.name} has not said yet whether it has the ${what} ${name}`;
+  const why = `${awaited.node.name} has not yet reported whether it has the ${what} ${name}`;
   return [{ nodes: [], why, ...(reachable && { wait: "locating_storage" }) }];
 }
 

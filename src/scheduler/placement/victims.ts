@@ -1,24 +1,25 @@
+// Chooses the tasks to preempt on one node, by greedy set cover.
+
 import type { Task } from "../../model/state/index.ts";
 import { compareText } from "../../model/state/index.ts";
 
-/** A task that may be stopped for another one, and what that would free. */
+/** A task that may be preempted, and the resources that this would free. */
 export type Candidate = {
   readonly task: Task;
   readonly priority: number;
   readonly cpuMillis: number;
   readonly memoryBytes: number;
-  /** It holds a host port that is needed: without it nothing fits. */
+  /** The task holds a needed host port, so it must be preempted. */
   readonly isNeeded: boolean;
 };
 
-/** What is short on a node; nothing is where both are zero or less. */
+/** The resources that a node lacks. Zero or less means enough. */
 export type Shortfall = { readonly cpuMillis: number; readonly memoryBytes: number };
 
 /**
- * The tasks to stop so that nothing is short any more: as few as possible, of those as low a
- * priority as possible, and none that is not needed. Where only CPU or only memory is short,
- * no smaller set would do; where both are, what helps most with both goes first. Undefined
- * when stopping all of them would not do.
+ * Chooses tasks that cover the shortfall: as few as possible, then of the lowest priority, and none
+ * redundant. The set is minimal if only CPU or only memory is short. Otherwise tasks that help most
+ * with both come first. Returns undefined if all candidates together are not enough.
  */
 export function chooseVictims(
   candidates: readonly Candidate[],
@@ -28,7 +29,7 @@ export function chooseVictims(
   const others = candidates.filter(({ isNeeded }) => !isNeeded);
   const rest = without(shortfall, needed);
   let best: readonly Candidate[] | undefined;
-  // Higher ones are only looked at if that makes them fewer.
+  // Higher priorities are used only if that needs fewer victims.
   for (const highest of new Set(others.map(({ priority }) => priority).toSorted((a, b) => a - b))) {
     const chosen = cover(
       others.filter(({ priority }) => priority <= highest),
@@ -61,7 +62,7 @@ function cover(
   return withoutSpare(chosen, shortfall);
 }
 
-/** What helped at first may not be needed any more beside what was chosen after it. */
+/** Drops early choices that later ones made redundant. */
 function withoutSpare(chosen: readonly Candidate[], shortfall: Shortfall): readonly Candidate[] {
   return chosen.reduce((kept, each) => {
     const others = kept.filter((other) => other !== each);
@@ -69,7 +70,7 @@ function withoutSpare(chosen: readonly Candidate[], shortfall: Shortfall): reado
   }, chosen);
 }
 
-/** Which part of what is short it covers; CPU and memory count alike. */
+/** The fraction of the shortfall that a candidate covers. CPU and memory weigh equally. */
 function helpOf(candidate: Candidate, missing: Shortfall, of: Shortfall): number {
   const part = (amount: number, short: number, whole: number) =>
     short <= 0 ? 0 : Math.min(amount, short) / whole;
@@ -79,7 +80,9 @@ function helpOf(candidate: Candidate, missing: Shortfall, of: Shortfall): number
   );
 }
 
-/** The lower priority, then no run of a job, whose work would be lost, then the youngest. */
+/**
+ * Prefers lower priority, then non-job tasks, since a job's work would be lost, then the youngest.
+ */
 function compareCost(a: Candidate, b: Candidate): number {
   return (
     a.priority - b.priority ||

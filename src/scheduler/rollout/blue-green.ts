@@ -1,3 +1,5 @@
+// Plans blue-green updates: start all new tasks, switch traffic at once, then retire the old ones.
+
 import type { ServiceKey } from "../../lib/index.ts";
 import {
   getsTraffic,
@@ -13,13 +15,13 @@ import { isUpToDate } from "../facts.ts";
 import { globalPositions, occupiedSlots } from "../positions.ts";
 import { isEstablished } from "./update-watch.ts";
 
-/** Brings what is in view to what the service asks for. */
+/** Reconciles the tasks that pass the draft's filter with a service. */
 type Settle = (service: Service) => void;
 
 /**
- * Plans a service whose revisions do not mix. The old tasks and the new ones are each kept as
- * if they were the whole service; when all the new ones are established the traffic moves,
- * and the old ones stand by for a while.
+ * Plans a service whose revisions must not mix. The old and new tasks are each reconciled as if
+ * they were the whole service. Once all new ones are established, traffic switches and the old ones
+ * stay on standby.
  */
 export function planBlueGreen(
   draft: Draft,
@@ -43,14 +45,14 @@ export function planBlueGreen(
   }
 }
 
-/** Until the traffic moves, what has it is kept at full strength. */
+/** Keeps the revision that has the traffic at its full replica count until the switch. */
 function keepOld(draft: Draft, service: Service, settle: Settle): void {
   const serving = [...service.templates.keys()].filter((each) => getsTraffic(service, each));
   const revision = Math.max(...serving);
   const template = service.templates.get(revision);
   if (template === undefined) return;
   const isOld = (task: Task) => getsTraffic(service, task.revision);
-  // Paused, as none of them is to be replaced by another of them.
+  // Treat it as paused, so that no old task is replaced by one of another old revision.
   const old: Service = {
     ...service,
     revision,
@@ -60,7 +62,7 @@ function keepOld(draft: Draft, service: Service, settle: Settle): void {
   draft.within(isOld, () => settle(old));
 }
 
-/** The old tasks stand by for `keepMs`; those that never had the traffic need not. */
+/** Stops the old tasks after `keepMs` on standby. Those that never had traffic do not wait. */
 function dismissOld(draft: Draft, key: ServiceKey, service: Service, keepMs: number): void {
   const { facts } = draft;
   const old = draft.runningOf(key).filter((task) => !isUpToDate(service, task.revision));
@@ -78,7 +80,7 @@ function dismissOld(draft: Draft, key: ServiceKey, service: Service, keepMs: num
   }
 }
 
-/** Whether every place has a new task that is established; places on dead nodes do not count. */
+/** Whether every slot has an established new task. Global slots on dead nodes are ignored. */
 function isComplete(draft: Draft, key: ServiceKey, service: Service): boolean {
   const { monitorMs } = rolloutOf(service);
   let isComplete = true;

@@ -1,3 +1,5 @@
+// Plans canary updates: limits the new revision to a few slots until it has baked.
+
 import type { ServiceKey } from "../../lib/index.ts";
 import type { StrategySpec, TaskTemplate } from "../../model/spec/index.ts";
 import { rolloutOf, type Service } from "../../model/state/index.ts";
@@ -8,18 +10,18 @@ import { countPlaces } from "../places.ts";
 type Canary = Extract<StrategySpec, { readonly kind: "canary" }>;
 
 /**
- * How many places may have the newest revision while its canary is being judged; undefined
- * where there is none, or it is over.
+ * The number of slots that may run the newest revision during its canary. Undefined if no canary is
+ * active.
  */
 export function canaryQuota(draft: Draft, key: ServiceKey, service: Service): number | undefined {
   const canary = canaryOf(service);
   if (canary === undefined || service.promotedRevision === service.revision) return undefined;
-  // The first revision of a service has nothing to be compared with.
+  // A service's first revision has nothing to be compared with.
   const isUpdate = draft.tasksOf(key).some((task) => !isUpToDate(service, task.revision));
   return isUpdate ? quotaOf(canary, countPlaces(draft.facts, service)) : undefined;
 }
 
-/** Whether a canary is judged that has all of its tasks: the other places stay as they are. */
+/** Whether an active canary has all of its tasks, so that the other slots stay unchanged. */
 export function holdsOthers(draft: Draft, key: ServiceKey, service: Service): boolean {
   const quota = canaryQuota(draft, key, service);
   return quota !== undefined && updatedTasks(draft, key, service) >= quota;
@@ -30,8 +32,8 @@ function updatedTasks(draft: Draft, key: ServiceKey, service: Service): number {
 }
 
 /**
- * Ends the canary once all of its tasks have stayed healthy for its time: the others follow,
- * or the roll-out is paused until a person lets it go on.
+ * Ends the canary once all of its tasks have been healthy for the bake time. It is then promoted,
+ * or paused for manual promotion.
  */
 export function judgeCanary(draft: Draft, key: ServiceKey, service: Service): void {
   const canary = canaryOf(service);
@@ -56,8 +58,8 @@ export function judgeCanary(draft: Draft, key: ServiceKey, service: Service): vo
 }
 
 /**
- * What an empty place gets while a canary is judged that has all of its tasks, or while a roll-out
- * is paused: what runs in the others, and not what may have failed.
+ * Chooses the revision for an empty slot. While the canary is full or the rollout is paused, that
+ * is the previous revision, since the new one may be faulty.
  */
 export function vacancyOf(
   draft: Draft,

@@ -1,12 +1,17 @@
-/** Reports alone keep a leader planning for a tenth of its time at the most. */
+// Throttles the scheduling passes that node reports trigger.
+
+/** Limits report-triggered planning to a tenth of the leader's time. */
 const restFactor = 9;
 const restMaxMs = 1_000;
-/** The quickest of so many counts: one pass may be slow because the machine was busy. */
+/**
+ * The fastest of this many passes sets the cost, since one may be slow only because the host was
+ * busy.
+ */
 const passesCounted = 3;
 
 /**
- * How long reports wait after a pass, by what passes cost. In a small cluster that is next to
- * nothing; in one of thousands of tasks some report is always new. Times are monotonic, ms.
+ * Computes the wait after a pass from the cost of recent passes. It is negligible in a small
+ * cluster, but with thousands of tasks some report is always new. Times are monotonic.
  */
 export class Pace {
   #costsMs: readonly number[] = Array.from({ length: passesCounted }, () => 0);

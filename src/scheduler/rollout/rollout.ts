@@ -1,3 +1,5 @@
+// Plans rolling updates: replaces tasks batch by batch, and pauses or rolls back on failures.
+
 import type { ServiceKey } from "../../lib/index.ts";
 import {
   keyOf,
@@ -27,16 +29,16 @@ import {
   watchUpdate,
 } from "./update-watch.ts";
 
-/** So many places that cannot be updated now are passed over in one plan. */
+/** Maximum number of blocked slots that one plan skips. */
 const maxPassedOver = 20;
 
 /**
- * Stops a roll-out that fails too often: pauses it, or asks for the previous revision.
- * One that was resumed is judged once it is agreed which restarts are forgiven. Returns whether
- * it decided anything; the rest of the service is then left to the next pass.
+ * Pauses or rolls back a rollout that exceeds its failure ratio. A resumed rollout is evaluated
+ * once its forgiven restarts are committed. Returns whether it decided anything, in which case the
+ * rest of the service waits for the next pass.
  *
- * A roll-out is going on while a task of another revision is remembered, running or
- * stopped; `forget.ts` keeps one until the new tasks have been serving for `monitorMs`.
+ * A rollout is in progress while the state has an outdated task, running or stopped.
+ * `prune-tasks.ts` keeps one until the new tasks have served for `monitorMs`.
  */
 export function judgeRollout(draft: Draft, key: ServiceKey, service: Service): boolean {
   const { failureAction, maxFailureRatio } = rolloutOf(service);
@@ -57,16 +59,16 @@ export function judgeRollout(draft: Draft, key: ServiceKey, service: Service): b
   const places = new Set(failing.map((task) => (isGlobal ? task.nodeId : task.slot)));
   const total = canaryQuota(draft, key, service) ?? countPlaces(draft.facts, service);
   if (places.size === 0 || places.size / Math.max(1, total) <= maxFailureRatio) return false;
-  // Going back once is help; going back from there would be going round in circles.
+  // Never roll back a rollback, which would loop.
   const canGoBack = failureAction === "rollback" && service.rollout === "normal";
   draft.setRollout(key, canGoBack ? "rolled_back" : "paused");
   return true;
 }
 
 /**
- * Brings every position to exactly one task that is as it should be. Positions that lost
- * their task, or whose node drains, are served at once; those with an older revision
- * `parallelism` at a time, the next when the ones before serve.
+ * Converges every slot to exactly one up-to-date task. Slots whose task is lost or draining are
+ * handled at once. Outdated ones are updated `parallelism` at a time, each batch after the previous
+ * one serves.
  */
 export function settlePositions(
   draft: Draft,
@@ -83,7 +85,7 @@ export function settlePositions(
   const isStopping = stopsFirst(draft, service, stopped);
   for (const position of surviving) {
     if (draft.isFull) return;
-    // Else the old one was there until the new one had shown what it can.
+    // Otherwise the old task stayed until the new one had passed monitoring.
     const isWatched =
       isStopping || position.staying.some((task) => wasStartedAgain(draft, service, task));
     if (isOnItsWay(draft, service, position, { all: surviving, watch })) busy += 1;
@@ -93,8 +95,8 @@ export function settlePositions(
 }
 
 /**
- * Serves what cannot wait, and tells whether the position has a task that does not serve
- * yet, or is about to: such ones use up the roll-out's parallelism.
+ * Handles urgent work for a slot. Returns whether the slot has, or is about to get, a task that
+ * does not serve yet. Such slots count against the rollout's parallelism.
  */
 function isOnItsWay(
   draft: Draft,
@@ -104,7 +106,7 @@ function isOnItsWay(
 ): boolean {
   const { staying, leaving } = position;
   if (staying.length > 0) {
-    // Of a global service, on a node that was lost: it may never come, and holds up nobody.
+    // A global task on a lost node may never start, and must not block the rollout.
     return !staying.some(
       (task) =>
         draft.facts.isLost(task) ||
@@ -120,8 +122,8 @@ function isOnItsWay(
 }
 
 /**
- * Whether an update has emptied the place and nothing could be started there since, for want of
- * room. Nothing is owed where it was tried and failed: for that there is `failureAction`.
+ * Whether an update emptied the slot and there has been no capacity to refill it. If a successor
+ * failed, `failureAction` applies instead.
  */
 function isOwed(draft: Draft, service: Service, position: Position): boolean {
   const { service: key, slot, only } = position;
@@ -132,20 +134,20 @@ function isOwed(draft: Draft, service: Service, position: Position): boolean {
     .some((task) => wasStoppedForUpdate(draft, service, task));
 }
 
-/** Whether it would still be running but for an update: its node is there, and should run it. */
+/** Whether only an update keeps the task from running: its node is up and should run it. */
 export function wasStoppedForUpdate({ facts }: Draft, service: Service, task: Task): boolean {
   const node = facts.nodes.get(task.nodeId);
   if (!wasStoppedFirst(task) || node === undefined || facts.isLost(task)) return false;
   if (service.spec.mode.kind !== "global") return true;
-  // Nobody else takes the place of one that is away, drains, or meets the constraints no more.
+  // A global task is not replaced if its node is down, draining or no longer meets the constraints.
   const isFit = unmetConstraint(service.spec, node) === undefined;
   return isFit && node.status === "alive" && node.node.eligibility === "active";
 }
 
 /**
- * Stops what is doubled, and what leaves once its work is done by another. While a roll-out is
- * paused, both revisions may stay: the new one has to have shown that it works, or else a crash
- * loop that is up for a moment would take the place of what served.
+ * Stops duplicates, and leaving tasks whose successor has taken over. In a paused rollout both
+ * revisions count as staying. The new one wins only if it is stable, so that a briefly running
+ * crash loop cannot displace a serving task.
  */
 function dropSuperfluous(
   draft: Draft,
@@ -170,7 +172,7 @@ function dropSuperfluous(
     return withoutOutdatedDoubles(draft, service, withoutLostDoubles(draft, service, position));
   }
   const isDone = isProven(draft, service, position, { task: kept, watch });
-  // Also what was lost: its node may be back before the other one serves, and then has it still.
+  // Lost tasks wait too: their node may return with them before the successor serves.
   const leaving = position.leaving.filter((each) => {
     const { task, cause } = each;
     if (mayReturn(service, task, cause) && isUpToDate(service, task.revision)) return true;
@@ -180,13 +182,16 @@ function dropSuperfluous(
   return { ...position, staying: [kept], leaving };
 }
 
-/** Whether a task serves, and has done so for the time of `monitor`. */
+/** Whether a task has been serving for the monitor period. */
 export function hasProven({ facts }: Draft, service: Service, task: Task): boolean {
   const sinceMs = facts.settledSinceMs(task);
   return sinceMs !== undefined && facts.now - sinceMs >= rolloutOf(service).monitorMs;
 }
 
-/** Where an older task still serves, one that was lost with its node needs no care of its own. */
+/**
+ * Stops redundant lost tasks. One needs no replacement of its own while an older task still serves
+ * the slot.
+ */
 function withoutLostDoubles(draft: Draft, service: Service, position: Position): Position {
   const present = position.leaving.filter(({ cause }) => cause !== "lost");
   if (present.length === 0) {
@@ -204,10 +209,9 @@ function withoutLostDoubles(draft: Draft, service: Service, position: Position):
 }
 
 /**
- * An update that is overtaken by another leaves the old task and its unfinished successor. One
- * of them is enough until the newest serves; both might take the room that the newest needs.
- * The one that has been serving for `monitorMs` stays: the other may have come up just now, only
- * to crash again.
+ * A superseded update leaves the old task and its unfinished successor. One is enough until the
+ * newest serves, and both might use the capacity that it needs. The one that has served for
+ * `monitorMs` stays, since the other may be between crashes.
  */
 function withoutOutdatedDoubles(draft: Draft, service: Service, position: Position): Position {
   const { facts } = draft;
@@ -222,7 +226,7 @@ function withoutOutdatedDoubles(draft: Draft, service: Service, position: Positi
   if (kept === undefined) return position;
   const isServed = facts.isSettled(kept.task);
   const superfluous = doubles.filter(({ task, cause }) => {
-    // What is not heard of may serve all the same.
+    // A task on an unreachable node may still be serving.
     const mayStop = cause !== "lost" && (isServed || facts.isAlive(task.nodeId));
     return mayStop && !isLookedAt(draft, task);
   });
@@ -230,7 +234,7 @@ function withoutOutdatedDoubles(draft: Draft, service: Service, position: Positi
   return { ...position, leaving: position.leaving.filter((each) => !superfluous.includes(each)) };
 }
 
-/** Whether it stays though it is unhealthy and another does its work: somebody wants to see why. */
+/** Whether an unhealthy task is kept for debugging although another has taken over. */
 function isLookedAt(draft: Draft, task: Task): boolean {
   const isKept = templateOf(draft.facts.state, task)?.healthCheck?.keepUnhealthy === true;
   return isKept && draft.facts.status(task)?.health === "unhealthy";
@@ -255,21 +259,21 @@ function rollForward(
   const forCanary = quota === undefined ? positions.length : quota - updatedPlaces(positions);
   const budget = Math.min((parallelism === 0 ? positions.length : parallelism) - busy, forCanary);
   if (budget <= 0 || isTooSoon(draft, service, positions, delayMs)) return;
-  // What does not serve is replaced first: that costs nothing.
+  // Replace tasks that do not serve first, which costs no availability.
   const order = due.toSorted(
     (a, b) => Number(isServing(draft, a)) - Number(isServing(draft, b)) || a.slot - b.slot,
   );
   let left = budget;
-  // A place that backs off after a failure, or has no room, must not hold up all others.
+  // A slot that is backing off or lacks capacity must not block the others.
   for (const position of order.slice(0, budget + maxPassedOver)) {
     if (draft.isFull || left === 0) return;
     if (replacePosition(draft, service, position, positions)) left -= 1;
-    // It is as good as empty, and comes next: none that serves goes in its stead.
+    // This slot is effectively empty and next in line, so do not take down a serving one instead.
     else if (!isServing(draft, position) && isFetching(draft.facts, position)) left -= 1;
   }
 }
 
-/** Whether the tasks of the batch before have not been serving for `delayMs` yet. */
+/** Whether the previous batch has served for less than `delayMs`. */
 function isTooSoon(
   draft: Draft,
   service: Service,
@@ -311,7 +315,7 @@ function stopReasonOf(
   }
 }
 
-/** How many of these places have a task that is as the newest revision says, or are free for one. */
+/** Counts the slots that have an up-to-date task or are empty. */
 function updatedPlaces(positions: readonly Position[]): number {
   return positions.filter(({ staying, leaving }) => staying.length > 0 || leaving.length === 0)
     .length;

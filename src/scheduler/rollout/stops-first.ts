@@ -3,28 +3,28 @@ import { rolloutOf, type Service, type Task, writesDeliveries } from "../../mode
 import type { Draft } from "../draft.ts";
 import type { Position } from "../positions.ts";
 
-/** Whether the old tasks of a place have to end before the new one may start. */
+/** Whether a slot's old tasks must exit before the new one starts. */
 export function stopsFirst(draft: Draft, service: Service, leaving: Position["leaving"]): boolean {
   return (
     rolloutOf(service).order === "stop-first" ||
-    // Of these no manifest knows, so that none says that two must not write to them.
+    // The manifest cannot declare these volumes, so its update order does not account for them.
     leaving.some(
       ({ task }) => holdsVolumes(draft, task) || writesDeliveries(draft.facts.state, task),
     )
   );
 }
 
-/** Whether a task has volumes that no manifest names, and that its successor takes over. */
+/** Whether a task has anonymous volumes, which its successor inherits. */
 function holdsVolumes(draft: Draft, task: Task): boolean {
   return draft.facts.status(task)?.holdsVolumes === true;
 }
 
-/** The stopped task on whose node such volumes of a place were used last. */
+/** Finds the stopped task that last used a slot's anonymous volumes. */
 export function lastWithVolumes(
   draft: Draft,
   { service, slot }: Pick<Task, "service" | "slot">,
 ): Task | undefined {
-  // One that this very plan stops has no index yet.
+  // A task stopped by this plan has no index yet.
   const indexOf = (task: Task) => task.stoppedAtIndex ?? Number.MAX_SAFE_INTEGER;
   return draft
     .stoppedOf(service)

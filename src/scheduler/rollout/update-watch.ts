@@ -1,21 +1,22 @@
+// Decides when a new task has served long enough for a rollout to rely on it.
+
 import { rolloutOf, type Service, type Task } from "../../model/state/index.ts";
 import type { Draft } from "../draft.ts";
 import { isUpToDate } from "../facts.ts";
 import { isFailing, isPassedOver } from "../failures.ts";
 import type { Position } from "../positions.ts";
 
-/** A new task that serves is relied on after this long, though a proxy has not confirmed it. */
+/** How long to wait at most for all proxies to confirm a new task. */
 const maxProxyWaitMs = 10_000;
 
-/** For how long a new task has to have been serving before others may rely on it, ms. */
+/** Returns how many ms a new task must serve before the rollout relies on it. */
 export type UpdateWatch = (task: Task) => number;
 
 /**
- * The first tasks of an update, as many as are replaced at a time, are watched for the whole time
- * of `monitor` while what they replace stays. When they have shown that the version works, the
- * times of those that follow overlap: one counts as soon as it serves, and a failure within its
- * time still ends the update. One that had to be started again holds up the others until it has
- * been serving for the whole time.
+ * The first batch of an update is monitored for the full `monitor` period while its predecessors
+ * stay. After that the periods overlap: a task counts as soon as it serves, although a failure
+ * within its period still fails the update. A task that has restarted blocks the others for the
+ * full period.
  */
 export function watchUpdate(
   draft: Draft,
@@ -35,7 +36,7 @@ export function wasStartedAgain({ facts }: Draft, service: Service, task: Task):
   return (facts.status(task)?.restarts ?? 0) > forgiven;
 }
 
-/** Whether as many as are replaced at a time have been serving for the whole time of `monitor`. */
+/** Whether one full batch has served for the monitor period. */
 function hasFirstShown(draft: Draft, service: Service, positions: readonly Position[]): boolean {
   const { parallelism, monitorMs } = rolloutOf(service);
   let missing = parallelism === 0 ? positions.length : Math.min(parallelism, positions.length);
@@ -48,8 +49,8 @@ function hasFirstShown(draft: Draft, service: Service, positions: readonly Posit
 }
 
 /**
- * Whether what an update has started has been serving for as long as it is watched, or has failed
- * and was judged by that. So too where it has to move meanwhile.
+ * Whether a slot's new tasks have passed their monitor period or already count as failed. This
+ * includes tasks that must move meanwhile.
  */
 export function hasShown(
   draft: Draft,
@@ -69,8 +70,8 @@ export function hasShown(
 }
 
 /**
- * Whether a task may be relied on. One that takes the place of another by an update has to
- * serve for as long as it is watched first: until then the old one stays, and the next batch waits.
+ * Whether a task can take over its slot. In an update it must first serve for its monitor period.
+ * Until then the old task stays and the next batch waits.
  */
 export function isProven(
   draft: Draft,
@@ -80,20 +81,20 @@ export function isProven(
 ): boolean {
   const { facts } = draft;
   if (!facts.isSettled(task)) return false;
-  // Also where the old one's node drains meanwhile: the new revision has to show first.
+  // The new revision must pass monitoring even if the old task's node starts draining.
   const isUpdate = position.leaving.some(
     (each) => each.cause !== "lost" && !isUpToDate(service, each.task.revision),
   );
   if (!isUpdate || task.revision !== service.revision) return true;
-  // Where all have ended there is nothing to watch, and a roll-back has to run the old one again.
+  // If all have completed there is nothing to monitor, and a rollback must run the old one again.
   const all = [task, ...position.leaving.map((each) => each.task)];
   if (all.every((each) => facts.status(each)?.phase === "completed")) return true;
   return isEstablished(draft, task, watch(task));
 }
 
 /**
- * Whether a task has been serving for so long, and every proxy knows it by now. A proxy that
- * does not say so is waited for in bounds: one broken node must not end all roll-outs.
+ * Whether a task has served for `forMs` and every proxy has seen it. The wait for proxies is
+ * bounded, so that one broken node cannot block all rollouts.
  */
 export function isEstablished(draft: Draft, task: Task, forMs: number): boolean {
   const { facts } = draft;

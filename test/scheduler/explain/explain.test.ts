@@ -47,7 +47,7 @@ function refusal(nodeName: string, code: RefusalCode, more: Partial<Refusal> = {
   return { nodeId: nodeId(nodeName), nodeName, code, message: "", ...more };
 }
 
-t.test("amounts are told in the largest unit that fits", async (t) => {
+t.test("sizes are formatted in the largest unit that fits", async (t) => {
   t.strictSame([1_023, 1_024, -1_536, 1.26 * GiB, 2 ** 50].map(formatBytes), [
     "1023 B",
     "1 KiB",
@@ -57,7 +57,7 @@ t.test("amounts are told in the largest unit that fits", async (t) => {
   ]);
 });
 
-t.test("a replica that waits says what for, and blames no node", async (t) => {
+t.test("each pending reason matches what the legacy parser derives from its message", async (t) => {
   const image = { image: "web:2", nodeName: "n1", message: "denied" };
   for (const [found, cause, text] of [
     [explainUnplaceable(replica, []), "unplaceable", "is pending: the cluster has no node for it."],
@@ -109,7 +109,7 @@ t.test("a replica that waits says what for, and blames no node", async (t) => {
   });
 });
 
-t.test("nodes that refuse alike are named together, in the order of their names", async (t) => {
+t.test("nodes with the same refusal are grouped and sorted by name", async (t) => {
   const refusals = Object.entries({ n3: "full", n2: "away", n1: "full" }).map(
     ([nodeName, message]): Refusal => ({
       nodeId: nodeId(nodeName),
@@ -124,7 +124,7 @@ t.test("nodes that refuse alike are named together, in the order of their names"
   );
 });
 
-t.test("the least that would have to be freed is named, a core counting as 4 GiB", async (t) => {
+t.test("the remedy names the smallest shortfall, counting a core as 4 GiB", async (t) => {
   const helpOf = (gib: number) =>
     whatWouldHelp([
       refusal("n0", "draining"),
@@ -136,7 +136,7 @@ t.test("the least that would have to be freed is named, a core counting as 4 GiB
   t.equal(whatWouldHelp([refusal("n1", "draining")]), "adding a node that fits");
 });
 
-t.test("where all machines are too small, it is told by how much", async (t) => {
+t.test("if all nodes are too small, the remedy gives the size needed", async (t) => {
   const helpOf = (cpuMillis: number, gib: number, more: Nodes = {}) =>
     whatWouldHelp(
       refusalsOf(
@@ -158,7 +158,7 @@ t.test("where all machines are too small, it is told by how much", async (t) => 
   );
 });
 
-t.test("what follows its data is helped only where that lies", async (t) => {
+t.test("for a task pinned by its data, the remedy is about that node only", async (t) => {
   const helpOf = (...home: Refusal[]) =>
     whatWouldHelp([refusal("n1", "volume_elsewhere"), ...home]);
   const capacity = { cpuMillis: 1_000, memoryBytes: GiB };
@@ -175,7 +175,7 @@ t.test("what follows its data is helped only where that lies", async (t) => {
   );
 });
 
-t.test("a task may take all of a node, and lacks what others hold of it", async (t) => {
+t.test("a task may reserve a whole node, and its shortfall is what others hold", async (t) => {
   const whole = needing(4_000, 8 * GiB);
   t.strictSame(stepsOf(whole), ["start web.1 r1 on n1"]);
   const scene = new Scene(whole, {
@@ -194,7 +194,7 @@ t.test("a task may take all of a node, and lacks what others hold of it", async 
   ]);
 });
 
-t.test("each node says what it would answer to one more task", async (t) => {
+t.test("explainService says for each node whether one more task fits", async (t) => {
   const nodes = {
     n2: { ...lost, sinceMs: now - 2_000 },
     n3: { ...lost, sinceMs: now - 5_000 },
@@ -218,7 +218,7 @@ t.test("each node says what it would answer to one more task", async (t) => {
   t.equal(explainService(new Scene(), serviceKey("shop", "none")), undefined);
 });
 
-t.test("a node that is still joining is not said to have failed", async (t) => {
+t.test("a node that is still joining is not reported as failed", async (t) => {
   const scene = new Scene(everywhere, { a: {} });
   (scene.observations.members as Map<NodeId, Member>).delete(nodeId("n2"));
   t.equal(verdictsOf(scene)?.[1], "no: the node has not been heard from yet");
@@ -241,7 +241,7 @@ t.test("one more task would follow the volume of the next slot", async (t) => {
 });
 
 t.test(
-  "a port that is published on every node is nobody's host port, whatever his priority",
+  "a port published on every node cannot be a host port, at any priority",
   async (t) => {
     const scene = new Scene(
       { template: hostPort, placement: { constraints: [], priority: 1 } },
@@ -259,7 +259,7 @@ t.test(
   },
 );
 
-t.test("a new task says why it is on its node, and which one came next", async (t) => {
+t.test("a new task records why its node was chosen, and the runner-up", async (t) => {
   const whyOf = (...sketches: Parameters<typeof planOf>) =>
     planOf(...sketches).command?.create[0]?.placement;
   const empty = (name: string, gib: number) =>

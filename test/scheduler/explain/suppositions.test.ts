@@ -31,7 +31,7 @@ function play(scene: Scene, supposition: Partial<Supposition> = {}) {
   };
 }
 
-t.test("a node that is away is supposed to stay so, and a suspect one to be well", async (t) => {
+t.test("whatIf assumes that a failed node stays down and a suspect one is healthy", async (t) => {
   const tasksOf = (n1: NodeSketch) =>
     play(
       new Scene({ replicas: 2 }, { a: {} }, { n1: { ...n1, sinceMs: now }, n3: { report: null } }),
@@ -41,7 +41,7 @@ t.test("a node that is away is supposed to stay so, and a suspect one to be well
   t.strictSame(play(new Scene({}, {}, { n1: suspect })).tasks, ["supposed-1 on n1"]);
 });
 
-t.test("no lease, pause or dependency is waited for", async (t) => {
+t.test("whatIf waits for no lease, backoff or dependency", async (t) => {
   const moved = ["supposed-1 on n2"];
   t.strictSame(play(new Scene(fenced, { a: {} }), { kill: [nodeId("n1")] }).tasks, moved);
   t.strictSame(play(new Scene({}, { a: failedAgo(0) })).tasks, moved);
@@ -55,12 +55,12 @@ t.test("no lease, pause or dependency is waited for", async (t) => {
   );
 });
 
-t.test("an update is played to its end", async (t) => {
+t.test("whatIf simulates an update to its end", async (t) => {
   const { tasks, isComplete } = play(new Scene({ ...stopFirst, revision: 2 }, { a: {} }));
   t.strictSame([tasks, isComplete], [["supposed-1 on n1"], true]);
 });
 
-t.test("no job becomes due meanwhile, and what has ended stays so", async (t) => {
+t.test("whatIf triggers no schedule, and keeps terminated tasks terminated", async (t) => {
   const mode = { kind: "replicated-job", completions: 1, parallelism: 1, retries: 0 } as const;
   t.strictSame(
     play(
@@ -80,7 +80,7 @@ t.test("no job becomes due meanwhile, and what has ended stays so", async (t) =>
 });
 
 t.test(
-  "added machines have the platform of those that are there, else the usual one",
+  "added nodes get the platform of existing ones, or else linux/amd64",
   async (t) => {
     const capacity = { cpuMillis: 1_000, memoryBytes: GiB };
     for (const [value, report] of [
@@ -104,7 +104,7 @@ t.test(
   },
 );
 
-t.test("outcomes are compared place by place, of what should run", async (t) => {
+t.test("compareOutcome compares the desired tasks slot by slot", async (t) => {
   const before = new Scene({}, { a: {}, b: { slot: 2 }, c: { slot: 3 } }).beside("same");
   const ended = { slot: 4, result: { outcome: "failed", message: "", atMs: 0 } } as const;
   for (const mode of [everywhere.mode, { kind: "global-job", retries: 0 }] as const) {

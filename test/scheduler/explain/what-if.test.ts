@@ -60,7 +60,7 @@ t.test("what if a node dies: its tasks move, or wait with their reasons", async 
   t.match(pending.join("\n"), `the data of volume db is on ${home} (failed)`);
   const refusals = explanations.get(db)?.[0]?.nodes ?? [];
   const own = refusals.find(({ nodeId }) => nodeId === home);
-  t.equal(own?.message, "the node has failed", "since when is not supposed");
+  t.equal(own?.message, "the node has failed", "a simulated failure has no age");
   t.equal(whatWouldHelp(refusals), `the return of ${home}, which has the data`);
 });
 
@@ -78,7 +78,7 @@ t.test("what if a node dies and the others are full: its tasks are lost", async 
   t.equal(pending.length, 2);
 });
 
-t.test("what the supposition says is what the planner then does", async (t) => {
+t.test("the prediction matches what the scheduler then does", async (t) => {
   const world = new World(["n1", "n2", "n3", "n4"]);
   world.put({ mode: replicas(7) });
   world.run(3_000);
@@ -97,7 +97,7 @@ t.test("what the supposition says is what the planner then does", async (t) => {
   );
 });
 
-t.test("what if there were another machine: what waits is placed on it", async (t) => {
+t.test("what if a node is added: pending tasks are placed on it", async (t) => {
   const world = new World(["n1"], { capacity: { cpuMillis: 1_000, memoryBytes: GiB } });
   world.put({ mode: replicas(3), template: reserving(1_000) });
   world.run(3_000);
@@ -109,7 +109,7 @@ t.test("what if there were another machine: what waits is placed on it", async (
 });
 
 t.test(
-  "what if a service is scaled or changed: the whole roll-out is played through",
+  "what if a service is scaled or changed: the whole rollout is simulated",
   async (t) => {
     const world = new World(["n1", "n2"], { capacity: { cpuMillis: 1_000, memoryBytes: GiB } });
     world.put({ mode: replicas(2), template: reserving(100) });
@@ -136,7 +136,7 @@ t.test(
   },
 );
 
-t.test("why: what each node would say to one more, and what would help", async (t) => {
+t.test("why: lists each node's verdict and a remedy", async (t) => {
   const world = new World(["n1", "n2", "n3"], {
     capacity: { cpuMillis: 1_000, memoryBytes: GiB },
   });
@@ -160,7 +160,7 @@ t.test("why: what each node would say to one more, and what would help", async (
   t.equal(explainService({ state, observations, now }, serviceKey("shop", "nobody")), undefined);
 });
 
-t.test("why: what no machine has is not to be freed on one", async (t) => {
+t.test("why: suggests a larger node if freeing resources cannot help", async (t) => {
   const world = new World(["n1", "n2"], { capacity: { cpuMillis: 2_000, memoryBytes: 4 * GiB } });
   const advice = (reservations: { cpuMillis?: number; memoryBytes?: number }) => {
     world.put({ mode: replicas(1), template: template({ reservations }) });
@@ -185,7 +185,7 @@ t.test("why: what no machine has is not to be freed on one", async (t) => {
   );
 });
 
-t.test("why: only the node with the data can take what waits for it", async (t) => {
+t.test("why: only the node with the data can take a pinned task", async (t) => {
   const refusal = (name: string, code: Refusal["code"]): Refusal => ({
     nodeId: nodeId(name),
     nodeName: name,
@@ -207,7 +207,7 @@ t.test("why: only the node with the data can take what waits for it", async (t) 
 });
 
 t.test(
-  "why: a task keeps the arithmetic of its choice and where in the log it was made",
+  "why: a task records its placement explanation and creation index",
   async (t) => {
     const world = new World(["n1", "n2"]);
     world.put({ mode: replicas(1) });
@@ -222,7 +222,7 @@ t.test(
 );
 
 for (const how of [{ order: "stop-first" }, { delayMs: 600_000 }] as const) {
-  t.test(`an update that waits is played to its end: ${JSON.stringify(how)}`, async (t) => {
+  t.test(`an update that waits is simulated to its end: ${JSON.stringify(how)}`, async (t) => {
     const world = new World(["n1", "n2"]);
     const first = { mode: replicas(4), update: { ...serviceSpec().update, ...how } };
     world.put(first);

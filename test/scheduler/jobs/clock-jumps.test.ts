@@ -57,7 +57,7 @@ t.test("a schedule continues after a node with a wrong clock resumed it", async 
   t.equal(countRuns(10 * minuteMs), 10);
 });
 
-t.test("the mark stays while older nodes would reject an earlier run", async (t) => {
+t.test("before cluster version 7, a due time far in the future is not rewound", async (t) => {
   const { world, countRuns } = scheduled();
   world.state = { ...world.state, rules: storageRules - 1 };
   countRuns(6_000, yearMs);

@@ -46,7 +46,7 @@ t.test("[D7] a schedule runs once at each due time, and not before the first", a
   t.ok(runs(world).every(({ state }) => state === "succeeded"));
 });
 
-t.test("[D7] the time zone counts", async (t) => {
+t.test("[D7] a schedule follows its time zone", async (t) => {
   const world = worldAt("2026-07-01T00:58:30Z");
   world.put(scheduled({ cron: "0 3 * * *", timezone: "Europe/Berlin" }));
   world.run(3 * minuteMs);
@@ -98,7 +98,7 @@ t.test(
 );
 
 t.test(
-  "[D7] what was due while nobody led is made up for once, and the rest is named",
+  "[D7] after a leaderless gap, the last due time runs and the missed ones are counted",
   async (t) => {
     const world = worldAt("2026-01-01T10:00:30Z");
     world.put(scheduled());
@@ -110,11 +110,11 @@ t.test(
   },
 );
 
-t.test("[D7] a run that is due while the one before goes on", async (t) => {
+t.test("[D7] a run that is due while the previous one is active", async (t) => {
   const slow = { workMs: 90_000 };
   const states = (world: World) => runs(world).map(({ state }) => state);
 
-  t.test("is skipped, and that is remembered (forbid)", async (t) => {
+  t.test("is recorded as skipped (forbid)", async (t) => {
     const world = worldAt("2026-01-01T10:00:30Z", slow);
     world.put(scheduled());
     world.run(3.2 * minuteMs);
@@ -138,7 +138,7 @@ t.test("[D7] a run that is due while the one before goes on", async (t) => {
   });
 });
 
-t.test("[D7] suspend starts nothing, and nothing is made up for afterwards", async (t) => {
+t.test("[D7] a suspended schedule starts nothing and does not catch up afterwards", async (t) => {
   const world = worldAt("2026-01-01T10:00:30Z");
   world.put(scheduled());
   const suspend = (isSuspended: boolean) =>
@@ -148,7 +148,7 @@ t.test("[D7] suspend starts nothing, and nothing is made up for afterwards", asy
   world.run(4 * minuteMs);
   t.strictSame(dueTimes(world), ["10:01"]);
 
-  t.test("while a trigger by hand still works", async (t) => {
+  t.test("a manual trigger still works", async (t) => {
     world.submit({ kind: "trigger_job", service: web, nowMs: world.now });
     world.run(5_000);
     t.match(runs(world).at(-1), { trigger: "manual", state: "succeeded" });
@@ -163,7 +163,7 @@ t.test("[D7] suspend starts nothing, and nothing is made up for afterwards", asy
 });
 
 t.test(
-  "[D7] what was run is not due again after a change by a node whose clock is behind",
+  "[D7] a change from a node with a slow clock does not repeat a run",
   async (t) => {
     const world = worldAt("2026-01-01T10:00:30Z");
     world.put(scheduled());
@@ -182,7 +182,7 @@ t.test(
 );
 
 t.test(
-  "a schedule that was suspended by hand goes on when its file is submitted again",
+  "redeploying resumes a manually suspended schedule",
   async (t) => {
     const world = worldAt("2026-01-01T10:00:30Z");
     world.put(scheduled());
@@ -198,7 +198,7 @@ t.test(
 );
 
 t.test(
-  "[D7] a new schedule counts from now on; an unchanged file keeps what was done",
+  "[D7] a changed schedule counts from now, and an unchanged one repeats nothing",
   async (t) => {
     const world = worldAt("2026-01-01T10:00:30Z");
     world.put(scheduled());
@@ -213,7 +213,7 @@ t.test(
 );
 
 for (const seed of [1, 2, 3, 4]) {
-  t.test(`[D7] seed ${seed}: exactly once over leaders whose clocks differ`, async (t) => {
+  t.test(`[D7] seed ${seed}: each due time runs exactly once across leaders with skewed clocks`, async (t) => {
     const random = seededRandom(seed);
     const world = worldAt("2026-01-01T10:00:10Z");
     world.put(scheduled());
@@ -228,7 +228,7 @@ for (const seed of [1, 2, 3, 4]) {
       }
     };
     for (let minute = 0; minute < 20; minute += 1) {
-      // Another leader: its clock is up to 20 s ahead or behind, and it plans after a silence.
+      // A new leader, whose clock is up to 20 s off, starts planning after a gap.
       const skewMs = randomBelow(random, 40_000) - 20_000;
       const silenceMs = randomBelow(random, 15_000);
       world.pass(silenceMs);
@@ -245,6 +245,6 @@ for (const seed of [1, 2, 3, 4]) {
     );
     t.ok(dues.length >= 19);
     const numbers = runs(world).map(({ dueAtMs }) => dueAtMs);
-    t.equal(new Set(numbers).size, numbers.length, "none is there twice");
+    t.equal(new Set(numbers).size, numbers.length, "no due time is repeated");
   });
 }

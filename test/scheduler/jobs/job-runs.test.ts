@@ -55,7 +55,7 @@ const changesOf = (...sketches: Parameters<typeof planOf>) =>
   planOf(...sketches).command?.runs?.map(({ change }) => change);
 
 t.test(
-  "attempts pause ever longer, up to a minute, and at least as the manifest says",
+  "the retry backoff grows up to a minute, and is at least the restart delay",
   async (t) => {
     t.strictSame(
       [1, 3, 7].map(
@@ -82,7 +82,7 @@ t.test(
   },
 );
 
-t.test("a place that pauses or fits nowhere leaves its turn to the next", async (t) => {
+t.test("a slot that backs off or fits nowhere does not block the next", async (t) => {
   const { steps, reasons, pending } = planOf(job({ completions: 3 }), { a: failure(0) });
   t.strictSame(
     [steps, reasons, pending],
@@ -104,7 +104,7 @@ t.test("an attempt avoids a node that could not start a task of its own run", as
   );
 });
 
-t.test("a run that fails says where and how, and stops its own tasks", async (t) => {
+t.test("a failed run records the slot and cause, and stops only its own tasks", async (t) => {
   const ended = (message: string, failed: number) => [
     {
       kind: "end",
@@ -137,7 +137,7 @@ t.test("a run that fails says where and how, and stops its own tasks", async (t)
   );
 });
 
-t.test("of two that do the same work the one goes on that has been at it longer", async (t) => {
+t.test("of two duplicate attempts, the longer-running one is kept", async (t) => {
   for (const behind of [upFor(1), starting, { status: null }, { createdAtMs: 5 }]) {
     t.strictSame(stepsOf(job(), { a: { ...working, ...behind }, b: working }), ["stop a"]);
     t.strictSame(stepsOf(job(), { a: working, b: { ...working, ...behind } }), ["stop b"]);
@@ -162,13 +162,13 @@ t.test("the task of a lost node is replaced, and stopped only when the work is d
   ]);
 });
 
-t.test("what is left of an attempt is waited for on a live node only", async (t) => {
+t.test("a retry waits for the previous attempt's containers only on a live node", async (t) => {
   const tasks = { a: { ...failure(9_000), status: { containerId: "c" } }, b: failure(9_000) };
   t.strictSame(stepsOf(job(), tasks), []);
   t.strictSame(stepsOf(job(), tasks, { n1: lost }), ["start web.1 r1 on n2"]);
 });
 
-t.test("a job for every node counts those that take tasks, or may still be at work", async (t) => {
+t.test("a global job covers the eligible nodes and those that may still be running it", async (t) => {
   const over = ["run 1 succeeded"];
   for (const n2 of [suspect, draining]) t.strictSame(stepsOf(onEvery, { a: done }, { n2 }), over);
   t.strictSame(stepsOf({ ...onEvery, ...notOn("n2") }, { a: done }), over);
@@ -189,7 +189,7 @@ t.test("a job for every node counts those that take tasks, or may still be at wo
   t.strictSame(
     stepsOf(onEvery, {}, { n1: draining, n2: draining }),
     [],
-    "without any it has not succeeded",
+    "a run without nodes does not succeed",
   );
 });
 
@@ -205,7 +205,7 @@ t.test("the tasks of the last five runs that had any are kept", async (t) => {
   );
 });
 
-t.test("a job that is to go at its end does so ten seconds after its last run", async (t) => {
+t.test("a removedAtEnd job is removed ten seconds after its last run", async (t) => {
   const after = (ms: number, first = run(1, "failed")) =>
     planOf({
       ...job({ runs: [first, run(2, "failed"), run(3, "succeeded", { endedAtMs: now - ms })] }),
@@ -216,7 +216,7 @@ t.test("a job that is to go at its end does so ten seconds after its last run", 
   t.strictSame(after(10_000, run(1)).steps, ["start web.1 r1 on n1"]);
 });
 
-t.test("a changed job replaces only the runs that go on", async (t) => {
+t.test("a changed job replaces only its active runs", async (t) => {
   t.strictSame(
     stepsOf(
       { ...job({ runs: [run(1, "failed"), run(2)] }), revision: 2 },
@@ -246,7 +246,7 @@ t.test("a schedule", async (t) => {
     };
   }
 
-  t.test("starts its last due time, and tells of those that were missed", async (t) => {
+  t.test("starts its last due time and counts the missed ones", async (t) => {
     for (const [afterMs, message] of [
       [900_000, ""],
       [780_000, "2 earlier due times were missed."],
@@ -260,7 +260,7 @@ t.test("a schedule", async (t) => {
     }
   });
 
-  t.test("wakes the planner at the next due time that nobody has dealt with", async (t) => {
+  t.test("wakes the scheduler at the next unhandled due time", async (t) => {
     t.strictSame(
       [900_000, 1_020_000].map((ms) => planOf(scheduled(ms)).wakesInMs),
       [20_000, 80_000],
@@ -268,7 +268,7 @@ t.test("a schedule", async (t) => {
     t.strictSame(stepsOf({ ...scheduled(0, { cron: "never" }), removedAtEnd: true }), []);
   });
 
-  t.test("deals with a run that goes on in the same pass", async (t) => {
+  t.test("applies its overlap policy within one pass", async (t) => {
     const steps = (overlap: ScheduleSpec["overlap"]) =>
       stepsOf(scheduled(900_000, { overlap }, [run(1)]), { a: working });
     t.strictSame(steps("forbid"), ["run 2 skipped"]);
@@ -282,7 +282,7 @@ t.test("a schedule", async (t) => {
   });
 });
 
-t.test("what depends on another service", async (t) => {
+t.test("a dependent service", async (t) => {
   const on = (condition: DependencySpec["condition"]) => ({
     dependsOn: [{ service: "db", condition, isRequired: true, restart: false }],
   });
@@ -299,7 +299,7 @@ t.test("what depends on another service", async (t) => {
     return whatIsWaitedFor(scene.draft(), web, scene.service)?.text;
   }
 
-  t.test("waits for the newest run of a job as it is now", async (t) => {
+  t.test("waits for the latest run of a job's current revision", async (t) => {
     const succeeded = job({ runs: [run(1, "succeeded")] });
     t.equal(awaited("completed", succeeded), undefined);
     for (const change of [{ revision: 2 }, everywhere])
@@ -318,7 +318,7 @@ t.test("what depends on another service", async (t) => {
     );
   });
 
-  t.test("waits for one present task of it, and says how far the first is", async (t) => {
+  t.test("waits for one up-to-date task, and reports the first one's progress", async (t) => {
     t.equal(awaited("started", {}, starting, sick), undefined);
     t.equal(awaited("started", {}, { status: { phase: "completed" } }), undefined);
     t.equal(awaited("started", {}, starting, { on: "n2" }), "db to run (1 is starting)");
@@ -334,7 +334,7 @@ t.test("what depends on another service", async (t) => {
     );
   });
 
-  t.test("waits as a job only before the first run of a revision", async (t) => {
+  t.test("that is a job waits only before the first run of a revision", async (t) => {
     const { steps, pending } = planOf({ ...job({ runs: [] }), ...on("started") });
     t.strictSame(
       [steps, pending],
@@ -344,7 +344,7 @@ t.test("what depends on another service", async (t) => {
   });
 });
 
-t.test("a job and a service take over none of each other's tasks", async (t) => {
+t.test("switching between job and service reuses no task", async (t) => {
   t.strictSame(planOf({}, { a: working }).reasons, [
     "The service is no job any more.",
     "Fills a free place of the service.",

@@ -45,7 +45,7 @@ t.test("[D6] a job that exits with 0 has succeeded and is never started again", 
 });
 
 t.test(
-  "a job that has ended runs again when it is to be completed another number of times",
+  "a finished job runs again when its completion count changes",
   async (t) => {
     const world = new World(["n1", "n2"], { ...completing, workMs: 10_000 });
     world.put({ mode: job(1), template: once });
@@ -53,12 +53,12 @@ t.test(
     world.put({ mode: job(2), template: once });
     world.run(60_000);
     const first = { number: 1, state: "succeeded", counts: { succeeded: 2 } };
-    matchWhole(t, runs(world), [first], "a run that goes on takes the new number");
+    matchWhole(t, runs(world), [first], "an active run adopts the new count");
     t.equal(runs(world).length, 1);
 
     world.put({ mode: job(2, { parallelism: 1 }), labels: { team: "a" }, template: once });
     world.run(60_000);
-    t.equal(runs(world).length, 1, "what says nothing of the work starts none");
+    t.equal(runs(world).length, 1, "other changes start no run");
 
     world.put({ mode: job(3), template: once });
     world.run(60_000);
@@ -66,7 +66,7 @@ t.test(
   },
 );
 
-t.test("[D6] a job that exits with 1 is tried again, with pauses, then has failed", async (t) => {
+t.test("[D6] a job that exits with 1 is retried with backoff, then fails", async (t) => {
   const world = new World(["n1", "n2"], { behaviourOf: () => "fails" });
   world.put({ mode: job(1, { retries: 3 }), template: once });
   world.run(120_000);
@@ -85,7 +85,7 @@ t.test("[D6] a job that exits with 1 is tried again, with pauses, then has faile
   t.strictSame(new Set(failed.map((task) => task.nodeId)).size, 2, "a retry runs elsewhere");
 });
 
-t.test("[D6] a retry that succeeds is a success", async (t) => {
+t.test("[D6] a successful retry makes the run succeed", async (t) => {
   const world = new World(["n1", "n2"], {
     behaviourOf: (_, { reason }) => (reason.startsWith("Tries again") ? "completes" : "fails"),
   });
@@ -97,7 +97,7 @@ t.test("[D6] a retry that succeeds is a success", async (t) => {
   t.equal(results(world, "failed").length, 2);
 });
 
-t.test("[D6] without retries the first failure counts", async (t) => {
+t.test("[D6] without retries, the first failure fails the run", async (t) => {
   const world = new World(["n1"], { behaviourOf: () => "fails" });
   world.put({ mode: job(1, { retries: 0 }), template: once });
   world.run(30_000);
@@ -105,7 +105,7 @@ t.test("[D6] without retries the first failure counts", async (t) => {
   t.equal(world.tasks().length, 1);
 });
 
-t.test("[D6] completions are reached with at most as many at a time as asked for", async (t) => {
+t.test("[D6] a job reaches its completions within its parallelism", async (t) => {
   const world = new World(["n1", "n2", "n3"], completing);
   world.put({ mode: job(7, { parallelism: 2 }), template: once });
   let most = 0;
@@ -140,16 +140,16 @@ t.test(
 
 for (const [what, awayMs] of [
   ["has completed meanwhile", 30_000],
-  ["is still at work", 10_000],
+  ["is still running", 10_000],
 ] as const) {
-  t.test(`[D6] what ${what} when its lost node is back is not done again`, async (t) => {
+  t.test(`[D6] a task that ${what} when its lost node returns is not repeated`, async (t) => {
     const world = new World(["n1", "n2"], { ...completing, workMs: 25_000 });
     world.put({ mode: job(1, { retries: 0 }), template: once });
     world.run(3_000);
     const [first] = active(world);
     world.setMember(first?.nodeId ?? "", "failed");
     world.run(awayMs);
-    t.equal(active(world).length, 2, "another one has begun");
+    t.equal(active(world).length, 2, "a replacement has started");
     world.setMember(first?.nodeId ?? "", "alive");
     world.run(2_000);
     t.strictSame(
@@ -201,7 +201,7 @@ t.test("a changed job stops the run of the old template and starts a new one", a
   );
 });
 
-t.test("a job is triggered again by hand, but not while it runs", async (t) => {
+t.test("a job can be triggered manually, but not while it runs", async (t) => {
   const world = new World(["n1"], completing);
   world.put({ mode: job(), template: once });
   world.run(1_000);
@@ -216,7 +216,7 @@ t.test("a job is triggered again by hand, but not while it runs", async (t) => {
   ]);
 });
 
-t.test("the output of the last runs is kept, of older ones only how they went", async (t) => {
+t.test("recent runs keep their tasks, and older ones only their counts", async (t) => {
   const world = new World(["n1"], completing);
   world.put({ mode: job(), template: once });
   world.run(5_000);
@@ -225,12 +225,12 @@ t.test("the output of the last runs is kept, of older ones only how they went", 
     world.run(6_000);
   }
   t.equal(world.tasks().length, 5);
-  t.ok(runs(world).length <= 21, `${runs(world).length} runs are remembered`);
+  t.ok(runs(world).length <= 21, `${runs(world).length} runs are kept`);
   t.equal(runs(world).at(-1)?.number, 31);
   t.ok(runs(world).every(({ counts }) => counts?.succeeded === 1 && counts.failed === 0));
 });
 
-t.test("a service becomes a job and a job a service without a trace", async (t) => {
+t.test("switching between service and job leaves no old tasks", async (t) => {
   const world = new World(["n1"], completing);
   world.put({ mode: { kind: "replicated", replicas: 2 }, template: template() });
   world.run(500);
@@ -243,7 +243,7 @@ t.test("a service becomes a job and a job a service without a trace", async (t) 
   t.ok(all(world.running(), ({ run }) => run === undefined));
 });
 
-t.test("what failed for good as a service goes when it becomes a job", async (t) => {
+t.test("a service's terminally failed task is removed when it becomes a job", async (t) => {
   const behaviourOf = ({ run }: Task) => (run === undefined ? "serves" : "completes");
   const world = new World(["n1"], { behaviourOf: (_id, task) => behaviourOf(task) });
   world.put({ mode: { kind: "replicated", replicas: 1 }, template: once });
@@ -257,12 +257,12 @@ t.test("what failed for good as a service goes when it becomes a job", async (t)
   t.equal(world.tasks().length, 1);
 });
 
-t.test("[D6] a job for every node", async (t) => {
+t.test("[D6] a global job", async (t) => {
   const world = new World(["n1", "n2", "n3"], completing);
   world.drain("n3");
   world.put({ mode: { kind: "global-job", retries: 1 }, template: once });
 
-  t.test("runs once on each that takes tasks", async (t) => {
+  t.test("runs once on each eligible node", async (t) => {
     world.run(10_000);
     matchWhole(t, runs(world), [{ state: "succeeded" }]);
     t.strictSame(
@@ -274,13 +274,13 @@ t.test("[D6] a job for every node", async (t) => {
     );
   });
 
-  t.test("and is not repeated on one that joins after it was done", async (t) => {
+  t.test("is not repeated on a node that joins after it finished", async (t) => {
     world.join("n4");
     world.run(10_000);
     t.equal(world.tasks().length, 2);
   });
 
-  t.test("has failed when it fails too often on one node", async (t) => {
+  t.test("fails when one node runs out of retries", async (t) => {
     const other = new World(["n1", "n2"], {
       behaviourOf: (_, task) => (task.nodeId === "n2" ? "fails" : "completes"),
     });
@@ -298,17 +298,17 @@ t.test("[D6] a job that was removed and is submitted again runs again", async (t
   world.run(10_000);
   const [first] = results(world, "succeeded");
   world.submit({ kind: "remove_services", services: [web] });
-  // What is left of the first one is still remembered.
+  // The first job's task is still in the state.
   world.put({ mode: job(), template: once });
   world.run(10_000);
   matchWhole(t, runs(world), [{ number: 1, state: "succeeded" }]);
   const [second] = results(world, "succeeded").filter(({ desired }) => desired === "running");
-  t.not(second?.id, undefined, "something was done");
+  t.not(second?.id, undefined, "a task succeeded");
   t.not(second?.id, first?.id);
 });
 
 t.test(
-  "[D8] a job to be removed at its end is, some seconds after it, by whoever leads",
+  "[D8] the leader removes a removedAtEnd job shortly after it finishes",
   async (t) => {
     for (const behaviour of ["completes", "fails"] as const) {
       const world = new World(["n1"], { behaviourOf: () => behaviour });
@@ -322,7 +322,7 @@ t.test(
   },
 );
 
-t.test("[D8] a job to be removed at its end is not, while it runs", async (t) => {
+t.test("[D8] a removedAtEnd job is not removed while it runs", async (t) => {
   const world = new World(["n1"]);
   world.put({ mode: job(1, { retries: 0 }), template: once, removedAtEnd: true });
   world.run(120_000);
@@ -330,13 +330,13 @@ t.test("[D8] a job to be removed at its end is not, while it runs", async (t) =>
   t.equal(active(world).length, 1);
 });
 
-t.test("a job is tried again only when nothing of the attempt before still runs", async (t) => {
+t.test("a job is retried only after all containers of the previous attempt have exited", async (t) => {
   const world = new World(["n1", "n2"]);
   world.put({ mode: job(), template: once });
   world.run(5_000);
   const [first] = world.running();
   if (first === undefined) throw new Error("Nothing was started.");
-  // It is unhealthy, was given up, and takes its time to end.
+  // The task failed as unhealthy, and its container is slow to exit.
   world.setStatus(first.id, { phase: "failed", containerId: "c1", message: "unhealthy" });
   world.run(10_000);
   t.strictSame(
@@ -349,7 +349,7 @@ t.test("a job is tried again only when nothing of the attempt before still runs"
 });
 
 t.test(
-  "the replacement of a job that was interrupted with its engine is not stopped for it",
+  "a job task restarted after an engine outage does not displace its replacement",
   async (t) => {
     const world = new World(["n1", "n2"], { workMs: 600_000 });
     world.put({ mode: job(), template: once });
@@ -359,7 +359,7 @@ t.test(
     world.silenceEngine(first.nodeId);
     world.run(30_000);
     const second = world.running().find(({ id }) => id !== first.id);
-    t.ok(second, "another one is at work");
+    t.ok(second, "a replacement is running");
     world.setStatus(first.id, { phase: "running", restarts: 1, sinceMs: world.now });
     world.silenceEngine(first.nodeId, false);
     world.run(5_000);

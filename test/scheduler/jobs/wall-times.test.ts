@@ -14,7 +14,7 @@ function factsAt(sinceMs: number) {
   return { state, observations };
 }
 
-t.test("facts whose times have passed are left as they are", async (t) => {
+t.test("input without future times is returned unchanged", async (t) => {
   const facts = factsAt(10 * dayMs);
   const now = { wallMs: 10 * dayMs, monotonicMs: 5_000 };
   const past = new WallTimes().inThePast(facts, now);
@@ -22,7 +22,7 @@ t.test("facts whose times have passed are left as they are", async (t) => {
   t.equal(past.observations, facts.observations);
 });
 
-t.test("what began in the future counts from when it was first seen", async (t) => {
+t.test("a future time counts from when it was first seen", async (t) => {
   const times = new WallTimes();
   const facts = factsAt(10 * dayMs);
   // The clock was set back by a day.
@@ -38,7 +38,7 @@ t.test("what began in the future counts from when it was first seen", async (t) 
   t.strictSame(at(9_000), [9_000, 9_000]);
 });
 
-t.test("what changes in the meantime counts anew", async (t) => {
+t.test("a changed time starts counting again", async (t) => {
   const times = new WallTimes();
   times.inThePast(factsAt(10 * dayMs), { wallMs: 9 * dayMs, monotonicMs: 0 });
   const later = { wallMs: 9 * dayMs + 3_000, monotonicMs: 3_000 };
@@ -46,7 +46,7 @@ t.test("what changes in the meantime counts anew", async (t) => {
   t.equal([...observations.members.values()][0]?.sinceMs, later.wallMs);
 });
 
-t.test("a clock that is set while it leads makes nothing older or younger", async (t) => {
+t.test("stepping the leader's clock changes no age", async (t) => {
   const times = new WallTimes();
   const facts = factsAt(10 * dayMs);
   const ageAt = (wallMs: number, monotonicMs: number) => {

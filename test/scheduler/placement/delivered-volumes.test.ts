@@ -23,7 +23,7 @@ function write(world: World, tasks = world.running()): void {
   for (const { id } of tasks) world.submit({ kind: "bind_volume", taskId: id, volume: "a" });
 }
 
-t.test("delivered files hold a replica on its node only once it has written to them", async (t) => {
+t.test("synced files pin a replica to its node only after it writes to them", async (t) => {
   const world = new World(["n1", "n2", "n3"]);
   world.put(mounting(["a"], { isRoaming: true }));
   world.run(5_000);
@@ -32,14 +32,14 @@ t.test("delivered files hold a replica on its node only once it has written to t
   world.run(30_000);
   t.strictSame(world.perNode(), { n2: 1 });
   write(world, first);
-  t.equal(world.state.volumeHomes.size, 0, "not by a task that has been replaced");
+  t.equal(world.state.volumeHomes.size, 0, "a replaced task's write pins nothing");
   write(world);
   world.setMember("n2", "failed");
   world.run(30_000);
   t.equal(world.perNode()["n3"], undefined);
 });
 
-t.test("an update starts first only beside a single file that was never written", async (t) => {
+t.test("with synced files, an update starts first only for a single unwritten file", async (t) => {
   function tasksAtOnce(how: Partial<MountSpec["delivery"]>, isWritten: boolean): number {
     const world = new World(["n1"]);
     world.put(mounting(["a"], how));
@@ -57,7 +57,7 @@ t.test("an update starts first only beside a single file that was never written"
   t.equal(tasksAtOnce({ isRoaming: true }, false), 1);
 });
 
-t.test("services that share volumes, also by way of a third, start where all can", async (t) => {
+t.test("services that share volumes, even transitively, start on a node that suits all", async (t) => {
   const onThird = { key: "node.hostname", operator: "==", value: "n3" } as const;
   for (const constraints of [[], [onThird]]) {
     const world = new World(["n1", "n2", "n3"]);

@@ -6,7 +6,7 @@ import {
 import { problemsOf, web, webFile } from "../../compose/parse.ts";
 import { planOf } from "../scene.ts";
 
-/** From a manifest, and what the engine of n2 says of itself, to a plan; n1 has nothing. */
+/** Plans a manifest, given the engine info of n2. n1 has no devices. */
 function planFor(lines: string, info: object, replicas = 1) {
   const equipment = equipmentOf(info, () => false);
   return planOf(
@@ -22,7 +22,7 @@ const counting = (kind: string, value: number) =>
 const byName = (id: string) =>
   reserving(`devices: [{driver: cdi, device_ids: [nvidia.com/gpu=${id}], capabilities: [gpu]}]`);
 
-// Not recorded: written after the reference of the engine's API.
+// Written from the engine's API reference, not recorded from a real engine.
 const old = { ServerVersion: "20.10.24", Runtimes: { nvidia: {}, runc: {} } };
 const bare = { ServerVersion: "29.0.1", CDISpecDirs: ["/etc/cdi"] };
 const listing = {
@@ -33,7 +33,7 @@ const listing = {
   })),
 };
 
-t.test("tasks go where the engine has their devices, and share them", async (t) => {
+t.test("tasks are placed on a node that has their devices, and share them", async (t) => {
   for (const [lines, info] of [
     ["gpus: all", listing],
     ["gpus: [{count: 4}]", old],
@@ -48,7 +48,7 @@ t.test("tasks go where the engine has their devices, and share them", async (t) 
   }
 });
 
-t.test("a node says what it lacks", async (t) => {
+t.test("the pending reason names the missing device", async (t) => {
   for (const [lines, info, words] of [
     ["gpus: all", bare, "its engine reports no driver for GPUs"],
     ["gpus: [{count: 2}]", listing, "2 GPUs needed, it has 1"],
@@ -62,7 +62,7 @@ t.test("a node says what it lacks", async (t) => {
   }
 });
 
-t.test("what an engine counts is given out once", async (t) => {
+t.test("generic resources are allocated exclusively", async (t) => {
   const GenericResources = [
     { DiscreteResourceSpec: { Kind: "ssd", Value: 5 } },
     { NamedResourceSpec: { Kind: "gpu", Value: "a" } },
@@ -79,7 +79,7 @@ t.test("what an engine counts is given out once", async (t) => {
   t.equal(web(counting("gpu", 1)).update.order, "stop-first");
 });
 
-t.test("the engine is asked for all devices unless the manifest says which", async (t) => {
+t.test("a device request takes all devices unless the manifest selects some", async (t) => {
   t.strictSame(
     deviceRequestsOf(
       web("gpus: [{}, {count: 0}, {driver: nvidia, device_ids: [3], capabilities: [video]}]")
@@ -92,7 +92,7 @@ t.test("the engine is asked for all devices unless the manifest says which", asy
   );
 });
 
-t.test("a request that no engine would take is refused in the manifest", async (t) => {
+t.test("an invalid device request is rejected in the manifest", async (t) => {
   for (const [lines, words] of [
     ["gpus: some", "`some` is not an entry of `gpus`"],
     ["gpus: [{count: 1, device_ids: [a]}]", "cannot both be set"],

@@ -34,7 +34,7 @@ t.test("[C1] with one CPU free on each node 1.5 CPUs wait and 0.9 are placed", a
   t.equal(world.serving().length, 1);
 });
 
-t.test("where the engine does not answer nothing is placed until it does again", (t) => {
+t.test("a node with an unresponsive engine gets no tasks until it recovers", (t) => {
   const world = new World(["n1", "n2"]);
   world.put({ mode: replicas(1) });
   world.silenceEngine("n1");
@@ -57,7 +57,7 @@ t.test("[C2] six equal tasks on three equal nodes are two on each", async (t) =>
   t.strictSame(world.perNode(), { n1: 2, n2: 2, n3: 2 });
 });
 
-t.test("[C2] a node that is half full gets fewer of a service that has nothing yet", async (t) => {
+t.test("[C2] a busy node gets fewer tasks of a new service", async (t) => {
   const world = new World(["n1", "n2", "n3"]);
   const onFirst = { constraints: [{ key: "node.id", operator: "==" as const, value: "n1" }] };
   world.put({ name: "busy", mode: replicas(4), placement: onFirst });
@@ -77,7 +77,7 @@ t.test("[C3] pack fills the fewest nodes and begins another only when one is ful
 });
 
 for (const strategy of ["pack", undefined] as const) {
-  t.test(`[C3] ${strategy ?? "spread"} gives each node what it has, and never more`, async (t) => {
+  t.test(`[C3] ${strategy ?? "spread"} uses the available capacity and never overcommits`, async (t) => {
     const random = seededRandom(11);
     for (let round = 0; round < 40; round += 1) {
       const nodes = Array.from({ length: 1 + randomBelow(random, 6) }, (_, i) => `n${i}`);
@@ -117,17 +117,17 @@ for (const strategy of ["pack", undefined] as const) {
   });
 }
 
-t.test("[C4] what waits is placed once there is room, whatever made the room", async (t) => {
+t.test("[C4] a pending task is placed once it fits, because", async (t) => {
   const makers: readonly { readonly name: string; readonly make: (world: World) => void }[] = [
     { name: "another service was removed", make: (world) => removeBlocker(world) },
     { name: "another service was scaled down", make: (world) => scaleBlocker(world) },
     { name: "a node joined", make: (world) => world.join("n2") },
     {
-      name: "the machine was given more",
+      name: "the node gained capacity",
       make: (world) => world.setCapacity("n1", { cpuMillis: 9_000, memoryBytes: GiB }),
     },
     {
-      name: "it asks for less",
+      name: "it reserves less",
       make: (world) => world.put({ mode: replicas(1), template: reserving(10) }),
     },
   ];
@@ -157,7 +157,7 @@ function scaleBlocker(world: World): void {
 }
 
 t.test(
-  "[C6] a platform keeps tasks from nodes of another one, and says which that is",
+  "[C6] a platform excludes other nodes, and the pending reason names theirs",
   async (t) => {
     const world = new World(["n1"]);
     world.setPlatform("n1", { os: "linux", arch: "arm64" });
@@ -207,10 +207,10 @@ t.test("preferences spread over the values of a label before they spread over no
   world.run(2_000);
   const { a1 = 0, a2 = 0, a3 = 0, b1, c1 } = world.perNode();
   t.strictSame({ a: a1 + a2 + a3, b1, c1 }, { a: 2, b1: 2, c1: 2 });
-  t.ok(Math.max(a1, a2, a3) === 1, "within a value over the nodes");
+  t.ok(Math.max(a1, a2, a3) === 1, "tasks also spread within a zone");
 });
 
-t.test("a constraint that holds no longer moves the task, start-first", async (t) => {
+t.test("a constraint that no longer holds moves the task, start-first", async (t) => {
   const world = new World([]);
   world.join("n1", { disk: "ssd" });
   world.join("n2", { disk: "ssd" });
@@ -229,7 +229,7 @@ t.test("[K2] a task follows its volume", async (t) => {
   });
   const update = { order: "stop-first" as const };
 
-  t.test("and waits for the node that has the data, saying so", async (t) => {
+  t.test("and stays pending while the node with the data is down", async (t) => {
     const world = new World(["n1", "n2"]);
     world.put({ mode: replicas(1), template: withVolume });
     world.run(2_000);
@@ -265,7 +265,7 @@ t.test("[K2] a task follows its volume", async (t) => {
     t.strictSame(world.perNode(), before);
   });
 
-  t.test("with others that mount it, while each replica has its own", async (t) => {
+  t.test("together with other services that mount it, slot by slot", async (t) => {
     const world = new World(["n1", "n2", "n3"]);
     world.put({ mode: replicas(3), template: withVolume });
     world.run(2_000);
@@ -277,7 +277,7 @@ t.test("[K2] a task follows its volume", async (t) => {
     t.equal(backup?.nodeId, first?.nodeId);
   });
 
-  t.test("and is free again when the data of a removed node is reset", async (t) => {
+  t.test("until the data of a removed node is reset", async (t) => {
     const world = new World(["n1", "n2"]);
     world.put({ mode: replicas(1), template: withVolume });
     world.run(2_000);

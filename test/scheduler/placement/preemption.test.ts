@@ -60,7 +60,7 @@ function pendingText(world: World, key: ServiceKey): string {
 }
 
 t.test(
-  "a higher priority takes the place of a lower one, which waits and comes back",
+  "a higher priority preempts a lower one, which returns when capacity frees up",
   async (t) => {
     const world = new World(["n1", "n2"], { capacity });
     world.put(of("batch", { replicas: 4 }));
@@ -87,12 +87,12 @@ t.test(
 
     world.submit({ kind: "remove_services", services: [web] });
     world.run(6_000);
-    t.equal(world.serving(batch).length, 4, "once there is room again");
+    t.equal(world.serving(batch).length, 4, "once capacity is free again");
     t.equal(world.plan(), false);
   },
 );
 
-t.test("nobody makes room for an equal or a lower one", async (t) => {
+t.test("an equal or lower priority never preempts", async (t) => {
   const world = new World(["n1"], { capacity });
   world.put(of("batch", { replicas: 2, priority: 5 }));
   world.run(3_000);
@@ -104,7 +104,7 @@ t.test("nobody makes room for an equal or a lower one", async (t) => {
   t.strictSame(stops(world), []);
 });
 
-t.test("of several nodes the one that costs the fewest, and the lowest, is chosen", async (t) => {
+t.test("preemption picks the node with the fewest and lowest victims", async (t) => {
   const world = new World(["n1", "n2", "n3"], { capacity });
   const on = (node: string, name: string, replicas: number, cpuMillis: number, priority: number) =>
     world.put({
@@ -120,7 +120,7 @@ t.test("of several nodes the one that costs the fewest, and the lowest, is chose
   t.strictSame(world.perNode(web), { n3: 1 }, "one task of priority 10, not 3 of 0, not one of 20");
 });
 
-t.test("nobody is stopped where that would not be enough", async (t) => {
+t.test("nothing is preempted if that would not free enough", async (t) => {
   const world = new World(["n1"], { capacity });
   world.put(of("batch", { replicas: 1, cpuMillis: 300 }));
   world.put(of("other", { replicas: 1, cpuMillis: 700, priority: 100 }));
@@ -149,7 +149,7 @@ t.test("a host port is taken over from a lower priority only", async (t) => {
 const rolling = serviceSpec().update;
 const blueGreen = { ...rolling, strategy: { kind: "blue-green", keepMs: 0 } } as const;
 for (const [kind, update] of Object.entries({ rolling, "blue-green": blueGreen })) {
-  t.test(`a ${kind} update waits for room, and takes none from others`, async (t) => {
+  t.test(`a ${kind} update waits for capacity and never preempts`, async (t) => {
     const world = new World(["n1"], { capacity });
     const changed = { ...of("web", { priority: 100 }), update };
     world.put(changed);
@@ -164,7 +164,7 @@ for (const [kind, update] of Object.entries({ rolling, "blue-green": blueGreen }
   });
 }
 
-t.test("what has lost its node finds a place at the cost of a lower one", async (t) => {
+t.test("a task that lost its node preempts a lower priority", async (t) => {
   const world = new World(["n1", "n2"], { capacity });
   const constraints = [{ key: "node.id", operator: "==" as const, value: "n2" }];
   world.put({ ...of("batch", { replicas: 2 }), placement: { constraints } });
@@ -178,7 +178,7 @@ t.test("what has lost its node finds a place at the cost of a lower one", async 
   t.equal(world.running(batch).length, 0);
 });
 
-t.test("the run of a job makes room too, and is done again, without a failure", async (t) => {
+t.test("a preempted job task runs again without counting as a failure", async (t) => {
   const behaviourOf = (image: string) => (image === "job" ? "completes" : "serves");
   const world = new World(["n1"], { capacity, behaviourOf, workMs: 4_000 });
   const job = serviceKey("shop", "job");
@@ -198,7 +198,7 @@ t.test("the run of a job makes room too, and is done again, without a failure", 
   matchWhole(t, world.state.services.get(job)?.runs, [{ state: "succeeded" }]);
 });
 
-t.test("a job of a higher priority gets its room", async (t) => {
+t.test("a job of higher priority preempts services", async (t) => {
   const world = new World(["n1"], {
     capacity,
     behaviourOf: (i) => (i === "job" ? "completes" : "serves"),
@@ -220,7 +220,7 @@ t.test("a job of a higher priority gets its room", async (t) => {
 });
 
 t.test(
-  "a pod counts with what its containers need together, as one that comes and as one that goes",
+  "a pod counts with its total reservation, both as preemptor and as victim",
   async (t) => {
     const world = new World(["n1"], { capacity });
     const amounts = { cpuMillis: 400, memoryBytes: 1 };
@@ -243,7 +243,7 @@ t.test(
   },
 );
 
-t.test("what-if shows who would have to go", async (t) => {
+t.test("what-if shows which tasks would be preempted", async (t) => {
   const world = new World(["n1"], { capacity });
   world.put(of("batch", { replicas: 2 }));
   world.run(3_000);
@@ -261,7 +261,7 @@ t.test("what-if shows who would have to go", async (t) => {
 });
 
 t.test(
-  "whatever the load: no equal goes, the plan comes to rest, and nobody waits in vain",
+  "under random load, only lower priorities are preempted, planning converges, and nothing waits needlessly",
   async (t) => {
     const seeds = perTier({ gate: 15, full: 60 });
     let preempted = 0;
@@ -288,7 +288,7 @@ t.test(
       }
       world.setMember("n1", "alive");
       world.run(40_000);
-      t.equal(world.plan(), false, `seed ${seed}: at rest`);
+      t.equal(world.plan(), false, `seed ${seed}: converged`);
       for (const reason of stops(world)) {
         const match = /^Preempted by .* \(priority (-?\d+) > (-?\d+)\)/.exec(reason);
         if (match === null) continue;
@@ -297,11 +297,11 @@ t.test(
       }
       for (const missed of missedIn(world)) t.fail(`seed ${seed}: ${missed}`);
     }
-    t.ok(preempted > (seeds * 5) / 6, `${preempted} tasks had to make room`);
+    t.ok(preempted > (seeds * 5) / 6, `${preempted} tasks were preempted`);
   },
 );
 
-/** Replicas that wait though a node would have the CPU if only those of lower priority went. */
+/** Finds pending replicas that would fit if lower priorities were preempted. */
 function missedIn(world: World): readonly string[] {
   const { state } = world;
   return [...state.services].flatMap(([key, { spec }]) => {
@@ -321,7 +321,7 @@ function missedIn(world: World): readonly string[] {
   });
 }
 
-t.test("the room that a global service is promised is kept on each of its nodes", async (t) => {
+t.test("capacity freed for a global service stays reserved on each node", async (t) => {
   const world = new World(["n1", "n2"], { capacity });
   world.put(of("batch", { replicas: 2, cpuMillis: 600 }));
   world.run(3_000);

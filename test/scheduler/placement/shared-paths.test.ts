@@ -3,7 +3,7 @@ import { serviceKey } from "../../../src/lib/index.ts";
 import { valid } from "../../compose/parse.ts";
 import { World } from "../world.ts";
 
-/** Submits services, given by their keys in a manifest; tells the nodes of each. */
+/** Deploys services from their manifest keys, and returns the nodes of each. */
 function up(services: readonly string[], world = new World(["n1", "n2", "n3"])): string {
   const lines = services.map((keys, i) => `  s${i}: {image: web, ${keys}}\n`).join("");
   const specs = valid(`name: shop\nvolumes: {v: {}}\nservices:\n${lines}`).services;
@@ -16,15 +16,15 @@ function up(services: readonly string[], world = new World(["n1", "n2", "n3"])):
 
 const mounting = (...mounts: readonly string[]) => mounts.map((each) => `volumes: [${each}]`);
 
-t.test("services meet on one machine where one writes what another mounts", async (t) => {
+t.test("services are co-located if one writes to a path that another mounts", async (t) => {
   t.equal(up(mounting("/srv/a:/a", "/srv/a/:/a:ro")), "n1 n1");
   t.equal(up(mounting("/srv/a/b:/a", "/srv/a/c:/a", "/srv/a:/a:ro")), "n1 n1 n1");
   t.equal(up(mounting("/srv/a/b:/a:ro", "/srv/a:/a")), "n1 n1");
-  t.equal(up(mounting("/srv/a:/a", "v:/v", "/srv/a:/a, v:/v")), "n1 n1 n1", "by way of a volume");
+  t.equal(up(mounting("/srv/a:/a", "v:/v", "/srv/a:/a, v:/v")), "n1 n1 n1", "linked through a volume");
   t.equal(up(["volumes: [/srv/a:/a]", "volumes: [/srv/a:/a], x-machines: [n3]"]), "n3 n3");
 });
 
-t.test("paths that carry nothing from one to the other leave them spread", async (t) => {
+t.test("unrelated, read-only and system paths do not co-locate services", async (t) => {
   t.equal(up(mounting("/srv/a:/a", "/srv/ab:/a", "/:/host")), "n1 n2 n3");
   for (const mount of ["/srv/a:/a:ro", "/etc/localtime:/a", "/var/run/docker.sock:/a"]) {
     t.equal(up(mounting(mount, mount)), "n1 n2", mount);
@@ -33,7 +33,7 @@ t.test("paths that carry nothing from one to the other leave them spread", async
   t.equal(up([three, three]), "n1,n2,n3 n1,n2,n3");
 });
 
-t.test("an update stays with its directory, also while its node is down", async (t) => {
+t.test("an update stays on the node with its directory, even while that node is down", async (t) => {
   const world = new World(["n1", "n2", "n3"]);
   const services = mounting("/srv/a:/a", "/srv/a:/a:ro", "/srv/b:/b:ro");
   t.equal(up(services, world), "n1 n1 n2");

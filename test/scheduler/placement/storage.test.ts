@@ -58,7 +58,7 @@ for (const [name, mount] of [
     t.equal(settle(world, "renamed"), "n2");
   });
 
-  t.test(`${name}: a first task goes to existing files, not to an empty namesake`, async (t) => {
+  t.test(`${name}: a first task goes to existing files, not to an empty copy`, async (t) => {
     const world = three();
     world.disks.set(`n1:${name}`, { isEmpty: true }).set(`n3:${name}`, {});
     t.equal(up(world, { db }), "n3");
@@ -146,7 +146,7 @@ t.test("a project's volumes are kept together, so that a backup can mount them a
   t.equal(up(world, { backup: "volumes: ['a:/a:ro', 'b:/b:ro']" }), "n1");
 });
 
-t.test("services that meet through their node are placed together", async (t) => {
+t.test("services that communicate through their host are co-located", async (t) => {
   for (const [one, two, nodes] of [
     ["volumes: ['/run/db:/a']", "volumes: ['/var/run/db:/a:ro']", "n1 n1"],
     ["network_mode: host", "network_mode: host", "n1 n1"],
@@ -222,7 +222,7 @@ t.test("the limit on records evicts unused ones of the largest namespace", async
   t.strictSame([...homesOfVolume(world.state, "shop_a")], ["n1"]);
 });
 
-t.test("volume homes become records when the cluster version is raised", async (t) => {
+t.test("legacy volume locations become records when the cluster version is raised", async (t) => {
   const world = three();
   world.state = { ...world.state, rules: 6 };
   t.equal(up(world, { db: "volumes: ['a:/a'], scale: 2" }), "n1+n2");

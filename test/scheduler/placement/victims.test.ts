@@ -22,8 +22,8 @@ function ids(chosen: readonly Candidate[] | undefined): readonly string[] | unde
 const cpu = (cpuMillis: number) => ({ cpuMillis, memoryBytes: 0 });
 
 for (const [what, candidates, shortfall, chosen] of [
-  ["nobody where nothing is short", [candidate("a", cpu(100))], cpu(0), []],
-  ["nobody where all together are too little", [candidate("a", cpu(100))], cpu(200), undefined],
+  ["nothing without a shortfall", [candidate("a", cpu(100))], cpu(0), []],
+  ["nothing if all candidates together are not enough", [candidate("a", cpu(100))], cpu(200), undefined],
   [
     "one large task and not two small ones",
     [candidate("a", cpu(100)), candidate("b", cpu(100)), candidate("c", cpu(200))],
@@ -31,13 +31,13 @@ for (const [what, candidates, shortfall, chosen] of [
     ["c"],
   ],
   [
-    "the lower of two that would do",
+    "the lower priority of two sufficient tasks",
     [candidate("a", { ...cpu(300), priority: 50 }), candidate("b", { ...cpu(200), priority: 10 })],
     cpu(150),
     ["b"],
   ],
   [
-    "one of a higher priority where it takes two of a lower one",
+    "one task of higher priority instead of two of lower",
     [
       candidate("a", { ...cpu(200), priority: 50 }),
       candidate("b", cpu(100)),
@@ -47,19 +47,19 @@ for (const [what, candidates, shortfall, chosen] of [
     ["a"],
   ],
   [
-    "the holder of a port, and nobody else if it frees enough",
+    "only the holder of a port if it frees enough",
     [candidate("a", { ...cpu(100), isNeeded: true }), candidate("b", cpu(500))],
     cpu(100),
     ["a"],
   ],
   [
-    "what is not the run of a job, of equals",
+    "a service's task before an equal job task",
     [candidate("a", { ...cpu(100), run: 1 }), candidate("b", cpu(100))],
     cpu(50),
     ["b"],
   ],
   [
-    "nobody who was chosen first and is not needed after all",
+    "no task that later choices made redundant",
     [
       candidate("a", { cpuMillis: 90, memoryBytes: 90 }),
       candidate("b", { cpuMillis: 100, memoryBytes: 0 }),
@@ -69,12 +69,12 @@ for (const [what, candidates, shortfall, chosen] of [
     ["b", "c"],
   ],
 ] as const) {
-  t.test(`stops ${what}`, async (t) => {
+  t.test(`chooseVictims picks ${what}`, async (t) => {
     t.strictSame(ids(chooseVictims(candidates, shortfall)), chosen);
   });
 }
 
-t.test("no choice is larger than the smallest, and none has a spare one", async (t) => {
+t.test("the victims are never redundant, and minimal for a single resource", async (t) => {
   for (let seed = 1; seed <= 300; seed += 1) {
     const random = seededRandom(seed);
     const isOneAmount = seed % 2 === 0;
@@ -98,7 +98,7 @@ t.test("no choice is larger than the smallest, and none has a spare one", async 
     if (chosen === undefined) continue;
     if (!isEnough(chosen)) t.fail(`seed ${seed}: not enough`);
     const spare = chosen.find((each) => isEnough(chosen.filter((other) => other !== each)));
-    if (spare !== undefined) t.fail(`seed ${seed}: ${spare.task.id} need not go`);
+    if (spare !== undefined) t.fail(`seed ${seed}: ${spare.task.id} is redundant`);
     if (!isOneAmount) continue;
     const fewest = Math.min(...possible.map(({ length }) => length));
     t.equal(chosen.length, fewest, `seed ${seed}: as few as possible`);

@@ -25,7 +25,7 @@ const lockOn = (...nodes: readonly string[]) => ({
 });
 
 t.test(
-  "a volume on a file server ties a task to no machine; a plugin's does, unless told",
+  "a network volume pins a task to no node, but a plugin's does unless declared shared",
   async (t) => {
     const plugin = { driver: { name: "far", options: {} } };
     for (const [more, node] of [
@@ -41,19 +41,19 @@ t.test(
   },
 );
 
-t.test("an external volume leads a task to the machine that has it", async (t) => {
+t.test("a task is placed on the node that has its external volume", async (t) => {
   const web = { template: { mounts: [data] }, volumes: { data: { isExternal: true } as const } };
   const says = (isThere: boolean) => ({ report: { volumes: [{ name: "data", isThere }] } });
   const steps = (nodes: Nodes, more = {}) =>
     stepsOf({ ...web, replicas: 1, ...more }, {}, { n1: says(false), ...nodes });
   t.strictSame(steps({ n2: says(true), n3: lost }), ["start web.1 r1 on n2"]);
-  t.strictSame(steps({}), [], "it waits for one that has not said");
+  t.strictSame(steps({}), [], "it waits for a node that has not reported");
   t.strictSame(steps({ n2: { ...says(true), ...lost } }), [], "and for the one that has it");
-  t.strictSame(steps({ n2: says(false) }), ["start web.1 r1 on n1"], "not for what nobody has");
+  t.strictSame(steps({ n2: says(false) }), ["start web.1 r1 on n1"], "it does not wait if no node has the volume");
   t.strictSame(steps({ n2: says(true) }, notOn("n2")), ["start web.1 r1 on n1"]);
 });
 
-t.test("a lock stops the replica of its machine, which then follows the data", async (t) => {
+t.test("a lock stops the replica on its nodes, which then follows the data", async (t) => {
   const world = running(data, 2);
   const lock = lockOn("n2", "n3");
   world.submit({ kind: "lock_volumes", lock });
@@ -66,10 +66,10 @@ t.test("a lock stops the replica of its machine, which then follows the data", a
   world.run(5_000);
   t.strictSame(world.perNode(), { n1: 1, n3: 1 });
   const late = apply(world.state, 1_000, { kind: "unlock_volumes", id: "one", home: nodeId("n2") });
-  t.match(late.outcome, { code: "stale" }, "without the lock no home moves");
+  t.match(late.outcome, { code: "stale" }, "the location cannot move without the lock");
 });
 
-t.test("a replica comes back in its own slot, though a lower one is free", async (t) => {
+t.test("after a lock, a replica returns to its own slot although a lower one is free", async (t) => {
   const world = running(data, 2);
   for (const { id, slot } of world.running()) if (slot === 1) world.fail(id);
   world.scale(1);
@@ -83,7 +83,7 @@ t.test("a replica comes back in its own slot, though a lower one is free", async
   t.strictSame(world.perNode(), { n2: 1 });
 });
 
-t.test("a machine is preferred that says that it has a task's directory", async (t) => {
+t.test("a node that reports a task's directory is preferred", async (t) => {
   const mounts: MountSpec[] = [{ ...data, kind: "bind", source: "/srv" }];
   const n2 = { report: { volumes: [{ name: "/srv", isThere: true }] } };
   t.strictSame(stepsOf({ replicas: 1, template: { mounts } }, {}, { n2 }), [

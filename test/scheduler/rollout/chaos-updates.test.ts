@@ -6,7 +6,7 @@ import { perTier } from "../../tier.ts";
 import { ways } from "../update-ways.ts";
 import { World, web } from "../world.ts";
 
-/** Updates, roll-backs and misfortunes at random, with every way to roll out and to fail over. */
+/** Random updates, rollbacks and faults, with every rollout and failover strategy. */
 
 const names = ["n1", "n2", "n3", "n4"];
 const wanted = 4;
@@ -42,7 +42,7 @@ function disturb(world: World, random: Random, put: (image: string) => void): vo
   }
 }
 
-/** What a person may do at any time, and what may be refused. */
+/** Submits a user's command that may be rejected. */
 function tryTo(world: World, kind: "roll_back_service" | "resume" | "pause"): boolean {
   try {
     world.submit(
@@ -57,7 +57,7 @@ function tryTo(world: World, kind: "roll_back_service" | "resume" | "pause"): bo
 }
 
 for (const [way, how] of Object.entries(ways)) {
-  t.test(`${way}: ends as it should after any misfortunes`, async (t) => {
+  t.test(`${way}: converges after random faults`, async (t) => {
     for (let seed = 1; seed <= perTier({ gate: 1, full: 4 }); seed += 1) {
       const random = seededRandom(seed);
       // One image is bad, so that some updates fail by themselves.
@@ -99,7 +99,7 @@ for (const [way, how] of Object.entries(ways)) {
       t.equal(world.running().length, wanted, hint);
       t.equal(world.serving().length, wanted, hint);
       t.equal(new Set(world.running().map(({ slot }) => slot)).size, wanted, hint);
-      t.equal(world.state.tasks.size, wanted, `${hint}: nothing is remembered for ever`);
+      t.equal(world.state.tasks.size, wanted, `${hint}: all stopped tasks are deleted`);
       for (const { revision } of world.running()) {
         t.equal(service.templates.get(revision)?.image, "web:2", hint);
         t.ok(getsTraffic(service, revision), hint);

@@ -15,7 +15,7 @@ const update: ServiceSpec["update"] = {
 type Mode = ServiceSpec["mode"];
 const three: Mode = { kind: "replicated", replicas: 3 };
 
-/** Three machines, of which some start nothing of the second revision. */
+/** Runs an update on three nodes, of which some cannot start the second revision. */
 function updated({ refusing, mode = three }: { refusing: readonly string[]; mode?: Mode }) {
   const world = new World(["n1", "n2", "n3"]);
   world.put({ mode, update, template: template({ image: "web:1" }) });
@@ -33,7 +33,7 @@ function updated({ refusing, mode = three }: { refusing: readonly string[]; mode
   return { world, now, rollout: service?.rollout };
 }
 
-t.test("what one machine cannot start runs on another, and the update ends", async (t) => {
+t.test("a task that one node cannot start runs on another, and the update completes", async (t) => {
   const { world, now, rollout } = updated({ refusing: ["n2"] });
   t.equal(rollout, "normal");
   t.equal(now.length, 3);
@@ -44,23 +44,23 @@ t.test("what one machine cannot start runs on another, and the update ends", asy
   const stopped = world.commands.flatMap(({ stop }) => stop.map(({ reason }) => reason));
   t.ok(
     stopped.includes("Failed: it could not be started on n2: no space left on device"),
-    "which machine it is, and why",
+    "the stop reason names the node and the cause",
   );
 });
 
-t.test("what two machines refuse and none has started is taken back", async (t) => {
+t.test("a revision that fails to start on two nodes and runs on none is rolled back", async (t) => {
   const { rollout, now } = updated({ refusing: ["n1", "n2", "n3"] });
   t.equal(rollout, "rolled_back");
   t.equal(now.length, 3);
 });
 
-t.test("a machine that cannot start its part of a global service holds up no other", async (t) => {
+t.test("a node that cannot start its global task does not block the others", async (t) => {
   const { rollout, now } = updated({ refusing: ["n1"], mode: { kind: "global" } });
   t.equal(rollout, "normal");
-  t.strictSame(now.toSorted(), ["n1 1", "n2 2", "n3 2"], "and keeps what it has");
+  t.strictSame(now.toSorted(), ["n1 1", "n2 2", "n3 2"], "it keeps its old task");
 });
 
-t.test("a job loses no attempt by a machine that starts nothing", async (t) => {
+t.test("a failed start caused by the node does not use a job's retry", async (t) => {
   const world = new World(["n1", "n2", "n3"], { behaviourOf: () => "completes" });
   const never = { condition: "none", delayMs: 0, windowMs: 0 } as const;
   const mode = { kind: "replicated-job", completions: 3, parallelism: 3, retries: 0 } as const;

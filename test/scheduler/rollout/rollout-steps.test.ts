@@ -27,7 +27,10 @@ import {
 } from "../scene.ts";
 import { web } from "../world.ts";
 
-/** Tasks `t1`, `t2` … in their slots: first these of revision 2, then those of revision 1. */
+/**
+ * Builds the tasks `t1`, `t2` … in their slots: first the updated ones of revision 2, then those of
+ * revision 1.
+ */
 function slots(count: number, ...updated: readonly TaskSketch[]): Tasks {
   return many(count, (slot) =>
     slot > updated.length ? { slot } : { slot, revision: 2, ...updated[slot - 1] },
@@ -42,7 +45,7 @@ function updateOf(
   return { revision: 2, replicas, update, agreed };
 }
 
-t.test("a roll-out is stopped by more failed places than its ratio allows", async (t) => {
+t.test("a rollout pauses when its failed slots exceed the failure ratio", async (t) => {
   const half = updateOf(4, { maxFailureRatio: 0.5 });
   t.strictSame(stepsOf(half, slots(4, sick, sick)), []);
   t.strictSame(stepsOf(half, slots(4, sick, sick, sick)), ["rollout paused"]);
@@ -54,11 +57,11 @@ t.test("a roll-out is stopped by more failed places than its ratio allows", asyn
   t.strictSame(
     stepsOf(updateOf(1, {}, { resumedAtIndex: 9 }), slots(1)),
     ["rollout normal"],
-    "forgiving comes before all else",
+    "forgiven restarts are committed first",
   );
 });
 
-t.test("what does not serve is updated first, and the rest by slot", async (t) => {
+t.test("tasks that do not serve are updated first, and the rest by slot", async (t) => {
   t.strictSame(
     stepsOf(updateOf(3, { order: "stop-first", parallelism: 2 }), {
       ...slots(2),
@@ -68,14 +71,14 @@ t.test("what does not serve is updated first, and the rest by slot", async (t) =
   );
 });
 
-t.test("the next batch waits for the delay after the last of the one before", async (t) => {
+t.test("the next batch waits for the delay after the previous batch's last task", async (t) => {
   const after = (ms: number) => planOf(updateOf(3, { delayMs: 9_000 }), slots(3, {}, upFor(ms)));
   t.strictSame([after(8_999).steps, after(8_999).wakesInMs], [[], 1]);
   t.strictSame(after(9_000).steps, ["start web.3 r2 on n2"]);
   t.equal(planOf(updateOf(1, { delayMs: 9_000 }), slots(1, upFor(1))).wakesInMs, undefined);
 });
 
-t.test("a place that is filled or moved uses up the parallelism of an update", async (t) => {
+t.test("a slot being filled or moved counts against an update's parallelism", async (t) => {
   const away = { t1: {}, t2: { slot: 2, on: "n3" } };
   t.strictSame(stepsOf(updateOf(2), slots(1)), ["start web.2 r2 on n2"]);
   for (const n3 of [lost, draining]) {
@@ -92,7 +95,7 @@ t.test("a place that is filled or moved uses up the parallelism of an update", a
   );
 });
 
-t.test("a place that has failed, or whose own node is lost, holds up no update", async (t) => {
+t.test("a failed slot, or a global one on a lost node, does not block an update", async (t) => {
   const service = updateOf(2, { order: "stop-first", failureAction: "continue" });
   t.strictSame(stepsOf(service, { ...slots(2, failedAgo(0)), old: emptied }), ["stop t2"]);
   t.strictSame(stepsOf(service, slots(2, { status: { restarts: 2, sinceMs: now } })), ["stop t2"]);
@@ -103,7 +106,7 @@ t.test("a place that has failed, or whose own node is lost, holds up no update",
 });
 
 t.test(
-  "an old task stays for the time of monitor, and ten seconds more for a slow proxy",
+  "an old task stays for the monitor period, plus ten seconds for a slow proxy",
   async (t) => {
     const after = (ms: number, routesIndex: number) => {
       const { steps, wakesInMs } = planOf(
@@ -120,18 +123,18 @@ t.test(
     t.strictSame(
       stepsOf(updateOf(1), { old: { on: "n2" }, ...slots(1, upFor(1)) }, { n2: lost }),
       ["stop old"],
-      "not a lost one",
+      "a lost task does not wait",
     );
     t.strictSame(
       stepsOf({}, { old: { on: "n2" }, a: upFor(1) }, { n2: draining }),
       ["stop old"],
-      "nor one that only moves",
+      "a drained task does not wait",
     );
   },
 );
 
 t.test(
-  "once the first batch has proven, a new task counts at once unless it was restarted",
+  "after the first batch passes, a new task counts at once unless it has restarted",
   async (t) => {
     const tasks = (restarts: number) => ({
       old: { slot: 3 },
@@ -161,7 +164,7 @@ t.test("a canary", async (t) => {
   } as const;
   const service = updateOf(4, { strategy, parallelism: 0, order: "stop-first" });
 
-  t.test("has its share of the places, rounded up", async (t) => {
+  t.test("gets its share of the slots, rounded up", async (t) => {
     t.strictSame(stepsOf(service, slots(4)), ["stop t1", "stop t2"]);
     t.strictSame(stepsOf(service, slots(4, {})), ["stop t2"]);
     t.strictSame(stepsOf(service, slots(4, { ...stopping, revision: 1 })), ["stop t2"]);
@@ -173,7 +176,7 @@ t.test("a canary", async (t) => {
     );
   });
 
-  t.test("is promoted when all of it has served for its time", async (t) => {
+  t.test("is promoted when all of its tasks have served for the bake time", async (t) => {
     const { steps, wakesInMs } = planOf(service, slots(4, {}, upFor(19_999)));
     t.strictSame([steps, wakesInMs], [[], 1]);
     t.strictSame(stepsOf(service, slots(4, {}, starting)), []);
@@ -183,7 +186,7 @@ t.test("a canary", async (t) => {
     t.strictSame(stepsOf({ ...service, ...paused }, slots(4, {}, {})), []);
   });
 
-  t.test("grows by added and moved replicas only until it is whole", async (t) => {
+  t.test("takes added and moved replicas only until it is full", async (t) => {
     t.strictSame(stepsOf(service, slots(3, starting, starting)), ["start web.4 r1 on n2"]);
     t.strictSame(
       stepsOf(
@@ -214,7 +217,7 @@ t.test("blue-green", async (t) => {
   const green = { revision: 3, on: "n2" };
 
   t.test(
-    "keeps the newest of what has the traffic whole, and stops what never got any",
+    "maintains the newest revision with traffic, and stops those that never had any",
     async (t) => {
       t.strictSame(stepsOf(held, { a: { revision: 2 }, green: { ...green, ...starting } }), [
         "stop a",
@@ -227,7 +230,7 @@ t.test("blue-green", async (t) => {
     },
   );
 
-  t.test("moves the traffic when every place that can be served is", async (t) => {
+  t.test("switches traffic when every reachable slot is served", async (t) => {
     t.strictSame(stepsOf(held, { blue: {}, green }), ["traffic to r3"]);
     t.strictSame(
       stepsOf(
@@ -243,7 +246,7 @@ t.test("blue-green", async (t) => {
   });
 
   t.test(
-    "lets what had the traffic stand by for its time, and while the new is in doubt",
+    "keeps old tasks on standby for keepMs, and while the new ones are not ready",
     async (t) => {
       const tasks = { blue: {}, green };
       const { steps, wakesInMs } = planOf(movedAgo(8_999), { ...tasks, never: { revision: 2 } });
@@ -255,7 +258,7 @@ t.test("blue-green", async (t) => {
     },
   );
 
-  t.test("lets nothing stand by that has failed, or whose node is lost or drains", async (t) => {
+  t.test("keeps no failed, lost or draining task on standby", async (t) => {
     const tasks = { blue: {}, green };
     t.strictSame(
       stepsOf(movedAgo(0, { revisions: [{ revision: 3, index: 1, cause: "failed" }] }), tasks),
@@ -266,7 +269,7 @@ t.test("blue-green", async (t) => {
   });
 });
 
-t.test("tasks from before the update of a service that they are bound to start anew", async (t) => {
+t.test("tasks older than an update of their restart dependency are replaced", async (t) => {
   const after = (tasks: Tasks, restart = true) =>
     new Scene(
       {
@@ -289,7 +292,7 @@ t.test("tasks from before the update of a service that they are bound to start a
   t.strictSame(after({ a, db: { of: "db", ...starting } }), []);
 });
 
-t.test("a service whose revisions were never noted starts nobody anew", async (t) => {
+t.test("a dependency without a revision history restarts nothing", async (t) => {
   const scene = new Scene(
     { dependsOn: [{ service: "db", condition: "healthy", isRequired: true, restart: true }] },
     { a: { createdAtIndex: 8 }, db: { of: "db" } },
@@ -298,7 +301,7 @@ t.test("a service whose revisions were never noted starts nobody anew", async (t
 });
 
 t.test(
-  "a new task is watched for its time though its node meets the constraints no more",
+  "a new task is monitored in full even if its node no longer meets the constraints",
   async (t) => {
     const service = { ...updateOf(2, stopFirst.update), ...notOn("n2") };
     const after = (ms: number) =>

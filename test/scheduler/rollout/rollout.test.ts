@@ -44,7 +44,7 @@ t.test("a good update", async (t) => {
           t.ok(most <= wanted + (order === "start-first" ? parallelism : 0), `at most ${most} ran`);
           t.ok(all(world.running(), (task) => task.revision === 2));
           t.equal(world.serving().length, wanted);
-          t.equal(world.state.tasks.size, wanted, "the old ones are forgotten");
+          t.equal(world.state.tasks.size, wanted, "the old tasks are deleted");
           const counts = ["n1", "n2", "n3"].map((node) => world.perNode()[node] ?? 0);
           t.ok(Math.max(...counts) - Math.min(...counts) <= 1, "still spread");
         },
@@ -52,7 +52,7 @@ t.test("a good update", async (t) => {
     }
   }
 
-  t.test("survives a node failure and a scale-up on its way", async (t) => {
+  t.test("survives a concurrent node failure and scale-up", async (t) => {
     const world = new World(["n1", "n2", "n3"], { seed: 11 });
     world.put();
     world.run(4_000);
@@ -82,7 +82,7 @@ t.test("a good update", async (t) => {
     for (const [i, time] of times.slice(1).entries()) t.ok(time - (times[i] ?? 0) >= 10_000);
   });
 
-  t.test("waits for the time of monitor though the old task's node drains", async (t) => {
+  t.test("waits for the monitor period even if the old task's node drains", async (t) => {
     const monitorMs = 5_000;
     const world = new World(["n1", "n2"], { startMs: { min: 0, max: 1 } });
     const spec = {
@@ -108,7 +108,7 @@ t.test("a good update", async (t) => {
     );
   });
 
-  t.test("takes the room of tasks that fail where there is no other", async (t) => {
+  t.test("takes the capacity of failing tasks if there is no other", async (t) => {
     const world = new World(["n1", "n2"], {
       capacity: { cpuMillis: 1_000, memoryBytes: 2 ** 30 },
       behaviourOf: (image) => (image === "web:1" ? "crashes" : "serves"),
@@ -127,7 +127,7 @@ t.test("a good update", async (t) => {
     );
   });
 
-  t.test("gives up the unfinished step of an update that it overtakes", async (t) => {
+  t.test("stops the unfinished task of an update that it supersedes", async (t) => {
     const world = new World(["n1", "n2"], { capacity: { cpuMillis: 1_000, memoryBytes: 2 ** 30 } });
     const reservations = { cpuMillis: 600 };
     const mode = { kind: "replicated", replicas: 1 } as const;
@@ -136,7 +136,7 @@ t.test("a good update", async (t) => {
     world.run(4_000);
     put("web:2");
     world.run(1_000);
-    t.equal(world.running().length, 2, "no node has room for a third");
+    t.equal(world.running().length, 2, "no node has capacity for a third");
     put("web:3");
     world.run(30_000, () => t.ok(world.serving().length >= 1));
     t.strictSame(
@@ -145,7 +145,7 @@ t.test("a good update", async (t) => {
     );
   });
 
-  t.test("that overtakes another keeps the old task, though its node drains", async (t) => {
+  t.test("that supersedes another keeps the old task, even if its node drains", async (t) => {
     const world = new World(["n1", "n2", "n3"], { startMs: { min: 0, max: 1 } });
     const mode = { kind: "replicated", replicas: 1 } as const;
     const put = (image: string) =>
@@ -189,7 +189,7 @@ t.test("a good update", async (t) => {
   });
 });
 
-t.test("an update that stops first", async (t) => {
+t.test("a stop-first update", async (t) => {
   const stopFirst = (parallelism: number, more: Partial<RolloutSpec> = {}) =>
     update({ order: "stop-first", parallelism, ...more });
   const mode = { kind: "replicated", replicas: 6 } as const;
@@ -208,7 +208,7 @@ t.test("an update that stops first", async (t) => {
   });
 
   for (const parallelism of [1, 2]) {
-    const name = `[E3] that fits nowhere leaves all but ${parallelism} serving, until it is mended`;
+    const name = `[E3] that fits nowhere leaves all but ${parallelism} serving, until it is fixed`;
     t.test(name, async (t) => {
       const world = new World(["n1", "n2", "n3"], { seed: parallelism });
       const spec = { mode, update: stopFirst(parallelism) };
@@ -219,16 +219,16 @@ t.test("an update that stops first", async (t) => {
       const atLeast = () => t.ok(world.serving().length >= 6 - parallelism);
       world.run(60_000, atLeast);
       t.equal(world.serving().length, 6 - parallelism);
-      t.equal(world.lastPlan.explanations.get(web)?.length, parallelism, "it is told why");
+      t.equal(world.lastPlan.explanations.get(web)?.length, parallelism, "the empty slots have pending reasons");
       world.put({ ...spec, template: next });
       world.run(120_000, atLeast);
       t.equal(world.serving().length, 6);
       t.ok(all(world.running(), ({ revision }) => revision === 3));
-      t.equal(world.tasks().length, 6, "nothing is remembered for ever");
+      t.equal(world.tasks().length, 6, "all stopped tasks are deleted");
     });
   }
 
-  t.test("[E3] and has lost its room meanwhile does not go on to the next", async (t) => {
+  t.test("[E3] that loses its freed capacity does not continue with the next slot", async (t) => {
     const world = new World(["n1"], { startMs: { min: 0, max: 1 } });
     const spec = { mode: { kind: "replicated", replicas: 3 } as const, update: stopFirst(1) };
     const third = { reservations: { cpuMillis: 1_300 } };
@@ -236,18 +236,18 @@ t.test("an update that stops first", async (t) => {
     world.run(6_000);
     world.put({ ...spec, template: template({ ...third, image: "web:2" }) });
     world.run(500);
-    // The machine is smaller when it comes back from its repair.
+    // The node's capacity shrinks.
     world.setCapacity("n1", { cpuMillis: 2_700, memoryBytes: 2 ** 33 });
     world.run(30_000, () => t.ok(world.serving().length >= 2));
     t.equal(world.running().length, 2);
     world.scale(2);
     world.run(60_000);
-    t.equal(world.state.tasks.size, 2, "nobody misses the third");
+    t.equal(world.state.tasks.size, 2, "the third slot's task is deleted");
     t.ok(all(world.running(), ({ revision }) => revision === 2));
   });
 
   t.test(
-    "goes on where a lost place of the service takes the room that it has freed",
+    "continues if a lost slot of the service takes the capacity that it freed",
     async (t) => {
       const needs = { reservations: { cpuMillis: 800 } };
       const world = new World(["n1", "n2", "n3"], {
@@ -258,7 +258,7 @@ t.test("an update that stops first", async (t) => {
       world.run(6_000);
       world.setMember("n3", "failed");
       world.run(30_000);
-      t.equal(world.serving().length, 4, "there is room for no more");
+      t.equal(world.serving().length, 4, "no more tasks fit");
       world.put({ ...spec, template: template({ ...needs, image: "web:2" }) });
       world.run(120_000, () => t.ok(world.serving().length >= 3));
       t.equal(world.serving().length, 4);
@@ -287,7 +287,7 @@ t.test("an update that stops first", async (t) => {
     world.run(60_000);
     t.ok(
       all(world.running(), ({ revision }) => revision === 2),
-      "then it goes on",
+      "then the update continues",
     );
 
     function isOld({ revision }: { readonly revision: number }) {
@@ -295,14 +295,14 @@ t.test("an update that stops first", async (t) => {
     }
   });
 
-  t.test("goes on once a new task has served for the time of monitor", async (t) => {
+  t.test("continues only after a new task has served for the monitor period", async (t) => {
     const monitorMs = 10_000;
     const world = new World(["n1", "n2", "n3"], { startMs: { min: 0, max: 1 } });
     const spec = { mode, update: stopFirst(2, { monitorMs, failureAction: "rollback" }) };
     world.put(spec);
     world.run(6_000);
     world.put({ ...spec, template: next });
-    // Each of the new ones dies after 3 s, again and again; a restart begins its time anew.
+    // Each new task dies every 3 s, and each restart resets its monitor period.
     let restarts = 0;
     for (let round = 0; round < 10; round += 1) {
       world.run(3_000, () => t.ok(world.running().filter(isOld).length >= 4));
@@ -336,16 +336,16 @@ t.test("a bad update", async (t) => {
         const fewest = order === "start-first" ? 3 : 2;
         world.run(60_000, () => t.ok(world.serving().length >= fewest));
         t.equal(world.state.services.get(web)?.rollout, "paused");
-        // A place whose new task was given up gets again what serves in the others.
+        // A slot whose new task failed terminally is refilled with the old revision.
         const kept = behaviour === "fails" ? 3 : fewest;
         t.equal(world.running().filter((task) => task.revision === 1).length, kept);
         world.scale(5);
         world.run(30_000);
         const grown = world.serving().filter((task) => task.revision === 1).length;
-        t.equal(grown, kept + 2, "what serves is what there is more of");
+        t.equal(grown, kept + 2, "scaling up adds tasks of the old revision");
       });
 
-      t.test(`[E7] that ${behaviour} (${order}) goes back by itself`, async (t) => {
+      t.test(`[E7] that ${behaviour} (${order}) is rolled back automatically`, async (t) => {
         const world = new World(["n1", "n2", "n3"], bad);
         const rollout = update({ order, failureAction: "rollback" });
         world.put({ update: rollout });
@@ -360,7 +360,7 @@ t.test("a bad update", async (t) => {
         t.equal(world.running().length, 3);
         t.equal(world.serving().length, 3);
         const kept = world.running().filter((task) => before.includes(task));
-        t.equal(kept.length, fewest, "what still ran the old template was left alone");
+        t.equal(kept.length, fewest, "tasks with the old template are kept");
       });
     }
   }
@@ -387,7 +387,7 @@ t.test("a bad update", async (t) => {
     );
   });
 
-  t.test("with one replica that stops first goes back, though nothing old runs", async (t) => {
+  t.test("of a single stop-first replica is rolled back, although no old task runs", async (t) => {
     const world = new World(["n1"], {
       behaviourOf: (image) => (image === "web:2" ? "crashes" : "serves"),
     });
@@ -403,7 +403,7 @@ t.test("a bad update", async (t) => {
     t.equal(world.serving().length, 1);
   });
 
-  t.test("whose way back fails as well is paused there", async (t) => {
+  t.test("whose rollback also fails is paused", async (t) => {
     const world = new World(["n1", "n2", "n3"], {
       behaviourOf: (_image, task) => (task.revision === 1 ? "serves" : "fails"),
     });
@@ -426,7 +426,7 @@ t.test("a bad update", async (t) => {
     t.equal(world.running().filter((task) => task.revision === 2).length, 1);
   });
 
-  t.test("within maxFailureRatio goes on", async (t) => {
+  t.test("within maxFailureRatio continues", async (t) => {
     const world = new World(["n1", "n2", "n3"], {
       behaviourOf: (image, task) =>
         image === "web:2" && task.slot === 1 && task.nodeId === "n1" ? "fails" : "serves",
@@ -439,7 +439,7 @@ t.test("a bad update", async (t) => {
     t.ok(all(world.running(), (task) => task.revision === 2));
   });
 
-  t.test("is cured by the next one", async (t) => {
+  t.test("is fixed by the next update", async (t) => {
     const world = new World(["n1", "n2", "n3"], {
       behaviourOf: (image) => (image === "web:2" ? "fails" : "serves"),
     });
@@ -454,7 +454,7 @@ t.test("a bad update", async (t) => {
     t.equal(world.state.tasks.size, 3);
   });
 
-  t.test("does not follow from a node that fails long after a good one", async (t) => {
+  t.test("is not inferred from a node failure long after a good one", async (t) => {
     const world = new World(["n1", "n2", "n3"], {
       behaviourOf: (_image, task) =>
         task.revision === 2 && task.slot === 2 && task.reason.includes("lost") ? "fails" : "serves",
@@ -470,8 +470,8 @@ t.test("a bad update", async (t) => {
   });
 });
 
-t.test("a paused roll-out", async (t) => {
-  t.test("goes on when it is resumed, and its failures so far are forgiven", async (t) => {
+t.test("a paused rollout", async (t) => {
+  t.test("continues when resumed, and its earlier failures are forgiven", async (t) => {
     let isCured = false;
     const world = new World(["n1", "n2", "n3"], {
       behaviourOf: (image) => (image === "web:2" && !isCured ? "fails" : "serves"),
@@ -490,7 +490,7 @@ t.test("a paused roll-out", async (t) => {
     t.equal(world.running().length, 3);
   });
 
-  t.test("is paused again when what failed goes on failing", async (t) => {
+  t.test("is paused again if the failures continue", async (t) => {
     const world = new World(["n1", "n2", "n3"], {
       behaviourOf: (image) => (image === "web:2" ? "fails" : "serves"),
     });
@@ -509,7 +509,7 @@ t.test("a paused roll-out", async (t) => {
     ["are unhealthy", { phase: "running", health: "unhealthy" }],
   ] as const) {
     t.test(
-      `whose tasks ${how} still is paused again only by what fails from then on`,
+      `whose tasks ${how} is paused again only by failures after the resume`,
       async (t) => {
         const world = new World(["n1", "n2", "n3"], {
           behaviourOf: (image) => (image === "web:2" ? "crashes" : "serves"),
@@ -534,7 +534,7 @@ t.test("a paused roll-out", async (t) => {
     );
   }
 
-  t.test("goes on past a failed task that nothing starts again, once it is resumed", async (t) => {
+  t.test("skips a failed task that never restarts, once it is resumed", async (t) => {
     const world = new World(["n1", "n2", "n3"], {
       behaviourOf: (image) => (image === "web:2" ? "fails" : "serves"),
     });
@@ -553,7 +553,7 @@ t.test("a paused roll-out", async (t) => {
     t.match(world.state.services.get(web), { rollout: "paused", pauseCause: "failed" });
   });
 
-  t.test("by hand replaces nothing more until it is resumed", async (t) => {
+  t.test("replaces nothing after a manual pause until it is resumed", async (t) => {
     const world = new World(["n1", "n2", "n3"]);
     world.put();
     world.run(4_000);
@@ -573,7 +573,7 @@ t.test("a paused roll-out", async (t) => {
   });
 });
 
-t.test("with failure_action continue a bad update goes on to its end", async (t) => {
+t.test("with failure_action continue, a bad update runs to its end", async (t) => {
   const world = new World(["n1", "n2", "n3"], {
     behaviourOf: (image, task) => (image === "web:2" && task.slot === 1 ? "fails" : "serves"),
   });
@@ -590,7 +590,7 @@ t.test("with failure_action continue a bad update goes on to its end", async (t)
 t.test("rollback_config", async (t) => {
   const goesBack = { update: update({ failureAction: "rollback", order: "start-first" }) };
 
-  t.test("says how many are put back at a time, and what comes first", async (t) => {
+  t.test("sets the parallelism and order of a rollback", async (t) => {
     const spec = {
       ...goesBack,
       mode: { kind: "replicated", replicas: 6 },
@@ -613,10 +613,10 @@ t.test("rollback_config", async (t) => {
     t.ok(all(world.running(), (task) => task.revision === 3));
   });
 
-  t.test("counts for the way back that the cluster chooses by itself", async (t) => {
+  t.test("also applies to an automatic rollback", async (t) => {
     const spec = { ...goesBack, rollback: update({ parallelism: 0, failureAction: "continue" }) };
     const world = new World(["n1", "n2", "n3"], {
-      // What runs is fine; of what is put back one task fails for a while.
+      // The running tasks are healthy, but one task of the rollback fails.
       behaviourOf: (image, task) =>
         image === "web:2" || (task.revision === 3 && task.slot === 2) ? "fails" : "serves",
     });
@@ -659,7 +659,7 @@ t.test("changed constraints move tasks one at a time, start-first", async (t) =>
   t.strictSame(world.perNode(), { n2: 2, n3: 1 });
 });
 
-t.test("[E4] what is put back before it rolled out restarts nothing", async (t) => {
+t.test("[E4] a rollback before the rollout starts restarts nothing", async (t) => {
   const world = new World(["n1", "n2", "n3"]);
   world.put();
   world.run(5_000);
@@ -673,7 +673,7 @@ t.test("[E4] what is put back before it rolled out restarts nothing", async (t) 
   );
 });
 
-t.test("an update of tasks whose volumes no manifest names", async (t) => {
+t.test("tasks with anonymous volumes are updated stop-first on the same node", async (t) => {
   const spec = {
     mode: { kind: "replicated", replicas: 2 },
     update: update({ order: "start-first", monitorMs: 1_000 }),
@@ -692,18 +692,18 @@ t.test("an update of tasks whose volumes no manifest names", async (t) => {
     const slots = world.serving().map(({ slot }) => slot);
     most = Math.max(most, ...slots.map((slot) => slots.filter((each) => each === slot).length));
   });
-  t.equal(most, 1, "two never run that would write to the same volume");
+  t.equal(most, 1, "a volume never has two writers");
   t.ok(all(world.running(), ({ revision }) => revision === 2));
   t.strictSame(new Map(world.running().map(({ slot, nodeId: home }) => [slot, home])), homes);
 });
 
-t.test("a place stays with its volumes that no manifest names", async (t) => {
+t.test("a slot stays on the node with its anonymous volumes", async (t) => {
   const spec = { mode: { kind: "replicated", replicas: 1 } } as const;
   const troubles: Record<string, (world: World) => void> = {
-    "when its task is given up": (world) => {
+    "when its task fails terminally": (world) => {
       for (const { id } of world.running()) world.fail(id);
     },
-    "when an update fails before it has a container, and is taken back": (world) =>
+    "when an update fails before it has a container, and is rolled back": (world) =>
       world.put({ ...spec, template: next, update: update({ failureAction: "rollback" }) }),
   };
   for (const [name, trouble] of Object.entries(troubles)) {
@@ -721,6 +721,6 @@ t.test("a place stays with its volumes that no manifest names", async (t) => {
       ["n2"],
       name,
     );
-    t.equal(world.tasks().length, 1, "and those before it are forgotten");
+    t.equal(world.tasks().length, 1, "the earlier tasks are deleted");
   }
 });

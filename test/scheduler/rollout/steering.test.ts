@@ -33,15 +33,15 @@ for (const more of strategies) {
     t.ok(all(world.running(), ({ revision }) => revision === 2));
     const decided = world.commands.length;
     world.run(20_000);
-    t.equal(world.commands.length, decided, "and that is all");
+    t.equal(world.commands.length, decided, "nothing more is planned");
   });
 }
 
 for (const [how, make] of [
   ["stopped", (world: World) => steer(world, "stop")],
-  ["scaled to nothing", (world: World) => world.scale(0)],
+  ["scaled to zero", (world: World) => world.scale(0)],
 ] as const) {
-  t.test(`what is ${how} amid an update leaves no task behind`, async (t) => {
+  t.test(`a service that is ${how} during an update leaves no task behind`, async (t) => {
     const world = new World(["n1", "n2", "n3"], {
       behaviourOf: (_, task) => (task.revision === 2 && task.slot === 1 ? "fails" : "serves"),
     });
@@ -56,7 +56,7 @@ for (const [how, make] of [
 }
 
 t.test(
-  "a restart whose new tasks fail goes no further, and the way back keeps the old",
+  "a restart whose new tasks fail is rolled back and keeps the old tasks",
   async (t) => {
     const world = new World(["n1", "n2", "n3"], {
       behaviourOf: (_, task) => (task.revision === 2 ? "fails" : "serves"),
@@ -69,14 +69,14 @@ t.test(
     const now = new Set(world.serving().map(({ id }) => id));
     t.ok(
       before.every((id) => now.has(id)),
-      "what served goes on",
+      "the old tasks keep serving",
     );
   },
 );
 
 for (const mode of [{ kind: "replicated", replicas: 3 }, { kind: "global" }] as const) {
   t.test(
-    `a stopped service (${mode.kind}) runs nowhere, and as before when it is started`,
+    `a stopped service (${mode.kind}) has no tasks until it is started`,
     async (t) => {
       const world = new World(["n1", "n2", "n3"]);
       world.put({ mode });

@@ -5,7 +5,7 @@ import { getsTraffic, type Task } from "../../../src/model/state/index.ts";
 import { serviceSpec, template } from "../../builders.ts";
 import { World, type WorldOptions, web } from "../world.ts";
 
-/** Blue-green and canary: who runs, and who gets the traffic, at every step of the way. */
+/** Blue-green and canary updates: which tasks run and which get traffic at every step. */
 
 const keepMs = 30_000;
 const next = template({ image: "web:2" });
@@ -36,7 +36,7 @@ function imagesOf(world: World, tasks: readonly Task[]): string {
   return [...new Set(tasks.map(({ revision }) => templates.get(revision)?.image))].sort().join(" ");
 }
 
-function cluster(replicas: number, options: WorldOptions & { update: RolloutSpec }): World {
+function deploy(replicas: number, options: WorldOptions & { update: RolloutSpec }): World {
   const world = new World(["n1", "n2", "n3"], options);
   world.put({ mode: { kind: "replicated", replicas }, update: options.update });
   world.run(8_000);
@@ -51,19 +51,19 @@ function put(world: World, replicas: number, spec: { update: RolloutSpec; image?
 
 t.test("[E6] blue-green", async (t) => {
   for (const seed of [1, 2, 3, 4, 5, 6, 7, 8]) {
-    t.test(`seed ${seed}: all traffic moves in one step, to as many tasks`, async (t) => {
+    t.test(`seed ${seed}: all traffic switches at once to a full set of new tasks`, async (t) => {
       const replicas = 1 + randomBelow(seededRandom(seed), 6);
-      const world = cluster(replicas, { seed, update: blueGreen });
+      const world = deploy(replicas, { seed, update: blueGreen });
       put(world, replicas, { update: blueGreen });
       const seen: string[] = [];
       world.run(25_000, () => {
         const now = receiving(world);
         const images = imagesOf(world, now);
         if (seen.at(-1) !== images) seen.push(images);
-        t.ok(now.length >= replicas, "never fewer than wanted");
+        t.ok(now.length >= replicas, "never fewer than desired");
         t.ok(world.running().length <= 2 * replicas, "never more than twice as many");
       });
-      t.strictSame(seen, ["web:1", "web:2"], "never both, and once");
+      t.strictSame(seen, ["web:1", "web:2"], "traffic switches once and is never mixed");
       t.equal(world.running().length, 2 * replicas, "the old ones stand by");
       world.run(keepMs + 5_000, () => t.ok(receiving(world).length >= replicas));
       t.equal(world.running().length, replicas);
@@ -72,8 +72,8 @@ t.test("[E6] blue-green", async (t) => {
     });
   }
 
-  t.test("rollback moves the traffic back in one step, and starts nothing", async (t) => {
-    const world = cluster(3, { update: blueGreen });
+  t.test("a rollback switches traffic back at once, and starts nothing", async (t) => {
+    const world = deploy(3, { update: blueGreen });
     const before = world.running().map(({ id }) => id);
     put(world, 3, { update: blueGreen });
     world.run(25_000);
@@ -96,8 +96,8 @@ t.test("[E6] blue-green", async (t) => {
     );
   });
 
-  t.test("rollback before the traffic has moved leaves it where it is", async (t) => {
-    const world = cluster(3, { update: blueGreen });
+  t.test("a rollback before the switch leaves the traffic unchanged", async (t) => {
+    const world = deploy(3, { update: blueGreen });
     const before = world.running().map(({ id }) => id);
     put(world, 3, { update: blueGreen });
     world.run(2_000);
@@ -106,13 +106,13 @@ t.test("[E6] blue-green", async (t) => {
     t.strictSame(
       world.running().map(({ id }) => id),
       before,
-      "the new ones went at once",
+      "the new tasks are stopped at once",
     );
   });
 
-  t.test("what never becomes healthy gets no request, and is rolled back", async (t) => {
+  t.test("a revision that never becomes healthy gets no request, and is rolled back", async (t) => {
     const behaviourOf = (image: string) => (image === "web:2" ? "crashes" : "serves");
-    const world = cluster(3, { behaviourOf, update: blueGreen });
+    const world = deploy(3, { behaviourOf, update: blueGreen });
     const before = world.running().map(({ id }) => id);
     put(world, 3, { update: blueGreen });
     world.run(60_000, () => {
@@ -126,8 +126,8 @@ t.test("[E6] blue-green", async (t) => {
     );
   });
 
-  t.test("what fails after the traffic has moved hands it back in one step", async (t) => {
-    const world = cluster(3, { update: blueGreen });
+  t.test("a failure after the switch returns the traffic at once", async (t) => {
+    const world = deploy(3, { update: blueGreen });
     put(world, 3, { update: blueGreen });
     world.run(25_000);
     for (const task of receiving(world)) world.setStatus(task.id, { health: "unhealthy" });
@@ -136,12 +136,12 @@ t.test("[E6] blue-green", async (t) => {
     t.equal(imagesOf(world, receiving(world)), "web:1");
     t.equal(receiving(world).length, 3);
     world.run(5_000);
-    t.equal(world.running().length, 3, "what failed does not stand by");
+    t.equal(world.running().length, 3, "failed tasks are not kept on standby");
   });
 
-  t.test("the old ones are replaced while the new ones have no traffic", async (t) => {
+  t.test("lost old tasks are replaced while the new ones have no traffic", async (t) => {
     const behaviourOf = (image: string) => (image === "web:2" ? "hangs" : "serves");
-    const world = cluster(3, { behaviourOf, update: blueGreen });
+    const world = deploy(3, { behaviourOf, update: blueGreen });
     put(world, 3, { update: blueGreen });
     world.run(5_000);
     world.setMember("n1", "failed");
@@ -151,8 +151,8 @@ t.test("[E6] blue-green", async (t) => {
     t.notOk(receiving(world).some(({ nodeId }) => nodeId === "n1"));
   });
 
-  t.test("while it is paused nothing moves; resumed, it goes on", async (t) => {
-    const world = cluster(3, { update: blueGreen });
+  t.test("does not switch while paused, and switches when resumed", async (t) => {
+    const world = deploy(3, { update: blueGreen });
     put(world, 3, { update: blueGreen });
     world.run(1_000);
     world.submit({ kind: "steer_rollout", service: web, action: "pause", nowMs: world.now });
@@ -162,8 +162,8 @@ t.test("[E6] blue-green", async (t) => {
     t.equal(imagesOf(world, receiving(world)), "web:2");
   });
 
-  t.test("waits for every proxy to know the new ones, but not for ever", async (t) => {
-    const world = cluster(3, { update: blueGreen });
+  t.test("waits a bounded time for every proxy to see the new tasks", async (t) => {
+    const world = deploy(3, { update: blueGreen });
     world.setAwaiting("n2", (task) => task.revision === 2);
     put(world, 3, { update: blueGreen });
     let allServeSince: number | undefined;
@@ -178,7 +178,7 @@ t.test("[E6] blue-green", async (t) => {
     t.ok(waitedMs >= monitorMs + 9_000 && waitedMs <= monitorMs + 12_000, `${waitedMs} ms`);
   });
 
-  t.test("of a global service counts the nodes that are there", async (t) => {
+  t.test("of a global service waits only for live nodes", async (t) => {
     const world = new World(["n1", "n2", "n3"]);
     const spec = { mode: { kind: "global" }, update: blueGreen } as const;
     world.put(spec);
@@ -193,9 +193,9 @@ t.test("[E6] blue-green", async (t) => {
     t.equal(imagesOf(world, world.running()), "web:2");
   });
 
-  t.test("ends when the service is changed to roll batch by batch", async (t) => {
+  t.test("ends when the service changes to a rolling update", async (t) => {
     const rolling = { ...serviceSpec().update };
-    const world = cluster(3, { update: blueGreen });
+    const world = deploy(3, { update: blueGreen });
     put(world, 3, { update: blueGreen });
     world.run(2_000);
     put(world, 3, { update: rolling });
@@ -218,9 +218,9 @@ t.test("a canary", async (t) => {
   ] as const) {
     for (const order of ["start-first", "stop-first"] as const) {
       const name = `${JSON.stringify(share)} of ${replicas} (${order})`;
-      t.test(`of ${name} bakes, then the rest follows by itself`, async (t) => {
+      t.test(`of ${name} bakes, then is promoted automatically`, async (t) => {
         const how = { ...canary(share), order };
-        const world = cluster(replicas, { update: how });
+        const world = deploy(replicas, { update: how });
         put(world, replicas, { update: how });
         const bounds = () => {
           const least = order === "start-first" ? replicas : replicas - 1;
@@ -243,16 +243,16 @@ t.test("a canary", async (t) => {
         t.equal(world.running().length, replicas);
         const service = world.state.services.get(web);
         t.equal(service?.rollout, "normal");
-        // Where the canary is everything, nothing is left that would follow.
+        // A canary that covers all slots needs no promotion.
         if (wanted < replicas) t.equal(service?.promotedRevision, 2);
       });
     }
   }
 
-  t.test("that fails goes back, and nothing else was touched", async (t) => {
+  t.test("that fails is rolled back without touching other tasks", async (t) => {
     const behaviourOf = (image: string) => (image === "web:2" ? "fails" : "serves");
     const how = canary({ kind: "percent", percent: 30 });
-    const world = cluster(6, { behaviourOf, update: { ...how, maxFailureRatio: 0.5 } });
+    const world = deploy(6, { behaviourOf, update: { ...how, maxFailureRatio: 0.5 } });
     const before = world.running().map(({ id }) => id);
     put(world, 6, { update: { ...how, maxFailureRatio: 0.5 } });
     world.run(90_000, () => t.ok(world.serving().length >= 6));
@@ -263,9 +263,9 @@ t.test("a canary", async (t) => {
     );
   });
 
-  t.test("that is to be looked at waits until the roll-out is resumed", async (t) => {
+  t.test("with manual promotion waits until the rollout is resumed", async (t) => {
     const how = canary({ kind: "count", count: 2 }, { pauses: true });
-    const world = cluster(6, { update: how });
+    const world = deploy(6, { update: how });
     put(world, 6, { update: how });
     world.run(300_000, () => t.ok(updated(world) <= 2));
     t.equal(updated(world), 2);
@@ -275,9 +275,9 @@ t.test("a canary", async (t) => {
     t.equal(updated(world), 6);
   });
 
-  t.test("need not be waited for: resume ends it at once", async (t) => {
+  t.test("is promoted at once by a resume", async (t) => {
     const how = canary({ kind: "count", count: 1 }, { bakeMs: 3_600_000 });
-    const world = cluster(4, { update: how });
+    const world = deploy(4, { update: how });
     put(world, 4, { update: how });
     world.run(20_000);
     t.equal(updated(world), 1);
@@ -286,9 +286,9 @@ t.test("a canary", async (t) => {
     t.equal(updated(world), 4);
   });
 
-  t.test("stays as small when nodes fail and replicas are added", async (t) => {
+  t.test("keeps its size when nodes fail and replicas are added", async (t) => {
     const how = canary({ kind: "count", count: 1 }, { bakeMs: 300_000 });
-    const world = cluster(4, { update: how });
+    const world = deploy(4, { update: how });
     put(world, 4, { update: how });
     world.run(20_000);
     world.setMember("n1", "failed");
@@ -299,16 +299,16 @@ t.test("a canary", async (t) => {
     t.equal(imagesOf(world, world.running()), "web:1 web:2");
   });
 
-  t.test("is only for updates: a new service starts as a whole", async (t) => {
+  t.test("does not apply to a new service", async (t) => {
     const how = canary({ kind: "count", count: 1 });
-    const world = cluster(4, { update: how });
+    const world = deploy(4, { update: how });
     t.equal(world.serving().length, 4);
     t.match(world.state.services.get(web), { rollout: "normal", revision: 1 });
   });
 
-  t.test("is not repeated on the way back", async (t) => {
+  t.test("does not apply to a rollback", async (t) => {
     const how = canary({ kind: "count", count: 1 });
-    const world = cluster(4, { update: how });
+    const world = deploy(4, { update: how });
     put(world, 4, { update: how });
     world.run(120_000);
     t.equal(updated(world), 4);

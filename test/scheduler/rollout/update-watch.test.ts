@@ -9,7 +9,7 @@ const replicas = 10;
 const nodes = ["n1", "n2", "n3"];
 const next = template({ image: "web:2" });
 
-/** Ten replicas that are updated as users get it who say nothing of it, but for `how`. */
+/** Starts an update of ten replicas, with the default settings except for `overrides`. */
 function updating(how: Partial<RolloutSpec> = {}, options: WorldOptions = {}): World {
   const world = new World(nodes, { startMs: { min: 500, max: 500 }, ...options });
   const usual = { ...serviceSpec().update, monitorMs, failureAction: "rollback" } as const;
@@ -27,7 +27,7 @@ for (const order of ["start-first", "stop-first"] as const) {
   for (const parallelism of [1, 2]) {
     const name = `${order}, ${parallelism} at a time`;
 
-    t.test(`${name}: the first are watched for the time of monitor, the others overlap`, (t) => {
+    t.test(`${name}: the first batch is monitored in full, and later ones overlap`, (t) => {
       const world = updating({ order, parallelism });
       const fromMs = world.now;
       const replaced = () => replicas - world.running().filter(isOld).length;
@@ -39,13 +39,13 @@ for (const order of ["start-first", "stop-first"] as const) {
         world.run(250, () => t.ok(world.serving().length >= atLeast));
       }
       const tookMs = world.now - fromMs;
-      // Tasks of this order wait up to 1.7 s for those before them to end.
+      // With stop-first, a task waits up to 1.7 s for its predecessor to exit.
       const stepMs = order === "start-first" ? 1_000 : 2_700;
       t.ok(tookMs <= monitorMs + (replicas / parallelism) * stepMs, `took ${tookMs} ms`);
       t.end();
     });
 
-    t.test(`${name}: what dies 3 s after its start replaces no more than these`, (t) => {
+    t.test(`${name}: a revision that dies after 3 s never gets past the first batch`, (t) => {
       const world = updating(
         { order, parallelism },
         { behaviourOf: (image) => (image === "web:2" ? "dies" : "serves") },
@@ -67,7 +67,7 @@ for (const order of ["start-first", "stop-first"] as const) {
     ["the leader is set forward", { leaderAheadMs: (nowMs) => (nowMs > 1_022_000 ? 60_000 : 0) }],
     ["the leader runs too fast", { leaderAheadMs: (nowMs) => (nowMs - 1_000_000) / 50 }],
   ] as const satisfies readonly (readonly [string, WorldOptions])[]) {
-    t.test(`${order}: the first is watched for its whole time though ${whose}`, (t) => {
+    t.test(`${order}: the first task is monitored in full although ${whose}`, (t) => {
       const world = updating({ order }, { startMs: { min: 3_000, max: 3_000 }, ...clocks });
       while (!world.serving().some(isNew)) world.run(250);
       const stopped = order === "start-first" ? 0 : 1;
@@ -79,14 +79,14 @@ for (const order of ["start-first", "stop-first"] as const) {
     });
   }
 
-  t.test(`${order}: a failure while the times overlap takes the update back`, (t) => {
+  t.test(`${order}: a failure during overlapping monitor periods rolls the update back`, (t) => {
     const world = updating(
       { order },
       { behaviourOf: (_, task) => (isNew(task) && task.slot === 4 ? "dies" : "serves") },
     );
     const inPlace = (slot: number) => world.running().find((task) => task.slot === slot);
     while (!world.serving().some((task) => isNew(task) && task.slot === 4)) world.run(250);
-    t.ok(inPlace(1) !== undefined && isNew(inPlace(1) as Task), "the first had shown well");
+    t.ok(inPlace(1) !== undefined && isNew(inPlace(1) as Task), "the first task had passed");
     const rollout = () => world.state.services.get(web)?.rollout;
     let most = 0;
     while (rollout() === "normal" && world.now < 2_000_000) {
@@ -101,14 +101,14 @@ for (const order of ["start-first", "stop-first"] as const) {
     t.end();
   });
 
-  t.test(`${order}: one that was started again holds up the others for its whole time`, (t) => {
+  t.test(`${order}: a restarted task blocks the others for its full monitor period`, (t) => {
     const world = updating({ order });
     while (world.serving().filter(isNew).length < 3) world.run(250);
     const third = world.serving().filter(isNew).at(-1);
     world.setStatus(third?.id ?? ("" as never), { restarts: 1, sinceMs: world.now });
     const before = world.tasks().filter(isNew).length;
     world.run(monitorMs - 250, () => {
-      // One may have been on its way.
+      // One task may already have been planned.
       t.ok(world.tasks().filter(isNew).length <= before + 1);
     });
     world.run(40_000);
@@ -118,7 +118,7 @@ for (const order of ["start-first", "stop-first"] as const) {
 }
 
 t.test(
-  "a new version that fails backs off, however long the old one serves beside it",
+  "a failing revision backs off, however long the old one serves beside it",
   async (t) => {
     const world = new World(["n1", "n2"], {
       behaviourOf: (image) => (image === "bad" ? "fails" : "serves"),
