@@ -1,18 +1,23 @@
+// Checks that service addresses are unique, stable, allocated in order and equal on all nodes.
+
 import type { ClusterState, Task } from "../../src/model/state/index.ts";
 import type { Ring } from "./ring.ts";
 
-/** Addresses, counted from the first of the range, by who has them: `SERVICE` or `SERVICE#PLACE`. */
+/** Address offsets by holder: `SERVICE` or `SERVICE#SLOT`. */
 type Holders = ReadonlyMap<string, number>;
 
 const reserved = 256;
 
-/** Watches the fixed addresses. It reads the state as plain data, by none of the code that made it. */
+/**
+ * Checks address allocation. It reads the state as plain data, independently of the production
+ * code.
+ */
 export class AddressChecker {
   given = 0;
-  /** How often the end of the range was passed. */
+  /** How many times allocation wrapped around the range. */
   wraps = 0;
   readonly #ring: Ring;
-  /** What the first node to come by an index held there. */
+  /** The address table of the first node to reach each index. */
   readonly #books = new Map<number, string>();
   #checkedIndex = 0;
 
@@ -20,7 +25,7 @@ export class AddressChecker {
     this.#ring = ring;
   }
 
-  /** A node holds a state, from its log or from a snapshot. */
+  /** Called when a node reaches a state, from its log or a snapshot. */
   take({ index, addresses }: ClusterState): void {
     const book = JSON.stringify([
       addresses?.range,
@@ -33,7 +38,7 @@ export class AddressChecker {
     this.#books.set(index, book);
   }
 
-  /** A node has accepted one entry. */
+  /** Called when a node accepts an entry. */
   step(before: ClusterState, after: ClusterState): void {
     if (after.index <= this.#checkedIndex) return;
     this.#checkedIndex = after.index;
@@ -47,7 +52,7 @@ export class AddressChecker {
     if (wrong !== undefined) this.#ring.violated(`at ${after.index} ${wrong}`);
   }
 
-  /** One that was given back is given last: somebody may still remember it. */
+  /** A released address must be reused last, since clients may have cached it. */
   *#outOfTurn({ before, after, had, has }: Step): Iterable<string> {
     if (after.addresses === undefined) return;
     const size = 2 ** (32 - Number(after.addresses.range.split("/")[1]));
@@ -59,13 +64,13 @@ export class AddressChecker {
     let turn = before.addresses?.next ?? reserved;
     while (fresh.size > 0) {
       if (!taken.has(turn) && !fresh.delete(turn)) {
-        return yield `address ${[...fresh].join()} was given when it was the turn of ${turn}`;
+        return yield `address ${[...fresh].join()} was allocated although ${turn} was next`;
       }
       turn = turn + 1 === size ? reserved : turn + 1;
       if (turn === reserved) this.wraps += 1;
     }
     if (turn !== after.addresses.next)
-      yield `it is the turn of address ${after.addresses.next}, not of ${turn}`;
+      yield `the next address is ${after.addresses.next} instead of ${turn}`;
   }
 }
 
@@ -102,24 +107,27 @@ function* changed({ before, after, had, has }: Step): Iterable<string> {
   for (const [holder, address] of had) {
     const now = has.get(holder);
     if (now === address || (now === undefined && !isOwed(holder, after))) continue;
-    yield `${holder} had address ${address} and has ${now ?? "none"}`;
+    yield `the address of ${holder} changed from ${address} to ${now ?? "none"}`;
   }
   for (const task of after.tasks.values()) {
     if (task.result !== undefined || !before.tasks.has(task.id)) continue;
     if (isOtherKind(task, had, after)) continue;
     const [was, now] = [addressOf(had, task), addressOf(has, task)];
     if (was !== undefined && was !== now)
-      yield `${task.id} of ${task.service} had address ${was} and has ${now ?? "none"}`;
+      yield `the address of ${task.id} of ${task.service} changed from ${was} to ${now ?? "none"}`;
   }
 }
 
-/** Addresses belong to places: where nodes take those of slots, or slots of nodes, all are new. */
+/**
+ * Whether the service switched between global and slot-based modes, which reallocates its task
+ * addresses.
+ */
 function isOtherKind({ service, nodeId }: Task, had: Holders, { services }: ClusterState): boolean {
   const mode = services.get(service)?.spec.mode.kind;
   return mode !== undefined && mode.startsWith("global") !== had.has(`${service}#${nodeId}`);
 }
 
-/** Whether it keeps its address also while no task is there. */
+/** Whether the holder keeps its address even without a task. */
 function isOwed(holder: string, { services, nodes }: ClusterState): boolean {
   const [key, place] = holder.split("#");
   const mode = services.entries().find(([each]) => each === key)?.[1].spec.mode.kind;
@@ -130,7 +138,7 @@ function isOwed(holder: string, { services, nodes }: ClusterState): boolean {
 
 function* lackingOrLeft(state: ClusterState, has: Holders): Iterable<string> {
   if ((state.rules ?? 1) < 3) {
-    if (state.addresses !== undefined) yield "there are addresses, which older members do not know";
+    if (state.addresses !== undefined) yield "addresses were allocated before all members support them";
     return;
   }
   const used = new Set<number | undefined>();
@@ -145,7 +153,7 @@ function* lackingOrLeft(state: ClusterState, has: Holders): Iterable<string> {
   yield* leftBehind(state, has, used);
 }
 
-/** A removed service keeps all it had until its last task is forgotten. */
+/** A removed service keeps its addresses until its last task is deleted. */
 function* leftBehind(
   state: ClusterState,
   has: Holders,
@@ -156,6 +164,6 @@ function* leftBehind(
   );
   for (const [holder, address] of has) {
     if (used.has(address) || ending.has(holder.split("#")[0]) || isOwed(holder, state)) continue;
-    yield `${holder} is gone and keeps address ${address}`;
+    yield `${holder} no longer exists but keeps address ${address}`;
   }
 }

@@ -1,3 +1,5 @@
+// Checks each committed state against the scheduler's safety invariants.
+
 import type { NodeId, ServiceKey, TaskId } from "../../src/lib/index.ts";
 import { isJobMode } from "../../src/model/spec/index.ts";
 import { encodeState } from "../../src/model/state/fsm/snapshot.ts";
@@ -11,21 +13,21 @@ import { isGood } from "./services.ts";
 import type { Sightings } from "./sightings.ts";
 import { UpdateChecker } from "./update-checker.ts";
 
-/** At indexes that these divide, the states of all nodes are compared byte by byte. */
+/** The states of all nodes are compared byte by byte at multiples of this index. */
 const compareEvery = 8;
-/** A node that was disturbed so shortly ago may have been given up, or have given up a task. */
+/** Within this time of a fault, a node may have been marked failed or have failed a task. */
 const troubledMs = 60_000;
-/** What was seen to serve so shortly ago may not have been missed yet. */
+/** A task must have served this long before the leader can be expected to know. */
 const freshMs = 5_000;
-/** What ended or was agreed so shortly ago the leader may not have known when it decided. */
+/** The leader may not have known of events this recent when it planned. */
 const newsMs = 1_000;
-/** Reports and commands take their time. */
+/** Upper bound on the delay of reports and commands. */
 const lateMs = 10_000;
-/** Watches what is agreed, step by step, against what was promised. */
+/** Checks every transition of the replicated state. */
 export class AgreedChecker {
   readonly jobs: JobChecker;
   readonly #updates: UpdateChecker;
-  /** Whether a wall clock was ever set: then no time in the state can be relied on. */
+  /** Whether a wall clock was ever stepped, which makes all times in the state unreliable. */
   hasJumped = false;
   readonly #ring: Ring;
   readonly #sightings: Sightings;
@@ -33,7 +35,7 @@ export class AgreedChecker {
   readonly #endedAtMs = new Map<TaskId, number>();
   readonly #forgotten = new Set<TaskId>();
   readonly #revisedAtMs = new Map<ServiceKey, readonly number[]>();
-  /** When a node was to be drained last. */
+  /** When each node was last seen draining. */
   readonly #drainedAtMs = new Map<NodeId, number>();
 
   constructor(ring: Ring, sightings: Sightings) {
@@ -47,7 +49,7 @@ export class AgreedChecker {
     this.#updates.look(this.hasJumped);
   }
 
-  /** A node has applied an entry. */
+  /** Called when a node applies an entry. */
   take(state: ClusterState): void {
     const before = this.#ring.agreed;
     this.#compare(state);
@@ -59,7 +61,7 @@ export class AgreedChecker {
     this.#updates.take(before, state, this.hasJumped);
   }
 
-  /** Since when it has been agreed that the task should not run; undefined when it should. */
+  /** The time since a task's stop or result was committed. Undefined if it should run. */
   endedForMs(id: TaskId): number | undefined {
     const atMs = this.#endedAtMs.get(id);
     return atMs === undefined ? undefined : this.#ring.queue.now - atMs;
@@ -92,7 +94,7 @@ export class AgreedChecker {
     }
     const created = [...state.tasks.values()].filter(({ id }) => !before.tasks.has(id));
     for (const { id } of created) {
-      if (this.#forgotten.has(id)) this.#fail(`${id} was forgotten and is there again`);
+      if (this.#forgotten.has(id)) this.#fail(`${id} reappeared after it was deleted`);
     }
     for (const [key, service] of state.services) {
       const old = before.services.get(key);
@@ -102,7 +104,7 @@ export class AgreedChecker {
     }
     for (const [key, tasks] of Map.groupBy(created, ({ service }) => service)) {
       const service = state.services.get(key);
-      if (service === undefined) this.#fail(`a task of ${key} was created, which is not there`);
+      if (service === undefined) this.#fail(`a task was created for ${key}, which does not exist`);
       else if (isJobMode(service.spec.mode)) this.jobs.created(state, service, tasks);
       else this.#checkSurge(state, key, service);
     }
@@ -114,42 +116,45 @@ export class AgreedChecker {
       const host = this.#ring.hosts.find((each) => each.id === task.nodeId);
       const container = host?.engine.lastOf(id);
       if (container?.kind === "exited" && container.exitCode !== 0) {
-        this.#fail(`${id} is said to have succeeded with exit code ${container.exitCode}`);
+        this.#fail(`${id} is recorded as succeeded despite exit code ${container.exitCode}`);
       }
     }
     if (task.desired === "stopped" && next.desired === "running") {
-      this.#fail(`${id} was stopped and should run again`);
+      this.#fail(`${id} went from stopped back to running`);
     }
     if (task.result !== undefined && next.result?.outcome !== task.result.outcome) {
-      this.#fail(`${id} had ${task.result.outcome} and is ${next.result?.outcome} now`);
+      this.#fail(`the result of ${id} changed from ${task.result.outcome} to ${next.result?.outcome}`);
     }
     if (task.nodeId !== next.nodeId || task.revision !== next.revision || task.slot !== next.slot) {
       this.#fail(`${id} was moved`);
     }
   }
 
-  /** Room is made for those of a higher priority only. */
+  /** Only a higher priority may preempt. */
   #checkPreempted({ services }: ClusterState, { id, service, stopReason = "" }: Task): void {
     const by = services.get(/^Preempted by (.+)\.\d+ \(/.exec(stopReason)?.[1] as ServiceKey);
     // Either may have been removed at the same time.
     const own = services.get(service);
     if (by === undefined || own === undefined || priorityOf(by) > priorityOf(own)) return;
-    this.#fail(`${id} of ${service} had to make room for no higher one: ${stopReason}`);
+    this.#fail(`${id} of ${service} was preempted without a higher priority: ${stopReason}`);
   }
 
-  /** Never fewer than wanted because of us: what serves is stopped only when others do its work. */
+  /**
+   * The scheduler must not reduce availability: a serving task stops only after another takes over.
+   */
   #checkStop(before: ClusterState, state: ClusterState, task: Task): void {
     const service = state.services.get(task.service);
     const { mode, update } = service?.spec ?? {};
     if (service === undefined || mode === undefined || isJobMode(mode)) return;
     const isGlobal = mode.kind === "global";
-    // Neither can start first: one is bound to its node, the other may never run twice.
+    // Neither can start first: a global task is bound to its node, and a fenced one must never run
+    // twice.
     const stopsFirst = isGlobal || service.spec.failover?.isFenced === true;
     const drainedAtMs = this.#drainedAtMs.get(task.nodeId) ?? Number.NEGATIVE_INFINITY;
     if (stopsFirst && this.#ring.queue.now - drainedAtMs < newsMs) return;
     const template = before.services.get(task.service)?.templates.get(task.revision);
     if (template === undefined || !isGood(template)) return;
-    // Its successor may have come up since the last look.
+    // Its successor may have started since the last poll.
     this.#sightings.look();
     const isWell = this.#sightings.servesForMs(task.id) >= freshMs;
     if (!isWell || this.#sightings.wasHurtWithin(task.id, knownMs)) return;
@@ -157,19 +162,19 @@ export class AgreedChecker {
     const isGivenUp = /^(Failed|Its node('s container engine)? was lost)/.test(stopReason);
     if (this.#ring.quietMsOf(task) < (isGivenUp ? troubledMs : knownMs)) return;
     const name = `${task.id} of ${task.service}`;
-    if (isGivenUp) this.#fail(`${name} was given up: ${stopReason}`);
+    if (isGivenUp) this.#fail(`${name} was healthy but treated as failed: ${stopReason}`);
     const placeOf = ({ slot, nodeId }: Task) => (isGlobal ? nodeId : slot);
     const running = [...state.tasks.values()].filter(
       (each) => each.service === task.service && each.desired === "running",
     );
     const mates = running.filter((each) => placeOf(each) === placeOf(task));
     if (mates.length === 0) {
-      // A place whose task stops at the same moment, to be updated, is none that is missing.
+      // A slot whose task the same entry stops for an update is not missing.
       const updated = update?.order === "stop-first" ? stoppedOutdated(before, state, service) : [];
       const places = new Set([...running, ...updated].map(placeOf)).size;
       if (mode.kind === "replicated" && places >= mode.replicas) return;
       if (update?.order === "stop-first" && !isUpToDate(service, task.revision)) return;
-      this.#fail(`${name} was stopped, and nothing takes its place: ${stopReason}`);
+      this.#fail(`${name} was stopped without a replacement: ${stopReason}`);
       return;
     }
     const isServed = mates.some(
@@ -180,17 +185,17 @@ export class AgreedChecker {
     this.#checkMonitor(service, task, mates);
   }
 
-  /** While the first new ones are watched, what they replace stays. */
+  /** Predecessors must stay while the first batch is monitored. */
   #checkMonitor(service: Service, task: Task, mates: readonly Task[]): void {
     if (this.hasJumped || isUpToDate(service, task.revision)) return;
     const newest = mates.filter(({ revision }) => revision === service.revision);
     const [mate] = newest;
-    // The one that does the work meanwhile may be an older one, which was up for long but for that.
+    // The slot may be served by an older task, whose long uptime a fault has interrupted.
     if (mate === undefined || mates.some(({ id }) => this.#sightings.wasHurtWithin(id, knownMs))) {
       return;
     }
     if (this.#ring.quietMsOf(mate) < knownMs) return;
-    // Of an update that was overtaken one goes, and the task from before it may do the work still.
+    // A superseded update loses one task, while the task from before it may still serve.
     const servedMs = Math.max(
       0,
       ...mates.map(({ id }) => this.#sightings.servedForMs(id, { endedWithinMs: newsMs })),
@@ -200,7 +205,7 @@ export class AgreedChecker {
     }
   }
 
-  /** Never more than wanted and the surge of a roll-out. */
+  /** The task count must not exceed the replicas plus the rollout's surge. */
   #checkSurge(state: ClusterState, key: ServiceKey, service: Service): void {
     const { mode, update } = service.spec;
     if (mode.kind !== "replicated") return;
@@ -209,11 +214,11 @@ export class AgreedChecker {
     );
     const bySlot = Map.groupBy(running, ({ slot }) => slot);
     if (bySlot.size > mode.replicas) {
-      this.#fail(`${key} has tasks in ${bySlot.size} places instead of ${mode.replicas}`);
+      this.#fail(`${key} has tasks in ${bySlot.size} slots instead of ${mode.replicas}`);
     }
     const nowMs = this.#ring.queue.now;
     const isDrained = ({ nodeId }: Task) => state.nodes.get(nodeId)?.eligibility === "drain";
-    // What has to leave its node does not wait for updates; the node may be back in use since.
+    // Evictions do not wait for updates, and the node may be active again by now.
     const standsIn = ({ reason }: Task) => /^Replaces .* (was lost|is draining)\.$/.test(reason);
     const doubled = [...bySlot.values()].filter(
       (tasks) => tasks.length > 1 && !tasks.some(isDrained) && !tasks.some(standsIn),
@@ -231,7 +236,7 @@ export class AgreedChecker {
   }
 }
 
-/** The tasks that one step stops, of an older revision than is wanted. */
+/** The outdated tasks that one entry stops. */
 function stoppedOutdated(
   before: ClusterState,
   state: ClusterState,

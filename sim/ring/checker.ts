@@ -1,3 +1,5 @@
+// Connects all invariant checkers to a simulated cluster.
+
 import type { NodeId, TaskId } from "../../src/lib/index.ts";
 import {
   type ClusterState,
@@ -18,12 +20,12 @@ import type { Ring } from "./ring.ts";
 import { lookMs, Sightings } from "./sightings.ts";
 import { OwnershipChecker } from "./tenants.ts";
 
-/** A node that nothing has disturbed for so long has told the leader what it runs. */
+/** After this long without a fault, the leader has a node's current report. */
 const heardMs = 5_000;
 
 type Heard = { readonly epoch: number; readonly report: NodeReport };
 
-/** Watches a ring, at every change and from time to time, against what was promised. */
+/** Checks a simulated cluster's invariants, on every change and periodically. */
 export class Checker {
   readonly agreed: AgreedChecker;
   readonly addresses: AddressChecker;
@@ -32,7 +34,7 @@ export class Checker {
   readonly #ring: Ring;
   readonly #ownership: OwnershipChecker;
   readonly #engines: EngineChecker;
-  /** The first rules forget what the tasks of a removed service reserve. */
+  /** Tasks of removed services, whose reservations cluster version 1 does not count. */
   readonly #uncounted = new Set<TaskId>();
 
   constructor(ring: Ring) {
@@ -50,7 +52,7 @@ export class Checker {
     return this.#engines.started;
   }
 
-  /** Watches one life of a node's daemon. */
+  /** Attaches to one daemon process of a node. */
   watch(host: Host, daemon: Daemon): void {
     const { store, observations, gossip } = daemon;
     const take = () => {
@@ -85,7 +87,7 @@ export class Checker {
     });
   }
 
-  /** What was promised for the end, when all has been well for a while. */
+  /** Checks the liveness properties that must hold once the cluster has been stable for a while. */
   atEnd(): string | undefined {
     const lost = this.intents.lost();
     return lost ?? (this.agreed.hasJumped ? undefined : this.agreed.jobs.missedDueTime());
@@ -111,7 +113,7 @@ export class Checker {
       if (!services.has(service)) this.#uncounted.add(id);
   }
 
-  /** What runs on a node, wanted or still stopping, never reserves more than the node has. */
+  /** Running and stopping containers must not reserve more than the node's capacity. */
   #checkRoom(host: Host): void {
     const { engine } = host;
     const counted = engine.running().filter((each) => !this.#uncounted.has(taskOf(each)));
@@ -121,17 +123,17 @@ export class Checker {
     }, 0);
     const { cpuMillis } = engine.memory.info;
     if (reserved <= cpuMillis || this.#ring.quietMs(host) < heardMs) return;
-    this.#ring.violated(`${host.id} has ${cpuMillis} and runs what reserves ${reserved}`);
+    this.#ring.violated(`${host.id} has ${cpuMillis} millicores, but its containers reserve ${reserved}`);
   }
 
-  /** Within one life of its node, no task's status goes back. */
+  /** A task's status must not regress within one epoch of its node. */
   #checkReport(by: NodeId, before: NodeReport, report: NodeReport): void {
     const known = new Map(before.tasks.map((status) => [status.taskId, status]));
     for (const status of report.tasks) {
       const old = known.get(status.taskId);
       if (old === undefined || !isBack(old, status)) continue;
       this.#ring.violated(
-        `${by} hears of ${report.nodeId} that ${status.taskId} is ${status.phase} ` +
+        `${by} got a report from ${report.nodeId} that ${status.taskId} is ${status.phase} ` +
           `(${status.restarts}) after ${old.phase} (${old.restarts})`,
       );
     }

@@ -10,15 +10,15 @@ export type RingTiming = {
   readonly snapshots: SnapshotPolicy;
 };
 
-/** What all parts of one simulated ring share. */
+/** The environment that all parts of a simulated cluster share. */
 export type RingContext = {
   readonly queue: EventQueue;
   readonly random: Random;
   readonly links: Links;
   readonly timing: RingTiming;
   readonly note: (text: () => string) => void;
-  /** Ends the run: a promise was broken. */
+  /** Fails the run with an invariant violation. */
   violated(text: string): void;
-  /** Something happened to a machine: it acts before time goes on. */
+  /** Signals that a node has pending work, which runs before virtual time advances. */
   stir(): void;
 };

@@ -1,3 +1,6 @@
+// Assembles a daemon from the production Raft, gossip, scheduler, agent and route loops, on
+// simulated IO.
+
 import {
   type Agent,
   type ProbeResult,
@@ -48,7 +51,7 @@ import type { SimProxy } from "./sim-proxy.ts";
 
 export const clusterId = "sim";
 
-/** What the daemon finds on its machine. */
+/** The parts of a host that its daemon uses. */
 type Home = {
   readonly id: NodeId;
   readonly machine: Machine;
@@ -57,11 +60,11 @@ type Home = {
   readonly proxy: SimProxy;
   readonly watchdog: WatchdogClient;
   readonly rules: number;
-  /** Called when this life of the daemon ends. */
+  /** Registers a callback for when this daemon process ends. */
   onEnd(run: () => void): void;
 };
 
-/** What a person says to a queued change that was refused. */
+/** A user's decision about a rejected queued change. */
 export type Decision = "cancel" | "release";
 
 export type Daemon = {
@@ -73,19 +76,18 @@ export type Daemon = {
   readonly isSettled: ReadableCell<boolean>;
   readonly scheduler: SchedulerLoop;
   readonly agent: Agent;
-  /** As the API does: what cannot be agreed for want of a quorum may be kept. */
+  /** Submits a change as the API does: without a quorum it may be queued. */
   change(command: Command, author: string): Promise<ChangeOutcome>;
-  /** What is kept here. */
+  /** The changes queued on this node. */
   readonly intents: ReadableCell<readonly Intent[]>;
-  /** A person decides about what was refused. */
+  /** Cancels or releases a rejected change. */
   decide(number: number, what: Decision): Promise<unknown>;
   warnings(): readonly NodeWarning[];
 };
 
 /**
- * What `startDaemon` makes of its parts, without those that do IO: no libp2p, no certificates,
- * no API; the proxy, the engine and the disk are simulated. What it begins ends with the
- * machine's clock.
+ * Wires up what the production daemon does, except libp2p, certificates and the API. The proxy,
+ * engine and disk are simulated. Everything stops when the process's clock does.
  */
 export async function startDaemon(
   context: RingContext,
@@ -186,7 +188,7 @@ export async function startDaemon(
   const tcp = async ({ port }: { readonly port: number }): Promise<ProbeResult> =>
     host.engine.isListening(port)
       ? { kind: "passed" }
-      : { kind: "failed", message: "Nobody listens there yet." };
+      : { kind: "failed", message: "The port is not open yet." };
   const agent = await startAgent({
     self,
     clusterId,
@@ -289,10 +291,10 @@ function startOwnGossip(
   });
 }
 
-/** What the daemon logs is part of the story. */
+/** Writes the daemon's log to the trace. */
 function loggerOf({ note }: RingContext, { id }: Home): Logger {
   const line = (fields: Readonly<Record<string, unknown>>, message: string) =>
-    note(() => `${id} says: ${message} ${JSON.stringify(fields)}`);
+    note(() => `${id} logs: ${message} ${JSON.stringify(fields)}`);
   const logger: Logger = {
     debug: () => undefined,
     info: line,

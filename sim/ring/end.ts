@@ -16,13 +16,13 @@ import type { Ring } from "./ring.ts";
 import { behaviourOf, isGood } from "./services.ts";
 
 /**
- * What is not as it should be once nothing goes wrong any more: everybody has agreed on the
- * same, what fits runs and is healthy, and nothing else does. Undefined when all is well.
+ * Checks convergence after faults end: all nodes have the same state, every task that fits is
+ * running and healthy, and nothing else runs. Returns the first discrepancy, if any.
  */
 export function whatIsWrong(ring: Ring): string | undefined {
   const end = new End(ring);
   return (
-    (ring.isAsked ? "a user waits for an answer" : undefined) ??
+    (ring.isAsked ? "a client request is still pending" : undefined) ??
     whoDiffers(ring) ??
     [...ring.agreed.services]
       .map(([key, service]) => wrongOf(end, key, service))
@@ -32,7 +32,7 @@ export function whatIsWrong(ring: Ring): string | undefined {
   );
 }
 
-/** How many tasks an update has still to replace. */
+/** Counts the tasks that updates have yet to replace. */
 export function countOutdated({ agreed }: Ring): number {
   return [...agreed.tasks.values()].filter(({ service, revision, desired }) => {
     const of = agreed.services.get(service);
@@ -42,12 +42,12 @@ export function countOutdated({ agreed }: Ring): number {
 
 type Holder = { readonly cpuMillis: number; readonly priority: number };
 
-/** The ring as it is at this moment. */
+/** The current tasks and free capacity of the cluster. */
 class End {
   readonly state: ClusterState;
   readonly hosts: ReadonlyMap<NodeId, Host>;
   readonly #free = new Map<NodeId, number>();
-  /** What has the room that is not free, by node. */
+  /** The reservations on each node. */
   readonly #holders = new Map<NodeId, Holder[]>();
 
   constructor({ agreed, hosts }: Ring) {
@@ -60,7 +60,7 @@ class End {
     }
     for (const task of agreed.tasks.values()) {
       if (task.desired !== "running" || task.result !== undefined) continue;
-      // Their room is free again before long.
+      // Jobs release their capacity soon.
       const service = agreed.services.get(task.service);
       if (isJobMode(service?.spec.mode ?? { kind: "global" })) continue;
       const needs = templateOf(agreed, task)?.reservations.cpuMillis ?? 0;
@@ -77,7 +77,7 @@ class End {
     );
   }
 
-  /** Whether it would fit somewhere if those of a lower priority went. */
+  /** Whether a task would fit somewhere after preempting lower priorities. */
   fitsByRight(service: Service, only?: NodeId): boolean {
     const { cpuMillis = 0 } = service.spec.template.reservations;
     const priority = priorityOf(service);
@@ -99,7 +99,7 @@ class End {
     );
   }
 
-  /** Whether it waits for a task that may never run twice, and only a dead engine could say of it. */
+  /** Whether a fenced service waits for a stop that only a dead engine could confirm. */
   isHeldUp(key: ServiceKey, { spec }: Service): boolean {
     if (spec.failover?.isFenced !== true) return false;
     return [...this.state.tasks.values()].some(
@@ -107,11 +107,11 @@ class End {
     );
   }
 
-  /** Whether a task fails now and then whose room is enough for its successor, which does not. */
+  /** Whether a failing task holds enough capacity for its healthy successor. */
   couldMend(task: Task, { reservations }: TaskTemplate): boolean {
     const before = templateOf(this.state, task);
     if (before === undefined || isGood(before)) return false;
-    // Nobody notices the others.
+    // Without a health check or a crash, the fault is undetectable.
     if (before.healthCheck === undefined && behaviourOf(before).endsAfterMs === 0) return false;
     return (reservations.cpuMillis ?? 0) <= (before.reservations.cpuMillis ?? 0);
   }
@@ -130,11 +130,11 @@ class End {
 }
 
 /**
- * The logs are compared, and the states without their index: a leader's first entry changes nothing,
- * but a node that took over a snapshot with it holds its state at that index.
+ * Compares applied indexes, and states without their index. A leader's no-op entry changes nothing,
+ * but a node that restored a snapshot including it has its state at that index.
  */
 function whoDiffers({ hosts, agreed, leader }: Ring): string | undefined {
-  if (leader === undefined) return "nobody leads";
+  if (leader === undefined) return "there is no leader";
   const daemons = hosts.filter(({ state }) => state === "running").map(({ daemon }) => daemon);
   const applied = daemons.map((daemon) => daemon?.raft.status.get().appliedIndex ?? 0);
   const newest = Math.max(agreed.index, ...applied);
@@ -146,7 +146,7 @@ function whoDiffers({ hosts, agreed, leader }: Ring): string | undefined {
     if (daemon?.isSettled.get() !== true) return `${id} has not settled`;
     const held = daemon.store.state.get();
     if (held !== agreed && !known.equals(encodeState({ ...held, index: 0 })))
-      return `${id} holds another state at ${index} than the one that is agreed`;
+      return `the state of ${id} at ${index} differs from the committed one`;
   }
   return undefined;
 }
@@ -159,29 +159,30 @@ function wrongOf(end: End, key: ServiceKey, service: Service): string | undefine
   const wanted = mode.kind === "global" ? end.nodes : undefined;
   const there = tasks.filter(({ nodeId }) => mode.kind !== "global" || wanted?.includes(nodeId));
   const places = new Set(there.map(({ slot, nodeId }) => (wanted === undefined ? slot : nodeId)));
-  if (places.size !== there.length) return `${key} has two tasks in one place`;
+  if (places.size !== there.length) return `${key} has two tasks in one slot`;
   const count = mode.kind === "replicated" ? mode.replicas : end.nodes.length;
   if (there.length > count) return `${key} has ${there.length} tasks instead of ${count}`;
   if (mode.kind === "replicated" && there.length < count && end.fitsByRight(service)) {
-    return `${key} has ${there.length} tasks instead of ${count}, and there is room`;
+    return `${key} has ${there.length} tasks instead of ${count}, despite free capacity`;
   }
   const lacking = wanted?.find((node) => !there.some(({ nodeId }) => nodeId === node));
   if (lacking !== undefined && end.fitsByRight(service, lacking))
-    return `${key} lacks one on ${lacking}`;
+    return `${key} has no task on ${lacking}`;
   for (const task of there) {
     const host = end.hosts.get(task.nodeId);
     if (host?.isFit !== true && !end.fitsByRight(service)) continue;
     if (!end.isServing(task)) return `${task.id} of ${key} does not serve on ${task.nodeId}`;
     const only = mode.kind === "global" ? task.nodeId : undefined;
     const isOutdated = !isUpToDate(service, task.revision) && service.rollout !== "paused";
-    if (isOutdated && end.couldMend(task, template)) return `${task.id} of ${key} fails, outdated`;
+    if (isOutdated && end.couldMend(task, template)) return `${task.id} of ${key} is outdated and failing`;
     const isDrained = end.state.nodes.get(task.nodeId)?.eligibility === "drain";
-    // One that stops first has the room of the one before, unless too many have lost theirs.
+    // A stop-first update reuses its predecessor's capacity, unless too many slots are already
+    // empty.
     const { order, parallelism } = service.spec.update;
     const mayStop = parallelism === 0 || count - there.length < parallelism;
     const isDue = isDrained || (isOutdated && (order !== "stop-first" || mayStop));
     const hasOwnRoom = order === "stop-first" && !isDrained;
-    // An update waits for room; what has to leave its node takes it from those below.
+    // An update waits for capacity, while a drained task may preempt.
     const hasRoom = isDrained ? end.fitsByRight(service, only) : end.fits(template, only);
     if (isDue && (hasOwnRoom || hasRoom)) {
       return `${task.id} of ${key} is ${isOutdated ? "outdated" : "on a drained node"}`;
@@ -196,7 +197,7 @@ function wrongOfJob(end: End, key: ServiceKey, service: Service): string | undef
   if (spec.schedule !== undefined) return undefined;
   const active = runs.find(({ state }) => state === "active");
   if (active === undefined) return runs.length === 0 ? `${key} was never run` : undefined;
-  // One that runs on every node needs the room of each; where it is at work, it has room.
+  // A global job needs capacity on every node. It has that wherever it already runs.
   const hasRoom =
     spec.mode.kind === "global-job"
       ? end.nodes.every((node) => end.fitsByRight(service, node))
@@ -204,7 +205,7 @@ function wrongOfJob(end: End, key: ServiceKey, service: Service): string | undef
   return hasRoom ? `run ${active.number} of ${key} does not end` : undefined;
 }
 
-/** Containers of tasks that should not run. */
+/** Finds a container whose task should not run. */
 function whatRunsBesides({ hosts, agreed }: Ring): string | undefined {
   for (const host of hosts) {
     if (host.engine.isGone) continue;

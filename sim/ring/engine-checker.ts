@@ -1,3 +1,5 @@
+// Checks that each agent starts and stops containers only when it may.
+
 import type { Container, ContainerRequest } from "../../src/agent/runtime/index.ts";
 import type { ServiceKey, TaskId } from "../../src/lib/index.ts";
 import type { ClusterState } from "../../src/model/state/index.ts";
@@ -8,17 +10,14 @@ import type { Host } from "./host.ts";
 import { knownMs, type Ring } from "./ring.ts";
 import type { Sightings } from "./sightings.ts";
 
-/**
- * After so long a task is stopped though requests may still reach it: no service of the ring has a
- * longer grace period.
- */
+/** The drain timeout. No simulated service has a longer grace period. */
 const drainMs = 10_000;
 /**
- * What should not run has ended so long after that was agreed, on a node that nothing keeps from
- * knowing it: 10 s to drain, a grace period of 5 s, and the rest for the log and the engine.
+ * The time from a committed stop to the container's exit on an undisturbed node: 10 s to drain, a 5
+ * s grace period, and the rest for replication and the engine.
  */
 export const endWithinMs = 35_000;
-/** A fenced task may run for 12 s without an answer; and a leader may be new, or held up. */
+/** A fenced task may run for 12 s without a lease renewal, and the leader may be new or paused. */
 const answeredMs = 15_000;
 /** An unhealthy container may have recovered by the time that it is stopped. */
 const recoveredMs = 8_000;
@@ -30,11 +29,11 @@ export class EngineChecker {
   readonly #agreed: AgreedChecker;
   readonly #sightings: Sightings;
   readonly #fences: FenceChecker;
-  /** When this life of a node's daemon learnt that a task should stop. */
+  /** When each daemon process learned that a task should stop. */
   readonly #toldAtMs = new Map<string, number>();
-  /** When the first container of one start of a task was asked to end: the others follow it. */
+  /** When the first container of one start of a task was asked to stop. The others follow it. */
   readonly #endingSinceMs = new Map<string, number>();
-  /** Whether a service was fenced when it was last there: nodes may hear late that it was removed. */
+  /** Whether each service was fenced when last seen. Nodes may learn of its removal late. */
   readonly #isFenced = new Map<ServiceKey, boolean>();
   /** Tasks whose service was removed. */
   readonly #orphans = new Set<TaskId>();
@@ -54,7 +53,7 @@ export class EngineChecker {
     }
   }
 
-  /** A node's daemon has applied an entry. */
+  /** Called when a node's daemon applies an entry. */
   told(host: Host, { tasks, services }: ClusterState): void {
     for (const task of tasks.values()) {
       if (!services.has(task.service)) this.#orphans.add(task.id);
@@ -91,7 +90,7 @@ export class EngineChecker {
     const task = host.daemon?.store.state.get().tasks.get(taskId);
     const isWanted =
       task?.desired === "running" && task.result === undefined && task.nodeId === host.id;
-    // Its daemon learns of it in this very moment, and had asked the engine before.
+    // The daemon called the engine just before it learned of the stop.
     const isOvertaken = this.#toldToStopAtMs(host, taskId) === this.#ring.queue.now;
     if (!isWanted && !isOvertaken) this.#fail(`${host.id} starts ${name}, which should not run`);
     const other = host.engine.running().find((each) => taskOf(each) === taskId);
@@ -108,7 +107,7 @@ export class EngineChecker {
     if (before !== undefined && !isExcused) this.#fail(`${host.id} runs ${before} a second time`);
   }
 
-  /** A machine that was away must not start again what was given to another meanwhile. */
+  /** A returning node must not restart a task that was replaced in the meantime. */
   #checkReturn(host: Host, taskId: TaskId, name: string): void {
     const { now } = this.#ring.queue;
     const endedMs = this.#agreed.endedForMs(taskId);
@@ -130,7 +129,7 @@ export class EngineChecker {
     const isKnown = task !== undefined || (this.#agreed.endedForMs(id) ?? drainMs) < drainMs;
     const isFencedOff = this.#mayBeFencedOff(host, serviceOf(container));
     const wasEnding = this.#wasEnding(host, container, waitedMs);
-    // That it ends in time counts for more than its requests.
+    // Stopping in time takes precedence over draining.
     const mayDropRequests = isFencedOff || wasEnding || this.#hasFencedHeir(host, container);
     if (isKnown && task?.desired !== "running" && !mayDropRequests) {
       this.#checkDrained(host, id, name);
@@ -143,10 +142,13 @@ export class EngineChecker {
       .some((each) => taskOf(each) === id && restartsOf(each) > restartsOf(container));
     const isWell =
       template?.healthCheck === undefined || engine.wasHealthyFor(name, recoveredMs + waitedMs);
-    if (isWell && !hasBetter) this.#fail(`${host.id} ${how}s ${name}, which is right`);
+    if (isWell && !hasBetter) this.#fail(`${host.id} ${how}s ${name}, which is healthy and should run`);
   }
 
-  /** Whether it ends to be started again, as what is sick, and a slow engine got to it too late. */
+  /**
+   * Whether the stop began earlier as a restart, such as of an unhealthy container, and a slow
+   * engine delayed it.
+   */
   #wasEnding(host: Host, container: Container, waitedMs: number): boolean {
     const { now } = this.#ring.queue;
     const id = taskOf(container);
@@ -161,15 +163,18 @@ export class EngineChecker {
     return this.#toldAtMs.get(`${host.id} ${host.startedAtMs} ${id}`);
   }
 
-  /** A fenced service has taken the name of its own, and it holds no lease of that one. */
+  /**
+   * Whether a fenced service has taken the name of the container's removed service. The container
+   * holds no lease for it.
+   */
   #hasFencedHeir({ daemon }: Host, container: Container): boolean {
     const heir = daemon?.store.state.get().services.get(serviceOf(container));
     return this.#orphans.has(taskOf(container)) && heir?.spec.failover?.isFenced === true;
   }
 
-  /** Whether it had to stop a fenced task by itself, as nobody answered it for long. */
+  /** Whether the node may have had to stop a fenced task because it could not renew the lease. */
   #mayBeFencedOff(host: Host, service: ServiceKey): boolean {
-    // It may be newer than the last look.
+    // The service may be newer than the last poll.
     const { failover } = this.#ring.agreed.services.get(service)?.spec ?? {};
     if (failover?.isFenced !== true && this.#isFenced.get(service) !== true) return false;
     const { now } = this.#ring.queue;
@@ -182,7 +187,7 @@ export class EngineChecker {
     const toldAtMs = this.#toldToStopAtMs(host, id) ?? now;
     if (now - toldAtMs >= drainMs - 1_000) return;
     if (host.proxy.isBusyWith(id)) {
-      this.#fail(`${host.id} stops ${name} while a request is under way`);
+      this.#fail(`${host.id} stops ${name} with a request in flight`);
     }
     for (const other of this.#ring.hosts) {
       const isKnown = this.#ring.quietMs(other) >= knownMs && this.#ring.quietMs(host) >= knownMs;

@@ -1,3 +1,5 @@
+// Checks mutual exclusion for fenced services: no slot runs two containers.
+
 import {
   type Container,
   type ContainerRequest,
@@ -12,13 +14,13 @@ import type { Host } from "./host.ts";
 import type { Ring } from "./ring.ts";
 
 /**
- * By then a daemon has stopped what it has no lease for: 9 s in which it waits for its first
- * answer, 5 s until the agent asks an engine again that was away, and a grace period of 5 s.
+ * The time for a daemon to stop a task without a lease: 9 s waiting for the first renewal, 5 s
+ * until the agent retries an unavailable engine, and a 5 s grace period.
  */
 const stoppedWithinMs = 20_000;
-/** The part of a lease by which two clocks may differ: one runs fast, the other slow. */
+/** The fraction of a lease by which a fast and a slow clock may differ. */
 const clockSkew = 0.02;
-/** What was under way when a process was held up goes on at once, before it knows better. */
+/** A paused process completes its in-flight work on resuming, before it can notice the expiry. */
 const resumingMs = 1_000;
 
 /** The watchdog retries within a second, and a slow engine takes up to four for a start. */
@@ -28,14 +30,14 @@ type Place = { readonly service: ServiceKey; readonly slot: string };
 type Copy = { readonly host: Host; readonly id: TaskId; readonly name: string };
 
 /**
- * Watches that of a fenced service no place ever has two containers. Excused are the machines
- * that cannot obey: while their daemon or their engine is away or held up, and shortly after.
- * That a node is cut off excuses nothing. Under the watchdog, only the engine is an excuse.
+ * Checks that no slot of a fenced service has two containers. A node is exempt while its daemon or
+ * engine is down or paused, and shortly after, but not for a partition. With the watchdog, only an
+ * engine outage exempts it.
  */
 export class FenceChecker {
   readonly #ring: Ring;
   readonly #agreed: AgreedChecker;
-  /** Started without a fence: a later service of the same name may have one. */
+  /** Tasks started without fencing. A later service of the same name may be fenced. */
   readonly #unfenced = new Set<TaskId>();
   /** Tasks under the watchdog, and when it last had no chance to kill them. */
   readonly #excusedAtMs = new Map<TaskId, number>();
@@ -56,7 +58,7 @@ export class FenceChecker {
     }
   }
 
-  /** A container of a fenced place is about to start. */
+  /** Called when a container is about to start. */
   onRun(host: Host, { taskId, name, labels }: ContainerRequest): void {
     const place = placeOf(labels);
     const lease = this.#leaseMs(place);
@@ -74,7 +76,7 @@ export class FenceChecker {
     if (endedMs > 0) return;
     for (const copy of this.#copiesOf(place.service)) {
       if (copy.slot !== place.slot || copy.id === taskId) continue;
-      // Whether or not its machine can obey: before the lease is over only a report tells.
+      // No exemption applies: before the lease expires, only a report can prove the stop.
       const stoppedForMs = this.#agreed.endedForMs(copy.id) ?? 0;
       if (stoppedForMs < leastMs) {
         this.#fail(`${host.id} starts ${name} while ${copy.name} runs on ${copy.host.id}`);
@@ -96,8 +98,8 @@ export class FenceChecker {
   #checkCopies(copies: readonly Copy[]): void {
     const wanted = copies.filter(({ id }) => this.#isWanted(id));
     const places = copies.map(({ host, name }) => `${name} on ${host.id}`).join(" and ");
-    if (wanted.length > 1) this.#fail(`two are agreed of a fenced place: ${places}`);
-    // The newest was started rightly, or else `onRun` has told: told to stop, it may take its time.
+    if (wanted.length > 1) this.#fail(`a fenced slot has two desired tasks: ${places}`);
+    // `onRun` has checked the start of the newest. If it is stopped too, it may take its time.
     const newest = copies.toSorted((a, b) => this.#madeAt(b.id) - this.#madeAt(a.id))[0];
     const late = copies.find(
       (copy) =>
@@ -112,7 +114,7 @@ export class FenceChecker {
     return this.#ring.agreed.tasks.get(id)?.desired === "running";
   }
 
-  /** Its place in the order of the log; one that is forgotten is older than all that are not. */
+  /** A task's creation index. A deleted task counts as the oldest. */
   #madeAt(id: TaskId): number {
     return this.#ring.agreed.tasks.get(id)?.createdAtIndex ?? 0;
   }

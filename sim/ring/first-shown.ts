@@ -1,18 +1,20 @@
+// The checkers' independent model of how long a rollout must monitor a new task.
+
 import { keyOf, type Service, type Task } from "../../src/model/state/index.ts";
 import { isUpToDate } from "../../src/scheduler/facts.ts";
 import type { Ring } from "./ring.ts";
 import { lookMs, type Sightings } from "./sightings.ts";
 
-/** What ended so shortly ago the leader may not have known when it decided. */
+/** The leader may not have known of an exit this recent when it planned. */
 const newsMs = 1_000;
 
 /**
- * For how long a new task has to have served before an update relies on it: the whole time of
- * `monitor` until as many have done so as are replaced at a time, and then no time.
+ * How long a new task must serve before an update relies on it: the full monitor period until one
+ * batch has passed, and then zero.
  */
 export function watchedMs(ring: Ring, sightings: Sightings, service: Service): number {
   const { parallelism, monitorMs } = service.spec.update;
-  // The leader compares the time at which a node says that a task came up with its own.
+  // The leader compares a node's reported start time with its own clock.
   const leastMs = Math.max(0, monitorMs - 4 * lookMs - ring.driftMs);
   const key = keyOf(service.spec);
   const running = [...ring.agreed.tasks.values()].filter(

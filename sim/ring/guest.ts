@@ -12,13 +12,13 @@ export const guestToken = {
 } as const;
 
 /**
- * Somebody whose token is revoked one day, and who goes on asking. The API would refuse him where
- * that is known; here every node takes what he asks for, as one does that has lost touch.
+ * A client that keeps submitting changes after its token is revoked. The API would refuse it on an
+ * up-to-date node. Here every node accepts its requests, as a partitioned one would.
  */
 export class Guest {
   readonly isThere: boolean;
   readonly #ring: Ring;
-  /** Of his own, so that runs without him stay as they were. */
+  /** A separate stream, so that runs without this client draw the same numbers. */
   readonly #random: Random;
 
   constructor(ring: Ring, seed: number) {
@@ -27,11 +27,12 @@ export class Guest {
     this.isThere = this.#random.next() < 0.25;
   }
 
-  /** Who asks next, at this node. */
+  /** Chooses the author of the next request to this node. */
   authorAt(host: Host): string {
     if (!this.isThere) return authorOf(undefined);
     const { agreed, leader = host } = this.#ring;
-    // What such a node keeps for him must not be done later: left to chance, that hardly comes up.
+    // A change queued here must not be applied after the revocation. That is rare by chance, so
+    // force it.
     const isCutOff = host.daemon?.raft.status.get().hasQuorum === false;
     const isRevocable = rulesOf(agreed) >= 2 && agreed.tokens.has(guestToken.id);
     if (isRevocable && (isCutOff || this.#random.next() < 0.5)) {

@@ -1,3 +1,5 @@
+// A simulated host that can start, crash, pause and lose power.
+
 import { type NodeId, nodeId } from "../../src/lib/index.ts";
 import { knownRules } from "../../src/model/state/index.ts";
 import type { WatchdogClient } from "../../src/node/fencing/watchdog.ts";
@@ -14,12 +16,12 @@ export type HostOptions = {
   readonly cpuMillis: number;
   readonly clockRate: number;
   readonly wallErrorMs: number;
-  /** Of tasks that drain, those that still answer a request. */
+  /** The fraction of draining tasks that have a request in flight. */
   readonly busyRate: number;
   readonly onDaemon: (host: Host, daemon: Daemon) => void;
 };
 
-/** A machine through all of its lives: its disk, its engine and its proxy outlive its daemon. */
+/** A host across restarts. Its disk, engine and proxy outlive the daemon. */
 export class Host {
   readonly id: NodeId;
   readonly disk: MemoryDisk;
@@ -29,13 +31,13 @@ export class Host {
   machine: Machine;
   daemon: Daemon | undefined;
   state: "running" | "crashed" | "dark" = "crashed";
-  /** When something last happened to it that may keep it from doing its work. */
+  /** The time of the last fault of any kind. */
   disturbedAtMs = 0;
-  /** The same, of what keeps it from ruling over its containers. */
+  /** The time of the last fault in its daemon or engine. */
   hinderedAtMs = 0;
   startedAtMs = 0;
   wallErrorMs = 0;
-  /** The newest rules that the release installed here says it knows. */
+  /** The highest cluster version that the installed release reports. */
   rules = knownRules;
   readonly #context: RingContext;
   readonly #options: HostOptions;
@@ -61,12 +63,12 @@ export class Host {
     this.watchdog = startSimWatchdog(this.engine);
   }
 
-  /** Whether tasks can run here: what has lost its power or its engine cannot help. */
+  /** Whether tasks can run here: the daemon is up and the engine has not failed permanently. */
   get isFit(): boolean {
     return this.state === "running" && !this.engine.isGone;
   }
 
-  /** Whether the daemon runs and is not held up. */
+  /** Whether the daemon is running and not paused. */
   get isAwake(): boolean {
     return this.daemon !== undefined && !this.machine.isPaused;
   }
@@ -92,14 +94,14 @@ export class Host {
         this.daemon = daemon;
         this.#options.onDaemon(this, daemon);
       },
-      (error: unknown) => this.#context.violated(`${this.id} does not start: ${String(error)}`),
+      (error: unknown) => this.#context.violated(`${this.id} failed to start: ${String(error)}`),
     );
   }
 
-  /** The daemon ends without a word, or the whole machine does. */
+  /** Crashes the daemon, or cuts the power of the whole host. */
   crash({ losesPower }: { readonly losesPower: boolean }): void {
     if (this.state !== "running") return;
-    this.#context.note(() => `${this.id} CRASHES${losesPower ? " with its power" : ""}`);
+    this.#context.note(() => `${this.id} CRASHES${losesPower ? " and loses power" : ""}`);
     this.hinder();
     this.machine.isUp = false;
     this.#context.links.leave(this.machine, losesPower);
@@ -108,7 +110,7 @@ export class Host {
     this.state = losesPower ? "dark" : "crashed";
     if (losesPower) {
       this.engine.host.isUp = false;
-      // What ran is gone; the engine finds out when it is back.
+      // Running containers die. The engine notices when it restarts.
       this.engine.memory.reboot();
     }
   }
@@ -121,7 +123,7 @@ export class Host {
 
   goOn(): void {
     if (!this.machine.isPaused) return;
-    this.#context.note(() => `${this.id} goes on`);
+    this.#context.note(() => `${this.id} RESUMES`);
     this.hinder();
     this.machine.goOn();
   }
@@ -136,27 +138,30 @@ export class Host {
     this.disturbedAtMs = this.#context.queue.now;
   }
 
-  /** Something happens to its daemon or its engine, by which it rules over its containers. */
+  /** Records a fault in the daemon or engine, which impairs control over the containers. */
   hinder(): void {
     this.disturb();
     this.hinderedAtMs = this.disturbedAtMs;
   }
 
-  /** How long daemon and engine have been well, whatever its network is like; 0 while they are not. */
+  /**
+   * How long the daemon and engine have been healthy, regardless of the network. 0 while they are
+   * not.
+   */
   get unhinderedMs(): number {
     const { engine, isAwake } = this;
     if (!isAwake || !engine.memory.isReachable || engine.trouble !== noTrouble) return 0;
     return this.#context.queue.now - this.hinderedAtMs;
   }
 
-  /** How long nothing has kept it from doing its work; 0 while something does. */
+  /** How long the host has been free of faults. 0 during one. */
   get undisturbedMs(): number {
     const { engine, isAwake } = this;
     if (!isAwake || !engine.memory.isReachable) return 0;
     return this.#context.queue.now - this.disturbedAtMs;
   }
 
-  /** Called when this life of the daemon ends. */
+  /** Registers a callback for when the current daemon process ends. */
   onEnd(run: () => void): void {
     this.#onEnd.push(run);
   }

@@ -13,23 +13,23 @@ import type { Ring } from "./ring.ts";
 import { versionOf } from "./services.ts";
 
 /**
- * Watches that what users asked for is done once, whenever there is a quorum: also what a node
- * kept for them while there was none. Only files can be told apart, by what is in them.
+ * Checks that each requested change is applied exactly once, including changes that a node queued
+ * without a quorum. Only deployments are tracked, since their content identifies them.
  */
 export class IntentChecker {
   readonly #ring: Ring;
-  /** How often each version of a service was asked for. */
+  /** How many times each version of a service was requested. */
   readonly #asked = new Map<string, number>();
-  /** Who asked for it. */
+  /** The authors who requested each version. */
   readonly #authors = new Map<string, Set<string>>();
-  /** Those whose tokens were revoked, as of the log so far. */
+  /** The authors whose tokens the log has revoked so far. */
   readonly #sentAway = new Set<string>();
   readonly #queued = new Map<string, NodeId>();
-  /** At which entries of the log it was accepted. */
+  /** The log indexes at which each version was accepted. */
   readonly #accepted = new Map<string, Set<number>>();
-  /** What ever was in an agreed state. */
+  /** The versions that ever appeared in a committed state. */
   readonly #seen = new Set<string>();
-  /** What was there and was removed with its service: no state tells of it any more. */
+  /** Versions that were removed with their service, leaving no trace in the state. */
   readonly #traceless = new Set<string>();
 
   constructor(ring: Ring) {
@@ -53,14 +53,14 @@ export class IntentChecker {
     for (const name of namesOf(command)) {
       const authors = this.#authors.get(name);
       const indexes = this.#accepted.get(name) ?? new Set();
-      // A node that catches up comes by what others have long applied.
+      // A node that catches up replays entries that others applied long ago.
       if (!indexes.has(index) && authors?.isSubsetOf(this.#sentAway)) {
-        this.#fail(`${name} was done for ${[...authors].join()} after that was revoked`);
+        this.#fail(`${name} was applied for ${[...authors].join()} after its revocation`);
       }
       this.#accepted.set(name, indexes.add(index));
       const times = this.#asked.get(name) ?? 0;
       if (indexes.size > times) {
-        this.#fail(`${name} was done ${indexes.size} times, and asked for ${times} times`);
+        this.#fail(`${name} was applied ${indexes.size} times, but requested ${times} times`);
       }
     }
   }
@@ -76,8 +76,8 @@ export class IntentChecker {
   }
 
   /**
-   * What a node shows as refused was not done: a person may have it done then. Of what left no
-   * trace it can only say that it does not know.
+   * A change shown as rejected must not have been applied, since a user may release it. If it left
+   * no trace, the node can only report its outcome as unknown.
    */
   look(): void {
     for (const { id, intent } of this.#kept()) {
@@ -86,29 +86,29 @@ export class IntentChecker {
         (name) => this.#seen.has(name) && !this.#traceless.has(name) && this.#asked.get(name) === 1,
       );
       if (done !== undefined) {
-        this.#fail(`${id} refuses ${done}, which was done: ${intent.refusal.message}`);
+        this.#fail(`${id} shows ${done} as rejected, but it was applied: ${intent.refusal.message}`);
       }
     }
   }
 
-  /** What was kept and is neither done nor shown, once nothing goes wrong any more. */
+  /** After faults end, finds a queued change that is neither applied nor still listed. */
   lost(): string | undefined {
     const kept = new Set(this.#kept().flatMap(({ intent }) => namesOf(intent.command)));
     for (const [name, id] of this.#queued) {
       const isThere = this.#ring.hosts.some((host) => host.id === id && host.isAwake);
       if (isThere && !this.#seen.has(name) && !kept.has(name)) {
-        return `${name} was queued on ${id}, and is neither done nor there`;
+        return `${name} was queued on ${id}, but is neither applied nor listed`;
       }
     }
     return undefined;
   }
 
   decided({ command, refusal }: Intent, decision: Decision): void {
-    // Of changes that a person took back nobody has to hear again.
+    // A cancelled change may disappear.
     if (decision === "cancel") for (const name of namesOf(command)) this.#queued.delete(name);
-    // Who insists on what may have been done asks for it anew.
+    // Releasing a change with an unknown outcome counts as a new request.
     else if (refusal?.message === unknownOutcome) this.asked(command, authorOf(undefined));
-    // From now on it is wanted by somebody else.
+    // The user who releases it becomes an author.
     else for (const name of namesOf(command)) this.#authors.get(name)?.add(authorOf(undefined));
   }
 

@@ -1,19 +1,20 @@
+// Checks job runs: each due time runs once, and retries and parallelism stay within their limits.
+
 import { isFarAhead, type ServiceKey } from "../../src/lib/index.ts";
 import { isJobMode, lastDueMs, parseCron } from "../../src/model/spec/index.ts";
 import type { ClusterState, JobRun, Service, Task } from "../../src/model/state/index.ts";
 import { knownMs, type Ring } from "./ring.ts";
 
-/** So late a due time may be dealt with, where all is well. */
+/** How late a healthy cluster may handle a due time. */
 const cronLateMs = 15_000;
 
 type Seen = {
-  /** When its first run began, as an index of the log. */
+  /** The log index at which the job's first run began. */
   readonly sinceIndex: number;
   readonly dueMs: Set<number>;
   readonly runs: Map<number, JobRun>;
 };
 
-/** Watches the runs of jobs against what was promised. */
 export class JobChecker {
   runs = 0;
   readonly #ring: Ring;
@@ -23,12 +24,12 @@ export class JobChecker {
     this.#ring = ring;
   }
 
-  /** Something was agreed. */
+  /** Called for each newly committed state. */
   take(before: ClusterState, state: ClusterState): void {
     for (const [key, service] of state.services) this.#checkRuns(before, state, key, service);
   }
 
-  /** A due time that nobody dealt with, once nothing goes wrong any more. */
+  /** After faults end, finds a due time that was never handled. */
   missedDueTime(): string | undefined {
     const nowMs = this.#ring.leader?.machine.clock.now() ?? 0;
     for (const [key, { spec, dueAfterMs }] of this.#ring.agreed.services) {
@@ -43,7 +44,7 @@ export class JobChecker {
     return undefined;
   }
 
-  /** Tasks of a job were created: none that is done, nor too many. */
+  /** Checks that new tasks repeat no completed work and exceed no limit. */
   created(state: ClusterState, { spec }: Service, created: readonly Task[]): void {
     const { mode } = spec;
     if (!isJobMode(mode)) return;
@@ -59,12 +60,12 @@ export class JobChecker {
       );
       const failed = mates.filter(({ result }) => result?.outcome === "failed");
       if (mates.some(({ result }) => result?.outcome === "succeeded")) {
-        this.#fail(`${task.service} does again what had succeeded`);
+        this.#fail(`${task.service} repeats a completion that succeeded`);
       }
       if (failed.length > mode.retries) {
-        this.#fail(`${task.service} tries ${failed.length} times again, not ${mode.retries}`);
+        this.#fail(`${task.service} retries ${failed.length} times, but the limit is ${mode.retries}`);
       }
-      // What a lost node may still do is done elsewhere meanwhile, or something else in its place.
+      // A task on a lost node does not count: a replacement or another completion runs instead.
       const replaced = new Set([...others, task].map(({ replaces }) => replaces));
       const atWork = others.filter((each) => this.#ring.quietMsOf(each) >= knownMs);
       const active = [...atWork, task].filter(
@@ -76,7 +77,7 @@ export class JobChecker {
     }
   }
 
-  /** Each due time at most once, and what has ended stays so. */
+  /** Each due time runs at most once, and a finished run never changes. */
   #checkRuns(before: ClusterState, state: ClusterState, key: ServiceKey, service: Service): void {
     if (!before.services.has(key)) this.#seen.delete(key);
     if (service === before.services.get(key) || service.runs === undefined) return;
@@ -99,7 +100,7 @@ export class JobChecker {
     const active = service.runs.filter((run) => run.state === "active");
     const { schedule } = service.spec;
     if (active.length > 1 && schedule?.overlap !== "allow") {
-      this.#fail(`${active.length} runs of ${key} go on at once`);
+      this.#fail(`${active.length} runs of ${key} are active at once`);
     }
   }
 
@@ -113,7 +114,7 @@ export class JobChecker {
       this.#fail(`${key} was run though it is suspended`);
     }
     if (state !== "skipped") this.runs += 1;
-    if (number < Math.max(...seen.runs.keys())) this.#fail(`run ${number} of ${key} came late`);
+    if (number < Math.max(...seen.runs.keys())) this.#fail(`run ${number} of ${key} started out of order`);
     if (dueAtMs === undefined) return;
     if (seen.dueMs.has(dueAtMs)) this.#fail(`${key} was run twice for ${dueAtMs}`);
     if ([...seen.dueMs].some((other) => other > dueAtMs && !isFarAhead(other, run.startedAtMs))) {

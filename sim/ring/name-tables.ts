@@ -3,23 +3,26 @@ import type { NameTable } from "../../src/proxy/discovery/index.ts";
 import { addressOf, holdersOf } from "./address-checker.ts";
 import type { Ring } from "./ring.ts";
 
-/** Where a proxy does not lead from the agreed addresses to the tasks that serve, and to those only. */
+/**
+ * Checks that every proxy's discovery table maps the committed addresses to exactly the serving
+ * tasks.
+ */
 export function whoMisleads(ring: Ring, isServing: (task: Task) => boolean): string | undefined {
   const running = ring.hosts.filter(({ state }) => state === "running");
   if (ring.agreed.addresses === undefined) {
-    // Of a machine that is gone nobody may have heard that it was upgraded.
+    // The cluster may never have learned that a dead node was upgraded.
     const isDue =
       running.length === ring.agreed.nodes.size && running.every(({ rules }) => rules >= 3);
-    return isDue ? "all machines are upgraded, and there are no addresses" : undefined;
+    return isDue ? "all nodes are upgraded, but there are no addresses" : undefined;
   }
   const serving = [...ring.agreed.tasks.values()].filter(
     (task) => task.desired === "running" && isServing(task),
   );
   for (const { id, proxy } of running) {
     const { names } = proxy.table;
-    if (names === undefined) return `${id} knows no names`;
+    if (names === undefined) return `${id} has no discovery table`;
     const [wrong] = [...wrongAddresses(ring, names), ...wrongTakers(ring, names, serving)];
-    if (wrong !== undefined) return `the names of ${id} ${wrong}`;
+    if (wrong !== undefined) return `the discovery records of ${id} ${wrong}`;
   }
   return undefined;
 }
@@ -48,12 +51,12 @@ function* wrongTakers(
   const takers = services.flatMap(({ tasks }) => tasks.filter(({ rank }) => rank !== undefined));
   for (const { id, nodeId } of takers) {
     const engine = hosts.find((host) => host.id === nodeId)?.engine;
-    // What has become of the containers of a dead engine nobody can tell.
+    // The state of a dead engine's containers is unknown.
     if (engine?.isGone !== true && engine?.lastOf(id)?.kind !== "running")
-      yield `lead to ${id}, which does not run`;
+      yield `route to ${id}, which is not running`;
   }
   const reached = new Set(takers.map(({ id }) => id));
-  for (const { id } of serving) if (!reached.has(id)) yield `do not lead to ${id}, which serves`;
+  for (const { id } of serving) if (!reached.has(id)) yield `do not route to ${id}, which is serving`;
 }
 
 function numberOf(address: string): number {

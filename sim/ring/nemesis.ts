@@ -5,7 +5,7 @@ import type { Host } from "./host.ts";
 import type { Ring } from "./ring.ts";
 import type { Fault, Swarm } from "./swarm.ts";
 
-/** Makes things go wrong, until it is told to stop and mend everything. */
+/** Injects random faults until `end` heals the cluster. */
 export class Nemesis {
   happened = 0;
   readonly #ring: Ring;
@@ -39,10 +39,10 @@ export class Nemesis {
     });
   }
 
-  /** From here on everybody must recover. */
+  /** Stops injecting faults and heals them. The cluster must now recover. */
   end(): void {
     this.#isOver = true;
-    this.#note(() => "the world HEALS");
+    this.#note(() => "all faults HEALED");
     const { links, hosts } = this.#ring;
     links.healAll();
     links.weather = { ...links.weather, lossRate: 0 };
@@ -54,21 +54,21 @@ export class Nemesis {
       host.engine.memory.isReachable = true;
       host.disk.maxWriteMs = 3;
       host.proxy.maxDelayMs = 20;
-      if (host === gone) this.#note(() => `${host.id} STAYS GONE`);
+      if (host === gone) this.#note(() => `${host.id} STAYS DOWN`);
       else if (host.state !== "running") this.#start(host);
     }
     if (gone === undefined) this.#mayEndEngine();
   }
 
-  /** One engine that does not come back, where there are others. */
+  /** Sometimes fails one engine permanently. */
   #mayEndEngine(): void {
     const host = this.#one(this.#ring.hosts);
     if (host === undefined || this.#random.next() >= this.#swarm.engineGoneRate) return;
-    this.#note(() => `the engine of ${host.id} STAYS GONE`);
+    this.#note(() => `the engine of ${host.id} STAYS DOWN`);
     host.engine.end({ takesContainers: this.#random.next() < 0.5 });
   }
 
-  /** One machine that loses its power for good, where the others have a majority without it. */
+  /** Sometimes powers one host off permanently, if the others keep a quorum. */
   #mayStayGone(): Host | undefined {
     if (this.#random.next() >= this.#swarm.goneRate) return undefined;
     const voters = this.#ring.leader?.daemon?.raft.status.get().voters ?? [];
@@ -158,7 +158,7 @@ export class Nemesis {
     this.#note(() =>
       isBothWays
         ? `CUT ${names(left)} from ${names(right)}`
-        : `CUT ${names(right)} hear nothing of ${names(left)}`,
+        : `CUT one way: ${names(right)} receive nothing from ${names(left)}`,
     );
     const each = (change: (from: Host, to: Host) => void) => {
       for (const from of left) {
@@ -192,7 +192,7 @@ export class Nemesis {
     links.weather = { ...links.weather, lossRate };
     this.#later(this.#random.next() * this.#swarm.maxCutMs, () => {
       links.weather = { ...links.weather, lossRate: 0 };
-      this.#note(() => "no message is lost any more");
+      this.#note(() => "message loss ends");
       for (const host of hosts) host.disturb();
     });
   }

@@ -6,12 +6,15 @@ import { SpecMaker } from "./services.ts";
 
 const smallRange = { text: "10.200.4.0/22", size: 1_024 };
 
-/** What a cluster has behind it: an older release, or so many services that its range is at its end. */
+/**
+ * Gives some runs a history: a cluster created by an older release, or an address range about to
+ * wrap.
+ */
 export class Past {
-  /** How the cluster was made. */
+  /** The settings of the `bootstrap` command. */
   readonly founding: { readonly rules?: number; readonly addressRange?: string };
   readonly #ring: Ring;
-  /** Of its own, so that runs without a past stay as they were. */
+  /** A separate stream, so that runs without a history draw the same numbers. */
   readonly #random: Random;
 
   constructor(ring: Ring, seed: number) {
@@ -26,7 +29,10 @@ export class Past {
     }
   }
 
-  /** A service comes and goes that fits nowhere, and takes all but the last few addresses. */
+  /**
+   * Commands that create and remove an unschedulable service, which uses all but the last few
+   * addresses.
+   */
   wear(): readonly Command[] {
     const { agreed, leader } = this.#ring;
     if (agreed.addresses?.range !== smallRange.text) return [];
@@ -41,7 +47,7 @@ export class Past {
     ];
   }
 
-  /** Each old daemon is replaced at some time, whatever else goes on then. */
+  /** Upgrades each old daemon at a random time, regardless of other events. */
   upgradeWithin(ms: number): void {
     for (const host of this.#ring.hosts.filter(({ rules }) => rules < knownRules)) {
       this.#ring.queue.after(randomBelow(this.#random, ms), () => this.#upgrade(host));

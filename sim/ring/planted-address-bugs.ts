@@ -1,52 +1,52 @@
 const book = "model/state/fsm/apply-addresses.ts";
 const names = "proxy/discovery/plan-names.ts";
 
-/** Mistakes in giving fixed addresses, and in what they lead to. */
+/** Planted bugs in the allocation and routing of service addresses. */
 export const addressBugs = [
   {
-    name: "gives addresses that are taken when it has come round the range",
+    name: "allocates addresses in use after the range wraps",
     seeds: 60,
     file: book,
     find: "if (this.#taken.has(address)) continue;",
     replace: "",
   },
   {
-    name: "gives the addresses of resolvers when it has come round the range",
+    name: "allocates resolver addresses after the range wraps",
     seeds: 40,
     file: book,
     find: "? address + 1 : reservedAddresses;",
     replace: "? address + 1 : 0;",
   },
   {
-    name: "gives an address again as soon as it is free",
+    name: "reuses an address as soon as it is free",
     seeds: 60,
     file: book,
     find: "this.next = book.next;",
     replace: "this.next = reservedAddresses;",
   },
   {
-    name: "takes the address from a slot that is scaled away",
+    name: "releases the address of a scaled-down slot",
     seeds: 60,
     file: book,
     find: "/^\\d+$/.test(place)",
     replace: "false",
   },
   {
-    name: "takes the address from a node that runs nothing of a global service for a while",
+    name: "releases a global service's address on a node that briefly has no task",
     seeds: 400,
     file: book,
     find: "state.nodes.has(nodeId(place))",
     replace: "false",
   },
   {
-    name: "changes the address of a job that is under way",
+    name: "changes the address of a running job",
     seeds: 60,
     file: book,
     find: "?? had[place] ??",
     replace: "??",
   },
   {
-    name: "keeps the addresses of jobs that are done",
+    name: "keeps the addresses of finished jobs",
     seeds: 60,
     file: book,
     find: "!isJobMode(spec.mode) &&",
@@ -60,35 +60,35 @@ export const addressBugs = [
     replace: "|| facts.tasks.size >= 0) continue;",
   },
   {
-    name: "changes the address of a service that is back before its last task has ended",
+    name: "changes the address of a service recreated before its last task exits",
     seeds: 200,
     file: book,
     find: "known?.own ?? supply.take();",
     replace: "(known?.left ? undefined : known?.own) ?? supply.take();",
   },
   {
-    name: "gives addresses before all machines are upgraded",
+    name: "allocates addresses before all nodes are upgraded",
     seeds: 60,
     file: book,
     find: "rulesOf(state) < namesRules",
     replace: "rulesOf(state) < namesRules - 1",
   },
   {
-    name: "gives no addresses to the services that an upgrade finds",
+    name: "allocates no addresses for existing services after an upgrade",
     seeds: 40,
     file: book,
     find: "if (isSame && state.addresses !== undefined) return applied;",
     replace: "if (isSame) return applied;",
   },
   {
-    name: "forgets in a snapshot which address is the next",
+    name: "omits the next address from a snapshot",
     seeds: 60,
     file: "model/state/fsm/snapshot.ts",
     find: "{ ...state.addresses, services:",
     replace: "{ ...state.addresses, next: 256, services:",
   },
   {
-    name: "leads an address to a task on a machine that is gone",
+    name: "routes an address to a task on a failed node",
     seeds: 300,
     file: names,
     find: "standingOf(observations.members.get(task.nodeId));",

@@ -1,12 +1,15 @@
 import type { SourceEdit } from "../planted-source.ts";
 import { addressBugs } from "./planted-address-bugs.ts";
 
-/** A mistake, put in on purpose: a simulator that misses it proves nothing. */
+/**
+ * A deliberate source mutation that the cluster simulation must detect, to show that its checks
+ * work.
+ */
 export type PlantedRingBug = SourceEdit & {
   readonly name: string;
-  /** What it breaks. */
+  /** The area that it breaks. */
   readonly section: string;
-  /** The runs within which it must be found. */
+  /** The number of seeds within which it must be detected. */
   readonly seeds: number;
 };
 
@@ -26,42 +29,42 @@ const scheduler: readonly Draft[] = [
     replace: "const isDone = kept !== undefined;",
   },
   {
-    name: "takes a task for proven when it has just come up",
+    name: "treats a task as stable as soon as it starts",
     seeds: 80,
     file: updateWatch,
     find: "const provenAtMs = sinceMs + forMs;",
     replace: "const provenAtMs = sinceMs + 0 * forMs;",
   },
   {
-    name: "watches none of the first tasks of an update",
+    name: "does not monitor the first batch of an update",
     seeds: 80,
     file: updateWatch,
     find: "hasShown ??= hasFirstShown(draft, service, positions);",
     replace: "hasShown ??= positions.length > 0;",
   },
   {
-    name: "stops the old task before the new image is there",
+    name: "stops the old task before the new image is pulled",
     seeds: 60,
     file: "scheduler/fill.ts",
     find: 'if (first.cause === "revision" && awaitsImage(draft, position)) return false;',
     replace: "",
   },
   {
-    name: "updates all places at once",
+    name: "updates all slots at once",
     seeds: 30,
     file: rollout,
     find: "(parallelism === 0 ? positions.length : parallelism) - busy, forCanary);",
     replace: "positions.length + 0 * (parallelism + busy), forCanary);",
   },
   {
-    name: "forgets which places an update has emptied when their room is gone",
+    name: "forgets slots emptied by an update when their capacity is taken",
     seeds: 400,
     file: rollout,
     find: "fillPosition(draft, service, position, all) || isOwed(draft, service, position);",
     replace: "fillPosition(draft, service, position, all);",
   },
   {
-    name: "does not watch what it has started where the old task stopped first",
+    name: "does not monitor new tasks in a stop-first update",
     seeds: 150,
     file: updateWatch,
     find: "isEstablished(draft, task, watch(task)),\n  );",
@@ -75,14 +78,14 @@ const scheduler: readonly Draft[] = [
     replace: 'return isServing(status) || status.phase !== "failed";',
   },
   {
-    name: "never takes a failed node for lost",
+    name: "never treats a failed node as lost",
     seeds: 100,
     file: "scheduler/facts.ts",
     find: 'if (status !== "failed" && status !== "left") return undefined;',
     replace: 'if (status !== "left") return undefined;',
   },
   {
-    name: "never takes a node for lost whose engine is dead",
+    name: "never treats a node with a dead engine as lost",
     seeds: 100,
     file: "scheduler/facts.ts",
     find: "report?.isEngineSilent === true) {",
@@ -96,35 +99,35 @@ const scheduler: readonly Draft[] = [
     replace: 'if (isDone && cause !== "lost") draft.stop(',
   },
   {
-    name: "leaves tasks on a node that drains",
+    name: "leaves tasks on a draining node",
     seeds: 80,
     file: "scheduler/positions.ts",
     find: 'if (node?.node.eligibility === "drain") return "drain";',
     replace: "",
   },
   {
-    name: "leaves one replica too many",
+    name: "runs one replica too many",
     seeds: 60,
     file: "scheduler/replicas.ts",
     find: "while (slots.length > wanted && !draft.isFull) {",
     replace: "while (slots.length > wanted + 1 && !draft.isFull) {",
   },
   {
-    name: "leaves one replica out",
+    name: "runs one replica too few",
     seeds: 5,
     file: "scheduler/replicas.ts",
     find: "const missing = replicasOf(service) - occupied.length;",
     replace: "const missing = replicasOf(service) - occupied.length - 1;",
   },
   {
-    name: "forgets stopped tasks before they have ended",
+    name: "deletes stopped tasks before they have exited",
     seeds: 20,
     file: "scheduler/facts.ts",
     find: 'return status === undefined || status.phase === "completed" || status.phase === "failed";',
     replace: "return status === undefined || status.phase.length > 0;",
   },
   {
-    name: "keeps the unfinished step of an update that was overtaken",
+    name: "keeps the unfinished task of a superseded update",
     seeds: 800,
     file: rollout,
     find: 'const mayStop = cause !== "lost" && (isServed || facts.isAlive(task.nodeId));',
@@ -134,21 +137,21 @@ const scheduler: readonly Draft[] = [
 
 const jobs: readonly Draft[] = [
   {
-    name: "does again what a job has done already",
+    name: "repeats a job's finished completion",
     seeds: 40,
     file: job,
     find: "if (done !== undefined) continue;",
     replace: "",
   },
   {
-    name: "tries a job once more than it may",
+    name: "retries a job once too often",
     seeds: 40,
     file: job,
     find: "else if (failures.length > mode.retries) {",
     replace: "else if (failures.length > mode.retries + 1) {",
   },
   {
-    name: "runs more of a job at once than it may",
+    name: "exceeds a job's parallelism",
     seeds: 300,
     file: job,
     find: "places.length : mode.parallelism;",
@@ -165,14 +168,14 @@ const jobs: readonly Draft[] = [
 
 const apply: readonly Draft[] = [
   {
-    name: "notes the time of the machine when it applies",
+    name: "reads the local clock in apply",
     seeds: 5,
     file: "model/state/fsm/apply-tasks.ts",
     find: "createdAtIndex: state.index });",
     replace: "createdAtIndex: Math.floor(performance.now() * 1_000) });",
   },
   {
-    name: "leaves something out when it takes over a snapshot",
+    name: "drops part of the state when restoring a snapshot",
     seeds: 20,
     file: "model/state/fsm/cluster-store.ts",
     find: "this.#state.set({ ...state, index });",
@@ -182,28 +185,28 @@ const apply: readonly Draft[] = [
 
 const node: readonly Draft[] = [
   {
-    name: "stops a task at once, though requests come",
+    name: "stops a task without draining it",
     seeds: 20,
     file: planNode,
     find: "!containers.some(isRunning) || input.isDrained(task) || stopAtMs <= input.monotonicMs;",
     replace: "containers.length >= 0 || input.isDrained(task) || stopAtMs <= input.monotonicMs;",
   },
   {
-    name: "waits for no proxy before it stops a task",
+    name: "stops a task before the proxies confirm",
     seeds: 20,
     file: "proxy/controller/drain-watch.ts",
     find: "if ((reports.get(node)?.routesIndex ?? 0) < stoppedAt) return false;",
     replace: "if ((reports.get(node)?.routesIndex ?? 0) < stoppedAt - 1e9) return false;",
   },
   {
-    name: "does not wait for requests that are under way",
+    name: "does not wait for in-flight requests",
     seeds: 20,
     file: "proxy/controller/drain-watch.ts",
     find: "proxied: counts.get(task.id) ?? 0,",
     replace: "proxied: 0,",
   },
   {
-    name: "reports only how its tasks were at first",
+    name: "reports only the initial status of its tasks",
     seeds: 5,
     file: "node/report/report-loop.ts",
     find: "      tasks: statuses.get(),",
@@ -213,14 +216,14 @@ const node: readonly Draft[] = [
 
 const fencing: readonly Draft[] = [
   {
-    name: "runs a fenced task on though nobody answers",
+    name: "keeps a fenced task running without a lease renewal",
     seeds: 400,
     file: "node/fencing/fence-watch.ts",
     find: "await barrier({ signal: limit.signal });",
     replace: "await barrier({ signal: limit.signal }).catch(() => undefined);",
   },
   {
-    name: "runs a fenced task on while its daemon hangs or is dead",
+    name: "keeps a fenced task running while its daemon hangs or is dead",
     seeds: 400,
     file: "node/fencing/watchdog.ts",
     find: "await kill();",
@@ -237,28 +240,28 @@ const fencing: readonly Draft[] = [
 
 const priorities: readonly Draft[] = [
   {
-    name: "gives away the room of tasks that are still stopping",
+    name: "reuses the capacity of tasks that are still stopping",
     seeds: 100,
     file: "scheduler/placement/node-usage.ts",
     find: "return facts.isAlive(task.nodeId) && !facts.hasEnded(task);",
     replace: "return facts.isAlive(task.nodeId) && facts.now < 0;",
   },
   {
-    name: "gives away the room of what a removed service still runs",
+    name: "reuses the capacity of a removed service's running tasks",
     seeds: 300,
     file: "model/state/fsm/apply-services.ts",
     find: "rulesOf(state) < 2 ? last :",
     replace: "rulesOf(state) < 9 ? last :",
   },
   {
-    name: "stops tasks of the same priority to make room",
+    name: "preempts tasks of equal priority",
     seeds: 150,
     file: "scheduler/placement/preemption.ts",
     find: "} else if (itsPriority < priority) {",
     replace: "} else if (itsPriority <= priority) {",
   },
   {
-    name: "makes no room for those of a higher priority",
+    name: "never preempts for a higher priority",
     seeds: 240,
     file: "scheduler/placement/preemption.ts",
     find: "if (priority <= draft.facts.lowestPriority) return false;",
@@ -268,21 +271,21 @@ const priorities: readonly Draft[] = [
 
 const intents: readonly Draft[] = [
   {
-    name: "forgets what is queued when the daemon ends",
+    name: "loses queued changes when the daemon restarts",
     seeds: 200,
     file: "features/offline-queue/intent-queue.ts",
     find: "this.#save(encodeIntents({ next: this.#next, intents }));",
     replace: "this.#save(encodeIntents({ next: this.#next, intents: [] }));",
   },
   {
-    name: "proposes what is queued under a new name each time",
+    name: "proposes a queued change under a new id each time",
     seeds: 400,
     file: "features/offline-queue/intent-desk.ts",
     find: "{ signal, id, ...whoOf(intent), queuedAtMs }",
     replace: "{ signal, ...whoOf(intent), queuedAtMs }",
   },
   {
-    name: "does what it kept for somebody whose token was revoked meanwhile",
+    name: "applies a queued change after its token was revoked",
     seeds: 400,
     file: "features/offline-queue/intent-desk.ts",
     find: "{ signal, id, ...whoOf(intent), queuedAtMs }",
@@ -297,7 +300,7 @@ function of(section: string, drafts: readonly Draft[]): readonly PlantedRingBug[
 export const plantedRingBugs: readonly PlantedRingBug[] = [
   ...of("scheduler", scheduler),
   ...of("jobs", jobs),
-  ...of("agreed state", apply),
+  ...of("replicated state", apply),
   ...of("node", node),
   ...of("fencing", fencing),
   ...of("priorities", priorities),

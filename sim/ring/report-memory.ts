@@ -1,13 +1,13 @@
 import { decodeReport, type NodeReport } from "../../src/model/state/index.ts";
 
-/** Far more than are on their way at once. */
+/** Far more than the number of reports in flight at once. */
 const maxRemembered = 256;
 
 const remembered = new Map<string, NodeReport | undefined>();
 
 /**
- * Every node of a ring decodes each report; to the same bytes it is the same report, and half of
- * what a report costs is that it is not trusted.
+ * Decodes each report once for all simulated nodes. Equal bytes give an equal report, and
+ * validation is half of a report's cost.
  */
 export function decodeOnce(bytes: Uint8Array, owner: string): NodeReport | undefined {
   const text = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).toString("latin1");

@@ -1,3 +1,5 @@
+// A simulated cluster: hosts, the network between them, and client requests, in virtual time.
+
 import type { ChangeOutcome } from "../../src/features/offline-queue/index.ts";
 import type { NodeId, Random } from "../../src/lib/index.ts";
 import { messageOf } from "../../src/lib/index.ts";
@@ -16,23 +18,23 @@ export type RingOptions = {
   readonly random: Random;
   readonly note: (text: () => string) => void;
   readonly onDaemon: (host: Host, daemon: Daemon) => void;
-  /** A user asks for something. */
+  /** Called when a client submits a command. */
   readonly onAsk: (host: Host, command: Command, author: string) => void;
   readonly onAnswer: (host: Host, command: Command, outcome: ChangeOutcome) => void;
 };
 
-/** A node that nothing has disturbed for so long is alive in everybody's eyes. */
+/** After this long without a fault, all members see a node as alive. */
 export const knownMs = 20_000;
 
-/** Machines with everything that Skein runs on them, in virtual time. */
+/** Hosts that run Skein's whole control loop. */
 export class Ring extends VirtualTime {
   readonly links: Links;
   readonly hosts: readonly Host[];
   readonly context: RingContext;
-  /** The newest agreed state that any node holds. */
+  /** The newest committed state on any node. */
   agreed: ClusterState = emptyClusterState;
   readonly #options: RingOptions;
-  /** Where users wait for an answer. */
+  /** Client requests that await a response. */
   readonly #asked = new Set<{ readonly machine: Machine }>();
 
   constructor(options: RingOptions) {
@@ -65,14 +67,14 @@ export class Ring extends VirtualTime {
     return this.hosts.filter(({ isAwake }) => isAwake);
   }
 
-  /** The node that leads, as most would say. */
+  /** The leader with the highest term. */
   get leader(): Host | undefined {
     return this.awake
       .filter(({ daemon }) => daemon?.isLeader.get())
       .toSorted((a, b) => termOf(b) - termOf(a))[0];
   }
 
-  /** Asks a node for something, as the API does, and tells what came of it. */
+  /** Submits a command to a node as the API does, and reports its outcome. */
   submit(
     host: Host,
     command: Command,
@@ -105,29 +107,29 @@ export class Ring extends VirtualTime {
     });
   }
 
-  /** Whether a user waits for an answer: what was asked for may still be agreed. */
+  /** Whether a client request is pending, and so may still be committed. */
   get isAsked(): boolean {
     return [...this.#asked].some(({ machine }) => machine.isUp);
   }
 
-  /** Whether a node that runs keeps a change for its user. */
+  /** Whether a running node has a queued change. */
   get isKept(): boolean {
     return this.awake.some(({ daemon }) => (daemon?.intents.get().length ?? 0) > 0);
   }
 
-  /** By how much two wall clocks may have drifted apart by now. */
+  /** The maximum drift between two wall clocks so far. */
   get driftMs(): number {
     return 2 * this.#options.swarm.clockSkew * this.queue.now;
   }
 
-  /** How long nothing has kept this node from hearing the others and doing its work. */
+  /** How long a node has been free of network and local faults. */
   quietMs(host: Host): number {
     const isCut = this.hosts.some((other) => this.links.isCut(host.id, other.id));
     if (isCut || this.links.weather.lossRate > 0) return 0;
     return host.undisturbedMs;
   }
 
-  /** The same of the node that has a task; 0 for one that is gone. */
+  /** {@link quietMs} for a task's node, or 0 if the node does not exist. */
   quietMsOf({ nodeId }: { readonly nodeId: NodeId }): number {
     const host = this.hosts.find(({ id }) => id === nodeId);
     return host === undefined ? 0 : this.quietMs(host);

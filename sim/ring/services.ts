@@ -1,15 +1,17 @@
+// Generates random service specs for the cluster simulation.
+
 import { type Random, randomBelow } from "../../src/lib/index.ts";
 import { leastFenceAfterMs } from "../../src/model/spec/fence.ts";
 import type { ServiceSpec, TaskTemplate } from "../../src/model/spec/index.ts";
 
-/** What an image does, told by the environment of its container. */
+/** How a simulated container behaves. It is encoded in the container's environment. */
 export type Behaviour = {
-  /** Its health check passes after about so long. */
+  /** The approximate time until its health check passes. */
   readonly warmMs: number;
-  /** It ends by itself after about so long; 0: never. */
+  /** The approximate time until it exits. 0 means never. */
   readonly endsAfterMs: number;
   readonly failRate: number;
-  /** It takes up to so long to end when it is asked to; 0: it ends at once. */
+  /** The maximum time that it takes to stop. 0 means at once. */
   readonly stopMs: number;
 };
 
@@ -21,12 +23,12 @@ export function behaviourOf({ environment }: TaskTemplate): Behaviour {
   return JSON.parse(environment[variable] ?? "{}") as Behaviour;
 }
 
-/** What tells one file of a service from the next. */
+/** The value that distinguishes successive specs of a service. */
 export function versionOf({ environment }: TaskTemplate): string {
   return environment["VERSION"] ?? "0";
 }
 
-/** Whether nothing is wrong with the image: what does not come up is somebody else's fault. */
+/** Whether the container is fault-free, so that any failure has another cause. */
 export function isGood(template: TaskTemplate): boolean {
   const { endsAfterMs, warmMs, failRate } = behaviourOf(template);
   return failRate === 0 && endsAfterMs === 0 && warmMs < 60_000;
@@ -38,7 +40,7 @@ type Kinds = {
   readonly hasPriorities: boolean;
 };
 
-/** Draws what users write into their files. */
+/** Draws random specs and updates to them. */
 export class SpecMaker {
   readonly #random: Random;
   readonly #kinds: Kinds;
@@ -49,7 +51,7 @@ export class SpecMaker {
     this.#kinds = kinds;
   }
 
-  /** A service that is not there yet. */
+  /** Draws a new service. */
   fresh(name = `s${this.#made + 1}`): ServiceSpec {
     this.#made += 1;
     const at = this.#random.next();
@@ -95,7 +97,7 @@ export class SpecMaker {
     };
   }
 
-  /** Never twice at a time: the old one stops first, and the next one waits for its lease. */
+  /** Makes a service fenced: the old task stops first, and the next waits for its lease. */
   #fenced(spec: ServiceSpec): ServiceSpec {
     const leastMs = spec.template.stopGracePeriodMs + leastFenceAfterMs;
     return {
@@ -177,7 +179,7 @@ export class SpecMaker {
     return { warmMs, endsAfterMs: 0, failRate: 0, stopMs: this.#one([0, 500, 8_000]) };
   }
 
-  /** It crashes soon or when it has served for a while, or it never becomes healthy. */
+  /** A container that crashes, early or after serving for a while, or never becomes healthy. */
   #bad(): Behaviour {
     const crashes = this.#random.next() < 0.7;
     return {

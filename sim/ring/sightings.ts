@@ -1,3 +1,5 @@
+// Records when each task was actually serving, as ground truth for the checkers.
+
 import type { Container } from "../../src/agent/runtime/index.ts";
 import type { TaskId } from "../../src/lib/index.ts";
 import { taskOf } from "./engine.ts";
@@ -6,14 +8,14 @@ import type { Ring } from "./ring.ts";
 
 type Serving = { readonly sinceMs: number; lastMs: number };
 
-/** How far apart two looks are. */
+/** The checkers' polling interval. */
 export const lookMs = 250;
 
-/** Which task served when, whatever its node says of it. */
+/** Polls the engines directly, regardless of what nodes report. */
 export class Sightings {
   readonly #ring: Ring;
   readonly #serving = new Map<TaskId, Serving>();
-  /** When something was last done to a container of the task. */
+  /** When a fault was last injected into each task's container. */
   readonly #hurtAtMs = new Map<TaskId, number>();
 
   constructor(ring: Ring) {
@@ -46,12 +48,12 @@ export class Sightings {
     return lastMs !== undefined && this.#ring.queue.now - lastMs <= ms;
   }
 
-  /** For how long it has been serving without a break; 0 when it does not. */
+  /** How long a task has been serving continuously. 0 if it is not serving. */
   servesForMs(id: TaskId): number {
     return this.servedForMs(id, { endedWithinMs: lookMs });
   }
 
-  /** The same, also where that ended so shortly ago. */
+  /** Like {@link servesForMs}, but also counts a period that ended within `endedWithinMs`. */
   servedForMs(id: TaskId, { endedWithinMs }: { readonly endedWithinMs: number }): number {
     const known = this.#serving.get(id);
     const nowMs = this.#ring.queue.now;

@@ -3,21 +3,21 @@ import type { RoutePlan } from "../../src/proxy/index.ts";
 import { emptyRouteTable } from "../../src/proxy/route-table.ts";
 import type { Machine } from "../gossip/machine.ts";
 
-/** The proxy process of a machine: it outlives the daemon, and forgets all with the power. */
+/** A host's simulated proxy process. It outlives the daemon, but not a power loss. */
 export class SimProxy {
   table: RoutePlan = emptyRouteTable;
-  /** How long it may take to take a table over; more while it is busy. */
+  /** The maximum time to apply a route table. It is higher during a slowdown. */
   maxDelayMs = 20;
   readonly #random: Random;
   readonly #busyRate: number;
   readonly #now: () => number;
-  /** Until when requests to a task are under way: drawn when it is first asked about. */
+  /** When each task's in-flight requests finish. Drawn on first use. */
   readonly #busyUntilMs = new Map<TaskId, number>();
 
   constructor(options: {
     readonly random: Random;
     readonly now: () => number;
-    /** Of draining tasks, those that still answer a request. */
+    /** The fraction of draining tasks that have a request in flight. */
     readonly busyRate: number;
   }) {
     this.#random = options.random;
@@ -37,7 +37,7 @@ export class SimProxy {
     return (this.#busyUntilMs.get(taskId) ?? 0) > this.#now();
   }
 
-  /** What one life of the daemon sees of it. */
+  /** Creates the proxy client for one daemon process. */
   clientFor({ clock }: Machine) {
     return {
       found: this.table === emptyRouteTable ? undefined : this.table,

@@ -6,13 +6,13 @@ import {
 } from "../../src/node/fencing/watchdog.ts";
 import type { SimEngine } from "./engine.ts";
 
-/** Runs the fence watchdog on the host's clock: it outlives daemons, and ends with the power. */
+/** Runs the fence watchdog on the host's clock. It outlives the daemon, but not a power loss. */
 export function startSimWatchdog(engine: SimEngine): WatchdogClient {
   const deadlines = new Cell<Deadlines>(new Map());
   startWatchdog({
     deadlines,
     listRunning: async () => {
-      if (!engine.memory.isReachable) throw new Error("the engine does not answer");
+      if (!engine.memory.isReachable) throw new Error("the engine is unreachable");
       return engine
         .running()
         .map(({ id, taskId }) => ({ taskId, kill: async () => engine.memory.crash(id, 137) }));

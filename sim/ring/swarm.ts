@@ -1,10 +1,13 @@
+// Swarm testing: each seed draws its own cluster size, timing, and subset of faults and user
+// actions.
+
 import { gossipTimings } from "../../src/gossip/index.ts";
 import { type Random, randomBelow } from "../../src/lib/index.ts";
 import type { RaftTiming } from "../../src/raft/index.ts";
 import type { Weather } from "../gossip/network.ts";
 import type { RingTiming } from "./context.ts";
 
-/** Things that go wrong; each run draws which of them do. */
+/** The faults that can be injected. */
 export const faults = [
   "crash",
   "power_loss",
@@ -26,7 +29,7 @@ export const faults = [
   "container_sick",
 ] as const;
 
-/** What users do. */
+/** The actions of simulated users. */
 export const acts = [
   "up",
   "update",
@@ -44,19 +47,19 @@ export const acts = [
 export type Fault = (typeof faults)[number];
 export type Act = (typeof acts)[number];
 
-/** What one run is made of: each seed draws its own mix. */
+/** The configuration of one run. */
 export type Swarm = {
   readonly nodes: number;
   readonly services: number;
   readonly hasJobs: boolean;
-  /** Whether some services may never run twice; that takes longer to go wrong. */
+  /** Whether some services are fenced. Their bugs need longer faults to appear. */
   readonly hasFences: boolean;
   readonly hasPriorities: boolean;
   readonly timing: RingTiming;
   readonly weather: Weather;
   readonly faults: readonly Fault[];
   readonly acts: readonly Act[];
-  /** Between two faults, and between two acts, on average. */
+  /** The mean time between faults, and between user actions. */
   readonly faultGapMs: number;
   readonly actGapMs: number;
   readonly faultsMs: number;
@@ -64,22 +67,22 @@ export type Swarm = {
   readonly maxPauseMs: number;
   readonly maxCutMs: number;
   readonly maxTroubleMs: number;
-  /** How likely it is that one machine is gone for good in the end. */
+  /** The probability that one host stays down at the end. */
   readonly goneRate: number;
-  /** How likely it is that one container engine is, where no machine is. */
+  /** The probability that one engine stays down, if no host does. */
   readonly engineGoneRate: number;
   readonly clockSkew: number;
-  /** By how much the wall clocks of machines are wrong at the most, from the first moment on. */
+  /** The maximum initial error of each wall clock. */
   readonly wallErrorMs: number;
   readonly busyRate: number;
-  /** Of each machine. */
+  /** The capacity of each node. */
   readonly cpuMillis: number;
 };
 
-/** What fencing is for. */
+/** The faults that fencing protects against. */
 const fencedFrom: ReadonlySet<Fault> = new Set(["cut", "crash"]);
 
-/** The times of the presets, with fewer ticks and pings: each of them costs a simulation dear. */
+/** The preset timeouts with fewer ticks and pings, which are expensive to simulate. */
 const raftTiming: RaftTiming = { tickMs: 250, heartbeatTicks: 1, electionTicks: 5 };
 const gossipTiming = { ...gossipTimings.lan, pingIntervalMs: 1_000, silenceMs: 2_000 };
 
@@ -88,11 +91,11 @@ export function drawSwarm(random: Random): Swarm {
     values[randomBelow(random, values.length)] ?? values[0];
   const chance = (rate: number) => random.next() < rate;
   const mood = drawMood(random);
-  const mayHappen = faults.filter((fault) => mood === "rough" || fault.startsWith("container_"));
+  const mayHappen = faults.filter((fault) => mood === "all" || fault.startsWith("container_"));
   const hasFences = chance(0.2);
   const hasPriorities = chance(0.25);
   const drawnActs = acts.filter(
-    (act) => chance(0.6) || (mood !== "rough" && act.endsWith("update")),
+    (act) => chance(0.6) || (mood !== "all" && act.endsWith("update")),
   );
   return {
     nodes: drawNodes(random),
@@ -116,7 +119,7 @@ export function drawSwarm(random: Random): Swarm {
       hasGate: true,
     },
     faults:
-      mood === "still"
+      mood === "none"
         ? []
         : mayHappen.filter((fault) => chance(0.4) || (hasFences && fencedFrom.has(fault))),
     acts: drawnActs.length === 0 ? ["up", "update", "scale"] : drawnActs,
@@ -136,14 +139,11 @@ export function drawSwarm(random: Random): Swarm {
   };
 }
 
-/**
- * Much may be excused by what happens to machines, so in some runs nothing does: there updates
- * are looked at most closely.
- */
-function drawMood(random: Random): "still" | "harmed" | "rough" {
+/** Node faults exempt many checks, so some runs have none. Those check updates most strictly. */
+function drawMood(random: Random): "none" | "containers" | "all" {
   const at = random.next();
-  if (at < 0.15) return "still";
-  return at < 0.3 ? "harmed" : "rough";
+  if (at < 0.15) return "none";
+  return at < 0.3 ? "containers" : "all";
 }
 
 function drawNodes(random: Random): number {

@@ -9,7 +9,10 @@ import { SpecMaker } from "./services.ts";
 const namespaces = ["red", "blue"];
 const rounds = 3;
 
-/** In some runs, two deploy tokens ask any nodes for paths of one host name, and remove them again. */
+/**
+ * In some runs, two deploy tokens compete through random nodes for paths of one host name, and
+ * release them again.
+ */
 export class Tenants {
   readonly #isThere: boolean;
   readonly #ring: Ring;

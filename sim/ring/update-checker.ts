@@ -1,3 +1,5 @@
+// Checks that a stop-first update never empties more slots than its parallelism allows.
+
 import type { NodeId, ServiceKey } from "../../src/lib/index.ts";
 import { isJobMode } from "../../src/model/spec/index.ts";
 import type { ClusterState, Service, Task } from "../../src/model/state/index.ts";
@@ -7,24 +9,22 @@ import { knownMs, type Ring } from "./ring.ts";
 import { isGood } from "./services.ts";
 import { lookMs, type Sightings } from "./sightings.ts";
 
-/** What was seen to serve so shortly ago may not have been heard of yet. */
+/** A task must have served this long before the leader can be expected to know. */
 const freshMs = 5_000;
 
-/** A place whose task served until an update stopped it. */
+/** A slot whose task served until an update stopped it. */
 type Emptied = {
   readonly service: ServiceKey;
-  /** Of the task that served. */
+  /** The node of the stopped task. */
   readonly nodeId: NodeId;
-  /** What was started there since; the newest. */
+  /** The newest task started in the slot since. */
   successor?: Task;
 };
 
 /**
- * Where updates stop first, watches that they never have more places empty than their parallelism
- * says. A place counts from when what served there is stopped to be updated until its successor has
- * served for as long as the update watches it. It counts no more when anything else than the update
- * may be why it is empty: its machine or the successor's is disturbed, the successor was harmed, has
- * failed or had to go for another reason, or the place is not wanted any more.
+ * A slot counts as empty from when an update stops its serving task until the successor has served
+ * for its monitor period. It stops counting when something else may explain the gap: a fault on
+ * either node, a successor that was faulted, failed or stopped for another reason, or a scale-down.
  */
 export class UpdateChecker {
   readonly #ring: Ring;
@@ -36,14 +36,14 @@ export class UpdateChecker {
     this.#sightings = sightings;
   }
 
-  /** Forgets what is made up for, or excused; called often, so that no disturbance is missed. */
+  /** Drops slots that are refilled or exempt. Called often, so that no fault is missed. */
   look(hasJumped: boolean): void {
     for (const [place, emptied] of this.#emptied) {
       if (this.#isOver(emptied, hasJumped)) this.#emptied.delete(place);
     }
   }
 
-  /** An entry was agreed. */
+  /** Called for each newly committed state. */
   take(before: ClusterState, state: ClusterState, hasJumped: boolean): void {
     this.look(hasJumped);
     const updated = new Set<ServiceKey>();
@@ -70,16 +70,16 @@ export class UpdateChecker {
     for (const key of updated) this.#check(state, key);
   }
 
-  /** Nothing serves there while an image is fetched. */
+  /** The image must be pulled before the stop, since nothing serves during a pull. */
   #checkImage({ spec: { template, update } }: Service, { id, nodeId }: Task): void {
-    // Else only what fails is stopped first, as it has the room that its successor needs.
+    // In other updates only a failing task is stopped first, to free capacity for its successor.
     if (update.order !== "stop-first") return;
     const host = this.#ring.hosts.find((each) => each.id === nodeId);
     if (host === undefined || host.engine.images.has(template.image)) return;
-    this.#ring.violated(`${id} was stopped on ${nodeId}, which has to fetch ${template.image} yet`);
+    this.#ring.violated(`${id} was stopped before ${nodeId} had pulled ${template.image}`);
   }
 
-  /** What was started in an empty place had to go before it had served for long. */
+  /** Handles a successor that was stopped before it had served for long. */
   #emptyAgain(place: string, { id }: Task): void {
     const emptied = this.#emptied.get(place);
     if (emptied?.successor?.id !== id) return;
@@ -87,7 +87,7 @@ export class UpdateChecker {
     this.#emptied.set(place, { service, nodeId });
   }
 
-  /** The room of an empty place has gone to another place of the same service: one for one. */
+  /** An empty slot's capacity went to another slot of the service, which cancels it out. */
   #giveRoom(key: ServiceKey): void {
     const [place] = [...this.#emptied].find(
       ([, { service, successor }]) => service === key && successor === undefined,
@@ -110,7 +110,7 @@ export class UpdateChecker {
     if (count <= update.parallelism) return;
     const names = [...places].join(", ");
     this.#ring.violated(
-      `the update of ${key} has emptied ${count} places at once (${names}) instead of ${update.parallelism}`,
+      `the update of ${key} has emptied ${count} slots at once (${names}) instead of ${update.parallelism}`,
     );
   }
 
@@ -130,8 +130,8 @@ export class UpdateChecker {
   }
 
   /**
-   * A bad one is judged by its failures, and by those of the others. Of an update that was overtaken
-   * nothing is to be shown any more: that it serves is enough.
+   * Whether a successor has passed monitoring. A faulty revision is judged by its failures instead,
+   * and a superseded one only has to serve.
    */
   #hasShown(service: Service, { id, revision }: Task, hasJumped: boolean): boolean {
     const servedMs = this.#sightings.servesForMs(id);

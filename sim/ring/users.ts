@@ -9,7 +9,7 @@ import type { Ring } from "./ring.ts";
 import { isGood, SpecMaker } from "./services.ts";
 import type { Act, Swarm } from "./swarm.ts";
 
-/** Does what users do, at any node. */
+/** Generates the workload: random user actions, sent to random nodes. */
 export class Users {
   acted = 0;
   readonly #ring: Ring;
@@ -35,7 +35,7 @@ export class Users {
     this.#specs = new SpecMaker(options.random, options.swarm);
   }
 
-  /** The first services. */
+  /** Draws the initial services. */
   firstSpecs(): readonly ServiceSpec[] {
     return Array.from({ length: this.#swarm.services }, () => this.#specs.fresh());
   }
@@ -50,12 +50,12 @@ export class Users {
     });
   }
 
-  /** Nobody asks for anything any more. */
+  /** Stops generating requests. */
   end(): void {
     this.#isOver = true;
   }
 
-  /** Last wishes: for nothing that cannot be had, and at times for another update. */
+  /** The final commands: they fix faulty and paused services, and sometimes add one more update. */
   lastWishes(): readonly Command[] {
     const servers = [...this.#ring.agreed.services.values()].filter(({ spec }) => isServer(spec));
     const last = this.#random.next() < 0.5 ? this.#one(servers) : undefined;
@@ -68,7 +68,7 @@ export class Users {
     return specs.length === 0 ? [] : [{ kind: "put_services", specs, nowMs: this.#nowMs() }];
   }
 
-  /** Of what nodes refused to do after all, users give up some, and insist on the rest. */
+  /** Randomly cancels or releases rejected queued changes. */
   decide(): void {
     for (const { id, daemon, machine } of this.#ring.awake) {
       const refused = daemon?.intents.get().find(({ refusal }) => refusal !== undefined);
@@ -76,7 +76,7 @@ export class Users {
       const what = this.#isOver || this.#random.next() < 0.5 ? "cancel" : "release";
       this.#ring.context.note(() => `user: ${what} of queued ${refused.number} at ${id}`);
       this.#onDecided(refused, what);
-      // Without a quorum, or while it is being agreed, nothing is decided.
+      // This fails without a quorum, or while the change is being committed.
       machine.act(() => void daemon.decide(refused.number, what).catch(() => undefined));
     }
   }
@@ -95,7 +95,10 @@ export class Users {
       for (const key of command.services) this.#mayBringBack(key);
   }
 
-  /** The same name for what may be another kind of service, often while the old tasks still end. */
+  /**
+   * Sometimes reuses a removed name for a new service of any kind, often while the old tasks are
+   * still stopping.
+   */
   #mayBringBack(key: ServiceKey): void {
     if (this.#random.next() < 0.5) return;
     this.#ring.queue.after(randomBelow(this.#random, 4_000), () => {

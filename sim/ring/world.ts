@@ -1,3 +1,5 @@
+// Runs one seed of the cluster simulation: deploy, inject faults, heal, and check convergence.
+
 import type { ChangeOutcome } from "../../src/features/offline-queue/index.ts";
 import { assert, seededRandom } from "../../src/lib/index.ts";
 import type { ServiceSpec } from "../../src/model/spec/index.ts";
@@ -16,7 +18,7 @@ import { Users } from "./users.ts";
 
 export type RingRun = {
   readonly nodes: number;
-  /** Seconds that passed in the simulated world. */
+  /** Elapsed virtual time. */
   readonly seconds: number;
   readonly entries: number;
   readonly containers: number;
@@ -24,32 +26,32 @@ export type RingRun = {
   readonly acts: number;
   readonly runs: number;
   readonly addresses: number;
-  /** How often the range of addresses began anew. */
+  /** How many times address allocation wrapped around. */
   readonly wraps: number;
   readonly isUpgraded: boolean;
-  /** How long it took after healing until all was as it should be. */
+  /** The time from healing to convergence. */
   readonly healedMs: number;
 };
 
-/** A job may have several goes, each with a pause before it. */
+/** A job may need several attempts, each after a backoff. */
 const startMs = 240_000;
-/**
- * A failed node is given up after some 15 s, a container that failed often rests for up to a
- * minute, and so does a place whose tasks failed.
- */
+/** Marking a node failed takes about 15 s. Container and slot backoffs take up to a minute each. */
 const healMs = 240_000;
-/** After so long without a disturbance updates are looked at most closely. */
+/** After this long without a fault, updates are checked most strictly. */
 const calmMs = 22_000;
-/** What has become right stays so. */
+/** How long the cluster must stay converged. */
 const quietMs = 5_000;
 const passingMs = 2_000;
-/** A task that ends leaves room for what waited for it; how often that follows is bounded. */
+/**
+ * A finished task frees capacity for pending ones, which undoes convergence a bounded number of
+ * times.
+ */
 const maxRelapses = 3;
 
 /**
- * One run: machines form a cluster, users want things, things go wrong, the world heals, and
- * all must be as users wanted it. Whatever happens follows from the seed.
- * @throws whatever promise was broken.
+ * Runs one simulation: nodes form a cluster, users submit changes while faults occur, and after
+ * healing the cluster must converge. The seed determines everything.
+ * @throws the first invariant violation.
  */
 export async function runRingWorld({
   seed,
@@ -89,12 +91,12 @@ export async function runRingWorld({
   });
   const nemesis = new Nemesis({ ring, checker, swarm, random, note });
 
-  // Minutes begin at different times, so that schedules are due in most runs.
+  // Start at a random second, so that a schedule is due in most runs.
   await ring.passUntil(Math.round(random.next() * 60_000));
   await formCluster(ring, past.founding);
   await deploy(ring, users.firstSpecs());
   const [host] = ring.hosts;
-  assert(host !== undefined, "a ring has a machine");
+  assert(host !== undefined, "a cluster has a host");
   for (const command of past.wear()) await submitted(ring, host, command);
   if (guest.isThere) {
     await submitted(ring, host, { kind: "put_token", token: guestToken });
@@ -109,7 +111,7 @@ export async function runRingWorld({
   nemesis.end();
   users.end();
   const healedMs = await agree(ring, users);
-  note(() => `all is as it should be, ${healedMs} ms after healing`);
+  note(() => `converged ${healedMs} ms after healing`);
   await stayRight(ring, checker);
   return {
     nodes: ring.hosts.length,
@@ -126,7 +128,7 @@ export async function runRingWorld({
   };
 }
 
-/** The first node makes a cluster and lets the others in. */
+/** Bootstraps the cluster on the first node and joins the others. */
 export async function formCluster(
   ring: Ring,
   founding: Past["founding"] = { rules: knownRules },
@@ -160,10 +162,10 @@ export async function formCluster(
   }
 }
 
-/** Resolves with how long it took until they run and all nodes know it, ms. */
+/** Deploys services, and resolves with the ms until they run and all nodes know it. */
 export async function deploy(ring: Ring, specs: readonly ServiceSpec[]): Promise<number> {
   const [first] = ring.hosts;
-  assert(first !== undefined, "a ring has a machine");
+  assert(first !== undefined, "a cluster has a host");
   const fromMs = ring.queue.now;
   const nowMs = first.machine.clock.now();
   await submitted(ring, first, { kind: "put_services", specs, nowMs });
@@ -195,14 +197,14 @@ async function submitted(ring: Ring, host: Host, command: Command): Promise<void
 
 async function agree(ring: Ring, users: Users): Promise<number> {
   const fromMs = ring.queue.now;
-  // A leader is there again soon, all have their answers, and what was kept has been done.
+  // Wait for a leader, for all responses, and for the queued changes to drain.
   await ring.until(60_000, () => {
     users.decide();
     const isSettled = ring.leader?.daemon?.raft.status.get().isSettled === true;
     return !ring.isAsked && isSettled && !ring.isKept;
   });
   if (ring.isKept) throw new Error("60 s after healing changes are still queued");
-  // Little of what follows is excused by what happened before.
+  // Let the exemptions for earlier faults expire.
   await ring.passUntil(ring.queue.now + calmMs);
   for (const wish of users.lastWishes()) {
     const { leader } = ring;
@@ -219,18 +221,18 @@ async function stayRight(ring: Ring, checker: Checker): Promise<void> {
   let outdated = countOutdated(ring);
   while (ring.queue.now < endMs) {
     await ring.passUntil(ring.queue.now + 1_000);
-    // An entry may be on its way.
+    // An entry may be in flight.
     const tookMs = await ring.until(passingMs, () => whatIsWrong(ring) === undefined, 500);
     const wrong = tookMs === undefined ? whatIsWrong(ring) : checker.atEnd();
     if (wrong === undefined) continue;
-    // An update that comes forward has its pauses, in which all is well.
+    // A progressing update looks converged between its batches.
     const left = countOutdated(ring);
     if (left >= outdated) relapses += 1;
     outdated = left;
     if (tookMs !== undefined || relapses > maxRelapses) {
-      throw new Error(`not right any more: ${wrong}`);
+      throw new Error(`no longer converged: ${wrong}`);
     }
-    ring.context.note(() => `again there is work: ${wrong}`);
+    ring.context.note(() => `converging again: ${wrong}`);
     const againMs = await ring.until(healMs, () => whatIsWrong(ring) === undefined, 1_000);
     if (againMs === undefined) throw new Error(`${healMs} ms later ${whatIsWrong(ring)}`);
     endMs = ring.queue.now + quietMs;
