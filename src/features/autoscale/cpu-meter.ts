@@ -2,7 +2,7 @@ import type { Clock, TaskId } from "../../lib/index.ts";
 import type { TaskMeter } from "../../lib/stats/index.ts";
 import type { TaskStatus } from "../../model/state/index.ts";
 
-/** How busy tasks are, at the pace of whoever scales them. */
+/** Measures the CPU usage of tasks between two polls of the autoscaler. */
 export class CpuMeter {
   readonly #meter: TaskMeter;
   readonly #clock: Pick<Clock, "monotonic">;
@@ -14,7 +14,10 @@ export class CpuMeter {
     this.#clock = clock;
   }
 
-  /** Thousandths of a CPU since the last call; 0 at first. Without those that cannot be measured. */
+  /**
+   * Returns each task's millicores since the previous call, or 0 for its first sample. Omits tasks
+   * that cannot be measured.
+   */
   measure(tasks: readonly TaskStatus[]): ReadonlyMap<TaskId, number> {
     const atMs = this.#clock.monotonic();
     const wanted = new Set(tasks.map(({ taskId }) => taskId));
@@ -35,7 +38,7 @@ export class CpuMeter {
   }
 }
 
-/** What a program burns at a new start says nothing of the load either. */
+/** Includes the restart count, so that the CPU time of a restart is not counted as load. */
 function lifeOf({ taskId, restarts }: TaskStatus): string {
   return `${taskId} ${restarts}`;
 }

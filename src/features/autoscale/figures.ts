@@ -1,18 +1,20 @@
+// The load metrics that each node reports to the autoscaler on the leader.
+
 import { z } from "zod";
 
 const amount = z.number().min(0).max(1e9);
 
 const serviceFiguresSchema = z.object({
-  /** At this node's proxy, wherever the replicas are. */
+  /** Measured at this node's proxy, wherever the replicas run. */
   concurrency: amount,
-  /** Of the replicas that serve on this node. */
+  /** CPU usage of the replicas that serve on this node. */
   cpuMillis: amount,
   isUsed: z.boolean(),
-  /** What it could not measure, as the end of a sentence. */
+  /** Why the node could not measure the load, as the last clause of a sentence. */
   missing: z.string().max(300).optional(),
 });
 
-/** By service: means since the node was last asked. Of one that is left out it has seen nothing. */
+/** Averages by service since the node was last polled. Services without any load are omitted. */
 export const nodeFiguresSchema = z.record(z.string(), serviceFiguresSchema);
 
 export type ServiceFigures = z.infer<typeof serviceFiguresSchema>;

@@ -1,4 +1,4 @@
-/** Scale on demand: the figures of all nodes become a number of replicas (leader only). */
+/** Autoscaling: the leader derives replica counts from the load metrics of all nodes. */
 export { type NodeFigures, nodeFiguresSchema, type ServiceFigures } from "./figures.ts";
 export { policyOf } from "./need.ts";
 export { ScalingLoop } from "./scaling-loop.ts";

@@ -1,21 +1,25 @@
+// Computes how many replicas a load requires under a service's autoscaling policy.
+
 import { type AutoscaleSpec, containersOf, type TaskTemplate } from "../../model/spec/index.ts";
 import { awakeWithin } from "../../model/state/index.ts";
 
-/** Of all replicas together: unlike a share for each, it stays true when their number changes. */
+/**
+ * Total load of all replicas. Unlike a per-replica value, it stays valid when their count changes.
+ */
 export type Load = {
-  /** Requests and connections at a time. */
+  /** Concurrent requests and connections. */
   readonly concurrency: number;
   readonly cpuMillis: number;
 };
 
 export type Policy = AutoscaleSpec & {
-  /** What `cpuPercent` is a share of. */
+  /** The millicores that correspond to a `cpuPercent` of 100. */
   readonly cpuBaseMillis: number;
 };
 
-/** Replicas take so much over their target before there are more: load at the edge moves nothing. */
+/** Factor by which load may exceed the target before a scale-up. Prevents flapping. */
 const tolerance = 1.1;
-/** A mean of equal numbers may come out a hair above them. */
+/** The floating-point mean of equal numbers can be slightly greater than they are. */
 const roundingError = 1e-9;
 
 export function policyOf(autoscale: AutoscaleSpec, template: TaskTemplate): Policy {
@@ -27,7 +31,7 @@ export function policyOf(autoscale: AutoscaleSpec, template: TaskTemplate): Poli
   return { ...autoscale, cpuBaseMillis: stated.reduce((sum, each) => sum + each, 0) || 1_000 };
 }
 
-/** How many replicas a load keeps exactly at their target; a fraction, and without bounds. */
+/** Returns the fractional replica count that meets the target exactly, ignoring `min` and `max`. */
 export function needOf({ concurrency, cpuPercent, cpuBaseMillis }: Policy, load: Load): number {
   return Math.max(
     concurrency === undefined ? 0 : load.concurrency / concurrency,
@@ -43,7 +47,7 @@ export function enoughFor(policy: Policy, load: Load): number {
   return awakeWithin(policy, Math.ceil(needOf(policy, load) - roundingError));
 }
 
-/** Where a lasting load takes a service that is awake. */
+/** Returns the replica count at which an awake service settles under a sustained load. */
 export function replicasFor(policy: Policy, load: Load, present: number): number {
   const enough = enoughFor(policy, load);
   return enough < present || isOverloaded(present, needOf(policy, load)) ? enough : present;

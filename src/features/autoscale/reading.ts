@@ -1,3 +1,5 @@
+// Aggregates the load reports of all nodes into one autoscaler sample per service.
+
 import type { NodeId } from "../../lib/index.ts";
 import { wayPastProxy } from "../../model/spec/index.ts";
 import {
@@ -19,17 +21,17 @@ import {
 import type { NodeFigures } from "./figures.ts";
 import type { Reading } from "./scaler.ts";
 
-/** What the leader has after asking around once. */
+/** The result of polling all nodes once. */
 export type Round = {
   readonly state: ClusterState;
   readonly observations: Observations;
-  /** Of all nodes that count; undefined for one that has not answered. */
+  /** The report of every relevant node, or undefined if the node did not respond. */
   readonly figures: ReadonlyMap<NodeId, NodeFigures | undefined>;
   /** Monotonic. */
   readonly atMs: number;
 };
 
-/** What a round says of one service, whose tasks that should run are `tasks`. */
+/** Builds the sample of one service. `tasks` are its tasks whose desired state is running. */
 export function readingOf(
   round: Round,
   service: Service,
@@ -52,11 +54,11 @@ export function readingOf(
       concurrency: parts.reduce((sum, { concurrency }) => sum + concurrency, 0),
       cpuMillis: parts.reduce((sum, { cpuMillis }) => sum + cpuMillis, 0),
     },
-    // The time that a start takes is no idle time.
+    // Startup time does not count as idle time.
     isUsed: serving.length === 0 || parts.some(({ isUsed }) => isUsed),
     missing: whatIsMissing(round, key),
     whyNotFewer:
-      serving.length === 0 ? "No replica served at the last look." : updateUnderWay(service, tasks),
+      serving.length === 0 ? "No replica was serving at the last poll." : updateUnderWay(service, tasks),
     whyAwake: whyAwake(round, service, serving),
     ports: { tcp: portsOf("tcp"), udp: portsOf("udp") },
   };
@@ -64,16 +66,19 @@ export function readingOf(
 
 function whatIsMissing({ state, figures }: Round, key: string): string | undefined {
   for (const [node, ofNode] of figures) {
-    const why = ofNode === undefined ? "its daemon does not answer" : ofNode[key]?.missing;
-    if (why !== undefined) return `Figures of ${nodeName(state, node)} are missing: ${why}.`;
+    const why = ofNode === undefined ? "its daemon is not responding" : ofNode[key]?.missing;
+    if (why !== undefined) return `Metrics from ${nodeName(state, node)} are missing: ${why}.`;
   }
   return undefined;
 }
 
-/** Old replicas would go first, and leave the service to a revision that has not been proven. */
+/**
+ * Blocks scale-down during a rollout: old replicas would stop first, leaving only an unproven
+ * revision.
+ */
 function updateUnderWay(service: Service, tasks: readonly Task[]): string | undefined {
   const isOver = tasks.every(({ revision }) => isAlike(service, revision, service.revision));
-  return isOver ? undefined : "An update is under way.";
+  return isOver ? undefined : "A rollout is in progress.";
 }
 
 function whyAwake(
@@ -82,17 +87,17 @@ function whyAwake(
   serving: readonly TaskStatus[],
 ): string | undefined {
   if (serving.some(({ holdsVolumes }) => holdsVolumes)) {
-    return "It stays awake: its volumes without a name would be lost. Mount a named volume or a tmpfs in their place.";
+    return "Cannot scale to zero: its anonymous volumes would be lost. Replace them with a named volume or a tmpfs.";
   }
   const listens = serving.some(({ network }) => network?.tcp.length || network?.udp.length);
   if (!listens || wayPastProxy(spec.template) !== undefined) {
-    return "It stays awake: it listens on no port at which the proxy could wake it.";
+    return "Cannot scale to zero: it listens on no port through which the proxy could wake it.";
   }
   const away = state.nodes
     .values()
     .find(({ id }) => standingOf(observations.members.get(id)) === "ended");
   return (
     away &&
-    `It stays awake: without its daemon, ${away.name} could not wake it. Start that, or: skein node rm ${away.name}`
+    `Cannot scale to zero: the daemon on ${away.name} is down and could not wake it. Start the daemon, or run: skein node rm ${away.name}`
   );
 }

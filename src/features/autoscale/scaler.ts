@@ -1,45 +1,53 @@
+// The autoscaling algorithm for one service: a moving average with surge detection and a cooldown.
+
 import { durationLiteral } from "../../lib/units.ts";
 import { enoughFor, type Load, needOf, type Policy, replicasFor } from "./need.ts";
 import { loadText, secondsText } from "./texts.ts";
 
-/** One look at a service. Its texts are sentences. */
+/** One load sample of a service. The string fields hold complete sentences. */
 export type Reading = {
   /** Monotonic. */
   readonly atMs: number;
   readonly replicas: number;
-  /** The mean since the look before. */
+  /** Average since the previous sample. */
   readonly load: Load;
-  /** Whether anybody has come since then, or is still there. */
+  /** Whether a client has connected since then, or is still connected. */
   readonly isUsed: boolean;
-  /** Why the load may be more than that. */
+  /** Set if metrics are missing, so that the real load may be higher. */
   readonly missing?: string | undefined;
   readonly whyNotFewer?: string | undefined;
   readonly whyAwake?: string | undefined;
 };
 
-/** How many replicas there should be, which may be those that there are, and why. */
+/** The desired replica count, which may equal the current one, and the reason for it. */
 export type Verdict = { readonly replicas: number; readonly reason: string };
 
 type Stretch = { readonly fromMs: number; readonly toMs: number; readonly load: Load };
 
-/** A load that keeps its replicas for a cooldown from then on. */
+/** A load whose replicas are retained for one cooldown after `atMs`. */
 type Peak = { readonly atMs: number; readonly load: Load };
 
-/** So many times what the replicas should take, for this share of a window, is not left to a mean. */
-const surge = { times: 2, ofWindow: 1 / 3 };
+/**
+ * A load of this multiple of the target, for this fraction of a window, bypasses the moving
+ * average.
+ */
+const surge = { times: 2, windowFraction: 1 / 3 };
 
 /**
- * Decides for one service that is awake. It takes its own beginning for a step in both directions:
- * so a new leader takes back nothing of the one before, without comparing their clocks.
+ * Makes the scaling decisions for one awake service. It starts as if it had just scaled in both
+ * directions, so a new leader does not undo its predecessor's decision and need not compare clocks.
  */
 export class Scaler {
   readonly #policy: Policy;
   #last: Reading;
-  /** Those that reach into the last window. */
+  /** The sample intervals that overlap the last window. */
   #stretches: readonly Stretch[] = [];
-  /** Those within the last cooldown that no later one has matched: the busiest first. */
+  /** The peaks within the last cooldown that no later peak has reached, highest first. */
   #peaks: readonly Peak[] = [];
-  /** A mean takes a window to rise: the tolerance must not end that short of the target. */
+  /**
+   * The average takes a window to rise. Until then the tolerance is off, or scaling would stop
+   * short.
+   */
   #risesUntilMs = Number.NEGATIVE_INFINITY;
   #growsFromMs: number;
   #shrinksFromMs: number;
@@ -60,7 +68,7 @@ export class Scaler {
     this.#putOff(reading);
     this.#last = reading;
 
-    const seen = `Over ${durationLiteral(policy.windowMs)}: ${loadText(policy, mean)}.`;
+    const seen = `Average over ${durationLiteral(policy.windowMs)}: ${loadText(policy, mean)}.`;
     const stay = (why?: string) => ({ replicas, reason: why ? `${seen} ${why}` : seen });
     const isRising = atMs < this.#risesUntilMs;
     const wanted = isRising ? enoughFor(policy, mean) : replicasFor(policy, mean, replicas);
@@ -68,34 +76,34 @@ export class Scaler {
     const isSurge = isRising || needOf(policy, lasting) >= surge.times * replicas;
     const mayGrow = atMs >= this.#growsFromMs;
     if (isSurge && mayGrow && enoughFor(policy, lasting) > Math.max(wanted, replicas)) {
-      const time = secondsText(policy.windowMs * surge.ofWindow);
-      const reason = `For about ${time} at least ${loadText(policy, lasting)}.`;
+      const time = secondsText(policy.windowMs * surge.windowFraction);
+      const reason = `For about ${time}: at least ${loadText(policy, lasting)}.`;
       return { replicas: enoughFor(policy, lasting), reason };
     }
     if (wanted > replicas) {
       if (mayGrow) return { replicas: wanted, reason: seen };
-      return stay(`It may grow in ${secondsText(this.#growsFromMs - atMs)}.`);
+      return stay(`Can scale up in ${secondsText(this.#growsFromMs - atMs)}.`);
     }
     const hindrance = reading.missing ?? reading.whyNotFewer;
-    if (hindrance !== undefined) return stay(`${hindrance} Meanwhile it does not shrink.`);
+    if (hindrance !== undefined) return stay(`${hindrance} Scale-down is paused.`);
 
     const isIdle = policy.min === 0 && wanted === 1 && !reading.isUsed;
     if (isIdle && reading.whyAwake === undefined && atMs >= this.#sleepsFromMs) {
-      return { replicas: 0, reason: `Nobody has used it for ${durationLiteral(policy.idleMs)}.` };
+      return { replicas: 0, reason: `Idle for ${durationLiteral(policy.idleMs)}.` };
     }
     const cooldown = durationLiteral(policy.cooldownMs);
     const enough = enoughFor(policy, peak);
     if (enough < replicas && atMs >= this.#shrinksFromMs) {
-      return { replicas: enough, reason: `For ${cooldown} at most ${loadText(policy, peak)}.` };
+      return { replicas: enough, reason: `For ${cooldown}: at most ${loadText(policy, peak)}.` };
     }
-    if (wanted < replicas) return stay(`It shrinks when that has lasted for ${cooldown}.`);
+    if (wanted < replicas) return stay(`Scales down once the load has stayed this low for ${cooldown}.`);
     if (!isIdle) return stay();
     return stay(
-      reading.whyAwake ?? `It falls asleep in ${secondsText(this.#sleepsFromMs - atMs)}.`,
+      reading.whyAwake ?? `Scales to zero in ${secondsText(this.#sleepsFromMs - atMs)}.`,
     );
   }
 
-  /** The load of the last window, and that of the busiest one within the cooldown. */
+  /** Returns the average load of the last window, and of the busiest window within the cooldown. */
   #measure({ atMs, load }: Reading): { readonly mean: Load; readonly peak: Load } {
     const policy = this.#policy;
     const fromMs = atMs - policy.windowMs;
@@ -104,7 +112,7 @@ export class Scaler {
     const mean = meanSince(fromMs, this.#stretches);
     this.#peaks = this.#peaks.filter((peak) => peak.atMs >= atMs - policy.cooldownMs);
     this.#notePeak({ atMs: fromMs, load: mean });
-    // A mean lags behind a fall. What is still there of it is needed now, and not a window ago.
+    // The average lags behind a drop. The load that remains is dated now, not one window ago.
     this.#notePeak({ atMs, load: needOf(policy, load) < needOf(policy, mean) ? load : mean });
     return { mean, peak: this.#peaks[0]?.load ?? mean };
   }
@@ -115,16 +123,19 @@ export class Scaler {
     this.#peaks = [...others, next].sort((a, b) => need(b) - need(a));
   }
 
-  /** The least load of the last part of a window. */
+  /** Returns the minimum load over the surge fraction of the last window. */
   #lastingLoad({ atMs, load }: Reading): Load {
     const policy = this.#policy;
     return this.#stretches
-      .filter(({ toMs }) => toMs > atMs - policy.windowMs * surge.ofWindow)
+      .filter(({ toMs }) => toMs > atMs - policy.windowMs * surge.windowFraction)
       .map((stretch) => stretch.load)
       .reduce((least, each) => (needOf(policy, each) < needOf(policy, least) ? each : least), load);
   }
 
-  /** A step counts from when it is seen: whether a proposal was taken is not always known. */
+  /**
+   * Delays run from when a change is observed, because the outcome of a proposal is not always
+   * known.
+   */
   #putOff({ atMs, replicas, isUsed, missing }: Reading): void {
     const { windowMs, cooldownMs, idleMs } = this.#policy;
     const hasGrown = replicas > this.#last.replicas;

@@ -1,3 +1,5 @@
+// The autoscaler's control loop on the leader: polls nodes for load and submits replica counts.
+
 import {
   type Abortable,
   type Controller,
@@ -24,9 +26,9 @@ import { Scaler } from "./scaler.ts";
 
 const roundsPerWindow = 5;
 const maxPauseMs = 2_000;
-/** A proxy serves on without its daemon. After so long its share is done without. */
+/** A proxy keeps serving while its daemon is down. After this long its unknown load is ignored. */
 const daemonAwayMs = 300_000;
-/** Figures that are missing for less are no news: a daemon restarts. */
+/** Shorter gaps in the metrics, such as a daemon restart, cause no warning. */
 const warnAfterMs = 15_000;
 
 export type Step = Extract<Command, { readonly kind: "autoscale_service" }>;
@@ -35,7 +37,7 @@ type ScalingLoopOptions = Pick<
   NodeContext,
   "state" | "observations" | "clock" | "logger" | "isLeader"
 > & {
-  /** Rejects soon where the node does not answer. */
+  /** Rejects quickly if the node does not respond. */
   readonly figuresOf: (node: NodeId, options: Abortable) => Promise<NodeFigures>;
   readonly submit: (step: Step, options: Abortable) => Promise<unknown>;
   readonly onMissing: (service: ServiceKey, message: string) => void;
@@ -48,14 +50,17 @@ type Awake = {
 };
 
 type Watched = {
-  /** Of the service: after a person's change the windows begin anew. */
+  /** The service's version. A change by a user resets the windows. */
   readonly version: number;
   readonly scaler: Scaler;
   reason?: string;
   warnsAtMs: number;
 };
 
-/** Gathers figures and takes steps while this node leads. With nothing to scale, no timer runs. */
+/**
+ * Polls load and scales services while this node is the leader. Runs no timer if nothing
+ * autoscales.
+ */
 export class ScalingLoop implements AsyncDisposable {
   readonly #options: ScalingLoopOptions;
   readonly #controller: Controller;
@@ -72,7 +77,7 @@ export class ScalingLoop implements AsyncDisposable {
       reconcile: (pass) => this.#reconcile(pass),
       delayMs: () => this.#nextRoundAtMs - clock.monotonic(),
       retryMaxMs: maxPauseMs,
-      failureMessage: "replicas not scaled",
+      failureMessage: "autoscaling failed",
       clock,
       logger,
     });
@@ -81,7 +86,7 @@ export class ScalingLoop implements AsyncDisposable {
     this.#running.defer(state.subscribe(() => this.#forgetChanged()));
   }
 
-  /** What the last round made of a service, in sentences. */
+  /** Returns the reason for the latest decision on a service. */
   explain(service: ServiceKey): string | undefined {
     return this.#watched.get(service)?.reason;
   }
@@ -151,7 +156,8 @@ export class ScalingLoop implements AsyncDisposable {
       else if (elapsedMs(member.sinceMs, clock.now()) < daemonAwayMs) answers.set(node, undefined);
     };
     await Promise.all(state.get().nodes.keys().map(ask));
-    // An answer stands in for the next one: among many nodes, one is late in every cooldown.
+    // A missing report falls back to the previous one: in a large cluster, some node is late in
+    // every cooldown.
     const before = this.#answers;
     this.#answers = answers;
     return new Map([...answers].map(([node, figures]) => [node, figures ?? before.get(node)]));

@@ -16,21 +16,24 @@ export type SupposedLoad = {
   readonly cpuMillis?: number | undefined;
 };
 
-/** Where a lasting load would take a service; a sentence where it decides nothing. */
+/**
+ * Predicts how a service would scale under a sustained load. Returns an error message if that load
+ * cannot scale it.
+ */
 export function supposeLoad(
   state: ClusterState,
   { service: key, concurrency = 0, cpuMillis = 0 }: SupposedLoad,
 ): Step | string {
   const service = state.services.get(key);
-  if (service === undefined) return `There is no service ${key}. See: skein ls`;
+  if (service === undefined) return `Service ${key} not found. See: skein ls`;
   if (service.spec.isStopped) return `${key} is stopped. Start it with: skein start ${key}`;
   const autoscale = autoscaleOf(service);
-  if (autoscale === undefined) return `${key} does not scale by itself. Add \`x-autoscale\` to it.`;
+  if (autoscale === undefined) return `${key} does not autoscale. Add \`x-autoscale\` to it.`;
   if (cpuMillis > 0 && autoscale.cpuPercent === undefined) {
-    return `${key} does not scale by CPU. Suppose requests at a time, such as ${key}=200`;
+    return `${key} does not scale by CPU. Specify concurrent requests, such as ${key}=200`;
   }
   if (concurrency > 0 && autoscale.concurrency === undefined && autoscale.min > 0) {
-    return `${key} does not scale by requests. Suppose CPUs, such as ${key}=2cpu`;
+    return `${key} does not scale by requests. Specify CPUs, such as ${key}=2cpu`;
   }
   const step = {
     kind: "autoscale_service",
@@ -41,7 +44,7 @@ export function supposeLoad(
     return {
       ...step,
       replicas: 0,
-      reason: `no load: asleep after ${durationLiteral(autoscale.idleMs)}`,
+      reason: `no load: scales to zero after ${durationLiteral(autoscale.idleMs)}`,
     };
   }
   const policy = policyOf(autoscale, service.spec.template);

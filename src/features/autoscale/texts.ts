@@ -2,29 +2,29 @@ import { counted } from "../../lib/index.ts";
 import { durationLiteral, formatCpus } from "../../lib/units.ts";
 import { isOverloaded, type Load, needOf, type Policy } from "./need.ts";
 
-/** `200 requests at a time (20 for each replica)`, of what the service scales by. */
+/** Formats the metrics that a service scales by: `200 concurrent requests (20 per replica)`. */
 export function loadText(policy: Policy, load: Load): string {
   const { concurrency, cpuPercent, cpuBaseMillis, max } = policy;
-  const requests = `${counted(rounded(load.concurrency, 1), "request")} at a time`;
+  const requests = counted(rounded(load.concurrency, 1), "concurrent request");
   const parts = [
-    concurrency && `${requests} (${concurrency} for each replica)`,
+    concurrency && `${requests} (${concurrency} per replica)`,
     cpuPercent &&
-      `${formatCpus(load.cpuMillis)} (${formatCpus((cpuBaseMillis * cpuPercent) / 100)} for each replica)`,
+      `${formatCpus(load.cpuMillis)} (${formatCpus((cpuBaseMillis * cpuPercent) / 100)} per replica)`,
   ];
   const text = parts.filter(Boolean).join(" and ") || requests;
   return isOverloaded(max, needOf(policy, load)) ? `${text}, too much for \`max: ${max}\`` : text;
 }
 
-/** What its file says, defaults included, as a sentence. */
+/** Formats a scaling policy as a sentence, including its defaults. */
 export function targetsText(policy: Policy): string {
   const { min, max, concurrency, cpuPercent, cpuBaseMillis, windowMs, cooldownMs, idleMs } = policy;
   const parts = [
     `From ${min} to ${counted(max, "replica")}`,
-    concurrency && `${counted(concurrency, "request")} at a time each`,
+    concurrency && `${counted(concurrency, "concurrent request")} each`,
     cpuPercent && `${cpuPercent} % of ${formatCpus(cpuBaseMillis)} each`,
     `window ${durationLiteral(windowMs)}`,
     `cooldown ${durationLiteral(cooldownMs)}`,
-    min === 0 && `asleep after ${durationLiteral(idleMs)} idle`,
+    min === 0 && `scales to zero after ${durationLiteral(idleMs)} idle`,
   ];
   return `${parts.filter(Boolean).join(", ")}.`;
 }

@@ -46,7 +46,7 @@ const observed = (status: Partial<TaskStatus> = {}, member: Member["status"] = "
 const planned = (state: ClusterState, observations = observed(), now = 0) =>
   plan({ state, observations, now, newTaskId: () => taskId("t2") }).command;
 
-t.test("a change keeps the replicas within its bounds, and wakes what sleeps", async (t) => {
+t.test("a deploy clamps the replica count to its bounds, and an update wakes a sleeping service", async (t) => {
   t.equal(after(scaledTo(7), update), 7);
   t.equal(after(scaledTo(7), up({ max: 3 }), up()), 3);
   t.equal(after(scaledTo(7), up({ min: 9 })), 9);
@@ -57,7 +57,7 @@ t.test("a change keeps the replicas within its bounds, and wakes what sleeps", a
   t.equal(after(scaledTo(0), steer("restart")), 1);
 });
 
-t.test("a step that was overtaken is rejected, and no step overtakes a person", async (t) => {
+t.test("a stale autoscale command is rejected, and none overrides a user's change", async (t) => {
   const before = scaledTo(3);
   for (const other of [stepTo(4, before), scale(3), update, steer("stop")]) {
     t.match(outcome(applyAll([other], before), stepTo(0, before)), { code: "stale" });
@@ -66,7 +66,7 @@ t.test("a step that was overtaken is rejected, and no step overtakes a person", 
   t.equal(webIn(scaledTo(4, before)).version, webIn(before).version);
 });
 
-t.test("a person scales within the bounds, and a quota counts the upper one", async (t) => {
+t.test("manual scaling must stay within the bounds, and a quota counts the maximum", async (t) => {
   t.equal(after(scaledTo(0), scale(4), up()), 4);
   t.match(outcome(scaledTo(2), scale(13)), { message: /from 0 to 12. For 13, change/ });
   t.match(outcome(scaledTo(2), scale(0)), { message: /skein stop shop.web/ });
@@ -74,7 +74,7 @@ t.test("a person scales within the bounds, and a quota counts the upper one", as
   t.match(outcome(limited, up()), { code: "quota_exceeded" });
 });
 
-t.test("who depends on a service that sleeps is started", async (t) => {
+t.test("a service starts although its dependency is scaled to zero", async (t) => {
   const dependsOn = [
     { service: "web", condition: "healthy", isRequired: true, restart: false } as const,
   ];
@@ -85,7 +85,7 @@ t.test("who depends on a service that sleeps is started", async (t) => {
   );
 });
 
-t.test("waking does not wait again for what the first start has waited for", async (t) => {
+t.test("a waking service does not wait for its dependencies again", async (t) => {
   const dependsOn = [
     { service: "gone", condition: "started", isRequired: true, restart: false } as const,
   ];
@@ -94,7 +94,7 @@ t.test("waking does not wait again for what the first start has waited for", asy
   t.equal(planned(scaledTo(1, scaledTo(0, fresh)))?.create.length, 1);
 });
 
-t.test("an update of a service that sleeps is rolled back when it fails", async (t) => {
+t.test("a failed update of a sleeping service is rolled back", async (t) => {
   const broken = up(
     {},
     {
@@ -108,7 +108,7 @@ t.test("an update of a service that sleeps is rolled back when it fails", async 
   t.strictSame(planned(state, failed, 3_600_000)?.rollouts, [], "but not for a crash much later");
 });
 
-t.test("proxies count and hold only for those who need it", async (t) => {
+t.test("proxies meter and hold requests only for services that need it", async (t) => {
   const metered = (...commands: Command[]) =>
     planRoutes({
       state: clusterWith(...commands),
@@ -122,7 +122,7 @@ t.test("proxies count and hold only for those who need it", async (t) => {
   t.equal(metered(fixed), undefined);
 });
 
-t.test("proxies learn that a service sleeps only where others share its route", async (t) => {
+t.test("the route table marks a service as asleep only if it shares its route", async (t) => {
   const metered = (options: object) => {
     const ingress = [{ host: "shop.test", path: "/", port: 80, options }];
     const state = scaledTo(0, clusterWith(up({}, { ingress })));
@@ -132,7 +132,7 @@ t.test("proxies learn that a service sleeps only where others share its route", 
   t.strictSame(metered({ weight: 0 }), [{ service: web, holdMs: 30_000, isAsleep: true }]);
 });
 
-t.test("what could not be woken, or would lose data, stays awake", async (t) => {
+t.test("a service that could not be woken, or would lose data, does not scale to zero", async (t) => {
   const state = scaledTo(1);
   const read = (...how: Parameters<typeof observed>) =>
     readingOf(
@@ -147,7 +147,7 @@ t.test("what could not be woken, or would lose data, stays awake", async (t) => 
   t.ok(read({ health: "starting" }).isUsed);
 });
 
-t.test("a supposed load gives what the leader would do", async (t) => {
+t.test("simulateLoad predicts the leader's decision", async (t) => {
   const suppose = (concurrency: number, cpuMillis = 0, state = scaledTo(3)) =>
     supposeLoad(state, { service: web, concurrency, cpuMillis });
   for (const [load, replicas] of [
@@ -166,7 +166,7 @@ t.test("a supposed load gives what the leader would do", async (t) => {
   t.match(suppose(5, 0, clusterWith(fixed)), "does not scale by itself");
 });
 
-t.test("a file that cannot work is refused, with the remedy", async (t) => {
+t.test("an invalid x-autoscale is rejected with a remedy", async (t) => {
   const onHost = "ports: [{target: 80, mode: host}]";
   for (const [lines = "", problem] of [
     ["{cpu: 50}", "has no `max`"],

@@ -26,26 +26,26 @@ t.test(
 );
 
 const bugs = [
-  ["a new leader grows at once", "scaler", "first.atMs + policy.windowMs", "0"],
-  ["a new leader shrinks at once", "scaler", "first.atMs + policy.cooldownMs", "0"],
-  ["a step down is forgotten", "scaler", "replicas < this.#last.replicas", "false"],
-  ["a step up is forgotten", "scaler", "replicas > this.#last.replicas", "false"],
-  ["a gap in the figures is forgotten", "scaler", " || missing !== undefined", ""],
+  ["a new leader scales up at once", "scaler", "first.atMs + policy.windowMs", "0"],
+  ["a new leader scales down at once", "scaler", "first.atMs + policy.cooldownMs", "0"],
+  ["a scale-down is forgotten", "scaler", "replicas < this.#last.replicas", "false"],
+  ["a scale-up is forgotten", "scaler", "replicas > this.#last.replicas", "false"],
+  ["a gap in the metrics is forgotten", "scaler", " || missing !== undefined", ""],
   ["use does not keep it awake", "scaler", " || isUsed", ""],
   ["only the last window counts", "scaler", "this.#peaks[0]?.load ?? mean", "mean"],
-  ["a peak counts for ever", "scaler", "peak.atMs >= atMs - policy.cooldownMs", "true"],
+  ["a peak never expires", "scaler", "peak.atMs >= atMs - policy.cooldownMs", "true"],
   ["a cooldown begins a window early", "scaler", "Peak({ atMs, ", "Peak({ atMs: fromMs, "],
   ["a surge waits for the mean", "scaler", "times: 2", "times: 99"],
   ["the rest of a surge waits for the mean", "scaler", "isRising || ", ""],
   ["a spike is taken for a surge", "scaler", "ofWindow: 1 / 3", "ofWindow: 1 / 30"],
   ["there is no tolerance", "need", "tolerance = 1.1", "tolerance = 1"],
-  ["an update is overlooked", "reading", "return isOver", "return true"],
+  ["a rollout is ignored", "reading", "return isOver", "return true"],
   ["a leader remembers its last term", "scaling-loop", "this.#watched.clear()", "undefined"],
-  ["a person's change is overlooked", "scaling-loop", "service?.version !== version", "false"],
+  ["a user's change is ignored", "scaling-loop", "service?.version !== version", "false"],
 ] as const;
 
 for (const [name, file, find, replace] of bugs) {
-  t.test(`a planted bug is found: ${name}`, { skip: notFull ?? false }, async (t) => {
+  t.test(`the simulation detects an injected bug: ${name}`, { skip: notFull ?? false }, async (t) => {
     const edit = { file: `features/autoscale/${file}.ts`, find, replace };
     const broken = await importWithEdit(
       new URL("world.ts", import.meta.url),

@@ -37,7 +37,7 @@ async function sleeping(t: Test, appProtocol: "auto" | "tcp" = "auto") {
 const startEcho = (t: Test) =>
   startBackend(t, "echo", (request, response) => request.pipe(response));
 
-t.test("requests are held with their bodies, and the daemon is told", async (t) => {
+t.test("the proxy holds requests with their bodies, and notifies the daemon", async (t) => {
   const { port, httpPort, route, demands, held } = await sleeping(t);
   const wanted = demands.wanted([web]);
   const bodies = Array.from({ length: 20 }, (_, i) => `${i} `.repeat(i ** 4));
@@ -47,8 +47,8 @@ t.test("requests are held with their bodies, and the daemon is told", async (t) 
   t.strictSame(demands.take(), { [web]: { concurrency: 0, isUsed: true } });
   await route([local("t1", (await startEcho(t)).port)]);
   t.ok((await Promise.all(answers)).every(({ body }, i) => String(body) === bodies[i]));
-  t.ok(demands.take()[web]?.concurrency, "they were load");
-  await until(() => demands.take()[web]?.isUsed === false, "kept connections are no use");
+  t.ok(demands.take()[web]?.concurrency, "they count as load");
+  await until(() => demands.take()[web]?.isUsed === false, "idle keep-alive connections do not count as use");
 });
 
 for (const appProtocol of ["tcp", "auto"] as const) {
@@ -61,7 +61,7 @@ for (const appProtocol of ["tcp", "auto"] as const) {
   });
 }
 
-t.test("who connects first and asks later takes one turn", async (t) => {
+t.test("a client that connects first and sends its request later is held only once", async (t) => {
   const { port, route, demands, held, engine } = await sleeping(t);
   const echo = await startEcho(t);
   const socket = connect(port, "127.0.0.1");
@@ -75,7 +75,7 @@ t.test("who connects first and asks later takes one turn", async (t) => {
   t.equal(echo.seen.connections, 1);
 });
 
-t.test("no request is lost, whenever the service falls asleep", async (t) => {
+t.test("no request is lost, whenever the service scales to zero", async (t) => {
   const { port, route } = await sleeping(t);
   const echo = await startEcho(t);
   const random = seededRandom(7);
@@ -89,7 +89,7 @@ t.test("no request is lost, whenever the service falls asleep", async (t) => {
   t.equal(echo.seen.requests, answers.length);
 });
 
-t.test("who waits for a service that is stopped is told", async (t) => {
+t.test("a held request gets 503 when its service is stopped", async (t) => {
   const { port, route, held } = await sleeping(t);
   const answer = ask(port);
   await held(1);
@@ -97,7 +97,7 @@ t.test("who waits for a service that is stopped is told", async (t) => {
   t.equal((await answer).status, 503);
 });
 
-t.test("one that sleeps keeps its share of a route", async (t) => {
+t.test("a sleeping service keeps its share of a weighted route", async (t) => {
   const rig = await startRig(t);
   const other = {
     ...backend(local("t1", (await startEcho(t)).port)),
@@ -118,7 +118,7 @@ t.test("one that sleeps keeps its share of a route", async (t) => {
   await Promise.all(answers);
 });
 
-t.test("so many are held, for so long", async (t) => {
+t.test("held requests are limited in number and time", async (t) => {
   let nowMs = 0;
   const demand = new ServiceDemand({ nowMs: () => nowMs, onHeld: () => undefined });
   demand.holdMs = 5_000;
@@ -137,7 +137,7 @@ t.test("so many are held, for so long", async (t) => {
   t.strictSame(new Set(await Promise.all(held)), new Set([undefined]));
 });
 
-t.test("few connect at a time, and those behind them still wait no longer than said", async (t) => {
+t.test("released requests connect with bounded concurrency, and the rest still time out", async (t) => {
   let nowMs = 0;
   const demand = new ServiceDemand({ nowMs: () => nowMs, onHeld: () => undefined });
   demand.holdMs = 5_000;
@@ -170,7 +170,7 @@ t.test("concurrency is a mean over time", async (t) => {
   t.strictSame(demand.take(), { concurrency: 1, isUsed: true });
 });
 
-t.test("a request that a replica is slow to accept is load", async (t) => {
+t.test("a request counts as load while its replica is slow to accept it", async (t) => {
   let nowMs = 0;
   const demand = new ServiceDemand({ nowMs: () => nowMs, onHeld: () => undefined });
   const connect = async () => {

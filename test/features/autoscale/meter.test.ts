@@ -33,7 +33,7 @@ function nodeWith(filesAt: (seconds: number) => Readonly<Record<string, string>>
   };
 }
 
-t.test("the use of CPU is read from both versions of control groups", async (t) => {
+t.test("measureNodeLoad reads CPU usage from cgroup v1 and v2", async (t) => {
   for (const node of [
     nodeWith((seconds) => ({
       "/proc/7/cgroup": "2:cpu,cpuacct:/abc",
@@ -44,14 +44,14 @@ t.test("the use of CPU is read from both versions of control groups", async (t) 
       "/sys/fs/cgroup/abc/cpu.stat": `usage_usec ${seconds * 25e4}\nuser_usec 1\n`,
     })),
   ]) {
-    t.equal((await measureNode(node, options))[web]?.cpuMillis, 0, "its start does not count");
+    t.equal((await measureNode(node, options))[web]?.cpuMillis, 0, "the first sample is 0");
     t.strictSame(await measureNode(node, options), {
       [web]: { concurrency: 3, isUsed: true, cpuMillis: 250 },
     });
   }
 });
 
-t.test("what cannot be measured is told as missing", async (t) => {
+t.test("measureNodeLoad reports load that it cannot measure as missing", async (t) => {
   const node = nodeWith(() => ({}));
   t.match((await measureNode(node, options))[web]?.missing, "control groups");
   node.proxy.takeDemand = () => Promise.reject(new ProxyError("proxy_refused", "Not understood."));

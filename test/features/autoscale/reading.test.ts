@@ -5,7 +5,7 @@ import { task } from "../../builders.ts";
 import { reportOf, taskStatus } from "../../model/state/reports.ts";
 import { clusterWith, up, web, webIn } from "./services.ts";
 
-t.test("a reading sums unequal nodes, and counts nothing of another service", async (t) => {
+t.test("sampleService sums the load of all nodes, and ignores other services", async (t) => {
   const state = clusterWith(up());
   const reports = new Map([reportOf("n1", { tasks: [taskStatus({ taskId: task().id })] })]);
   const bystander = { concurrency: 500, cpuMillis: 9_000, isUsed: true, missing: "no proxy" };

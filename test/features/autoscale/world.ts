@@ -31,7 +31,10 @@ const observations: Observations = {
   reports: new Map([reportOf("n1", { tasks: [taskStatus({ network: { tcp: [80], udp: [] } })] })]),
 };
 
-/** Two leaders in turn, with the real loop and `apply`, under changing load and faults. */
+/**
+ * Simulates autoscaling with two alternating leaders, the real loop and `apply`, varying load and
+ * faults.
+ */
 export class World {
   readonly #random: Random;
   readonly #up: Command;
@@ -39,17 +42,17 @@ export class World {
   readonly #state: Cell<ClusterState>;
   readonly #leads = [new Cell(true), new Cell(false)];
   readonly #sleepers: (() => void)[] = [];
-  /** In replicas, by tick. */
+  /** The load at each tick, in replicas. */
   readonly #needs: number[] = [];
-  /** When each happened last. */
+  /** The last time of each kind of event. */
   readonly #at = {
     up: never,
     down: never,
     use: never,
     change: 0,
-    answer: 0,
+    response: 0,
     late: never,
-    anew: 0,
+    reset: 0,
     blind: never,
   };
   #nowMs = 0;
@@ -69,7 +72,7 @@ export class World {
     this.#placeTask();
   }
 
-  /** @throws when a promise of the how-to page is broken. */
+  /** @throws if a guarantee of the autoscaling guide is violated. */
   async run(ticks: number): Promise<void> {
     await using loops = new AsyncDisposableStack();
     for (const isLeader of this.#leads) loops.use(this.#startLoop(isLeader));
@@ -105,7 +108,7 @@ export class World {
       figuresOf: async (node) => this.#figuresOf(node),
       submit: async (step) => {
         this.#apply(step);
-        if (this.#happens(0.2)) throw new Error("agreed, but the answer was lost");
+        if (this.#happens(0.2)) throw new Error("committed, but the response was lost");
       },
       onMissing: () => undefined,
       clock: { now, monotonic: now, sleep },
@@ -114,7 +117,7 @@ export class World {
   }
 
   #figuresOf(node: NodeId): NodeFigures {
-    if (node === "n2" && this.#isSilent) throw new Error("no answer");
+    if (node === "n2" && this.#isSilent) throw new Error("no response");
     const half = (this.#needs.at(-1) ?? 0) / 2;
     return { [web]: { concurrency: half * 20, cpuMillis: half * 500, isUsed: half > 0 } };
   }
@@ -123,7 +126,7 @@ export class World {
     const hasJustStepped = this.#since(Math.max(this.#at.up, this.#at.down)) <= 2 * tickMs;
     if (this.#happens(hasJustStepped ? 0.1 : 0.005)) {
       for (const each of this.#leads) each.set(!each.get());
-      this.#at.anew = this.#nowMs;
+      this.#at.reset = this.#nowMs;
       this.#at.change = this.#nowMs;
     }
     if (this.#happens(this.#isSilent ? 0.1 : 0.01)) this.#isSilent = !this.#isSilent;
@@ -135,8 +138,8 @@ export class World {
     const before = this.#replicas;
     if (this.#happens(0.02)) this.#apply(this.#up);
     assert.equal(this.#replicas, before, "the same file changes nothing");
-    this.#at[this.#isSilent ? "late" : "answer"] = this.#nowMs;
-    if (this.#since(this.#at.answer) > tickMs) this.#at.blind = this.#nowMs;
+    this.#at[this.#isSilent ? "late" : "response"] = this.#nowMs;
+    if (this.#since(this.#at.response) > tickMs) this.#at.blind = this.#nowMs;
     if (this.#isSilent || this.#isUpdating) this.#at.change = this.#nowMs;
   }
 
@@ -146,7 +149,10 @@ export class World {
     Object.assign(this.#at, { up: this.#nowMs, down: this.#nowMs, change: this.#nowMs });
   }
 
-  /** It wavers around whole numbers of replicas, and likes to turn right after a step. */
+  /**
+   * The load fluctuates around whole replica counts, and often changes right after a scaling
+   * decision.
+   */
   #load(): void {
     const hasJustStepped = this.#since(Math.max(this.#at.up, this.#at.down)) <= tickMs;
     if (this.#happens(hasJustStepped ? 0.3 : 0.03)) {
@@ -158,13 +164,13 @@ export class World {
     this.#at.use = this.#nowMs;
     if (this.#replicas > 0) return;
     this.#apply(stepTo(1, this.#state.get()));
-    this.#at.anew = this.#nowMs;
+    this.#at.reset = this.#nowMs;
   }
 
   #checkGrowth(before: number): void {
-    assert(this.#since(this.#at.down) >= windowMs, "a step down is not taken back in a window");
+    assert(this.#since(this.#at.down) >= windowMs, "a scale-down is not reversed within a window");
     const margin = this.#since(this.#at.up) <= windowMs ? 1 : 1.05;
-    assert(Math.max(...this.#needs.slice(-6)) > before * margin, "wavering load moves nothing");
+    assert(Math.max(...this.#needs.slice(-6)) > before * margin, "small fluctuations cause no scaling");
     const lastTwo = Math.min(...this.#needs.slice(-2));
     const mean = this.#needs.slice(-5).reduce((sum, each) => sum + each, 0) / 5;
     const isSeenWhole = this.#since(this.#at.late) > windowMs;
@@ -176,14 +182,14 @@ export class World {
   }
 
   #checkShrinking(): void {
-    assert(this.#since(this.#at.up) >= cooldownMs, "a step up is not taken back in a cooldown");
-    assert(this.#since(this.#at.blind) >= cooldownMs, "missing figures are not taken for none");
-    assert(!this.#isUpdating, "an update keeps its replicas");
-    assert(this.#replicas > 0 || this.#since(this.#at.use) >= idleMs, "what is used stays awake");
+    assert(this.#since(this.#at.up) >= cooldownMs, "a scale-up is not reversed within a cooldown");
+    assert(this.#since(this.#at.blind) >= cooldownMs, "missing metrics are not treated as zero load");
+    assert(!this.#isUpdating, "there is no scale-down during a rollout");
+    assert(this.#replicas > 0 || this.#since(this.#at.use) >= idleMs, "a service in use stays awake");
     const wasSeen = this.#since(this.#at.blind) > cooldownMs + windowMs;
     const recent = this.#needs.slice(-(cooldownMs + (wasSeen ? windowMs - tickMs : 0)) / tickMs);
     const lasting = recent.slice(5).map((_, i) => Math.min(...recent.slice(i, i + 6)));
-    assert(this.#replicas >= Math.max(...lasting), "what a window needed stays for a cooldown");
+    assert(this.#replicas >= Math.max(...lasting), "the replicas that a window needed are kept for a cooldown");
     this.#at.down = this.#nowMs;
   }
 
@@ -193,13 +199,13 @@ export class World {
     const most = Math.max(1, this.#min, Math.ceil(this.#level * 1.04));
     assert(calmMs < 2 * windowMs || this.#replicas >= least, "it grows within two windows");
     const isFree =
-      this.#since(Math.max(this.#at.down, this.#at.anew)) > windowMs + 2 * tickMs &&
+      this.#since(Math.max(this.#at.down, this.#at.reset)) > windowMs + 2 * tickMs &&
       this.#since(this.#at.late) > tickMs;
     assert(
       !isFree || calmMs < tickMs || this.#replicas >= Math.min(max, (this.#level * 0.96) / 2),
       "a surge is followed within half a window",
     );
-    const isRising = this.#since(this.#at.up) < Math.min(windowMs, this.#since(this.#at.anew));
+    const isRising = this.#since(this.#at.up) < Math.min(windowMs, this.#since(this.#at.reset));
     assert(
       !isFree ||
         calmMs < tickMs ||
@@ -211,7 +217,7 @@ export class World {
     assert(calmMs < 2 * cooldownMs || this.#replicas <= most, "it shrinks within two cooldowns");
     assert(
       calmMs < 2 * idleMs || this.#level > 0 || this.#replicas === this.#min,
-      "it comes to rest",
+      "an idle service reaches its minimum",
     );
   }
 

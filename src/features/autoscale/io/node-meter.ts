@@ -23,11 +23,11 @@ type Sources = Pick<NodeContext, "state"> & {
   readonly readCallers: ReadCallers;
 };
 
-/** What this node has seen of the services that scale by themselves, since it was last asked. */
+/** Measures the load of autoscaled services on this node since the previous poll. */
 export async function measureNode(sources: Sources, options: Abortable): Promise<NodeFigures> {
   const state = sources.state.get();
   const scaled = [...state.services].filter(([, service]) => autoscaleOf(service) !== undefined);
-  // What a program burns while it starts says nothing of the load.
+  // CPU time spent on startup is not load.
   const serving = Map.groupBy(
     sources.statuses.get().filter(isServing),
     ({ taskId }) => state.tasks.get(taskId)?.service,
@@ -44,7 +44,7 @@ export async function measureNode(sources: Sources, options: Abortable): Promise
       isUsed: false,
       cpuMillis: used.reduce((sum: number, each = 0) => sum + each, 0),
       ...(used.includes(undefined) && {
-        missing: "its daemon sees neither the control groups nor the processes of its tasks",
+        missing: "its daemon can read neither the cgroups nor the processes of its tasks",
       }),
       ...(isMetered(service) && demandOf(key)),
     };
@@ -61,16 +61,16 @@ async function askProxy(
 ): Promise<(service: ServiceKey) => Partial<ServiceFigures>> {
   try {
     const demand = await proxy.takeDemand(options);
-    return (service) => demand[service] ?? { missing: "its proxy does not count yet" };
+    return (service) => demand[service] ?? { missing: "its proxy is not counting requests yet" };
   } catch (error) {
     const isOlder = codeOf(error) === "proxy_refused";
     return () => ({
-      missing: `its proxy ${isOlder ? "runs since before the upgrade" : "does not answer"}`,
+      missing: `its proxy ${isOlder ? "has not restarted since the upgrade" : "is not responding"}`,
     });
   }
 }
 
-/** A call that is older than `x-autoscale` has passed no proxy: only the kernel knows of it. */
+/** Asks the kernel for open connections: those that predate `x-autoscale` bypass the proxy. */
 async function hasCallers(
   sources: Sources,
   key: ServiceKey,

@@ -49,7 +49,7 @@ export type ExplainScaling = (
   options: Abortable,
 ) => Promise<Pick<WhyView, "scaling">>;
 
-/** Every node measures and wakes; the leader decides all else. */
+/** Starts autoscaling. Every node measures load and wakes services; the leader decides the rest. */
 export function startScaling(context: NodeContext, parts: ScalingParts): ExplainScaling {
   const { state, network, raft, clock, resources } = context;
   const { events } = parts;
@@ -78,14 +78,14 @@ export function startScaling(context: NodeContext, parts: ScalingParts): Explain
   );
   const askVerdict = serveUnary({ network, clock }, scalingProtocol, async (service) => {
     const { namespace, name } = service;
-    return loop.explain(serviceKey(namespace, name)) ?? "The leader has just begun to measure.";
+    return loop.explain(serviceKey(namespace, name)) ?? "The leader has only just started measuring.";
   });
 
   async function verdictOn(key: ServiceKey, wanted: Abortable): Promise<string> {
     const { leader } = raft.status.get();
     const answer =
       leader && (await askVerdict(leader, splitServiceKey(key), wanted).catch(() => undefined));
-    return answer ?? "No leader answers: the replicas stay as they are.";
+    return answer ?? "The leader is unreachable, so the replica count stays unchanged.";
   }
 
   return async (key, wanted) => {
@@ -96,9 +96,9 @@ export function startScaling(context: NodeContext, parts: ScalingParts): Explain
       scaling: {
         replicas: replicasOf(service),
         rule: targetsText(policyOf(autoscale, service.spec.template)),
-        because: service.scaling?.reason ?? "It began with so many.",
+        because: service.scaling?.reason ?? "Initial replica count.",
         now: isAsleep(service)
-          ? "Asleep: the next request or call wakes it."
+          ? "Scaled to zero: the next request or connection wakes it."
           : await verdictOn(key, wanted),
       },
     };

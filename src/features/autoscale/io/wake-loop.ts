@@ -18,16 +18,19 @@ type WakeLoopOptions = Pick<NodeContext, "self" | "state" | "submit" | "clock" |
   readonly proxy: Pick<ProxyClient, "wanted">;
 };
 
-/** Wakes a service as soon as this node's proxy holds something for it: no round is waited for. */
+/**
+ * Wakes a service from zero replicas as soon as this node's proxy holds traffic for it, without
+ * waiting for the leader's next poll.
+ */
 export function startWakeLoop(options: WakeLoopOptions): AsyncDisposable {
   const { self, state, proxy, submit, clock, logger } = options;
   const sleepers = selectChanges(state, sleepersOf);
 
-  /** Of several nodes that do so at once, all but one are rejected as stale. */
+  /** If several nodes wake a service at once, all but one are rejected as stale. */
   async function wake(key: ServiceKey, signal: AbortSignal): Promise<void> {
     const service = state.get().services.get(key);
     if (service === undefined || !isAsleep(service)) return;
-    const reason = `Somebody asked for it on ${nodeName(state.get(), self)}.`;
+    const reason = `Woken by a request on ${nodeName(state.get(), self)}.`;
     const basedOn = scalingVersion(service);
     const outcome = await submit(
       { kind: "autoscale_service", service: key, basedOn, replicas: 1, reason },
@@ -59,7 +62,7 @@ export function startWakeLoop(options: WakeLoopOptions): AsyncDisposable {
     reconcile,
     resyncMs: 3_600_000,
     retryMaxMs: 2_000,
-    failureMessage: "services cannot be woken",
+    failureMessage: "failed to wake services",
     clock,
     logger,
   });
