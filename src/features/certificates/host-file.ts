@@ -1,3 +1,5 @@
+// Writes the certificate records of host names to the Raft log.
+
 import { type Abortable, CodedError } from "../../lib/index.ts";
 import {
   type HostRecord,
@@ -7,7 +9,7 @@ import {
 } from "../../model/state/index.ts";
 import type { IssuingParts } from "./parts.ts";
 
-/** The index of the entry. @throws where it is rejected. */
+/** Commits a command and returns its log index. @throws if it is rejected. */
 export async function agree(
   { submit }: Pick<IssuingParts, "submit">,
   command: HttpsCommand,
@@ -19,7 +21,9 @@ export async function agree(
   return outcome.index;
 }
 
-/** The record of one name in the hands of one piece of work, which ends if anybody else writes. */
+/**
+ * Updates one host name's record by compare-and-swap, so a job fails if another writer changes it.
+ */
 export class HostFile {
   readonly #parts: IssuingParts;
   readonly #host: string;

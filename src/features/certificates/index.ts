@@ -1,4 +1,6 @@
-/** Certificates of people's host names: which are wanted, due and failing, and getting them. */
+/**
+ * TLS certificates for ingress hosts: which are needed, due or failing, and how they are obtained.
+ */
 export { startIssuing } from "./issuing-loop.ts";
 export { ensureAuthority } from "./obtain.ts";
 export type { Challenge, IssuingParts } from "./parts.ts";

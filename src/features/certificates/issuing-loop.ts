@@ -1,3 +1,5 @@
+// The leader's control loop that obtains and renews TLS certificates.
+
 import { type Abortable, startController } from "../../lib/index.ts";
 import { dayMs, dueAtMs, keptUntilMs } from "../../model/state/certificates/schedule.ts";
 import {
@@ -14,13 +16,13 @@ import { Jobs } from "./jobs.ts";
 import { signLocally } from "./obtain.ts";
 import type { IssuingParts } from "./parts.ts";
 
-/** Of names in one entry of the log. */
+/** Maximum number of host names in one Raft log entry. */
 const maxChanges = 100;
-/** So soon a wall clock that has jumped is noticed. */
+/** Bounds the time until a jump of the wall clock is noticed. */
 const resyncMs = 60_000;
 const ticketLifeMs = dayMs / 2;
 
-/** While this node leads, gets and renews the certificates that the routes need. */
+/** Obtains and renews the certificates for ingress routes while this node is the leader. */
 export function startIssuing(parts: IssuingParts): AsyncDisposable {
   const { state, isLeader, issuer, clock, logger } = parts;
   const running = new AsyncDisposableStack();
@@ -55,7 +57,7 @@ export function startIssuing(parts: IssuingParts): AsyncDisposable {
     reconcile,
     resyncMs,
     retryMaxMs: 30_000,
-    failureMessage: "certificates not looked after",
+    failureMessage: "certificate reconciliation failed",
     clock,
     logger,
   });
@@ -63,7 +65,7 @@ export function startIssuing(parts: IssuingParts): AsyncDisposable {
   return running;
 }
 
-/** A cluster without host names writes nothing. */
+/** Commits a changed issuer. A cluster without ingress hosts writes nothing. */
 async function settleIssuer(parts: IssuingParts, wanted: Abortable): Promise<void> {
   const [state, issuer] = [parts.state.get(), parts.issuer.get()];
   if (issuer === (state.https?.issuer ?? "off") || ingressRules(state).length === 0) return;

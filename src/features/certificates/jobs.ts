@@ -1,3 +1,5 @@
+// Runs certificate issuance attempts with bounded concurrency and backoff.
+
 import { messageOf } from "../../lib/index.ts";
 import type { Wish } from "../../model/state/certificates/wanted.ts";
 import { storedHost } from "../../model/state/index.ts";
@@ -12,15 +14,16 @@ const maxPauseMs = 300_000;
 type Running = { readonly source: string; readonly ending: AbortController; done: Promise<void> };
 type Pause = {
   readonly source: string;
-  /** Of the record: what somebody changes is looked at at once. */
+  /** The host record's version. Any change to the record cancels the backoff. */
   readonly version: number;
   readonly lengthMs: number;
   readonly untilMs: number;
 };
 
 /**
- * The tries that are under way, one for a name. What fails without the issuer being asked, as a
- * name that does not lead here, is backed off in memory: looking again writes nothing to the log.
+ * Tracks the running issuance attempts, at most one per host name. Failures that never reach the
+ * issuer, such as DNS that points elsewhere, back off in memory, so retries write nothing to the
+ * Raft log.
  */
 export class Jobs {
   readonly #parts: IssuingParts;
@@ -33,7 +36,10 @@ export class Jobs {
     this.#onEnd = onEnd;
   }
 
-  /** Does nothing where the name has one, or there is no room: the end of each is told. */
+  /**
+   * Does nothing if the host has a job or the limit is reached. `onEnd` prompts the caller to
+   * retry.
+   */
   start(wish: Wish): void {
     const { host, source } = wish;
     if (this.#running.has(host) || this.#running.size >= maxJobs) return;
@@ -48,7 +54,9 @@ export class Jobs {
     return holds ? pause.untilMs - clock.monotonic() : 0;
   }
 
-  /** Ends what is wanted no more, or from elsewhere. */
+  /**
+   * Cancels the jobs and backoffs of hosts that are no longer desired or whose source has changed.
+   */
   keep(wishes: ReadonlyMap<string, Wish>): void {
     for (const [host, { source, ending }] of this.#running) {
       if (wishes.get(host)?.source !== source) ending.abort();
@@ -70,7 +78,7 @@ export class Jobs {
     const needsPause = await obtain({ ...this.#parts, ...wish, file, signal }).then(
       () => file.record.problem?.kind === "setup",
       (error: unknown) => {
-        if (!signal.aborted) logger.warn({ host, error: messageOf(error) }, "no certificate");
+        if (!signal.aborted) logger.warn({ host, error: messageOf(error) }, "failed to obtain certificate");
         return !signal.aborted;
       },
     );

@@ -1,3 +1,5 @@
+// Obtains a certificate from an ACME issuer, from the user's secrets or from the local CA.
+
 import { type Abortable, assert } from "../../lib/index.ts";
 import { CertificateError } from "../../model/state/certificates/errors.ts";
 import { toStore } from "../../model/state/certificates/own-secrets.ts";
@@ -14,10 +16,10 @@ import { agree } from "./host-file.ts";
 import { type Job, orderCertificate } from "./order.ts";
 import type { IssuingParts, KeyPair } from "./parts.ts";
 
-/** Chain and key may be two secrets, which are stored one after the other. */
+/** Grace period for a chain and key in separate secrets, which are updated one after the other. */
 const secondSecretMs = 1_000;
 
-/** One try for an ordered or an own certificate. The log is told what came of it. */
+/** Makes one attempt to order a certificate or load a custom one, and commits the outcome. */
 export async function obtain(job: Job): Promise<void> {
   const { file, source, clock } = job;
   try {
@@ -37,20 +39,20 @@ async function ownCertificate(job: Job): Promise<KeyPair> {
     const body = findVersion(job.state.get(), secret)?.body;
     if (body?.kind === "sealed") return job.open(secret, body);
     throw new CertificateError("setup", {
-      cause: `There is no secret ${name}`,
-      remedy: `Make it with: skein secret set ${name} FILE`,
+      cause: `Secret ${name} not found`,
+      remedy: `Create it with: skein secret set ${name} FILE`,
     });
   });
   const pair = job.mint.read(texts.join("\n"), host, clock.now());
   if (typeof pair !== "string") return pair;
   if (secrets.length > 1) await clock.sleep(secondSecretMs, { signal });
   throw new CertificateError("setup", {
-    cause: `What is in ${secrets.join(" and ")} cannot be used: ${pair}`,
+    cause: `The certificate in ${secrets.join(" and ")} cannot be used: ${pair}`,
     remedy: `Store ${toStore(secrets)}`,
   });
 }
 
-/** Has the local authority sign for all of these, in one entry of the log. */
+/** Signs certificates for all given hosts with the local CA, in one Raft log entry. */
 export async function signLocally(parts: IssuingParts, wishes: readonly Wish[], wanted: Abortable) {
   const state = parts.state.get();
   const { rootPem, key } = await ensureAuthority(parts, wanted);
@@ -65,7 +67,9 @@ export async function signLocally(parts: IssuingParts, wishes: readonly Wish[], 
   await agree(parts, { kind: "put_hosts", changes }, wanted);
 }
 
-/** Any member may make it: the first one in the log stays. */
+/**
+ * Returns the local CA, creating it if needed. Any node may do so: the first one committed wins.
+ */
 export async function ensureAuthority(parts: IssuingParts, wanted: Abortable) {
   const { https, clusterId } = parts.state.get();
   if (https?.authority !== undefined) return https.authority;
@@ -73,7 +77,7 @@ export async function ensureAuthority(parts: IssuingParts, wanted: Abortable) {
   const shared = { authority: { rootPem, key: parts.seal(authorityKey, keyPem) } };
   await agree(parts, { kind: "put_https", shared }, wanted);
   const agreed = parts.state.get().https?.authority;
-  assert(agreed !== undefined, "what was accepted is in the state");
+  assert(agreed !== undefined, "the committed CA is in the state");
   return agreed;
 }
 

@@ -1,3 +1,5 @@
+// Drives an ACME order to completion, in a way that a new leader can resume.
+
 import { type Abortable, assert, backoffMs, codeOf } from "../../lib/index.ts";
 import { CertificateError } from "../../model/state/certificates/errors.ts";
 import {
@@ -24,13 +26,13 @@ export type Job = IssuingParts & Wish & Abortable & { readonly file: HostFile };
 const maxLooks = 40;
 
 /**
- * Orders a certificate, or goes on with the order that the log has. The log learns of an order
- * before the issuer does, and only one whose URL it has is ever validated.
+ * Orders a certificate, or resumes the order in the replicated state. An order is committed before
+ * it is sent to the issuer, and is validated only once its URL is committed too.
  */
 export async function orderCertificate(job: Job): Promise<KeyPair> {
   const { host, source, file, signal } = job;
   const { account } = job.state.get().https ?? {};
-  assert(account !== undefined, "the key of the account is agreed before the first order");
+  assert(account !== undefined, "the account key is committed before the first order");
   const begun = file.record.order?.source === source ? file.record.order : undefined;
   let seen: Promise<readonly Way[]> | undefined;
   const ways = () => (seen ??= job.waysTo(host, { signal }));
@@ -48,14 +50,16 @@ export async function orderCertificate(job: Job): Promise<KeyPair> {
   const pair = job.mint.read(`${chainPem}\n${keyPem}`, host, job.clock.now());
   if (typeof pair !== "string") return pair;
   throw new CertificateError("refused", {
-    cause: `What the issuer has sent cannot be used: ${pair}`,
-    remedy: `See that the clocks are right, then: skein certificate renew ${host}`,
-    // It counts as issued, and few of those are to be had in a week.
+    cause: `The issuer returned an unusable certificate: ${pair}`,
+    remedy: `Check the clocks of the nodes, then run: skein certificate renew ${host}`,
+    // The certificate counts against the issuer's weekly rate limit.
     waitMs: 2 * dayMs,
   });
 }
 
-/** Somebody was about to order, and has not told what came of it. His call may be on its way. */
+/**
+ * Looks for an order that was committed without a URL. The request for it may still be in flight.
+ */
 async function findLostOrder({ clock, signal }: Job, issuer: Issuer): Promise<string | undefined> {
   const found = await issuer.findOrder();
   if (found !== undefined) return found;
@@ -71,10 +75,10 @@ async function placeOrder(job: Job, issuer: Issuer, order: HostRecord["order"]) 
   const { order: _lost, ...before } = file.record;
   const askedAtMs = clock.monotonic();
   await file.write({ ...before, order, orderedAtMs }, job);
-  // By now another leader may have looked for this order in vain.
-  if (clock.monotonic() - askedAtMs >= issuerCallMs) throw new Error("The log took too long.");
+  // By now another leader may have searched for this order and concluded that it does not exist.
+  if (clock.monotonic() - askedAtMs >= issuerCallMs) throw new Error("Committing the order took too long.");
   return await issuer.order().catch(async (error: unknown) => {
-    // It has said that it takes none, so none has to be looked for.
+    // The issuer rejected the order, so there is no lost order to search for later.
     if (codeOf(error) === "limit") await file.write({ ...before, orderedAtMs }, job);
     throw error;
   });
@@ -102,18 +106,21 @@ async function followOrder(
     await clock.sleep(backoffMs(look, { initialMs: 250, maxMs: 5_000, factor: 1.5 }), { signal });
   }
   throw new CertificateError("away", {
-    cause: "The issuer has not finished the order within three minutes",
-    remedy: "It is asked again by itself.",
+    cause: "The issuer did not complete the order within three minutes",
+    remedy: "Skein retries automatically.",
   });
 }
 
-/** After each refusal the next way: what is open from here may be closed from outside. */
+/**
+ * Rotates the challenge type after each rejection: a port that is open from here may be closed to
+ * the issuer.
+ */
 function chosen({ file }: Job, offered: readonly OfferedChallenge[], ways: readonly Way[]) {
   const possible = ways.flatMap((way) => offered.filter((each) => each.way === way));
   const challenge = possible[(file.record.failures?.refused ?? 0) % possible.length];
   if (challenge !== undefined) return challenge;
   throw new CertificateError("refused", {
-    cause: `The issuer offers none of the challenges that can be answered: ${ways.join(", ")}`,
+    cause: `The issuer offers none of the usable challenge types: ${ways.join(", ")}`,
     remedy: "Open ports 80 and 443, or start the daemons with --dns-hook PROGRAM.",
   });
 }

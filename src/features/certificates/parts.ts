@@ -1,10 +1,12 @@
+// The interfaces that certificate issuance depends on: ACME client, challenges and X.509.
+
 import type { Abortable, ReadableCell } from "../../lib/index.ts";
 import type { Envelope, HttpsCommand, Outcome } from "../../model/state/index.ts";
 import type { NodeContext } from "../../node/context.ts";
 import type { SealedName } from "../secrets/index.ts";
 
 export const ways = ["http-01", "tls-alpn-01", "dns-01"] as const;
-/** How the issuer is shown that a name is ours. */
+/** An ACME method of proving control of a host name. */
 export type Way = (typeof ways)[number];
 
 export type Challenge = {
@@ -21,16 +23,16 @@ export type OrderStatus =
   | { readonly kind: "ready" | "processing" }
   | { readonly kind: "valid"; readonly chainPem: string };
 
-/** After so long a call of {@link Issuer} has arrived, or is given up. */
+/** Timeout of an {@link Issuer} call. After it the request has either arrived or been abandoned. */
 export const issuerCallMs = 20_000;
 
-/** An account at an ACME issuer, for one name. All throw `CertificateError`. */
+/** An ACME account, bound to one host name. All methods throw `CertificateError`. */
 export interface Issuer {
-  /** The URL of a new order. */
+  /** Creates an order and returns its URL. */
   order(): Promise<string>;
-  /** The URL of an open one, where the issuer lists them. */
+  /** Returns the URL of an open order, if the issuer lists orders. */
   findOrder(): Promise<string | undefined>;
-  /** One that has failed is `refused`. */
+  /** Throws `refused` if the order has failed. */
   status(url: string): Promise<OrderStatus>;
   start(challenge: OfferedChallenge): Promise<void>;
   finalize(url: string, keyPem: string): Promise<void>;
@@ -43,21 +45,21 @@ export type KeyPair = {
 };
 export type Authority = { readonly rootPem: string; readonly keyPem: string };
 
-/** Keys and X.509. */
+/** Generates keys, and signs and parses X.509 certificates. */
 export interface Mint {
   newKey(): string;
   newTicketKey(): string;
   newAuthority(clusterId: string): Promise<Authority>;
   sign(authority: Authority, host: string, nowMs: number): Promise<KeyPair>;
-  /** The chain and the key in a text, or why they cannot serve that name now. */
+  /** Parses a chain and key from PEM, or returns why they are not valid for the host now. */
   read(pem: string, host: string, nowMs: number): KeyPair | string;
 }
 
-/** What the leader needs to get certificates. */
+/** The leader's dependencies for obtaining certificates. */
 export type IssuingParts = Pick<NodeContext, "state" | "clock" | "logger" | "isLeader"> & {
-  /** What the machines' settings come to. */
+  /** The issuer selected from the settings of all nodes. */
   readonly issuer: ReadableCell<string>;
-  /** Resolves once `state` shows it. */
+  /** Resolves once `state` reflects the command. */
   readonly submit: (command: HttpsCommand, wanted: Abortable) => Promise<Outcome>;
   readonly seal: (name: SealedName, text: string) => Envelope;
   readonly open: (name: SealedName, envelope: Envelope) => string;
@@ -66,8 +68,11 @@ export type IssuingParts = Pick<NodeContext, "state" | "clock" | "logger" | "isL
     to: { readonly directory: string; readonly accountKeyPem: string; readonly host: string },
     wanted: Abortable,
   ) => Promise<Issuer>;
-  /** The best first. @throws CertificateError where the name does not lead to this cluster. */
+  /**
+   * Returns the usable challenge types, best first. @throws CertificateError if the host name does
+   * not point to this cluster.
+   */
   readonly waysTo: (host: string, wanted: Abortable) => Promise<readonly Way[]>;
-  /** Resolves when the answer can be had; it is taken back by disposing. */
+  /** Resolves once the challenge response is served. Disposing the result withdraws it. */
   readonly present: (challenge: Challenge, wanted: Abortable) => Promise<AsyncDisposable>;
 };

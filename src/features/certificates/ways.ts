@@ -1,22 +1,24 @@
+// Selects ACME challenge types from the results of probing a host name's addresses.
+
 import { CertificateError } from "../../model/state/certificates/errors.ts";
 import type { Way } from "./parts.ts";
 
-/** Who answers at one address of a name. */
+/** The result of probing one address of a host name. */
 export type Knock = {
   readonly address: string;
   readonly http: "ours" | "other" | "closed";
   readonly tls: "ours" | "other" | "closed";
 };
 
-/** RFC 1918, 6598 and 4193: a public issuer does not get there. */
+/** Private ranges (RFC 1918, 6598 and 4193), which a public issuer cannot reach. */
 const privateAddress =
   /^(?:(?:10|192\.168|172\.(?:1[6-9]|2\d|3[01])|100\.(?:6[4-9]|[7-9]\d|1[01]\d|12[0-7]))\.|f[cd]\w\w:)/;
-const otherwise = "A name that is not public takes `tls: local` in its rule.";
+const otherwise = "For a private host name, set `tls: local` in its ingress rule.";
 
 /**
- * The challenges that can succeed. The issuer may try any address: one at which somebody else
- * answers rules a port out, one that is silent, as of a lost machine, does not.
- * @throws CertificateError where the name does not lead here.
+ * Returns the challenge types that can succeed. The issuer may try any address, so a foreign server
+ * on one address rules a port out. An unreachable address, such as a failed node's, does not.
+ * @throws CertificateError if the host name does not point to this cluster.
  */
 export function openWays(host: string, knocks: readonly Knock[], hasHook: boolean): readonly Way[] {
   const at = (port: "http" | "tls", who: Knock["http"]) =>
@@ -33,15 +35,15 @@ export function openWays(host: string, knocks: readonly Knock[], hasHook: boolea
   }
   if (hasHook) return ["dns-01"];
   throw new CertificateError("setup", {
-    cause: "A wildcard is proved by a record in DNS, and the leader has no hook that sets one",
-    remedy: "Start the daemons with --dns-hook PROGRAM, or give the rule a `certificate`.",
+    cause: "A wildcard certificate needs a DNS challenge, but the leader has no DNS hook",
+    remedy: "Start the daemons with --dns-hook PROGRAM, or set `certificate` in the ingress rule.",
   });
 }
 
 function whyNotHere(host: string, knocks: readonly Knock[]) {
-  const point = `Point the A and AAAA records of ${host} at machines of this cluster`;
+  const point = `Point the A and AAAA records of ${host} at nodes of this cluster`;
   if (knocks.length === 0) {
-    return { cause: "The name has no address in DNS", remedy: `${point}. ${otherwise}` };
+    return { cause: "The host name has no address in DNS", remedy: `${point}. ${otherwise}` };
   }
   const list = (some: readonly Knock[]) =>
     some
@@ -51,12 +53,12 @@ function whyNotHere(host: string, knocks: readonly Knock[]) {
   const others = knocks.filter(({ http, tls }) => http === "other" || tls === "other");
   if (others.length > 0) {
     return {
-      cause: `The name leads to ${list(others)}, where no running daemon of this cluster answers`,
-      remedy: `${point} only. Behind a proxy that has the certificate, write \`tls: off\` in its rule.`,
+      cause: `The host name resolves to ${list(others)}, where no running daemon of this cluster responds`,
+      remedy: `${point} only. Behind a proxy that terminates TLS, set \`tls: off\` in its ingress rule.`,
     };
   }
   return {
-    cause: `The name leads to ${list(knocks)}, where ports 80 and 443 are closed`,
+    cause: `The host name resolves to ${list(knocks)}, where ports 80 and 443 are closed`,
     remedy: `${point}, and open these ports in their firewall. ${otherwise}`,
   };
 }

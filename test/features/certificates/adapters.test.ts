@@ -14,7 +14,7 @@ import { dayMs } from "../../../src/model/state/certificates/schedule.ts";
 const { signal } = new AbortController();
 const question = { host: "a.test", token: "token", answer: "answer" };
 
-t.test("a certificate is taken in any order, or refused with the reason", async (t) => {
+t.test("readKeyPair accepts PEM blocks in any order, and explains a rejection", async (t) => {
   const nowMs = Date.UTC(2030, 0);
   const authority = await mint.newAuthority("c1");
   const { chainPem, keyPem } = await mint.sign(authority, "*.a.test", nowMs);
@@ -33,7 +33,7 @@ t.test("a certificate is taken in any order, or refused with the reason", async 
   t.match(read(chainPem.replace("MII", "AAA") + keyPem), /TLS refuses it/);
 });
 
-t.test("a knock tells this cluster from another server", async (t) => {
+t.test("probeChallenge distinguishes this cluster from another server", async (t) => {
   const address = "127.0.0.1";
   const portOf = async (server: Server) => {
     await once(server.listen(0, address), "listening");
@@ -49,7 +49,7 @@ t.test("a knock tells this cluster from another server", async (t) => {
   t.match(await knock(at, other, { signal }), { http: "other", tls: "other" });
 });
 
-t.test("of a DNS hook that fails the last words are told", async (t) => {
+t.test("a failing DNS hook is reported with its last line of stderr", async (t) => {
   const hook = join(t.testdir(), "hook");
   const present = () => presentByHook(hook, { ...question, way: "dns-01" }, { signal, logger });
   await t.rejects(present(), { code: "setup", message: /ENOENT/ });

@@ -45,7 +45,7 @@ function facts(state: ClusterState, ...said: readonly Partial<NodeReport>[]) {
   return { state, observations: { members: new Map(), reports } };
 }
 
-t.test("one machine that names an issuer is enough, also while it is away", async (t) => {
+t.test("one node's issuer setting applies to the cluster, even while that node is down", async (t) => {
   const [fresh, agreed] = [stateAfter(), routing([])];
   t.equal(chosenIssuer(facts(fresh, {}, { issuer: "local" })), "local");
   t.equal(chosenIssuer(facts(agreed, {})), issuer);
@@ -70,7 +70,7 @@ t.test("reserved names never go to the default issuer, and localhost to none", a
   t.equal(sourceAt(usual, "test.not-a-test"), usual);
 });
 
-t.test("a certificate is renewed with a third of its time left, or for a reason", async (t) => {
+t.test("a certificate is renewed with a third of its lifetime left, on request, or for a new issuer", async (t) => {
   const record = { certificate: certificate() };
   t.equal(dueAtMs(wish, record, 1), 600);
   t.equal(dueAtMs(wish, { ...record, isRenewalAsked: true }, 1), 0);
@@ -85,7 +85,7 @@ t.test("a certificate is renewed with a third of its time left, or for a reason"
   );
 });
 
-/** When the issuer is asked within so long, if it fails in these ways in turn. */
+/** Returns the times of the attempts within a period, if they fail with these codes in rotation. */
 function tries(withinMs: number, ...codes: readonly CertificateError["code"][]): number[] {
   const times: number[] = [];
   let record: HostRecord = {};
@@ -102,7 +102,7 @@ function tries(withinMs: number, ...codes: readonly CertificateError["code"][]):
 
 t.test("failures are backed off within the issuer's limits", async (t) => {
   t.equal(tries(hourMs, "refused").length, 4);
-  t.equal(tries(hourMs, "refused", "away").length, 7, "an outage does not begin the count anew");
+  t.equal(tries(hourMs, "refused", "away").length, 7, "an outage does not reset the count");
   t.equal(tries(dayMs, "away").length, 56);
   t.equal(tries(dayMs, "limit").length, 24);
   const error = new CertificateError("away", { cause: "", remedy: "" });
@@ -113,7 +113,7 @@ t.test("failures are backed off within the issuer's limits", async (t) => {
   t.doesNotThrow(() => requireRoomForOrder(busy, 3 * hourMs));
 });
 
-t.test("only a name that leads here is ordered, by a port that is open", async (t) => {
+t.test("an order requires a host name that points to the cluster, and uses an open port", async (t) => {
   const at = (http: Knock["http"], tls = http, address = "192.0.2.1") => ({ address, http, tls });
   const ways = (...knocks: readonly Knock[]) => openWays(host, knocks, false);
   t.strictSame(ways(at("ours"), at("closed")), ["http-01", "tls-alpn-01"]);
@@ -140,7 +140,7 @@ t.test("HTTP is redirected while clients trust the certificate, or on request", 
   t.notOk(redirectsToHttps(routing([]), asked, 1));
 });
 
-t.test("a name from before the upgrade is redirected only on request, for good", async (t) => {
+t.test("a host name from before the upgrade is only ever redirected on request", async (t) => {
   const upgraded = stateAfter(
     put({ ingress: [rule(host)] }),
     { kind: "raise_rules", rules: 3 },
@@ -153,7 +153,7 @@ t.test("a name from before the upgrade is redirected only on request, for good",
   t.ok(redirectsToHttps(state, rule("new.test"), 1));
 });
 
-t.test("the authority is never replaced, and its key is passed on to nobody", async (t) => {
+t.test("the CA is never replaced, and its key is not granted to other nodes", async (t) => {
   const make = (key: string): Command => {
     const sealed = { key, box: "" };
     return {
@@ -171,7 +171,7 @@ t.test("the authority is never replaced, and its key is passed on to nobody", as
   t.strictSame([...keysNeededOn(state, nodeId("n2"))], [envelope.key]);
 });
 
-t.test("an own certificate holds its secret, and its end is told a month ahead", async (t) => {
+t.test("a custom certificate keeps its secret in use, and warns a month before expiry", async (t) => {
   const value = { kind: "secret", name: "pem" } as const;
   const body = { kind: "sealed", ...envelope } as const;
   const rules = [rule(host, { mode: "local" }), rule(host, { certificate: "pem" }, "/b")];
@@ -184,7 +184,7 @@ t.test("an own certificate holds its secret, and its end is told a month ahead",
     nowMs: 1,
   });
   t.match(verdict(stored, { kind: "remove_value", value }), /used by shop\/web/);
-  t.equal(applyAll([put()], stored).values, undefined, "it goes with the rule");
+  t.equal(applyAll([put()], stored).values, undefined, "the secret is removed with the rule");
   const own = certificate(wantedHosts(stored).get(host)?.source, 40 * dayMs);
   const state = applyAll([putHost(host, { certificate: own })], stored);
   t.strictSame(certificateWarnings(state, 9 * dayMs), []);

@@ -12,7 +12,7 @@ async function firstFailure({ runOrders }: typeof world, seeds: number) {
   return undefined;
 }
 
-t.test("whoever leads, a name never has two orders, and gets its certificate", async (t) => {
+t.test("across leader changes, a host name is never ordered twice and gets its certificate", async (t) => {
   t.equal(await firstFailure(world, isLong ? 3_000 : 60), undefined);
 });
 
@@ -22,17 +22,17 @@ const bugs: Readonly<Record<string, SourceEdit>> = {
     find: "storedHost(state, host).version !== seen",
     replace: "false",
   },
-  "an order that is on its way is not waited for": {
+  "an in-flight order is not awaited": {
     file: "features/certificates/order.ts",
     find: "2 * issuerCallMs",
     replace: "0",
   },
-  "a leader orders however late the log has answered": {
+  "a leader orders however late the commit returned": {
     file: "features/certificates/order.ts",
     find: "clock.monotonic() - askedAtMs >= issuerCallMs",
     replace: "false",
   },
-  "an order is forgotten when the issuer is away": {
+  "an order is forgotten when the issuer is unreachable": {
     file: "model/state/certificates/schedule.ts",
     find: 'kind === "refused" ? withoutOrder',
     replace: "true ? withoutOrder",
@@ -40,7 +40,7 @@ const bugs: Readonly<Record<string, SourceEdit>> = {
 };
 
 for (const [name, edit] of Object.entries(bugs)) {
-  t.test(`it would be found that ${name}`, async (t) => {
+  t.test(`the simulation detects an injected bug: ${name}`, async (t) => {
     const url = new URL("./sim-world.ts", import.meta.url);
     const broken = await importWithEdit(url, edit, /\/certificates\/|apply-https/);
     const failure = await firstFailure(broken as typeof world, 200);

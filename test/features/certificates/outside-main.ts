@@ -13,8 +13,9 @@ import packet from "dns-packet";
 import { mint } from "../../../src/features/certificates/io/mint.ts";
 
 /**
- * The world outside a cluster, as a program, so that it can run beside test machines: Debian's
- * pebble behind a front that counts and can fail, a name server, and visitors. See outside.ts.
+ * Simulates the internet for certificate tests: Debian's pebble behind a counting, fault-injecting
+ * proxy, a DNS server and HTTP clients. It is a program so that it can run beside test hosts. See
+ * outside.ts.
  */
 
 export type Setup = {
@@ -32,7 +33,7 @@ const own = await mint.sign(authority, address, Date.now());
 const ca = authority.rootPem;
 const names = new Map<string, readonly string[]>();
 const seen = { orders: 0, finalized: 0, turnedAway: 0, held: 0, tokens: [] as string[] };
-/** A path: such requests reach the issuer, and its answers are lost. */
+/** For a path, matching requests reach the issuer but their responses are lost. */
 let fault: "none" | "away" | "limit" | `/${string}` = "none";
 
 const dns = createSocket("udp4").bind(ports.dns, address);
@@ -130,7 +131,7 @@ const actions = {
   },
   seen: () => seen,
   http: (visit: Visit) => send(http.request({ ...target(visit), port: ports.http })),
-  /** Trusts pebble unless told otherwise. Status 0, and the error as body, where it fails. */
+  /** Trusts pebble's root by default. A failure has status 0 and the error as its body. */
   https: async (visit: Visit) => {
     const tls = { serial: "", session: "", isResumed: false };
     const resumed = visit.session && { session: Buffer.from(visit.session, "base64") };

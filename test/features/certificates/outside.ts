@@ -9,12 +9,12 @@ import type { Actions, Setup } from "./outside-main.ts";
 
 export const noPebble = existsSync("/usr/bin/pebble") ? undefined : "needs Debian's pebble";
 
-/** An issuer, a name server and visitors: the test's end of outside-main.ts. */
+/** Controls the ACME issuer, DNS server and HTTP clients of outside-main.ts. */
 export class Outside implements AsyncDisposable {
   readonly issuer: string;
-  /** Sets records in that name server. */
+  /** A hook program that sets records in that DNS server. */
   readonly dnsHook: string;
-  /** What a daemon needs to call the issuer. */
+  /** The environment that a daemon needs to trust and reach the issuer. */
   readonly environment: Readonly<Record<string, string>>;
   readonly #child: Child;
   readonly #ended: Promise<unknown>;
@@ -41,7 +41,7 @@ export class Outside implements AsyncDisposable {
     return new Promise<Awaited<ReturnType<Actions[Name]>>>((resolve, reject) => {
       const id = this.#waiting.push(resolve) - 1;
       this.#child.stdin.write(`${JSON.stringify([id, name, args])}\n`);
-      void this.#ended.then(() => reject(new Error("the outside has ended")));
+      void this.#ended.then(() => reject(new Error("outside-main.ts has exited")));
     });
   }
 
@@ -51,7 +51,7 @@ export class Outside implements AsyncDisposable {
   }
 }
 
-/** The log is masked on disk, where no search would find a thing: a file with what it says. */
+/** Writes the Raft log's entries to a searchable file, since the log itself is masked on disk. */
 export async function unmaskedLog(dataDirectory: string, directory: string): Promise<string> {
   cpSync(pathsOf(dataDirectory).log, directory, { recursive: true });
   await using log = await openFileLogStorage({ directory, onFatal: () => undefined });
@@ -68,7 +68,10 @@ export function filesIn(directory: string): readonly string[] {
     .map(({ parentPath, name }) => join(parentPath, name));
 }
 
-/** Those with a private key on P-256, as PEM or DER, apart from the two of a machine's membership. */
+/**
+ * Returns the files that hold a P-256 private key as PEM or DER, except the node's two membership
+ * files.
+ */
 export function filesWithKeys(files: readonly string[]): readonly string[] {
   const start = Buffer.from("308187020100301306072a8648ce3d020106", "hex");
   const forms = [start, start.toString("base64"), "PRIVATE KEY"];

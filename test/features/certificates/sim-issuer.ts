@@ -15,9 +15,9 @@ type Order = {
 
 type Surroundings = {
   readonly clock: Clock;
-  /** True so often while there are faults. */
+  /** Returns true with this probability while faults are enabled. */
   readonly befalls: (chance: number) => boolean;
-  /** Mostly short, and never longer than this. */
+  /** A random delay: usually short, and at most `atMostMs`. */
   readonly delay: (atMostMs: number) => Promise<void>;
   readonly violated: (text: string) => void;
 };
@@ -25,7 +25,10 @@ type Surroundings = {
 const failure = (code: CertificateError["code"], waitMs?: number) =>
   new CertificateError(code, { cause: code, remedy: "", waitMs });
 
-/** Takes every order, as pebble does, and tells of a second one beside one that has not failed. */
+/**
+ * A simulated ACME issuer. Like pebble it accepts every order, but reports a duplicate of a live
+ * one.
+ */
 export class SimIssuer {
   readonly #orders: Order[] = [];
   readonly #around: Surroundings;
@@ -36,7 +39,7 @@ export class SimIssuer {
 
   accountFor(host: string, signal: AbortSignal): Issuer {
     const { befalls, delay } = this.#around;
-    /** What was sent arrives, also where its sender is gone by then. */
+    /** A request that was sent arrives, even if its sender has aborted by then. */
     const call = async <T>(act: () => T): Promise<T> => {
       signal.throwIfAborted();
       await delay(issuerCallMs);
@@ -75,7 +78,7 @@ export class SimIssuer {
   }
 }
 
-/** A certificate is here the text of the key that it is for. */
+/** In this simulation, a certificate is the text of its key. */
 function statusOf(order: Order | undefined): OrderStatus {
   if (order === undefined || order.status === "invalid") throw failure("refused");
   const { host, url, status: kind, keyPem = "" } = order;

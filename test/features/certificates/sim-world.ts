@@ -17,9 +17,9 @@ import { issuer, routing, rule } from "./states.ts";
 const hosts = ["a.test", "b.test", "c.test", "d.test"];
 
 /**
- * Three nodes with the real loop. Leaders change, believe for a while that they still lead, and
- * see the log late; proposals and calls are slow or lose their answers.
- * @throws where a name is ordered twice, or has no certificate after the faults are over.
+ * Simulates three nodes with the real issuing loop. Leaders change, stale leaders keep acting, and
+ * state arrives late; proposals and ACME calls are slow or lose their responses.
+ * @throws if a host name is ordered twice, or has no certificate once the faults end.
  */
 export async function runOrders(seed: number): Promise<void> {
   const time = new VirtualTime();
@@ -42,7 +42,7 @@ export async function runOrders(seed: number): Promise<void> {
       agreed = applied.state;
       for (const node of nodes) void delay(10_000).then(() => node.state.set(agreed));
       await delay(120_000);
-      if (befalls(0.05)) throw new Error("the answer of the log is lost");
+      if (befalls(0.05)) throw new Error("the commit response was lost");
       state.set(agreed);
       return applied.outcome;
     };

@@ -1,3 +1,5 @@
+// Adds timeouts and cancellation to ACME requests, and maps their failures to `CertificateError`.
+
 import { AsyncLocalStorage } from "node:async_hooks";
 import acme from "acme-client";
 import { z } from "zod";
@@ -11,22 +13,22 @@ const problemSchema = z
   .object({ type: z.string().default(""), detail: z.string().optional() })
   .catch({ type: "" });
 
-const reach = "See that ports 80 and 443 of all addresses of the name are open to the issuer.";
-/** By the last part of the type: RFC 8555, section 6.7. */
+const reach = "Check that the issuer can reach ports 80 and 443 on every address of the host name.";
+/** Keyed by the last segment of the error type (RFC 8555, section 6.7). */
 const remedies: ReadonlyMap<string | undefined, string> = new Map([
   ["connection", reach],
   ["tls", reach],
-  ["unauthorized", "See that the name leads to this cluster from outside too."],
-  ["dns", "See that public DNS has the name."],
-  ["caa", "Allow this issuer in the CAA records of the name."],
+  ["unauthorized", "Check that the host name also points to this cluster from the internet."],
+  ["dns", "Check that the host name exists in public DNS."],
+  ["caa", "Allow this issuer in the CAA records of the host name."],
   ["invalidContact", "Start the daemons with another --issuer-email."],
   ["externalAccountRequired", "Start the daemons with an --issuer that needs no registration."],
 ]);
 
 const signals = new AsyncLocalStorage<AbortSignal>();
 
-// The library repeats failed requests, orders among them, in waits that nothing can end, and keeps
-// only the text of a refusal. Its HTTP client is the place that it offers to change that.
+// The library retries failed requests, including orders, with waits that cannot be aborted, and
+// keeps only the text of an error. Its HTTP client is the supported way to override that.
 const { interceptors, defaults } = acme.axios;
 defaults.maxContentLength = 2 ** 20;
 interceptors.request.clear();
@@ -38,7 +40,7 @@ interceptors.response.use((response) => {
   throw failureOf(status, data, waitOf(headers["retry-after"]));
 });
 
-/** Runs calls of the library within a limit of time. @throws CertificateError */
+/** Runs calls to the ACME library with a timeout. @throws CertificateError */
 export async function ask<T>(signal: AbortSignal, calls: () => Promise<T>): Promise<T> {
   const limit = timeoutSignal(issuerCallMs);
   try {
@@ -47,31 +49,31 @@ export async function ask<T>(signal: AbortSignal, calls: () => Promise<T>): Prom
     signal.throwIfAborted();
     if (error instanceof CertificateError) throw error;
     throw away(
-      limit.aborted ? `no answer within ${formatSeconds(issuerCallMs)}` : messageOf(error),
+      limit.aborted ? `no response within ${formatSeconds(issuerCallMs)}` : messageOf(error),
     );
   }
 }
 
-/** Of an order that is over. */
+/** Builds the error for an order that has failed permanently. */
 export function refusal(problem: unknown): CertificateError {
   const { type, detail = "the order is no longer valid" } = problemSchema.parse(problem);
   return new CertificateError("refused", {
-    cause: `The issuer refuses: ${detail}`,
+    cause: `The issuer rejected the order: ${detail}`,
     remedy:
       remedies.get(type.split(":").at(-1)) ??
-      "If that lasts, write `tls: local` in its rule, or give it a `certificate`.",
+      "If this persists, set `tls: local` or `certificate` in its ingress rule.",
   });
 }
 
 function failureOf(status: number, body: unknown, waitMs: number | undefined): CertificateError {
   const { type, detail = `status ${status}` } = problemSchema.parse(body);
   if (status === 429 || type.endsWith(":rateLimited")) {
-    const cause = `A limit of the issuer is reached: ${detail}`;
+    const cause = `The issuer's rate limit was reached: ${detail}`;
     const remedy =
-      "It is ordered when the issuer allows it. Till then the rule can have `tls: local`.";
+      "Skein retries when the limit allows. Until then you can set `tls: local` in the ingress rule.";
     return new CertificateError("limit", { cause, remedy, waitMs });
   }
-  // Without a type it is not the issuer that speaks, and the order is as good as before.
+  // An error without a type does not come from the issuer, so the order is still valid.
   const isPassing = status >= 500 || (type === "" && status !== 404);
   return isPassing ? away(detail, waitMs) : refusal({ type, detail });
 }
@@ -79,12 +81,12 @@ function failureOf(status: number, body: unknown, waitMs: number | undefined): C
 function away(why: string, waitMs?: number): CertificateError {
   return new CertificateError("away", {
     cause: `The issuer cannot be reached: ${why}`,
-    remedy: "It is asked again by itself. A cluster without a way out takes --issuer local.",
+    remedy: "Skein retries automatically. Without internet access, use --issuer local.",
     waitMs,
   });
 }
 
-/** `Retry-After` has seconds or a date. */
+/** Parses `Retry-After`, which holds seconds or a date, into milliseconds. */
 function waitOf(field: unknown): number | undefined {
   const text = String(field);
   const waitMs = /^\d+$/.test(text) ? Number(text) * 1_000 : Date.parse(text) - Date.now();

@@ -1,3 +1,5 @@
+// Implements `Issuer` with the acme-client library.
+
 import acme, { type Authorization, type Client, type Order } from "acme-client";
 import { z } from "zod";
 import { codeOf } from "../../../lib/index.ts";
@@ -13,13 +15,13 @@ import { createRequest } from "./x509.ts";
 
 type AcmeChallenge = Authorization["challenges"][number];
 
-/** Of the account's open orders, the newest. */
+/** Only this many of the account's newest orders are searched. */
 const maxOrdersSearched = 50;
 const orderListSchema = z.object({ orders: z.array(z.string()).nullish() });
 
-/** An account is found by its key, and made where the issuer knows none. */
+/** Returns a function that finds the ACME account by its key, or registers it. */
 export function acmeConnector(email: string | undefined): IssuingParts["connect"] {
-  // In turn, as two first calls at once may make two accounts.
+  // Serialized, because two concurrent first calls could create two accounts.
   let turn: Promise<unknown> = Promise.resolve();
   return async ({ directory, accountKeyPem, host }, { signal }) => {
     const client = new acme.Client({ directoryUrl: directory, accountKey: accountKeyPem });
@@ -34,14 +36,14 @@ export function acmeConnector(email: string | undefined): IssuingParts["connect"
   };
 }
 
-/** Of orders and challenges the library reads nothing but their URLs. */
+/** The casts are safe: the library reads only the URL of an order or challenge. */
 function issuerOf(
   client: Client,
   of: { readonly host: string; readonly listUrl: string | undefined; readonly signal: AbortSignal },
 ): Issuer {
   const { host, listUrl, signal } = of;
   const read = (url: string) => ask(signal, () => client.getOrder({ url } as Order));
-  /** The leader before may have taken the step just now. The next look tells what is. */
+  /** Tolerates a step that the previous leader has just taken. The next poll returns the result. */
   const advance = async (step: () => Promise<unknown>, isTaken: () => Promise<boolean>) => {
     await ask(signal, step).catch(async (error: unknown) => {
       if (codeOf(error) !== "refused" || !(await isTaken())) throw error;
@@ -53,7 +55,7 @@ function issuerOf(
       return (await ask(signal, () => client.createOrder({ identifiers }))).url;
     },
     findOrder: async () => {
-      // Let's Encrypt lists none, and answers a second order with the first.
+      // Let's Encrypt lists no orders, but returns the existing one for a duplicate.
       const list = listUrl ? await read(listUrl).catch(unlessGone) : undefined;
       const urls = orderListSchema.safeParse(list).data?.orders ?? [];
       for (const url of urls.slice(-maxOrdersSearched).reverse()) {

@@ -16,7 +16,10 @@ type Deps = Pick<NodeContext, "state" | "submit"> & {
   readonly desk: Pick<KeyDesk, "sealFor">;
 };
 
-/** A backup holds what cannot be recreated at will: the CA, the ACME account and its certificates. */
+/**
+ * Backs up and restores the TLS state that is hard to recreate: the CA, the ACME account and its
+ * certificates.
+ */
 export const certificateBackupHandlers: Handlers<"certificateBackup", Deps> = {
   backupHttps: {
     permission: { role: "admin" },
@@ -52,7 +55,8 @@ export const certificateBackupHandlers: Handlers<"certificateBackup", Deps> = {
     handle: async (request, { submit, state, issuing }) => {
       const { plainHosts = [], authority, account, certificates } = request.body;
       const agree = submitterFor(request, submit);
-      // Under older rules all names become plain ones with the new.
+      // At an older cluster version this is unnecessary: raising the version marks all hosts as
+      // plain HTTP.
       const hasPlain = plainHosts.length > 0 && rulesOf(state.get()) >= httpsRules;
       const shared = {
         ...(hasPlain && { plainHosts }),
@@ -70,7 +74,7 @@ export const certificateBackupHandlers: Handlers<"certificateBackup", Deps> = {
   },
 };
 
-/** Those that are still good, of names that have none. */
+/** Returns changes that restore each still valid certificate whose host has none. */
 function restoredHosts(
   { state, seal, mint, clock }: IssuingParts,
   certificates: Restored["certificates"] = [],

@@ -1,3 +1,5 @@
+// API handlers that list and renew certificates, and return the local CA's root.
+
 import { X509Certificate } from "node:crypto";
 import { ApiError } from "../../../api/contract/index.ts";
 import { rejectionError } from "../../../api/contract/problem.ts";
@@ -56,7 +58,10 @@ export const certificateHandlers: Handlers<"certificates", Deps> = {
   },
 };
 
-/** Submits in the name of who has asked, and tells him of a rejection. */
+/**
+ * Returns a function that submits on behalf of the API caller and throws a rejection as an API
+ * error.
+ */
 export function submitterFor({ author, from, signal }: Abortable & Asked, submit: Submit) {
   return async (command: HttpsCommand) => {
     const outcome = await submit(command, { author, from, signal });
@@ -71,14 +76,14 @@ function renewalOf(state: ClusterState, host: string, nowMs: number): HttpsComma
     throw new ApiError("not_found", `${host} is not served over HTTPS. See: skein certificate ls`);
   }
   if (wish.secrets.length > 0) {
-    const remedy = `Of its successor, store ${toStore(wish.secrets)}`;
-    throw new ApiError("invalid", `${host} has a certificate of its own. ${remedy}`);
+    const remedy = `To replace it, store ${toStore(wish.secrets)}`;
+    throw new ApiError("invalid", `Cannot renew ${host}: it uses a custom certificate. ${remedy}`);
   }
   const { version: seen, record } = storedHost(state, host);
   const { problem, ...rest } = record;
   const { kind, source, cause, retryAtMs = 0 } = problem ?? {};
   if (kind === "limit" && source === wish.source && retryAtMs > nowMs) {
-    throw new ApiError("conflict", `${cause} ${host} is ordered at ${timeText(retryAtMs)}.`);
+    throw new ApiError("conflict", `${cause} The next order for ${host} is at ${timeText(retryAtMs)}.`);
   }
   return {
     kind: "put_hosts",

@@ -1,3 +1,5 @@
+// Distributes ACME challenge responses to the proxies of all nodes.
+
 import { z } from "zod";
 import { type Abortable, CodedError, messageOf, type NodeId } from "../../../lib/index.ts";
 import type { NodeContext } from "../../../node/context.ts";
@@ -7,13 +9,13 @@ import type { Challenge } from "../index.ts";
 import { challengeCertificate } from "./mint.ts";
 import type { ServedKeys } from "./served-keys.ts";
 
-/** Far more than are under way: the oldest are those that a lost leader has left. */
+/** Far above the number of concurrent orders, so only leftovers of a failed leader are evicted. */
 const maxPosted = 64;
 
 const noticeSchema = z.object({
   host: z.string().max(300),
   token: z.string().max(256),
-  /** Absent: it is over. */
+  /** The key authorization. Absent to withdraw the challenge. */
   answer: z.string().max(512).optional(),
 });
 
@@ -28,15 +30,15 @@ type Notice = z.infer<typeof noticeSchema>;
 type Answers = ServingKeys["challenges"];
 
 type Options = Pick<NodeContext, "network" | "clock" | "logger"> & {
-  /** The other machines that are not known to be gone. */
+  /** The other nodes, except those that have failed or left. */
   readonly others: () => readonly NodeId[];
   readonly voters: () => readonly NodeId[];
   readonly served: Pick<ServedKeys, "answer">;
 };
 
 /**
- * Has every machine answer a challenge, by HTTP and by TLS: the issuer asks whichever it likes.
- * Nothing of it is stored, as the next leader reads it from the order.
+ * Makes every node serve a challenge over HTTP and TLS, since the issuer may contact any of them.
+ * Nothing is persisted: the next leader reads the challenge from the order.
  */
 export class ChallengeBoard {
   readonly #options: Options;
@@ -47,7 +49,7 @@ export class ChallengeBoard {
     this.#options = options;
     this.#notify = serveUnary(options, challengeProtocol, async (notice, context) => {
       if (!options.voters().includes(context.from)) {
-        throw new CodedError("forbidden", "Only a voter orders certificates.");
+        throw new CodedError("forbidden", "Only a voter can publish ACME challenges.");
       }
       await this.#take(notice, context);
       return true as const;
@@ -58,18 +60,19 @@ export class ChallengeBoard {
     await this.#tell({ host, token, answer }, wanted);
     return {
       [Symbol.asyncDispose]: async () => {
-        // The issuer may be asking right now, for the order that the next leader goes on with.
+        // After an abort the challenge stays: the next leader resumes the order, which may be in
+        // validation.
         if (!wanted.signal.aborted) await this.#tell({ host, token }, wanted);
       },
     };
   }
 
-  /** A machine that does not answer holds nothing up: the name may not lead there. */
+  /** Tolerates unreachable nodes, because the host name may not point to them. */
   async #tell(notice: Notice, { signal }: Abortable): Promise<void> {
     const { others, logger } = this.#options;
     const told = others().map((node) =>
       this.#notify(node, notice, { signal }).catch((error: unknown) => {
-        logger.info({ node, error: messageOf(error) }, "a challenge was not handed over");
+        logger.info({ node, error: messageOf(error) }, "failed to publish ACME challenge to node");
       }),
     );
     await Promise.all([this.#take(notice, { signal }), ...told]);

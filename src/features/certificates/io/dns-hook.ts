@@ -1,3 +1,5 @@
+// Solves DNS-01 challenges by running the operator's `--dns-hook` program.
+
 import { execFile } from "node:child_process";
 import { type Abortable, type Logger, messageOf } from "../../../lib/index.ts";
 import { CertificateError } from "../../../model/state/certificates/errors.ts";
@@ -6,7 +8,7 @@ import type { Challenge } from "../parts.ts";
 /** `present` waits until the record is served, which takes some providers minutes. */
 const limitMs = { present: 600_000, cleanup: 30_000 } as const;
 
-/** Runs `PROGRAM present NAME VALUE`, and `PROGRAM cleanup NAME VALUE` at the end. */
+/** Runs `PROGRAM present NAME VALUE`, and `PROGRAM cleanup NAME VALUE` on disposal. */
 export async function presentByHook(
   program: string,
   { host, answer }: Challenge,
@@ -18,22 +20,22 @@ export async function presentByHook(
       const options = { signal, timeout: limitMs[action], killSignal: "SIGKILL" } as const;
       execFile(program, [action, name, answer], options, (error, _output, complaint) => {
         if (error === null) return resolve();
-        const end = error.killed ? "it took too long" : `it ended with ${error.code}`;
+        const end = error.killed ? "timed out" : `exited with ${error.code}`;
         reject(new Error(complaint.trim().split("\n").at(-1) || end));
       }).stdin?.end();
     });
   await run("present").catch((error: unknown) => {
     throw new CertificateError("setup", {
-      cause: `The DNS hook has failed: ${messageOf(error)}`,
-      remedy: `Try it on the leader: ${program} present ${name} trial`,
+      cause: `The DNS hook failed: ${messageOf(error)}`,
+      remedy: `Test it on the leader: ${program} present ${name} test`,
     });
   });
   return {
     [Symbol.asyncDispose]: async () => {
-      // The next leader goes on with this record.
+      // The next leader resumes the order with this record.
       if (signal.aborted) return;
       await run("cleanup").catch((error: unknown) => {
-        logger.warn({ name, error: messageOf(error) }, "the DNS hook has left its record");
+        logger.warn({ name, error: messageOf(error) }, "DNS hook failed to remove its record");
       });
     },
   };

@@ -1,3 +1,5 @@
+// Checks before an ACME order that a host name's addresses serve this cluster's challenges.
+
 import { hash } from "node:crypto";
 import { lookup, Resolver } from "node:dns/promises";
 import { once } from "node:events";
@@ -15,7 +17,7 @@ const maxAddresses = 32;
 type Question = Omit<Challenge, "way">;
 type Door = { readonly host: string; readonly port: number; readonly signal: AbortSignal };
 
-/** As this server has them, or else as programs of this machine get them. */
+/** Resolves a host name through the given DNS server, or else through the system resolver. */
 export async function addressesOf(
   name: string,
   server: string | undefined,
@@ -29,7 +31,7 @@ export async function addressesOf(
     server === undefined
       ? [lookup(name, { all: true }).then((all) => all.map(({ address }) => address))]
       : [resolver.resolve4(name), resolver.resolve6(name)];
-  const answers = Promise.all(questions.map((question) => question.catch(unlessUnknown)));
+  const answers = Promise.all(questions.map((result) => result.catch(unlessUnknown)));
   const all = await raceAbort(answers, signal);
   return [...new Set(all.flat())].slice(0, maxAddresses);
 }
@@ -37,13 +39,13 @@ export async function addressesOf(
 function unlessUnknown(error: unknown): readonly string[] {
   if (codeOf(error) === "ENOTFOUND" || codeOf(error) === "ENODATA") return [];
   throw new CertificateError("setup", {
-    cause: `The name cannot be looked up (${codeOf(error) ?? messageOf(error)})`,
+    cause: `DNS lookup of the host name failed (${codeOf(error) ?? messageOf(error)})`,
     remedy:
-      "See to the DNS of the leader, or give all daemons an --issuer-resolver. A cluster without a way out takes --issuer local.",
+      "Check the leader's DNS, or start all daemons with --issuer-resolver. Without internet access, use --issuer local.",
   });
 }
 
-/** Asks at one address what an issuer would ask there. */
+/** Sends one address the validation requests that an issuer would send. */
 export async function knock(
   at: { readonly address: string; readonly httpPort: number; readonly httpsPort: number },
   question: Question,
@@ -80,7 +82,7 @@ async function answersHttp(door: Door, { host, token, answer }: Question): Promi
 }
 
 async function answersTls({ signal, ...door }: Door, { host, answer }: Question): Promise<boolean> {
-  // The certificate of a challenge is signed by nobody, and nothing is sent.
+  // A challenge certificate is self-signed, and no data is sent over this connection.
   const asked = { servername: host, ALPNProtocols: ["acme-tls/1"], rejectUnauthorized: false };
   const socket = connect({ ...door, ...asked });
   try {

@@ -4,7 +4,7 @@ import { readKeyPair } from "./key-pair.ts";
 
 const x509 = () => import("./x509.ts");
 
-/** What writes X.509 is large, and loaded only where something is signed. */
+/** Generates keys and certificates. The X.509 library is large, so it is loaded on first use. */
 export const mint: Mint = {
   newKey,
   newTicketKey: () => randomBytes(48).toString("base64"),
@@ -14,7 +14,10 @@ export const mint: Mint = {
   read: readKeyPair,
 };
 
-/** What answers TLS-ALPN-01. Its key proves nothing, so each machine makes its own. */
+/**
+ * Creates a TLS-ALPN-01 challenge certificate. Its key proves nothing, so each node generates its
+ * own.
+ */
 export async function challengeCertificate(name: string, answer: string) {
   const keyPem = newKey();
   return { name, keyPem, chainPem: await (await x509()).createAnswer(name, answer, keyPem) };

@@ -7,13 +7,15 @@ import type { ChallengeBoard } from "./challenge-board.ts";
 import { presentByHook } from "./dns-hook.ts";
 import { addressesOf, knock } from "./knock.ts";
 
-/** How it is shown that a name leads here: first to ourselves, then to the issuer. */
+/** Proves control of a host name: first in a self-check, then to the ACME issuer. */
 export function proofsOf(
   { settings, logger }: Pick<NodeContext, "settings" | "logger">,
   board: ChallengeBoard,
 ): Pick<IssuingParts, "waysTo" | "present"> {
   const { dnsHook, issuerResolver, httpPort, httpsPort = 443 } = settings;
-  /** Issuers ask at 80 and 443, whatever these are forwarded to; but for one on this machine. */
+  /**
+   * Issuers connect to ports 80 and 443, however these are forwarded, unless they run on this host.
+   */
   const doorsAt = (address: string) =>
     isLoopback(address)
       ? { address, httpPort, httpsPort }
@@ -31,7 +33,7 @@ export function proofsOf(
       if (challenge.way !== "dns-01") return await board.present(challenge, { signal });
       if (dnsHook !== undefined) return await presentByHook(dnsHook, challenge, { signal, logger });
       throw new CertificateError("setup", {
-        cause: "The order was begun with a DNS hook, and this leader has none",
+        cause: "The order was started with a DNS hook, but the current leader has none",
         remedy: "Start all daemons with --dns-hook PROGRAM.",
       });
     },

@@ -1,3 +1,5 @@
+// Decrypts the committed TLS keys and sends them to this node's proxy.
+
 import { setImmediate as nextTurn } from "node:timers/promises";
 import {
   type Abortable,
@@ -17,20 +19,22 @@ import { certificateKey, type SealedName, ticketKey } from "../../secrets/index.
 import type { KeyDesk } from "../../secrets/io/key-desk.ts";
 
 type Options = Pick<NodeContext, "state" | "clock" | "logger"> & {
-  /** Until it is true the proxy keeps what it has. */
+  /** The proxy keeps its current keys until this is true. */
   readonly isReady: ReadableCell<boolean>;
   readonly servesHttps: boolean;
   readonly desk: Pick<KeyDesk, "open" | "isGranted" | "saveGrants">;
   readonly proxy: Pick<ProxyClient, "setKeys">;
 };
 
-/** Without a chain: the key of session tickets. */
+/** A sealed key. The session ticket key has no chain. */
 type Sealed = { readonly name: SealedName; readonly key: Envelope; readonly chainPem?: string };
 type Opened = Sealed & { readonly text: string };
 
 const idOf = ({ name }: Sealed) => `${name.kind} ${name.name}`;
 
-/** Keeps this machine's proxy supplied with the agreed certificates, which are open in memory only. */
+/**
+ * Keeps the proxy's certificates equal to the committed ones. Decrypted keys exist only in memory.
+ */
 export class ServedKeys implements AsyncDisposable {
   readonly #options: Options;
   readonly #opened = new Map<string, Opened>();
@@ -47,13 +51,13 @@ export class ServedKeys implements AsyncDisposable {
       reconcile: (pass) => this.#reconcile(pass),
       resyncMs: 600_000,
       retryMaxMs: 5_000,
-      failureMessage: "some certificates are not served",
+      failureMessage: "failed to load some certificates into the proxy",
       clock,
       logger,
     });
   }
 
-  /** Resolves when the proxy answers these and no others. */
+  /** Resolves once the proxy serves exactly these challenges. */
   async answer(challenges: ServingKeys["challenges"], wanted: Abortable): Promise<void> {
     this.#challenges = challenges;
     await whenCell(this.#hasLooked, (has) => has, wanted);
@@ -80,7 +84,10 @@ export class ServedKeys implements AsyncDisposable {
     if (failure !== undefined) throw failure;
   }
 
-  /** Resolves with the last failure. Where a key is not to be had, the one before it serves on. */
+  /**
+   * Decrypts keys and resolves with the last failure. If a key is unavailable, its predecessor
+   * stays in use.
+   */
   async #open(missing: readonly Sealed[], { signal }: Abortable): Promise<unknown> {
     const { desk } = this.#options;
     let failure: unknown;

@@ -13,7 +13,10 @@ import { mint } from "./mint.ts";
 import { proofsOf } from "./proofs.ts";
 import { ServedKeys } from "./served-keys.ts";
 
-/** Certificates of host names: the leader gets them, and every machine hands them to its proxy. */
+/**
+ * Starts TLS certificate management: the leader obtains certificates, and every node loads them
+ * into its proxy.
+ */
 export function startCertificates(context: NodeContext, desk: KeyDesk) {
   const { network, raft, observations, isLeader, isReady, proxy, submit, resources } = context;
   const { self, settings, state, clock } = context;
@@ -59,7 +62,7 @@ export function startCertificates(context: NodeContext, desk: KeyDesk) {
   };
 }
 
-/** Kept up while this node leads. */
+/** Tracks the selected issuer. The cell is updated only while this node is the leader. */
 function followIssuer({ store, observations, isLeader, resources }: NodeContext) {
   const issuer = new Cell("off");
   const look = () => {
@@ -72,7 +75,7 @@ function followIssuer({ store, observations, isLeader, resources }: NodeContext)
   return issuer;
 }
 
-/** Most daemons never order, and need not hold the client. */
+/** Loads the ACME client on first use, since most daemons never order a certificate. */
 function lazyConnector(email: string | undefined): IssuingParts["connect"] {
   let connect: IssuingParts["connect"] | undefined;
   return async (to, wanted) => {

@@ -1,3 +1,5 @@
+// Creates X.509 root, leaf and challenge certificates, and certificate signing requests.
+
 // Must come before @peculiar/x509, whose dependency injection needs it.
 import "reflect-metadata";
 import { createPrivateKey, createPublicKey, hash } from "node:crypto";
@@ -8,7 +10,10 @@ import type { Authority, KeyPair } from "../parts.ts";
 
 const signingAlgorithm = { name: "ECDSA", namedCurve: "P-256", hash: "SHA-256" } as const;
 const leafLifeMs = 90 * dayMs;
-/** People have put the root into their browsers: it is never renewed, and no wrong clock spoils it. */
+/**
+ * Users install the root in their browsers, so it must never need renewal or depend on a correct
+ * clock.
+ */
 const always = { notBefore: new Date(Date.UTC(2020, 0)), notAfter: new Date(Date.UTC(2120, 0)) };
 /** RFC 8737, section 6.1. */
 const acmeIdentifier = "1.3.6.1.5.5.7.1.31";
@@ -66,7 +71,7 @@ export async function createAnswer(host: string, answer: string, keyPem: string)
   return certificate.toString("pem");
 }
 
-/** Without a common name, which could not hold a long one. */
+/** Creates a CSR. It has no common name, because that field cannot hold a long host name. */
 export async function createRequest(host: string, keyPem: string): Promise<string> {
   const request = await x509.Pkcs10CertificateRequestGenerator.create({
     keys: keysOf(keyPem),
