@@ -1,3 +1,5 @@
+// Heuristics that keep a file sync from destroying application data.
+
 import type { Entries, Entry } from "./listing.ts";
 
 /** Database files may be written through `mmap`, which no file watch reports. */

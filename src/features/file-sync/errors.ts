@@ -1,4 +1,7 @@
 import { CodedError } from "../../lib/index.ts";
 
-/** `usage`: what lies at a path cannot be delivered. `failed`: a node cannot put it in place. */
+/**
+ * A file sync error. `usage`: a local path cannot be synced. `failed`: a node cannot write the
+ * files.
+ */
 export class DeliveryError extends CodedError<"usage" | "failed"> {}

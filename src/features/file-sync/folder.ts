@@ -1,24 +1,29 @@
+// The interface through which file sync reads and changes the files of a volume.
+
 import type { Abortable } from "../../lib/index.ts";
 import type { Entry } from "./listing.ts";
 import type { Found, Step } from "./merge.ts";
 
 export type ChangeOptions = Abortable & {
   readonly bytesOf: (file: Entry) => Promise<Uint8Array>;
-  /** The volume holds one file, which containers mount by itself. */
+  /** The volume holds a single file, which containers mount directly. */
   readonly isFile: boolean;
 };
 
-/** The files of one volume. No symbolic link in it leads anybody to a file of the machine. */
+/** Access to the files of one volume. Implementations never follow a symlink onto the host. */
 export interface Folder {
-  /** Differs once the volume has been removed and made again, as far as that can be told. */
+  /** Changes when the volume is removed and recreated, if that can be detected. */
   readonly identity: string;
-  /** Where the engine has it. */
+  /** The volume's path as the engine sees it. */
   readonly mountpoint: string;
-  /** What is not there is left out. With each path, its directories have to be asked for. */
+  /** Returns the state of the paths that exist. `paths` must include the ancestors of each path. */
   look(paths: readonly string[], options: Abortable): Promise<ReadonlyMap<string, Found>>;
-  /** Those of the steps that {@link change} cannot take. */
+  /** Returns the steps that {@link apply} cannot perform. */
   impossible(steps: readonly Step[]): readonly Step[];
   change(steps: readonly Step[], options: ChangeOptions): Promise<void>;
-  /** Tells when something may have been written to these; undefined where it cannot. */
+  /**
+   * Calls `listener` when the paths may have been written. Returns undefined if they cannot be
+   * watched.
+   */
   watch(paths: readonly string[], listener: () => void): Promise<Disposable | undefined>;
 }

@@ -1,6 +1,6 @@
 /**
- * Files that lie beside a manifest, on their way into containers: which paths become which volumes,
- * what they hold, and how a change is merged with what the application has written since.
+ * File sync copies local files that a Compose file mounts into volumes, and merges later changes
+ * with what the application has written there.
  */
 export { hasOnlyPlaceholders, isDatabaseFile, isMassDeletion } from "./data-files.ts";
 export { DeliveryError } from "./errors.ts";

@@ -1,31 +1,36 @@
+// Maps the local paths that a project mounts to synced volumes.
+
 import { isLocalMount, type MountSpec, type TaskTemplate } from "../../model/spec/index.ts";
 import { ancestorsOf, below, inside, nameOf } from "./paths.ts";
 
-/** A path of a manifest on the machine where that is submitted. */
+/** A mount source, resolved on the host that runs the CLI. */
 export type Place = {
   readonly path: string;
-  /** Absolute, and without links. */
+  /** The absolute path, with symlinks resolved. */
   readonly real: string;
   readonly kind: "file" | "directory" | "missing";
 };
 
-/** One place in one container. */
+/** One mount of a local path in one container. */
 export type Use = {
   readonly place: Place;
   readonly target: string;
   readonly readOnly: boolean;
   readonly isImplied: boolean;
-  /** The place whose volume it is, or is a part of; absent where nobody writes to it. */
+  /** The path whose volume contains this one. Undefined if no container writes to it. */
   readonly root: Place | undefined;
-  /** Where the container has other mounts in it, by real path. */
+  /** The container's other mounts inside this one, by real path. */
   readonly covered: ReadonlyMap<string, "file" | "directory">;
 };
 
-/** Where something is mounted in a delivery. It has to be there: a read-only one cannot get it. */
+/**
+ * A nested mount point. It must be among the synced files: the engine cannot create it in a
+ * read-only mount.
+ */
 export type MountPoint = {
   readonly path: string;
   readonly kind: "file" | "directory";
-  /** No container sees what lies there. */
+  /** No container can see the files beneath it. */
   readonly isHidden: boolean;
 };
 
@@ -38,15 +43,15 @@ type Surroundings = {
 };
 
 /**
- * Which paths of a project become volumes. Mounts whose paths lie in each other have to see each
- * other's writes, so the outermost writable one is the volume of all. But data stays where it is:
- * a path that is in a volume already remains there, and is mounted into whatever holds it.
+ * Decides which paths of a project become volumes. Nested mounts must see each other's writes, so
+ * they share the volume of the outermost writable path. Data never moves, though: a path that
+ * already has a volume keeps it, and is mounted inside any path that contains it.
  */
 export class Layout {
   readonly #placeOf: Surroundings["placeOf"];
   /** Innermost first. */
   readonly #roots: readonly Place[];
-  /** Writable places that no other one in their volume holds. */
+  /** The outermost writable paths of each volume. */
   readonly #tops: readonly Place[];
 
   constructor({ placeOf, writable, hasVolume }: Surroundings) {
@@ -66,7 +71,7 @@ export class Layout {
     );
   }
 
-  /** What a container gets. */
+  /** Returns a container's local mounts, including those implied by nested volumes. */
   usesOf({ mounts, values = [] }: TaskTemplate): readonly Use[] {
     const own = mounts.filter(isLocalMount);
     const implied = own.flatMap((mount) => this.#impliedBy(mount, mounts));
@@ -79,7 +84,8 @@ export class Layout {
         const rest = inside(target, other.target);
         if (!rest) continue;
         const kind = other.kind === "bind" ? this.#placeOf(other.source ?? "").kind : "directory";
-        // Only a node knows what that is, and its engine makes the mount point where it can.
+        // Only the node knows the type of a host path. Its engine creates the mount point if it
+        // can.
         if (kind === "missing" && !isLocalMount(other) && !readOnly) continue;
         covered.set(below(place.real, rest), kind === "file" ? kind : "directory");
       }
@@ -113,12 +119,15 @@ export class Layout {
   }
 }
 
-/** The uses that see the same files, itself among them. */
+/** Returns the mounts that see the same files as `use`, including itself. */
 export function sharersOf<Each extends Use>(use: Each, all: readonly Each[]): readonly Each[] {
   return use.root === undefined ? [use] : all.filter(({ root }) => root === use.root);
 }
 
-/** The same for all who share a place, or each would undo the other's delivery. */
+/**
+ * Returns the nested mount points. All sharers must get the same, or their syncs would undo each
+ * other.
+ */
 export function mountPointsOf({ place }: Use, sharers: readonly Use[]): readonly MountPoint[] {
   const points = new Map(sharers.flatMap(({ covered }) => [...covered]));
   return [...points].flatMap(([real, kind]) => {
@@ -133,7 +142,9 @@ export function mountPointsOf({ place }: Use, sharers: readonly Use[]): readonly
   });
 }
 
-/** Where a place lies in the volume of `root`. A volume is a directory, also for one file. */
+/**
+ * Returns a path relative to the volume of `root`. A volume is a directory even for a single file.
+ */
 export function placeIn(root: Place, place: Place): string {
   return root.kind === "file" ? nameOf(root.path) : (inside(root.real, place.real) ?? "");
 }

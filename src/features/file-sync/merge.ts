@@ -1,47 +1,49 @@
+// Three-way merge between the last synced files, the local files and the files in a volume.
+
 import { type Entries, type Entry, plainDirectory } from "./listing.ts";
 import { ancestorsOf, parentOf } from "./paths.ts";
 
-/** What lies at a path of a volume now. */
+/** The current state of a path in a volume. */
 export type Found = Pick<Entry, "content" | "mode" | "uid" | "gid"> & {
   readonly kind: Entry["kind"] | "other";
-  /** How many names a directory holds, where that is known. */
+  /** The number of entries in a directory, if known. */
   readonly children?: number;
 };
 
 export type Step = {
   /**
-   * - `remove`: it goes, with all that it holds.
-   * - `put`: it takes the place of whatever is there.
-   * - `adjust`: what is there gets its mode and owner.
+   * - `remove`: deletes the path recursively.
+   * - `put`: creates or replaces the path.
+   * - `adjust`: sets the mode and owner of the existing path.
    */
   readonly kind: "remove" | "put" | "adjust";
   readonly entry: Entry;
 };
 
 export type Sides = {
-  /** What was delivered last. */
+  /** The files of the last sync. */
   readonly base: Entries;
   readonly wanted: Entries;
-  /** At the paths of {@link pathsToLookAt}. */
+  /** The volume's state at the paths from {@link pathsToInspect}. */
   readonly found: ReadonlyMap<string, Found>;
 };
 
 export type Merge = {
-  /** In order. Where they are cut short, merging again gives the rest. */
+  /** In order. After an interruption, merging again returns the remaining steps. */
   readonly steps: readonly Step[];
-  /** Both sides have changed these, and no step touches them. */
+  /** Paths that both sides have changed. No step touches them. */
   readonly conflicts: readonly string[];
 };
 
-/** Only what the local side has changed matters, however much else a volume holds. */
+/** Returns the locally changed paths and their ancestors. The rest of the volume is irrelevant. */
 export function pathsToLookAt(sides: Omit<Sides, "found">): readonly string[] {
   return [...new Set(changedPaths(sides).flatMap((path) => [...ancestorsOf(path), path]))].sort();
 }
 
 /**
- * Brings to a volume what has changed locally, and leaves what the application has changed.
- * `yields`: whether the application's side is given up at a path that both have changed.
- * `skipped`: paths that stay as they are.
+ * Plans the steps that apply local changes to a volume and preserve the application's changes.
+ * @param mayOverwrite Whether the local version wins at a path that both sides have changed.
+ * @param skipped Paths to leave untouched.
  */
 export function merge(
   sides: Sides,
@@ -84,8 +86,8 @@ export function copiedBackAfter(before: readonly string[], sides: Sides): string
 }
 
 /**
- * The base after a delivery that was cut short. What it has done would otherwise count as the
- * application's work, which no rollback undoes.
+ * Returns the merge base after an interrupted sync. Its completed steps would otherwise count as
+ * the application's changes, which a rollback does not undo.
  */
 export function baseAfter(
   begun: readonly { readonly path: string; readonly entry?: Entry | undefined }[],
@@ -102,7 +104,10 @@ export function baseAfter(
   return after;
 }
 
-/** Whether anything was added, changed or removed. Many images `chown` what they only read. */
+/**
+ * Whether a file was added, changed or removed. Ignores owners: many images `chown` what they only
+ * read.
+ */
 export function isWritten({ base, found }: Omit<Sides, "wanted">): boolean {
   const inner = base.keys().filter((path) => path !== "");
   const children = Map.groupBy(inner, parentOf);
@@ -117,7 +122,7 @@ class Merging {
   readonly conflicts: string[] = [];
   readonly #sides: Sides;
   readonly #yields: (path: string) => boolean;
-  /** The volume as the steps so far leave it. */
+  /** The volume's state after the steps planned so far. */
   readonly #found: Map<string, Found>;
 
   constructor(sides: Sides, yields: (path: string) => boolean) {
@@ -129,7 +134,7 @@ class Merging {
   takeAway(path: string): void {
     const [base, found] = [this.#sides.base.get(path), this.#found.get(path)];
     if (this.#sides.wanted.has(path) || base === undefined || found === undefined) return;
-    // A directory stays for what the application has put into it.
+    // A directory is kept if the application has added files to it.
     if (isSame(base, found) ? holdsSomething(found) : this.#isRefused(path)) return;
     this.steps.push({ kind: "remove", entry: base });
     const parent = this.#found.get(parentOf(path));
@@ -138,8 +143,8 @@ class Merging {
   }
 
   /**
-   * Where a file cannot be taken away, nothing is from the directory that remains around it: a
-   * database that began with local files would not survive with just those that it has changed.
+   * If a deletion conflicts, cancels all deletions in the enclosing directory that remains. A
+   * database seeded from local files would not survive with only the files that it has changed.
    */
   spareNeighbours(): void {
     const { wanted, found } = this.#sides;
@@ -181,7 +186,7 @@ class Merging {
   }
 }
 
-/** Directories come before what they hold. */
+/** Sorted, so that directories precede their contents. */
 function changedPaths({ base, wanted }: Omit<Sides, "found">): readonly string[] {
   const isChanged = (path: string) => {
     const [before, after] = [base.get(path), wanted.get(path)];
@@ -190,7 +195,7 @@ function changedPaths({ base, wanted }: Omit<Sides, "found">): readonly string[]
   return [...new Set([...base.keys(), ...wanted.keys()])].filter(isChanged).sort();
 }
 
-/** A mode or an owner that the application has set is one that it needs: that is no conflict. */
+/** Keeps a mode or owner that the application has set. It needs them, so this is not a conflict. */
 function withAttributesMerged(wanted: Entry, base: Entry, found: Found | undefined): Entry {
   if (found?.kind !== wanted.kind) return wanted;
   const merged = (key: "mode" | "uid" | "gid") => (found[key] === base[key] ? wanted : found)[key];

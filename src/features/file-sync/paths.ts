@@ -1,4 +1,7 @@
-/** Paths inside a delivery or a volume have no `/` at either end; the whole is the empty one. */
+/**
+ * Helpers for relative paths in a synced volume. They have no leading or trailing `/`; the root is
+ * "".
+ */
 
 export function below(directory: string, path: string): string {
   return directory === "" || path === "" ? directory + path : `${directory}/${path}`;
@@ -12,23 +15,23 @@ export function nameOf(path: string): string {
   return path.slice(path.lastIndexOf("/") + 1);
 }
 
-/** The directories that it lies in, outermost first. */
+/** Returns the parent directories, outermost first. */
 export function ancestorsOf(path: string): readonly string[] {
   return path === "" ? [] : [...ancestorsOf(parentOf(path)), parentOf(path)];
 }
 
-/** `path` as seen from `directory`; undefined where it is neither that nor in it. */
+/** Returns `path` relative to `directory`, or undefined if it is outside. */
 export function inside(directory: string, path: string): string | undefined {
   if (directory === "") return path;
   return `${path}/`.startsWith(`${directory}/`) ? path.slice(directory.length + 1) : undefined;
 }
 
-/** Whether it can only mean something inside. */
+/** Whether a path cannot escape its root: it has no NUL and no empty, `.` or `..` segment. */
 export function isInnerPath(path: string): boolean {
   return path === "" || path.split("/").every((name) => !/^\.{0,2}$|\0/.test(name));
 }
 
-/** Whether a normalized path is a directory or lies in it. `../..` does not lie in `..`. */
+/** Whether a normalized path is `directory` or inside it. `../..` is not inside `..`. */
 export function isWithin(directory: string, path: string): boolean {
   return inside(directory, path)?.split("/").includes("..") === false;
 }

@@ -39,9 +39,9 @@ import { notFull } from "../../tier.ts";
 import { threeMembers } from "../../transport/blobs/members.ts";
 import { type Files, readFiles, writeFiles } from "./files.ts";
 
-const volume = `skein-test-depot-${process.pid}`;
+const volume = `skein-test-sync-${process.pid}`;
 
-/** Two nodes whose one volume is a directory, unless an engine is given. */
+/** Two nodes with one volume each: a plain directory, unless an engine is given. */
 async function setUp(t: Test, engine?: VolumeStore) {
   const { root, signal, a, b } = await threeMembers(t);
   const wanted = { signal };
@@ -63,7 +63,7 @@ async function setUp(t: Test, engine?: VolumeStore) {
       create: async () => ({ ...made, mountpoint: writeFiles(path, {}) }),
     };
     const volumes = engine ?? (directory as VolumeStore);
-    const receipts = new Receipts(`${path}-receipts`);
+    const receipts = new Receipts(`${path}-sync-state`);
     const depot = new Depot({
       volumes,
       openFolder: async (each) => (await openDiskFolder(path)) ?? new EngineFolder(volumes, each),
@@ -77,7 +77,7 @@ async function setUp(t: Test, engine?: VolumeStore) {
       depot.deliver(await pack(files, within), wanted);
     const check = async (files: Files, overwrite: boolean) => {
       const [listing] = (await pack(files)).pieces;
-      assert(listing, "a parcel begins with its listing");
+      assert(listing, "the first blob is the listing");
       return await depot.check({ volume, within: "", listing, overwrite }, wanted);
     };
     return { path, depot, member, receipts, deliver, check };
@@ -85,7 +85,7 @@ async function setUp(t: Test, engine?: VolumeStore) {
   return { root, mounted, local, wanted, pack, ...node(a), other: node(b) };
 }
 
-t.test("whatever both sides do, each file is that of the side that changed it", async (t) => {
+t.test("under random changes, each file comes from the side that changed it", async (t) => {
   const { path, deliver, check } = await setUp(t);
   const random = seededRandom(1);
   const draw = () => [null, "", "x", "y"][randomBelow(random, 4)] ?? null;
@@ -111,7 +111,7 @@ t.test("whatever both sides do, each file is that of the side that changed it", 
 });
 
 t.test(
-  "a directory goes, or becomes a file, only where the application has nothing in it",
+  "a directory is deleted or replaced only if the application has added nothing to it",
   async (t) => {
     const { path, local, deliver, check } = await setUp(t);
     await deliver({ "a/1": "", "b/1": "", "c/1": "", "d/1": "", e: "" });
@@ -125,7 +125,7 @@ t.test(
   },
 );
 
-t.test("a database whose local beginnings are gone stays whole", async (t) => {
+t.test("a database stays intact when its local seed files are deleted", async (t) => {
   const { path, deliver } = await setUp(t);
   await deliver({ version: "1", "tables/cold": "1", "tables/hot": "1" });
   const before = readFiles(writeFiles(path, { "tables/hot": "2" }));
@@ -133,7 +133,7 @@ t.test("a database whose local beginnings are gone stays whole", async (t) => {
   t.strictSame(readFiles(path), before);
 });
 
-t.test("modes are merged apart from content", async (t) => {
+t.test("modes are merged independently of content", async (t) => {
   const { path, local, deliver } = await setUp(t);
   await deliver({ a: "1", b: "1" });
   chmodSync(join(writeFiles(path, { b: "own" }), "a"), 0o600);
@@ -146,7 +146,7 @@ t.test("modes are merged apart from content", async (t) => {
   );
 });
 
-t.test("nothing leads out of a volume", async (t) => {
+t.test("neither a symlink nor .. escapes the volume", async (t) => {
   const { root, path, depot, deliver, check, wanted } = await setUp(t);
   const outside = writeFiles(join(root, "outside"), { a: "1", b: "1" });
   await deliver({ "sub/a": "1", "sub/b": "1", file: "1" });
@@ -166,7 +166,7 @@ t.test("nothing leads out of a volume", async (t) => {
   t.strictSame(readFiles(outside), { a: "1", b: "1" });
 });
 
-t.test("the merge goes on where a volume has been copied to", async (t) => {
+t.test("a volume that was copied to another node keeps its merge base", async (t) => {
   const { path, deliver, other } = await setUp(t);
   await deliver({ ours: "1", theirs: "1", removed: "1" });
   cpSync(writeFiles(path, { theirs: "own", removed: null }), other.path, { recursive: true });
@@ -174,7 +174,7 @@ t.test("the merge goes on where a volume has been copied to", async (t) => {
   t.strictSame(readFiles(other.path), { ours: "2", theirs: "own" });
 });
 
-t.test("a delivery that was cut short is finished by the next", async (t) => {
+t.test("an interrupted sync is completed by the next", async (t) => {
   const { path, depot, pack, wanted } = await setUp(t);
   const to = await pack({ a: "", b: "1" });
   await t.rejects(
@@ -185,7 +185,7 @@ t.test("a delivery that was cut short is finished by the next", async (t) => {
   t.strictSame(readFiles(path), { a: "", b: "1" });
 });
 
-t.test("an update that was cut short is undone by a rollback", async (t) => {
+t.test("a rollback undoes an interrupted update", async (t) => {
   const { path, depot, pack, wanted } = await setUp(t);
   const old = await pack({ changed: "1", removed: "1", theirs: "1" });
   await depot.deliver(old, wanted);
@@ -198,7 +198,7 @@ t.test("an update that was cut short is undone by a rollback", async (t) => {
   t.strictSame(readFiles(path), { added: "", changed: "1", removed: "1", theirs: "own" });
 });
 
-t.test("what is written while the files are on their way is kept", async (t) => {
+t.test("a write during the fetch of the blobs is kept", async (t) => {
   const { other, member, pack, wanted } = await setUp(t);
   await other.deliver({ a: "1" });
   const next = await pack({ a: "2" });
@@ -211,7 +211,7 @@ t.test("what is written while the files are on their way is kept", async (t) => 
   t.strictSame(readFiles(other.path), { a: "own" });
 });
 
-t.test("what is imported after a first delivery has failed is not overwritten", async (t) => {
+t.test("an import after a failed first sync is not overwritten", async (t) => {
   const { path, depot, pack, wanted } = await setUp(t);
   const to = await pack({ a: "1" });
   await t.rejects(depot.deliver({ ...to, pieces: to.pieces.slice(0, 1) }, wanted), /in none/);
@@ -221,7 +221,7 @@ t.test("what is imported after a first delivery has failed is not overwritten", 
   t.strictSame(readFiles(path), { a: "imported" });
 });
 
-t.test("a receipt goes once its volume has, and no other machine may ask for it", async (t) => {
+t.test("sweep removes the sync state once the volume is gone and no node needs it", async (t) => {
   const { path, depot, deliver, receipts, wanted } = await setUp(t);
   const leftBy = async (isNeeded: boolean) => {
     await depot.sweep(() => isNeeded, wanted);
@@ -234,7 +234,7 @@ t.test("a receipt goes once its volume has, and no other machine may ask for it"
   t.strictSame(await leftBy(false), []);
 });
 
-t.test("leave to overwrite ends with the next check", async (t) => {
+t.test("an overwrite approval ends with the next check", async (t) => {
   const { path, deliver, check } = await setUp(t);
   await deliver({ a: "1" });
   writeFiles(path, { a: "own" });
@@ -254,7 +254,7 @@ t.test("a container that outlives a failed update still writes to its file", asy
   t.equal(readFileSync(join(path, "file"), "utf8"), "older");
 });
 
-t.test("a write is noticed at any depth, and a change of mode is none", async (t) => {
+t.test("watch detects a write at any depth, and ignores a mode change", async (t) => {
   const { path, depot, deliver, wanted } = await setUp(t);
   await deliver({ "a/b/c": "1" });
   chmodSync(join(path, "a/b/c"), 0o600);
@@ -276,7 +276,7 @@ const risks: Record<string, { local: Files; first?: Files; written?: Files; isDo
 for (const [name, { local, first = seed, written = {}, isDown }] of Object.entries(risks)) {
   for (const overwrite of [false, true]) {
     t.test(
-      `${name} is named, and ${overwrite ? "done with" : "skipped without"} approval`,
+      `${name} is reported, and ${overwrite ? "done with" : "skipped without"} approval`,
       async (t) => {
         const { path, deliver, check, mounted, ...rig } = await setUp(t);
         await deliver(first);
@@ -294,7 +294,7 @@ for (const [name, { local, first = seed, written = {}, isDown }] of Object.entri
   }
 }
 
-t.test("a deletion from an unwritten volume is named and needs no approval", async (t) => {
+t.test("a deletion from an unwritten volume is reported and needs no approval", async (t) => {
   const { path, deliver, check } = await setUp(t);
   await deliver(seed);
   const { deleted, withheld } = await check({ a: null }, false);
@@ -323,7 +323,7 @@ t.test("a rollback keeps the application's files that were copied into the proje
 const skip = notFull ?? (await whyNoDocker()) ?? false;
 
 t.test(
-  "without its engine's disk a daemon merges all the same, but cannot remove",
+  "without access to the engine's disk, sync merges files but cannot delete them",
   { skip },
   async (t) => {
     using engine = await DockerEngine.open(engineSocketPath(process.env["DOCKER_HOST"]));
@@ -345,7 +345,7 @@ t.test(
     const many = (text: string) =>
       Object.fromEntries(Array.from({ length: 20 }, (_, i) => [`d/${i}`, text]));
     await deliver({ ...many("1"), both: "1", old: "1" });
-    // So much that the engine is still sending when the entry that was asked for has been read.
+    // Large enough that the engine is still sending after the requested entry has been read.
     await inside("echo own > both; head -c 8000000 /dev/zero > large");
     await check({ ...many("2"), old: null }, true);
     t.strictSame(await deliver({}), { conflicts: [], stuck: ["old"], withheld: [] });

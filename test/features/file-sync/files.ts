@@ -1,7 +1,7 @@
 import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join, relative } from "node:path";
 
-/** By path; `null` removes. */
+/** File contents by path; `null` deletes. */
 export type Files = Readonly<Record<string, string | null>>;
 
 export function writeFiles(directory: string, files: Files): string {
@@ -15,7 +15,7 @@ export function writeFiles(directory: string, files: Files): string {
   return directory;
 }
 
-/** The plain files in a directory, however deep. */
+/** Reads the regular files in a directory recursively. */
 export function readFiles(directory: string): Files {
   const entries = readdirSync(directory, { recursive: true, withFileTypes: true });
   const files = entries

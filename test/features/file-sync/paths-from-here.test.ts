@@ -34,7 +34,7 @@ function submitted(
   return { template: services[0]?.template, sources, notes: notes.join("") };
 }
 
-t.test("a path that begins with $PWD is delivered like a relative one", async (t) => {
+t.test("a path that starts with $PWD is synced like a relative one", async (t) => {
   t.strictSame(
     submitted(["$PWD/a/:/1:ro", "$PWD:/2", "$PWD/../b:/3", "/:/host:ro"]),
     submitted(["./a:/1:ro", ".:/2", "../b:/3", "/:/host:ro"]),
@@ -42,7 +42,7 @@ t.test("a path that begins with $PWD is delivered like a relative one", async (t
   t.strictSame(submitted(["$PWD/a:/1"], { projectPath: "deploy" }).sources, ["../a"]);
 });
 
-t.test("a service keeps the data that it has on its machine", async (t) => {
+t.test("a $PWD path that a service already uses on its node stays a host path", async (t) => {
   const { sources, notes } = submitted(["$PWD/data:/1", "$PWD/data/sub:/2", "$PWD/new:/3"], {
     running: [`${here}/data:/1`],
   });
@@ -50,7 +50,7 @@ t.test("a service keeps the data that it has on its machine", async (t) => {
   t.match(notes, /data is mounted from each machine.*write `\.\/data`/);
 });
 
-t.test("what can only mean a path of the machines remains one", async (t) => {
+t.test("a path that a copy cannot replace stays a host path", async (t) => {
   execFileSync("mkfifo", [join(here, "pipe")]);
   for (const mount of [
     `${here}/a:/a`,

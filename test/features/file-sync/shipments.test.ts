@@ -24,7 +24,7 @@ function parse(text: string, others: Readonly<Record<string, object>> = {}) {
   return parsed.manifest;
 }
 
-/** Each `up` finds the cluster as the one before has left it. */
+/** Each `up` sees the mounts of the previous one as deployed. */
 function projectOf(t: Test, files: Files) {
   const home = shortDirectory(t);
   const project = writeFiles(join(home, "project"), files);
@@ -55,7 +55,7 @@ function projectOf(t: Test, files: Files) {
   return { project, up };
 }
 
-t.test("what may be settings roams, and what is plainly data does not", async (t) => {
+t.test("a path that may be configuration can move between nodes, and one that is data cannot", async (t) => {
   const { up } = projectOf(t, {
     "a.conf": "x",
     "html/i": "x",
@@ -76,7 +76,7 @@ t.test("what may be settings roams, and what is plainly data does not", async (t
   ]);
 });
 
-t.test("a read-only path that is missing is warned of, as it is likely mistyped", async (t) => {
+t.test("a missing read-only path gets a warning", async (t) => {
   const { told } = projectOf(t, { "html/i": "x" }).up({
     a: ["./html:/0:ro", "./htlm:/1:ro", "./data:/2"],
   });
@@ -87,7 +87,7 @@ t.test("a read-only path that is missing is warned of, as it is likely mistyped"
   ]);
 });
 
-t.test("who mounts a part of a written directory, or what holds it, sees the writes", async (t) => {
+t.test("mounts inside or around a writable directory share its volume", async (t) => {
   const { up } = projectOf(t, { "www/css/a": "x", "www2/a": "x" });
   const { lines, paths, specs, manifest } = up({
     a: [".:/all:ro"],
@@ -120,13 +120,13 @@ t.test("data stays in its volume when mounts around it come and go", async (t) =
   ]);
 });
 
-t.test("what another mount hides is not sent, nor Git's files, nor pipes", async (t) => {
+t.test("hidden paths, .git and pipes are not uploaded", async (t) => {
   const { up, project } = projectOf(t, { "node_modules/a/b": "x", ".git/index": "x", main: "x" });
   execFileSync("mkfifo", [join(project, "pipe")]);
   const a = [".:/app", "/app/node_modules", "/app/var/cache"];
   t.strictSame(up({ a }).paths, ["", "main", "node_modules", "var", "var/cache"]);
   t.strictSame(up({ a }).load?.leftOut, [".git", "pipe"]);
-  t.ok(up({ a, b: [".:/app"] }).paths?.includes("node_modules/a/b"), "unless another sees it");
+  t.ok(up({ a, b: [".:/app"] }).paths?.includes("node_modules/a/b"), "unless another container sees them");
   t.throws(() => up({ a: ["./pipe:/p"] }), /\.\/pipe of a cannot be delivered: .*absolute path/);
 });
 
@@ -138,7 +138,7 @@ t.test("a checkout that lacks a path changes nothing", async (t) => {
   t.strictSame(up({ a }).specs, specs);
 });
 
-t.test("many files are few pieces, of which a change renews one and the listing", async (t) => {
+t.test("many files are packed into few blobs, and a change replaces one pack and the listing", async (t) => {
   const small = Array.from({ length: 300 }, (_, i) => [`f${i}`, `${i}`.repeat(200)]);
   const { up, project } = projectOf(t, {
     ...Object.fromEntries(small),
@@ -151,7 +151,7 @@ t.test("many files are few pieces, of which a change renews one and the listing"
   t.equal(digests().difference(before).size, 2);
 });
 
-t.test("what cannot be delivered is refused with its name and a remedy", async (t) => {
+t.test("a path that cannot be synced is rejected with its name and a remedy", async (t) => {
   const { up, project } = projectOf(t, { "big/dump": "", "odd/a": "" });
   truncateSync(join(project, "big/dump"), maxDeliveryBytes + 1);
   t.throws(() => up({ a: ["./big:/a"] }), /more than 100 MiB.*big\/dump.*skein volume import/s);
@@ -159,7 +159,7 @@ t.test("what cannot be delivered is refused with its name and a remedy", async (
   t.throws(() => up({ a: ["./odd:/a"] }), /odd\/caf. is not UTF-8; rename it/);
 });
 
-t.test("paths of included and extended files are seen from these", async (t) => {
+t.test("paths in included and extended files are relative to those files", async (t) => {
   const volumes = [
     "./a:/1",
     "../../b/:/2:ro",

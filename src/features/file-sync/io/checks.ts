@@ -1,3 +1,5 @@
+// The peer RPC that previews a file sync on a node and reports its conflicts.
+
 import type { Obstacles } from "../../../api/contract/index.ts";
 import type { DeliveryCheck } from "../../../api/contract/storage/file-sync.ts";
 import { deliveryCheckSchema, obstaclesSchema } from "../../../api/contract/storage/file-sync.ts";
@@ -11,7 +13,7 @@ export const deliveryCheckProtocol = unaryProtocol({
   id: "/skein/delivery-check/1",
   request: deliveryCheckSchema,
   response: obstaclesSchema,
-  // A node may have to read as much as a delivery holds.
+  // A node may have to hash all files of the synced path.
   timeoutMs: 60_000,
 });
 
@@ -23,7 +25,10 @@ export type CheckOnNode = (
   options: Abortable,
 ) => Promise<Obstacles>;
 
-/** What `up` asks before it submits. Without a depot this node has no volumes, and asks others. */
+/**
+ * Serves the check that `skein up` runs before it submits. `store` is absent if this node has no
+ * volumes.
+ */
 export function serveChecks(
   parts: Pick<NodeContext, "network" | "clock"> & {
     readonly depot: Depot | undefined;
@@ -43,7 +48,7 @@ export function serveChecks(
     };
   });
   return async (node, check, options) => {
-    if (node !== network.self && !living().includes(node)) throw new Error("It is down.");
+    if (node !== network.self && !living().includes(node)) throw new Error("The node is down.");
     return await checkOn(node, check, options);
   };
 }

@@ -1,3 +1,5 @@
+// API handlers that list a namespace's synced mounts and preview a sync.
+
 import type { DeliveriesView } from "../../../api/contract/index.ts";
 import { auditEntry } from "../../../api/server/audit.ts";
 import type { Handlers } from "../../../api/server/handler.ts";
@@ -45,7 +47,7 @@ export const deliveryHandlers: Handlers<"fileSync", Deps> = {
     handle: async ({ body, signal }, { state, clock, checkOn, living }) => {
       const holders = holdersOf(state.get(), body.volume);
       const { results, failures } = await fanOut(
-        // What a removed service has left may lie anywhere.
+        // The volume of a removed service may be on any node.
         holders.size > 0 ? holders : living(),
         (node, options) => checkOn(node, body, options),
         { clock, signal },
@@ -81,7 +83,7 @@ function deliveriesOf(state: ClusterState, namespace: string): DeliveriesView {
   return { mounts, volumes, ...(inPlace.length > 0 && { inPlace }) };
 }
 
-/** Not a node that it was copied away from. */
+/** Returns the nodes that hold the volume, excluding any that it was copied away from. */
 function holdersOf(state: ClusterState, volume: string): ReadonlySet<NodeId> {
   const holders = new Set(homesOfVolume(state, volume));
   for (const task of state.tasks.values()) {

@@ -1,3 +1,5 @@
+// Creates, updates and cleans up the synced volumes of this node.
+
 import { containerLabels, type Volume, type VolumeStore } from "../../../agent/runtime/index.ts";
 import type { DeliveryCheck, Obstacles } from "../../../api/contract/storage/file-sync.ts";
 import type { Abortable } from "../../../lib/index.ts";
@@ -31,7 +33,7 @@ import type { Receipt, Receipts } from "./receipts.ts";
 type Opened = { readonly folder: Folder; readonly receipt: Receipt };
 type Part = Pick<Destination, "volume" | "within">;
 
-/** Paths of a volume that a delivery leaves as they are; see `obstaclesSchema`. */
+/** The paths that a sync leaves unchanged; see `obstaclesSchema`. */
 type Undelivered = Pick<SyncPreview, "conflicts" | "stuck" | "withheld">;
 type SyncPreview = Readonly<Record<keyof Obstacles, readonly string[]>>;
 
@@ -40,7 +42,7 @@ type DepotOptions = Pick<NodeContext, "content"> & {
   readonly openFolder: (volume: Volume) => Promise<Folder>;
   readonly receipts: Receipts;
   readonly inherit: Inherit;
-  /** How far this node has applied the log. */
+  /** The last Raft log index that this node has applied. */
   readonly index: () => number;
   /** Whether a service mounts the volume, so that a rollback could bring deleted files back. */
   readonly isMounted: (volume: string) => boolean;
@@ -53,21 +55,21 @@ export const emptyPreview: SyncPreview = {
   deleted: [],
   replaced: [],
 };
-/** Leave to overwrite that no delivery has made use of is kept for so many listings. */
+/** Maximum number of file listings for which an unused overwrite approval is kept. */
 const maxYields = 16;
 
-/** The volumes of this node that files are delivered to. One thing is done to each at a time. */
+/** Manages this node's synced volumes. Operations on one volume are serialized. */
 export class Depot {
   readonly #options: DepotOptions;
   readonly #turns = new Map<string, Slots>();
-  /** By volume and place in it: the listing that this process has brought there last. */
+  /** The digest of the listing that this process last synced, by volume and subpath. */
   readonly #delivered = new Map<string, Map<string, string | undefined>>();
 
   constructor(options: DepotOptions) {
     this.#options = options;
   }
 
-  /** Makes the volume where it is missing, and merges the files into it. */
+  /** Creates the volume if it is missing, and merges the files into it. */
   async deliver(to: Destination, { signal }: Abortable): Promise<Undelivered> {
     const { content, receipts, index } = this.#options;
     const { volume, within, isFile } = to;
@@ -91,7 +93,7 @@ export class Depot {
         entries: [...others, ...sides.wanted.values()],
         yields: receipt.yields.filter((each) => each.listing !== listing?.digest),
         guarded: receipt.guarded?.filter((digest) => digest !== listing?.digest),
-        // Without an earlier sync, nothing tells who wrote a file.
+        // Without an earlier sync, there is no way to know who wrote a file.
         copiedBack:
           receipt.entries.length > 1 ? copiedBackAfter(receipt.copiedBack ?? [], sides) : [],
       });
@@ -105,7 +107,7 @@ export class Depot {
     return known?.has(within) === true && known.get(within) === pieces[0]?.digest;
   }
 
-  /** Previews {@link deliver}, and records what it is approved to overwrite. */
+  /** Previews {@link sync}, and records what it is approved to overwrite. */
   async check(check: DeliveryCheck, { signal }: Abortable): Promise<SyncPreview> {
     const { volume, within, listing, overwrite } = check;
     const { receipts, isMounted } = this.#options;
@@ -119,7 +121,7 @@ export class Depot {
     const isGuarded =
       deleted.length > 0 && (!isMounted(volume) || isMassDeletion(sides.base, sides.wanted));
     const withheld = await findProtectedPaths(opened, sides, { within, isGuarded, signal });
-    // Leave from an `up` that came to nothing does not hold for the next one.
+    // An approval from an abandoned `skein up` does not carry over to the next one.
     const yields = receipt.yields.filter((each) => each.listing !== listing.digest);
     const guarded = receipt.guarded?.filter((digest) => digest !== listing.digest) ?? [];
     if (overwrite) yields.push({ listing: listing.digest, paths: [...conflicts, ...withheld] });
@@ -142,7 +144,9 @@ export class Depot {
     };
   }
 
-  /** Where the engine finds a part of a volume. It would follow a link, so there must be none. */
+  /**
+   * Returns the host path of a volume's subpath. Rejects symlinks, which the engine would follow.
+   */
   async locate(part: Part, { signal }: Abortable): Promise<string> {
     const { volume, within } = part;
     using _turn = await this.#turn(part, signal);
@@ -153,7 +157,7 @@ export class Depot {
       if (kind === "directory" || (path === within && kind !== "link")) continue;
       throw new DeliveryError(
         "failed",
-        `"${path}" in the volume ${volume} is a ${kind === "link" ? kind : "file"}, by way of which nothing is mounted. Remove it, or mount the directory that holds it.`,
+        `Cannot mount through "${path}" in volume ${volume}: it is a ${kind === "link" ? kind : "file"}. Remove it, or mount its parent directory.`,
       );
     }
     const missing = way.filter((path) => !found.has(path));
@@ -164,8 +168,8 @@ export class Depot {
   }
 
   /**
-   * Calls `listener` when what was delivered may have been written to. Undefined where it has been
-   * already, or nobody would notice.
+   * Calls `listener` when the synced files may have been written. Returns undefined if they already
+   * have been, or cannot be watched.
    */
   async watch(
     part: Part,
@@ -188,7 +192,7 @@ export class Depot {
     return isWritten({ base, found }) ? undefined : watching.move();
   }
 
-  /** A volume is about to get other files, by a copy or an import: its receipt is not of those. */
+  /** Invalidates the sync state before a copy or import replaces the volume's files. */
   async beforeFilling(volume: string, { signal }: Abortable): Promise<void> {
     const { receipts } = this.#options;
     using _turn = await this.#turn({ volume, within: "" }, signal);
@@ -197,8 +201,8 @@ export class Depot {
   }
 
   /**
-   * Removes read-only copies, which a rollback makes again of pieces that the cluster keeps; and the
-   * receipts of other volumes, once somebody has removed these.
+   * Removes unneeded read-only copies, which a rollback rebuilds from blobs, and the sync state of
+   * other volumes that have been deleted.
    */
   async sweep(isNeeded: (volume: string) => boolean, { signal }: Abortable): Promise<void> {
     const { receipts, volumes } = this.#options;
@@ -215,7 +219,7 @@ export class Depot {
     }
   }
 
-  /** Resolves once the bytes of its steps are on this node. */
+  /** Plans the merge and fetches the blobs that its steps need. */
   async #plan(opened: Opened, { within, pieces }: Destination, signal: AbortSignal) {
     const { content } = this.#options;
     const [listing, ...packs] = pieces;
@@ -224,7 +228,7 @@ export class Depot {
     const yielding = new Set(yields.find((each) => each.listing === listing?.digest)?.paths);
     const look = async () => {
       const sides = await this.#sides(opened, { within, listing }, signal);
-      // No container has had a volume whose first delivery was cut short.
+      // If the first sync never completed, no container has used the volume yet.
       const isApproved = (path: string) => index === undefined || yielding.has(path);
       const paths = await findProtectedPaths(opened, sides, { within, isGuarded, signal });
       const withheld = paths.filter((path) => !isApproved(path));
@@ -235,7 +239,7 @@ export class Depot {
     const missing = missingPacks(content, packs, files);
     if (missing.length === 0) return first;
     await content.fetchAll(missing, { signal });
-    // That may have taken minutes, in which the application went on writing.
+    // Plan again: the fetch may have taken minutes, while the application kept writing.
     return await look();
   }
 
@@ -271,7 +275,7 @@ export class Depot {
     return { folder, receipt };
   }
 
-  /** Without a listing nothing is said of the files, and none is touched. */
+  /** Without a listing, the desired files equal the base, so nothing changes. */
   async #sides(
     { folder, receipt }: Opened,
     { within, listing }: { readonly within: string; readonly listing: Piece | undefined },
@@ -284,7 +288,7 @@ export class Depot {
   }
 }
 
-/** With what a delivery that was cut short has done. */
+/** Adds the completed steps of an interrupted sync to the sync state. */
 async function settled(
   { folder, receipt: { begun, ...receipt } }: Opened,
   signal: AbortSignal,

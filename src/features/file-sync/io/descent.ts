@@ -1,16 +1,18 @@
+// Resolves paths in a container-writable directory without following symlinks.
+
 import { constants, type FileHandle, open } from "node:fs/promises";
 
-/** Nor does it wait, should there be a pipe by now. */
+/** `O_NONBLOCK` avoids hanging if the path has been replaced by a FIFO. */
 export const withoutFollowing = constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK;
 
 /**
- * The way down into a directory that a container can write to, which may put a link in the place of
- * any directory at any moment. Each is therefore opened from the one above it, and what it holds is
- * named by way of its descriptor: that is `openat`, which Node.js does not offer.
+ * Emulates `openat`, which Node.js lacks. A container may replace any directory with a symlink at
+ * any moment, so each directory is opened from its parent, and its entries are addressed through
+ * its descriptor.
  */
 export class Descent implements AsyncDisposable {
   readonly #root: string;
-  /** The directories of the last path. */
+  /** The open directories of the last resolved path. */
   readonly #open: { readonly name: string; readonly handle: FileHandle }[] = [];
 
   constructor(root: string) {
@@ -18,9 +20,9 @@ export class Descent implements AsyncDisposable {
   }
 
   /**
-   * A name for `path` of which only the last part can be a link. It holds until a path outside its
-   * directory is asked for.
-   * @throws `ENOENT` or `ENOTDIR` where one of its directories is none.
+   * Returns a path in which only the last segment can be a symlink. It is valid until a path
+   * outside its directory is resolved.
+   * @throws `ENOENT` or `ENOTDIR` if an ancestor is not a directory.
    */
   async to(path: string): Promise<string> {
     const names = path.split("/");

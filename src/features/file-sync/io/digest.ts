@@ -1,3 +1,5 @@
+// Content digests for file sync, and the volume names derived from paths.
+
 import { createHash, hash } from "node:crypto";
 
 export function digestOf(bytes: Uint8Array | string): string {
@@ -10,13 +12,13 @@ export async function digestOfStream(chunks: AsyncIterable<Uint8Array>): Promise
   return `sha256:${sum.digest("hex")}`;
 }
 
-/** With a digest, as neither `./a-b` nor a declared volume may get the name of `./a/b`. */
+/** Ends with a digest, so that `./a/b` collides with neither `./a-b` nor a declared volume. */
 export function volumeNameOf(namespace: string, path: string): string {
   const words = path.match(/[A-Za-z0-9]+/g)?.join("-") ?? "files";
   return `${namespace}_${words.slice(0, 60)}-${digestOf(path).slice(-8)}`;
 }
 
-/** Of a name that {@link volumeNameOf} has given. */
+/** Extracts the namespace from a name built by {@link syncedVolumeName}. */
 export function namespaceOfVolume(name: string): string {
   return name.replace(/_[^_]*$/, "");
 }

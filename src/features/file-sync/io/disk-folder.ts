@@ -9,7 +9,9 @@ import { Descent, pathOf, withoutFollowing } from "./descent.ts";
 import { digestOfStream } from "./digest.ts";
 import { takeSteps } from "./disk-steps.ts";
 
-/** A volume by its directory; undefined where this process does not see that, or may not write. */
+/**
+ * Opens a volume through its directory. Returns undefined if this process cannot see or write it.
+ */
 export async function openDiskFolder(mountpoint: string): Promise<Folder | undefined> {
   const stats = await access(mountpoint, constants.W_OK)
     .then(() => stat(mountpoint, { bigint: true }))
@@ -49,7 +51,7 @@ async function lookAt(name: string): Promise<Found> {
   if (stats.isDirectory()) {
     return { ...found, kind: "directory", children: (await readdir(pathOf(handle))).length };
   }
-  // What is longer is no delivered file, whatever follows.
+  // A file above the size limit cannot match a synced one, so the rest need not be hashed.
   const chunks = handle.createReadStream({ end: Math.min(stats.size, maxDeliveryBytes) });
   return { ...found, kind: "file", content: await digestOfStream(chunks) };
 }
@@ -65,6 +67,6 @@ async function watchAll(root: string, paths: readonly string[], listener: () => 
     }
     return watchers.move();
   } catch {
-    return undefined; // One of them is gone, or the kernel has no more watches.
+    return undefined; // A path is gone, or the kernel's watch limit is reached.
   }
 }

@@ -1,3 +1,5 @@
+// Applies merge steps to a volume's directory, atomically per file and without following symlinks.
+
 import {
   constants,
   type FileHandle,
@@ -26,12 +28,12 @@ import type { Step } from "../merge.ts";
 import { Descent, pathOf, withoutFollowing } from "./descent.ts";
 import { digestOfStream } from "./digest.ts";
 
-/** Up to so many steps are flushed one by one; for more the whole file system is, once. */
+/** Up to this many steps are fsynced individually. For more, the file system is synced once. */
 const fewSteps = 64;
 const replacedPrefix = ".replaced-";
 const maxReplaced = 3;
 
-/** Each file appears whole, and all are on the disk when this resolves. */
+/** Applies the steps. Each file appears atomically, and all are durable when this resolves. */
 export async function takeSteps(
   root: string,
   steps: readonly Step[],
@@ -86,9 +88,9 @@ async function put(
 }
 
 /**
- * A container keeps the very file that it has mounted. One that outlives a failed update must not
- * write to a file that has no name any more: so a replaced file keeps one, and returns to its place
- * when its content is wanted again. Resolves with whether one has.
+ * Keeps a hard link to the file being replaced, and restores an earlier one with the desired
+ * content. Returns whether it restored one. A container holds the inode that it mounted, so one
+ * that survives a failed update would otherwise write to an unlinked file.
  */
 async function bringBack(name: string, entry: Entry): Promise<boolean> {
   const volume = dirname(name);
@@ -122,12 +124,12 @@ async function setAttributes(handle: FileHandle, { uid, gid, mode }: Entry): Pro
   await handle.chmod(mode);
 }
 
-/** The files of a rootless engine are its user's, who is root in its containers. */
+/** Under a rootless engine, files belong to the engine's user, who is root in the containers. */
 function unlessNotRoot(error: unknown): void {
   if (codeOf(error) !== "EPERM" || process.getuid?.() === 0) throw error;
 }
 
-/** Not `rm`, which goes down by paths, and so through a link that appears meanwhile. */
+/** Avoids `rm`, which recurses by path and would follow a symlink created concurrently. */
 async function removeAll(name: string | Buffer): Promise<void> {
   try {
     return await unlink(name);

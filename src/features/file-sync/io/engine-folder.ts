@@ -1,3 +1,5 @@
+// Reads and writes a volume's files through the container engine's archive API.
+
 import { Readable } from "node:stream";
 import { extract, type Header, pack } from "tar-stream";
 import type { VolumeStore } from "../../../agent/runtime/index.ts";
@@ -7,12 +9,12 @@ import type { Found, Step } from "../merge.ts";
 import { parentOf } from "../paths.ts";
 import { digestOf, digestOfStream } from "./digest.ts";
 
-/** Up to so many paths are asked for one by one; for more the whole volume is read. */
+/** Up to this many paths are requested individually. For more, the whole volume is read. */
 const fewPaths = 16;
 
 /**
- * A volume by way of its engine's archives, for a daemon that is not root or runs in a container.
- * Archives add and replace, and that is all.
+ * Volume access for a daemon that is not root or runs in a container. Archives can add and replace
+ * files, but not delete them.
  */
 export class EngineFolder implements Folder {
   readonly identity = "";
@@ -57,14 +59,15 @@ export class EngineFolder implements Folder {
     for (const { kind, entry } of steps) {
       if (kind === "remove") continue;
       const { path, mode, uid, gid, content } = entry;
-      // In records too, as the header has room for small numbers only.
+      // Also set in PAX records, because the tar header holds only small ids.
       const header = { name: `./${path}`, mode, uid, gid, pax: { uid: `${uid}`, gid: `${gid}` } };
       if (entry.kind === "directory") archive.entry({ ...header, type: "directory" });
       else if (entry.kind === "link")
         archive.entry({ ...header, type: "symlink", linkname: content });
       else {
         const bytes = Buffer.from(await bytesOf(entry));
-        // A mode comes only with bytes, which must not replace those of the application.
+        // Setting a mode requires rewriting the file, which must not undo the application's
+        // changes.
         if (kind === "put" || digestOf(bytes) === content) archive.entry(header, bytes);
       }
     }
@@ -85,7 +88,7 @@ export class EngineFolder implements Folder {
     } catch (error) {
       if (codeOf(error) !== "not_found") throw error;
     } finally {
-      // Without an error, which would be thrown into the reading and come back as the engine's.
+      // An error passed here would be thrown into the reader and reported as an engine failure.
       source.destroy();
       if (!source.closed) await new Promise((resolve) => source.once("close", resolve));
     }

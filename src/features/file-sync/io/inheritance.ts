@@ -1,3 +1,5 @@
+// The peer RPC that fetches a volume's merge base from the node that last synced it.
+
 import { z } from "zod";
 import type { Abortable } from "../../../lib/async.ts";
 import type { NodeId } from "../../../lib/index.ts";
@@ -15,10 +17,10 @@ export const receiptProtocol = unaryProtocol({
   timeoutMs: 5_000,
 });
 
-/** What was last delivered to a volume of this name on any node; undefined where none knows. */
+/** Returns the files last synced to the named volume on any node, or undefined if no node knows. */
 export type Inherit = (volume: string, wanted: Abortable) => Promise<readonly Entry[] | undefined>;
 
-/** A volume that was copied or imported comes without its receipt: the nodes tell each other. */
+/** Shares sync state between nodes, because a copied or imported volume arrives without it. */
 export function shareReceipts(
   receipts: Receipts,
   { network, clock, content }: Pick<NodeContext, "network" | "clock" | "content">,

@@ -1,3 +1,5 @@
+// Resolves and lists the local files that `skein up` syncs.
+
 import { existsSync, lstatSync, readdirSync, readlinkSync, realpathSync, statSync } from "node:fs";
 import { basename, dirname, join, resolve } from "node:path";
 import { codeOf } from "../../../lib/index.ts";
@@ -7,24 +9,24 @@ import type { MountPoint, Place } from "../layout.ts";
 import { type Entry, maxDeliveryBytes, maxDeliveryEntries, plainDirectory } from "../listing.ts";
 import { ancestorsOf, below, inside, isInnerPath } from "../paths.ts";
 
-/** Files are not read yet, and have no `content`. */
+/** A listed entry. Files have not been read yet, so their `content` is empty. */
 export type LocalEntry = Entry & { readonly size: number };
 
 export type LocalFiles = {
-  /** By their paths. */
+  /** Sorted by path. */
   readonly entries: readonly LocalEntry[];
   /** Sockets, pipes, devices, and the project's `.git`, which differs in every clone. */
   readonly leftOut: readonly string[];
 };
 
-/** Real paths. */
+/** The real paths against which mount sources are resolved. */
 export type Origin = { readonly project: string; readonly home: string };
 
-const ofNodes = "name it by its absolute path, and the machine that has it with `x-machines`";
+const ofNodes = "mount it by its absolute path, and select its node with `x-machines`";
 
-/** The path itself may be a link, which is followed as an engine does. */
+/** Resolves a mount source. If it is a symlink, it is followed, as an engine would. */
 export function findPlace(path: string, { project, home }: Origin): Place {
-  // One of the nodes need not be open to this user.
+  // An absolute path refers to the nodes, and may be inaccessible to this user.
   if (path.startsWith("/") && !existsSync(path)) return { path, real: path, kind: "missing" };
   const real = realPath(path.startsWith("~") ? join(home, path.slice(1)) : resolve(project, path));
   const stats = statSync(real, { throwIfNoEntry: false });
@@ -41,7 +43,7 @@ function realPath(path: string): string {
   }
 }
 
-/** Reads no file, and gives up at the first one that is too much. */
+/** Lists files without reading them. Throws as soon as a size or count limit is exceeded. */
 export function listLocalFiles(
   place: Place,
   {
@@ -109,10 +111,10 @@ function emptyFile(path: string): LocalEntry {
 
 function tooMuch(limit: string, at: string): DeliveryError {
   const lines = [
-    `it holds more than ${limit}, which is the limit (reached at ${at}). Instead:`,
+    `it exceeds the limit of ${limit} (reached at ${at}). Instead:`,
     "mount only the parts that are needed, or put programs into the image, with `build`",
     "for data, declare a volume and fill it with: skein volume import VOLUME FILE",
-    `to use it where it lies, ${ofNodes}`,
+    `to use it without copying, ${ofNodes}`,
     "or deploy on the node that has it, with --in-place",
   ];
   return new DeliveryError("usage", lines.join("\n  - "));

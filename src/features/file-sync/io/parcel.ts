@@ -1,3 +1,5 @@
+// Packs local files into content-addressed blobs.
+
 import { readFileSync } from "node:fs";
 import type { Piece } from "../../../lib/piece.ts";
 import { type Entry, encodeListing } from "../listing.ts";
@@ -5,17 +7,17 @@ import { below } from "../paths.ts";
 import { digestOf } from "./digest.ts";
 import type { LocalEntry } from "./local-files.ts";
 
-/** From this size on a file is a pack by itself, and is not sent again for a change of another. */
+/** A file of at least this size gets its own pack, so changes to other files do not resend it. */
 const largeBytes = 2 ** 20;
-/** Small files that make up less than this are one pack. */
+/** Small files share a single pack if their total size is below this. */
 const littleBytes = 2 ** 16;
 
 export type LoadedPiece = Piece & { readonly bytes: Uint8Array };
 
 /**
- * Reads the files, and gives their listing and then their packs. Small files are dealt out to
- * sixteen packs by their paths: thousands take a few requests, the spec can name all pieces, and a
- * change leaves most of them as they are.
+ * Reads the files and returns their listing, followed by their packs. Small files are hashed by
+ * path into 16 packs: thousands need only a few requests, the spec can list every blob, and a
+ * change leaves most packs intact.
  */
 export function makeParcel(real: string, files: readonly LocalEntry[]): readonly LoadedPiece[] {
   const smallBytes = files.reduce((sum, { size }) => sum + (size < largeBytes ? size : 0), 0);

@@ -1,3 +1,5 @@
+// Reads file listings and packed files from the blob store.
+
 import { buffer } from "node:stream/consumers";
 import type { Abortable } from "../../../lib/index.ts";
 import type { Piece } from "../../../lib/piece.ts";
@@ -8,20 +10,20 @@ export async function readListing(content: Content, piece: Piece, wanted: Aborta
   return decodeListing(await readPiece(content, piece, wanted));
 }
 
-/** Those of the packs with these files that are not on this node. */
+/** Returns the packs that hold these files and are not on this node yet. */
 export function missingPacks(content: Content, packs: readonly Piece[], files: readonly Entry[]) {
   const needed = new Set(files.map(({ bytes }) => bytes?.pack));
   return packs.filter(({ digest }, index) => needed.has(index) && !content.has(digest));
 }
 
-/** Gives the bytes of files. Only the packs that are asked for come to this node. */
+/** Returns a function that reads a file's content, fetching packs on demand. */
 export function packReader(content: Content, packs: readonly Piece[], wanted: Abortable) {
   const read = new Map<Piece, Promise<Uint8Array>>();
   return async ({ path, bytes }: Entry): Promise<Uint8Array> => {
     if (bytes === undefined) return new Uint8Array();
     const pack = packs[bytes.pack];
     if (pack === undefined || bytes.offset + bytes.size > pack.size) {
-      throw new DeliveryError("failed", `The bytes of "${path}" are in none of its pieces.`);
+      throw new DeliveryError("failed", `The content of "${path}" is missing from the uploaded blobs.`);
     }
     if (bytes.size === pack.size) return await readPiece(content, pack, wanted);
     const all = await read.getOrInsertComputed(pack, () => readPiece(content, pack, wanted));

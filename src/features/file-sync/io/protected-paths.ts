@@ -1,3 +1,5 @@
+// Finds the files that a sync must not delete or replace without approval.
+
 import type { Abortable } from "../../../lib/index.ts";
 import {
   ancestorsOf,

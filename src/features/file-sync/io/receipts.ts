@@ -1,3 +1,5 @@
+// Persists what was last synced to each volume of this node.
+
 import { readdir, readFile, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { z } from "zod";
@@ -7,15 +9,15 @@ import { entrySchema } from "../listing.ts";
 
 const receiptSchema = z.object({
   version: z.literal(1),
-  /** That of the volume's folder: of another one this says nothing. */
+  /** The identity of the volume's folder. The state is invalid for any other. */
   identity: z.string(),
-  /** Of the log, at the last delivery; absent until the first one is whole. */
+  /** The Raft log index at the last sync. Absent until the first sync completes. */
   index: z.int().optional(),
   /** The base of the next merge. */
   entries: z.array(entrySchema),
-  /** What a delivery that has not ended was about to make of paths; without an entry, nothing. */
+  /** The target state of each path in an unfinished sync. No `entry` means deletion. */
   begun: z.array(z.object({ path: z.string(), entry: entrySchema.optional() })).optional(),
-  /** Where somebody has said that a listing is to replace what the application wrote. */
+  /** Overwrite approvals: the paths at which a listing may replace the application's changes. */
   yields: z.array(z.object({ listing: z.string(), paths: z.array(z.string()) })),
   /** Listings that, by their last check, need approval to delete even from an unwritten volume. */
   guarded: z.array(z.string()).optional(),
@@ -23,10 +25,10 @@ const receiptSchema = z.object({
   copiedBack: z.array(z.string()).optional(),
 });
 
-/** What was delivered to a volume. Not in it, where a database or a web server would find it. */
+/** A volume's sync state. It is stored outside the volume, hidden from a database or web server. */
 export type Receipt = z.infer<typeof receiptSchema>;
 
-/** The receipts of one node, a file for each volume. */
+/** Stores a node's sync state, in one file per volume. */
 export class Receipts {
   readonly #directory: string;
 
@@ -39,7 +41,9 @@ export class Receipts {
     return files.flatMap((file) => /^(.*)\.json$/.exec(file)?.[1] ?? []).map(decodeURIComponent);
   }
 
-  /** A damaged one is none: without a base, whatever differs is taken to be the application's. */
+  /**
+   * Treats a corrupt file as missing: without a base, every difference counts as the application's.
+   */
   async read(volume: string): Promise<Receipt | undefined> {
     const text = await readFile(this.#fileOf(volume), "utf8").catch(unlessMissing);
     try {

@@ -1,3 +1,5 @@
+// Starts file sync on a node: its prestart hook, reconciler and API handlers.
+
 import type { Volume, VolumeStore } from "../../../agent/runtime/index.ts";
 import { bindHandlers } from "../../../api/server/handler.ts";
 import { abortOnDispose, type Controller, startController } from "../../../lib/index.ts";
@@ -20,12 +22,12 @@ import { Upkeep } from "./upkeep.ts";
 
 const resyncMs = 600_000;
 const retryMaxMs = 30_000;
-/** Between two passes: ten times as long as one took, as each scratch file may cause another. */
+/** Passes pause for ten times their duration, because every temporary file may trigger another. */
 const minRestMs = 200;
 const maxRestMs = 3_000;
 const maxNamedPaths = 10;
 
-/** Brings the files that lay beside a manifest to this node's containers. */
+/** Makes the files uploaded by `skein up` available to this node's containers. */
 export function startDeliveries(context: NodeContext, events: EventRecorder) {
   const { self, paths, state, content, network, observations } = context;
   const { volumes } = context.runtime;
@@ -46,7 +48,7 @@ export function startDeliveries(context: NodeContext, events: EventRecorder) {
       index: () => state.get().index,
       isMounted: (volume) => usesOfVolume(state.get(), volume).length > 0,
     });
-  // A runtime without volumes refuses the mounts in its own words.
+  // A runtime without volumes rejects the mounts with its own error.
   const prestart: PrestartHook = depot
     ? prepareDeliveries(self, depot, startUpkeep(context, events, depot))
     : async (request) => request;
@@ -57,7 +59,7 @@ export function startDeliveries(context: NodeContext, events: EventRecorder) {
   return { prestart, beforeFilling, handlers };
 }
 
-/** Of every revision that runs or can be brought back. */
+/** Returns the blobs of every revision that is running or can be rolled back to. */
 function deliveredPieces({ services }: ClusterState): Iterable<Piece> {
   return services
     .values()
@@ -85,7 +87,7 @@ function startUpkeep(context: NodeContext, events: EventRecorder, depot: Depot):
     events.note({
       reason: "FilesKept",
       object: serviceObject(task.service),
-      message: `left as they were in the volume ${to.volume}, though revision ${task.revision} has them otherwise: ${paths.slice(0, maxNamedPaths).join(", ")}${more}`,
+      message: `files in volume ${to.volume} were kept although they differ from revision ${task.revision}: ${paths.slice(0, maxNamedPaths).join(", ")}${more}`,
       node: state.get().nodes.get(self)?.name,
       revision: task.revision,
     });
@@ -104,7 +106,7 @@ function startUpkeep(context: NodeContext, events: EventRecorder, depot: Depot):
     reconcile,
     resyncMs,
     retryMaxMs,
-    failureMessage: "upkeep failed",
+    failureMessage: "file sync reconciliation failed",
     clock,
     logger: logger.child({ part: "deliveries" }),
     signal,

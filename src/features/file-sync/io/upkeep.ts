@@ -1,3 +1,5 @@
+// Reconciles synced volumes between container starts.
+
 import type { ContainerRuntime } from "../../../agent/runtime/index.ts";
 import type { Abortable } from "../../../lib/index.ts";
 import { mountsOf } from "../../../model/spec/index.ts";
@@ -19,14 +21,19 @@ type UpkeepOptions = Pick<NodeContext, "self" | "state" | "submit"> & {
   readonly runtime: Pick<ContainerRuntime, "list">;
   readonly depot: Depot;
   readonly deliver: Deliver;
-  /** Asks for another pass. */
+  /** Requests another pass. */
   readonly wake: () => void;
 };
 
-/** What is to be done about delivered files between the starts of containers. */
+/**
+ * Restores files after a rollback, pins tasks to volumes that were written, and removes unused
+ * volumes.
+ */
 export class Upkeep implements Disposable {
   readonly #options: UpkeepOptions;
-  /** By place. Each ends at the first sign of a write, so that the next pass looks again. */
+  /**
+   * By target. A watch ends at the first possible write, so that the next pass checks the files.
+   */
   readonly #watches = new Map<string, Disposable>();
 
   constructor(options: UpkeepOptions) {
@@ -49,7 +56,7 @@ export class Upkeep implements Disposable {
     if (failures.length > 0) throw failures[0];
   }
 
-  /** After a delivery: the place may have other directories now, or be there for the first time. */
+  /** Restarts the watch, since a sync may have created the target or changed its directories. */
   lookAgain(at: Destination): void {
     this.#endWatch(placeOf(at));
     this.#options.wake();
@@ -59,7 +66,10 @@ export class Upkeep implements Disposable {
     for (const place of this.#watches.keys()) this.#endWatch(place);
   }
 
-  /** Also on another machine, where a copy of it may yet ask for this one's receipt. */
+  /**
+   * Includes use on other nodes, where a copy of the volume may still request this node's sync
+   * state.
+   */
   #isNeeded(volume: string): boolean {
     const state = this.#options.state.get();
     if (isReadOnlyCopy(volume)) return this.#uses().some((use) => use.volume === volume);
@@ -82,7 +92,10 @@ export class Upkeep implements Disposable {
     });
   }
 
-  /** Containers that outlive a failed update get their files back, though none of them starts. */
+  /**
+   * Restores the files of containers that survived a failed update, for which no prestart hook
+   * runs.
+   */
   async #catchUp(uses: readonly Use[], wanted: Abortable): Promise<void> {
     const { depot, runtime, deliver } = this.#options;
     const live = uses.filter(({ task }) => task.desired === "running" && task.result === undefined);
@@ -93,7 +106,7 @@ export class Upkeep implements Disposable {
     if (use !== undefined) await deliver(use.task.id, use, wanted);
   }
 
-  /** Ties the replicas that use a place to this node as soon as it holds something of theirs. */
+  /** Pins the replicas that use a target to this node as soon as they have written to it. */
   async #watch(place: string, roaming: readonly Use[], wanted: Abortable): Promise<void> {
     const { depot, submit } = this.#options;
     const [first] = roaming;

@@ -8,7 +8,10 @@ import { upload } from "./upload.ts";
 
 type Preview = { readonly mount: Shipment["mount"]; readonly checked: CheckedDelivery };
 
-/** Asks the nodes what the changes would meet, and refuses them unless it is said who gives way. */
+/**
+ * Previews a file sync on the nodes, and rejects it if there are conflicts and no `onConflict`
+ * choice.
+ */
 export async function settleConflicts(
   context: DeployContext,
   changed: readonly Shipment[],
@@ -27,7 +30,7 @@ export async function settleConflicts(
     previews.push({ mount, checked });
     for (const { node, reason } of checked.silent) {
       note(
-        `warning: ${path} could not be compared with what ${node} has, where the application's changes will be kept: ${reason}\n`,
+        `warning: cannot compare ${path} with the files on ${node}, so the application's changes there will be kept: ${reason}\n`,
       );
     }
   }
@@ -54,17 +57,17 @@ function reportPreviews(
   warn(
     "stuck",
     () =>
-      "removed here, but only a daemon that can write to its engine's directory of volumes can do so there; use `skein exec`",
+      "deleted locally, but the daemon cannot delete them without write access to the engine's volume directory; use `skein exec`",
   );
   const undecided =
     section(
       "withheld",
       (files) => `This would delete or replace ${files} of which the volume may have the only copy`,
-    ) + section("conflicts", () => "Changed both here and by the application");
+    ) + section("conflicts", () => "Changed both locally and by the application");
   if (undecided !== "" && onConflict === undefined) {
     throw new DeployError(
       "conflict",
-      `${undecided}Nothing was submitted. Make both sides the same (\`skein exec\` shows the application's), or choose:\n  --on-conflict keep       the application's version stays\n  --on-conflict overwrite  the version from here replaces it`,
+      `${undecided}Nothing was submitted. Make both sides the same (\`skein exec\` shows the application's), or choose:\n  --on-conflict keep       keep the application's version\n  --on-conflict overwrite  replace it with the local version`,
     );
   }
   const keeps = onConflict === "keep";

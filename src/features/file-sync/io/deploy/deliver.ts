@@ -13,7 +13,9 @@ import { type Shipment, shipmentsOf, withShipments } from "./shipments.ts";
 import { describeShipments } from "./shipments-text.ts";
 import { upload } from "./upload.ts";
 
-/** Sends what the services mount from `project`, and gives them as they name it in the cluster. */
+/**
+ * Uploads the local files that the services mount, and returns specs that reference the uploads.
+ */
 export async function deliver(
   context: DeployContext,
   manifest: Manifest,
@@ -38,7 +40,7 @@ export async function deliver(
   for (const line of describeShipments(shipments, changed, known)) context.note(`${line}\n`);
   warnOfSecrets(context, manifest, { shipments, origin });
   if (!options.isDryRun) {
-    // Also what has not changed, which a cluster that has lost it gets back this way.
+    // Unchanged blobs are included, so that a cluster that has lost them gets them back.
     const sent = await upload(
       context,
       shipments.flatMap(({ load }) => load?.pieces ?? []),
@@ -50,7 +52,9 @@ export async function deliver(
   return manifest.services.map((spec) => withShipments(spec, all));
 }
 
-/** Those of the paths that these services mount, whoever else does. */
+/**
+ * Selects all mounts of the paths that the given services mount, including those of other services.
+ */
 function ofChosen(all: readonly Shipment[], only: FileSyncOptions["only"]): readonly Shipment[] {
   const own = all.filter(({ spec }) => only?.some(({ name }) => name === spec.name) ?? true);
   const paths = new Set(own.map(({ place }) => place.path));
@@ -66,7 +70,7 @@ async function knownDeliveries(
   } catch (cause) {
     if (codeOf(cause) !== "not_found") throw cause;
     const message =
-      "The daemon is too old to take files that lie beside the manifest. Upgrade it, or mount absolute paths of the nodes.";
+      "The daemon is too old to sync local files. Upgrade it, or mount absolute paths on the nodes.";
     throw new DeployError("conflict", message, { cause });
   }
 }
@@ -84,7 +88,7 @@ function warnOfSecrets(
     );
     if (holder === undefined) continue;
     note(
-      `warning: the file of the secret ${key} is also delivered with \`${holder.place.path}\`, which is not encrypted on the machines; move it out of what is mounted\n`,
+      `warning: the file of secret ${key} is also synced with \`${holder.place.path}\`, which is not encrypted on the nodes; move it out of the mounted path\n`,
     );
   }
 }

@@ -5,8 +5,8 @@ import type { MountSpec } from "../../../../model/spec/index.ts";
 import { inside } from "../../index.ts";
 
 /**
- * A warning for each source in the project's folder that is missing beside one of much the same
- * name. As in Compose it is no error: an empty directory is mounted.
+ * Warns about each missing mount source in the project that has a similarly named sibling. As in
+ * Compose, a missing source is not an error: an empty directory is mounted.
  */
 export function mistypedPaths(mounts: readonly MountSpec[], project: string): readonly string[] {
   const sources = new Set(mounts.flatMap(({ kind, source }) => (kind === "bind" && source) || []));
@@ -15,11 +15,11 @@ export function mistypedPaths(mounts: readonly MountSpec[], project: string): re
     const path = resolve(project, source);
     if (inside(project, path) === undefined || existsSync(path)) return [];
     const folder = dirname(path);
-    // Of `./data1` and `./data2` both are meant.
+    // Mounted siblings are not suggested: `./data1` and `./data2` are both intended.
     const others = namesIn(folder).filter((name) => !mounted.has(join(folder, name)));
     const meant = nearest(basename(path), others);
     if (meant === undefined) return [];
-    return `warning: ${source} is mounted, and missing here. Did you mean ${dirname(source)}/${meant}?`;
+    return `warning: mount source ${source} does not exist locally. Did you mean ${dirname(source)}/${meant}?`;
   });
 }
 
@@ -27,7 +27,7 @@ function namesIn(folder: string): readonly string[] {
   try {
     return readdirSync(folder);
   } catch {
-    // It is missing too, or not open to this user: there is nothing to suggest.
+    // The folder is missing too, or unreadable, so there is nothing to suggest.
     return [];
   }
 }

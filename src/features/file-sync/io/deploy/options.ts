@@ -1,6 +1,7 @@
 import type { ParseManifestOptions } from "../../../../compose/parse-manifest.ts";
 import type { ServiceSpec } from "../../../../model/spec/index.ts";
 
+/** The options of a deploy that control file sync. */
 export type FileSyncOptions = {
   readonly files: ParseManifestOptions;
   readonly isDryRun: boolean;

@@ -1,3 +1,5 @@
+// Rewrites `${PWD}/x` mount sources as relative paths, so that they are synced.
+
 import { existsSync, realpathSync, statSync } from "node:fs";
 import { join, relative, resolve } from "node:path";
 import { type ParseManifestOptions, parseManifest } from "../../../../compose/parse-manifest.ts";
@@ -15,26 +17,26 @@ import { inside } from "../../index.ts";
 type Surroundings = {
   readonly files: ParseManifestOptions;
   readonly workingDirectory: string;
-  /** Those of the namespace that the cluster has. */
+  /** The namespace's deployed services. */
   readonly running: readonly ServiceSpec[];
-  /** Their host paths that stand for relative ones. */
+  /** Their host paths that stand for relative paths. */
   readonly inPlace?: readonly string[] | undefined;
-  /** Whether all machines take deliveries. */
+  /** Whether all nodes support file sync. */
   readonly isUpgraded: boolean;
   readonly note: (text: string) => void;
 };
 
 /**
- * The services with `./x` for `${PWD}/x`. An absolute path that is spelt out remains one of the
- * machines wherever it lies: that is how people keep something from being delivered.
+ * Replaces `${PWD}/x` with `./x`. A literal absolute path always remains a host path on the nodes,
+ * which is how users opt out of file sync.
  */
 export function withPathsFromHere({ services }: Manifest, around: Surroundings): ServiceSpec[] {
   const { files, workingDirectory, note } = around;
   const here = files.environment["PWD"] ?? "";
-  // Whoever has set the variable to another directory means that of the machines.
+  // If `PWD` is set to another directory, it refers to a path on the nodes.
   if (!existsSync(here) || realpathSync(here) !== realpathSync(workingDirectory))
     return [...services];
-  // The same directory in another spelling shows where the variable has gone.
+  // Parsing with another spelling of the same directory reveals where the variable is used.
   const marked = parseManifest({
     ...files,
     environment: { ...files.environment, PWD: `${here}/.` },
@@ -57,9 +59,9 @@ export function withPathsFromHere({ services }: Manifest, around: Surroundings):
     const shared = held.find((each) => sharesFiles(source, each, here));
     if (shared === undefined && around.isUpgraded) local.set(source, path);
     else {
-      const why = shared ? `a service uses ${shared} there` : "not all of them are upgraded";
+      const why = shared ? `a service uses ${shared} there` : "not all nodes are upgraded";
       note(
-        `notice: ${source} is mounted from each machine, as ${why}; to have it delivered from here, write \`${path}\`\n`,
+        `notice: ${source} is mounted from each node, because ${why}; to sync it from here, write \`${path}\`\n`,
       );
     }
   }
@@ -74,7 +76,10 @@ function allMounts(services: readonly ServiceSpec[]): readonly MountSpec[] {
   return services.flatMap(({ template }) => mountsOf(template));
 }
 
-/** No copy serves these. Who mounts a path at itself hands it on to the engine. */
+/**
+ * Whether a copy cannot replace the host path. A container that mounts a path at itself passes it
+ * to the engine.
+ */
 function needsMachine({ source = "", target, propagation }: MountSpec): boolean {
   const stats = existsSync(source) ? statSync(source) : undefined;
   const isSpecial = stats !== undefined && !stats.isFile() && !stats.isDirectory();
@@ -83,7 +88,7 @@ function needsMachine({ source = "", target, propagation }: MountSpec): boolean 
   );
 }
 
-/** Not with what is above the project, such as the `/` that a monitoring agent mounts. */
+/** Ignores paths above the project, such as the `/` that a monitoring agent mounts. */
 function sharesFiles(source: string, other: string, here: string): boolean {
   const holds = (outer: string, inner: string) => inside(outer, inner) !== undefined;
   return holds(source, other) || (holds(other, source) && holds(here, other));

@@ -1,3 +1,5 @@
+// Plans the file sync of a deploy: which local files are uploaded, and how each is mounted.
+
 import { DeployError } from "../../../../api/client/deploy-context.ts";
 import type { DeliveriesView } from "../../../../api/contract/index.ts";
 import { messageOf } from "../../../../lib/index.ts";
@@ -28,19 +30,19 @@ import { type LoadedPiece, makeParcel } from "../parcel.ts";
 type Delivery = NonNullable<MountSpec["delivery"]>;
 type Load = LocalFiles & { readonly pieces: readonly LoadedPiece[] };
 
-/** What one container gets at one target. */
+/** One synced mount of one container. */
 export type Shipment = {
   readonly spec: ServiceSpec;
   readonly container: string;
   readonly place: Place;
   readonly mount: MountSpec & { readonly source: string; readonly delivery: Delivery };
-  /** Absent where nothing lies there, and nothing is sent. */
+  /** The files to upload. Undefined if there are none. */
   readonly load: Load | undefined;
 };
 
 type Project = Pick<Manifest, "namespace" | "services">;
 
-/** Reads all that the services mount from here, and decides what becomes of each path. */
+/** Reads all local paths that the services mount, and decides how each is stored. */
 export function shipmentsOf(
   project: Project,
   origin: Origin,
@@ -86,7 +88,8 @@ export function shipmentsOf(
     const isShared =
       sharers.some((each) => each.spec !== spec) ||
       others.some(({ mount }) => mount.source === source);
-    // Who shares a directory, or reads another's file, has to be there before the first write.
+    // Services that share a directory, or read another's file, must be on one node before the first
+    // write.
     const isTied = isShared && (!isFile || sharers.some(({ readOnly }) => readOnly));
     const isRoaming = root !== undefined && !isTied && mayBeSettings(place, load);
     const pieces = load.pieces.map(({ digest, size }) => ({ digest, size }));
@@ -97,7 +100,7 @@ export function shipmentsOf(
   });
 }
 
-/** The service with these in place of its mounts of local paths. */
+/** Returns the spec with its local mounts replaced by synced mounts. */
 export function withShipments(spec: ServiceSpec, all: readonly Shipment[]): ServiceSpec {
   return withMounts(spec, (mounts, name) => {
     const own = all.filter((each) => each.spec === spec && each.container === name);
@@ -107,7 +110,7 @@ export function withShipments(spec: ServiceSpec, all: readonly Shipment[]): Serv
   });
 }
 
-/** `others`: of the namespace's services that are not submitted now. */
+/** `others` are the mounts of the namespace's services that are not part of this deploy. */
 function layoutOf(
   { namespace, services }: Project,
   origin: Origin,
@@ -117,7 +120,7 @@ function layoutOf(
   const writable = [...own, ...known.others.map(({ mount }) => mount)]
     .filter(({ readOnly }) => !readOnly)
     .map(({ delivery, source = "" }) => delivery?.path ?? source);
-  // The volumes of a service on every node have no homes to tell that they hold data.
+  // The volumes of a global service have no recorded locations that would show that they hold data.
   const isSettings = ({ service, mount }: DeliveriesView["mounts"][number]) =>
     mount.delivery?.isRoaming &&
     !writable.includes(mount.delivery.path) &&
@@ -135,7 +138,10 @@ function layoutOf(
   });
 }
 
-/** A path that this checkout lacks, as one that Git ignores, stays as the cluster has it. */
+/**
+ * Returns the deployed sync of a path. It is reused if this checkout lacks the path, as when Git
+ * ignores it.
+ */
 function standingDelivery(
   { place, spec }: Use & Pick<Shipment, "spec">,
   source: string,
@@ -146,7 +152,7 @@ function standingDelivery(
   );
   const { kind, delivery } =
     (alike.find(({ service }) => service === spec.name) ?? alike[0])?.mount ?? {};
-  // A read-only directory without files is made of its mount points, which may be others now.
+  // An empty read-only directory consists only of its mount points, which may have changed.
   return kind === "bind" && delivery?.pieces.length === 1 && !delivery.isFile
     ? undefined
     : delivery;
@@ -176,7 +182,10 @@ function mountOf(
   };
 }
 
-/** What is empty, but for files that make Git keep it, is there to be filled. */
+/**
+ * Whether a path may hold configuration. One that is empty apart from Git placeholders is meant for
+ * data.
+ */
 function mayBeSettings(place: Place, { entries }: LocalFiles): boolean {
   return (
     entries.some(({ path, size }) => size > 0 && !/(?:^|\/)\.git\w+$/.test(path)) &&
@@ -188,6 +197,6 @@ function explained<T>(what: string, read: () => T): T {
   try {
     return read();
   } catch (cause) {
-    throw new DeployError("usage", `${what} cannot be delivered: ${messageOf(cause)}`, { cause });
+    throw new DeployError("usage", `Cannot sync ${what}: ${messageOf(cause)}`, { cause });
   }
 }

@@ -3,7 +3,7 @@ import type { DeployContext } from "../../../../api/client/deploy-context.ts";
 import { isLocalMount, type Manifest, mountsOf } from "../../../../model/spec/index.ts";
 import type { FileSyncOptions } from "./options.ts";
 
-/** Hands the cluster the files beside the manifest that its services mount. */
+/** The deploy step that uploads the local files that the manifest's services mount. */
 export async function deliverFiles(
   context: DeployContext,
   manifest: Manifest,

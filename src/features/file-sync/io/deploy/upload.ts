@@ -1,7 +1,7 @@
 import type { DeployContext } from "../../../../api/client/deploy-context.ts";
 import type { LoadedPiece } from "../parcel.ts";
 
-/** Sends those that the daemon lacks; resolves with how many bytes that was. */
+/** Uploads the blobs that the daemon lacks, and returns the number of bytes sent. */
 export async function upload(
   { client, signal }: DeployContext,
   pieces: readonly LoadedPiece[],
