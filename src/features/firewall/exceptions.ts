@@ -18,10 +18,12 @@ export const exceptionsSchema = z.object({
   trusted: z.array(source),
 });
 
-/** What a person lets in besides what the cluster needs. */
+/**
+ * Ports and sources that the operator allows through the firewall, beyond what the cluster needs.
+ */
 export type Exceptions = z.infer<typeof exceptionsSchema>;
 
-/** @throws ApiError `invalid` */
+/** Parses `--allow` and `--trust`. @throws ApiError `invalid` */
 export function readExceptions(words: {
   readonly allow: readonly string[];
   readonly trust: readonly string[];
@@ -30,7 +32,7 @@ export function readExceptions(words: {
   if (wrong !== undefined) {
     throw new ApiError(
       "invalid",
-      `--trust: "${wrong}" is no address, network or interface. Write one such as 10.0.0.0/24 or wg0`,
+      `--trust: "${wrong}" is not an address, network or interface. Use a value such as 10.0.0.0/24 or wg0`,
     );
   }
   return {
@@ -44,7 +46,7 @@ function readAllowed(word: string): OpenPort {
   if (range === undefined) {
     throw new ApiError(
       "invalid",
-      `--allow: "${word}" is no port. Write one such as 9100 or 60000-61000/udp`,
+      `--allow: "${word}" is not a port. Use a value such as 9100 or 60000-61000/udp`,
     );
   }
   return { protocol: word.endsWith("/udp") ? "udp" : "tcp", ...range, purpose: "allowed" };

@@ -1,3 +1,5 @@
+// Builds the nftables table of the host firewall.
+
 import type { OpenPort } from "../../api/contract/index.ts";
 import { portsText } from "../../model/spec/index.ts";
 import type { NftChain, NftSet, NftTable } from "../../proxy/discovery/index.ts";
@@ -7,9 +9,9 @@ export const firewallTableName = "inet skein_firewall";
 
 export type FirewallRules = {
   readonly ports: readonly OpenPort[];
-  /** Of containers: what they may call is decided by the rules for names. */
+  /** Container bridges. Their traffic is filtered by the service discovery rules instead. */
   readonly bridges: readonly string[];
-  /** Absent: once the trial is over, all is let in. */
+  /** If undefined, all traffic is accepted once the confirmation period ends. */
   readonly confirmed: Exceptions | undefined;
   readonly tried: Exceptions | undefined;
 };
@@ -18,17 +20,17 @@ const alwaysLetIn = [
   "ct state established,related accept",
   "iif lo accept",
   "iifname @bridges accept",
-  // Opens nothing, and may belong to a connection from before the kernel followed any.
+  // Cannot open a connection, and may belong to one that predates connection tracking.
   "tcp flags & (syn | ack) != syn accept",
   "meta l4proto { icmp, igmp, ipv6-icmp } accept",
-  // The answers of DHCP come from another address than the one that was asked.
+  // DHCP replies come from another address than the request was sent to.
   "meta nfproto ipv4 udp sport 67 udp dport 68 accept",
   "ip6 daddr fe80::/10 udp dport 546 accept",
 ];
 
 /**
- * What is tried holds while the set `trial` has elements. The kernel lets them expire, so no
- * process has to be alive to take the rules back.
+ * Unconfirmed rules apply while the set `trial` has elements. The kernel expires these, so the
+ * rules are reverted even if no process is alive.
  */
 export function firewallTable(rules: FirewallRules, trialLeftMs: number): NftTable {
   const { ports, bridges, confirmed, tried } = rules;
@@ -36,7 +38,7 @@ export function firewallTable(rules: FirewallRules, trialLeftMs: number): NftTab
     type: "inet_service; flags interval; auto-merge",
     elements: ports.filter((port) => port.protocol === protocol && !port.address).map(rangeOf),
   });
-  // A timeout of 0 is none, and the kernel rounds down to its ticks.
+  // A timeout of 0 never expires, and the kernel rounds down to its ticks.
   const timeout = `timeout ${Math.max(10, Math.round(trialLeftMs))}ms`;
   const sets: Record<string, NftSet> = {
     tcp_ports: everywhere("tcp"),
@@ -48,12 +50,12 @@ export function firewallTable(rules: FirewallRules, trialLeftMs: number): NftTab
     },
   };
   const chains: Record<string, NftChain> = {
-    // Before the engine, at -100, turns its own published ports away from the input hook.
+    // Runs before the engine's DNAT, at -100, diverts its published ports from the input hook.
     arriving: {
       hook: "filter hook prerouting priority -140",
       rules: ["ct state established,related accept", "fib daddr type local goto judge"],
     },
-    // Broadcasts and multicasts, of which only now it is clear that they are for this machine.
+    // Catches broadcasts and multicasts, which are not known to be local until this hook.
     entering: {
       hook: "filter hook input priority 10",
       rules: ["ct status dnat accept", "goto judge"],

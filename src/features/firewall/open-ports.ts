@@ -23,7 +23,7 @@ export function tcpPort(port: number, purpose: string): OpenPort {
   return { protocol: "tcp", first: port, last: port, purpose };
 }
 
-/** What the cluster needs open on one machine. The same facts give the same list. */
+/** Returns the ports that the cluster needs open on one node, in a deterministic order. */
 export function planOpenPorts(facts: PortFacts): readonly OpenPort[] {
   const services = [...facts.state.services];
   const hasHosts = services.some(([, { spec }]) => spec.ingress.length > 0);
@@ -36,7 +36,10 @@ export function planOpenPorts(facts: PortFacts): readonly OpenPort[] {
   ]);
 }
 
-/** In mode `host`. Which port was free, only the task's status tells. */
+/**
+ * Returns the ports published in `host` mode. Dynamically assigned ones come from the task's
+ * status.
+ */
 function portsOfTasks({ state, observations, self }: PortFacts): readonly OpenPort[] {
   return [...state.tasks.values()].flatMap((task) => {
     const status = task.nodeId === self ? statusOf(observations, task) : undefined;
@@ -62,7 +65,7 @@ function opened(port: PortSpec, purpose: string): readonly OpenPort[] {
   return [{ protocol, first, last: first + count - 1, ...(address && { address }), purpose }];
 }
 
-/** A range that was taken apart is one again: a cloud allows few rules. */
+/** Merges adjacent ranges, because cloud firewalls allow only a few rules. */
 function joined(ports: readonly OpenPort[]): readonly OpenPort[] {
   const kindOf = ({ protocol, address, purpose }: OpenPort) => `${protocol} ${address} ${purpose}`;
   const ranges: OpenPort[] = [];

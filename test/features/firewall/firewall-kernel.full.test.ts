@@ -28,13 +28,16 @@ async function networkNamespace(t: Test) {
   return { pid: holder.pid, sh };
 }
 
-/** Notes what has passed the firewall. */
+/** Records the packets that have passed the firewall. */
 const witness = `table inet witness {
   set seen { type nf_proto . inet_proto . inet_service; flags dynamic; }
   chain input { type filter hook input priority 100; meta l4proto { tcp, udp } add @seen { meta nfproto . meta l4proto . th dport }; }
 }`;
 
-/** Port 1 is let in and refuses, before and after: so nothing is still on its way. */
+/**
+ * Port 1 is allowed and refuses connections. Probing it before and after ensures that no packet is
+ * in flight.
+ */
 const knock = `
 import { createSocket } from "node:dgram";
 import { once } from "node:events";
@@ -48,7 +51,7 @@ for (const [host, type, dhcp, client] of [["10.9.0.1", "udp4", 67, 68], ["fe80::
 }
 process.exit();`;
 
-t.test("what the kernel makes of the rules", { skip }, async (t) => {
+t.test("the kernel enforces the generated rules", { skip }, async (t) => {
   const [machine, outside] = [await networkNamespace(t), await networkNamespace(t)];
   machine.sh(`ip link add eth0 type veth peer name eth0 netns ${outside.pid}`);
   for (const [i, { sh }] of [machine, outside].entries()) {
@@ -84,16 +87,16 @@ t.test("what the kernel makes of the rules", { skip }, async (t) => {
   const confirmed = readExceptions({ allow: ["90"], trust: ["wg0", "10.8.0.0/24", "fd00::/8"] });
   const tried = readExceptions({ allow: ["91-95"], trust: [] });
   const always = "546/udp6 68/udp4 80/tcp4 80/tcp6 81/tcp4";
-  t.equal(passing({ confirmed, tried }, 600_000), `${always} 91/tcp4 91/tcp6`, "a trial, and DHCP");
+  t.equal(passing({ confirmed, tried }, 600_000), `${always} 91/tcp4 91/tcp6`, "pending rules apply, and DHCP passes");
   t.equal(
     passing({ confirmed, tried }, 0),
     `${always} 90/tcp4 90/tcp6`,
-    "ends in what was confirmed",
+    "expired rules revert to the confirmed ones",
   );
   t.match(outside.sh("busybox ping -c1 10.9.0.1"), "1 packets received");
   t.equal(
     passing({ confirmed: undefined, tried }, 0).split(" ").length,
     12,
-    "or in no rules at all",
+    "without confirmed rules, expiry opens all ports",
   );
 });

@@ -13,7 +13,7 @@ import { shortDirectory } from "../../e2e/directory.ts";
 import { put } from "../../model/state/states.ts";
 
 t.test(
-  "published ports are open but on loopback, those of host names while there are any",
+  "planOpenPorts opens published ports except on loopback, and HTTP(S) only with ingress rules",
   async (t) => {
     const port = { target: 80, protocol: "tcp", mode: "ingress", appProtocol: "auto" } as const;
     const ports = [
@@ -45,7 +45,7 @@ t.test(
 );
 
 t.test(
-  "SSH is found by its socket, its settings or systemd, and else taken to be at 22",
+  "parseSshPorts uses sockets, sshd settings and systemd, and defaults to 22",
   async (t) => {
     const sockets = `LISTEN 0      128    [::]:2201 [::]:* users:(("sshd",pid=7,fd=4))
 LISTEN 0      128    [::1]:6010 [::]:* users:(("sshd",pid=9,fd=7))
@@ -58,14 +58,14 @@ LISTEN 0      511    0.0.0.0:3000 0.0.0.0:* users:(("node",pid=8,fd=4))`;
   },
 );
 
-t.test("an exception that is no port or source is refused", async (t) => {
+t.test("parseFirewallExceptions rejects an invalid port or source", async (t) => {
   for (const word of ["0", "70000", "9-8", "80/sctp", "80 accept", ""])
     t.throws(() => readExceptions({ allow: [word], trust: [] }), /is no port/, word);
   for (const word of ["10.0.0.0/33", "10.0.0", 'a" drop', ""])
     t.throws(() => readExceptions({ allow: [], trust: [word] }), /is no address/, word);
 });
 
-t.test("only what was confirmed in time outlasts the minute and the daemon", async (t) => {
+t.test("only rules confirmed within a minute persist, also across a daemon restart", async (t) => {
   const scripts: string[] = [];
   let nowMs = 0;
   let ports = [tcpPort(22, "ssh")];
@@ -78,12 +78,12 @@ t.test("only what was confirmed in time outlasts the minute and the daemon", asy
   const allowing = (word: string) => readExceptions({ allow: [word], trust: [] });
   const firewall = new MachineFirewall(options);
   await Promise.all([firewall.mend(), firewall.follow()]);
-  t.strictSame(scripts, [], "unasked, nothing is touched");
+  t.strictSame(scripts, [], "nothing changes without a request");
   await firewall.try(allowing("90"));
   nowMs = 45_000;
   ports = [tcpPort(23, "ssh")];
   await firewall.follow();
-  t.match(scripts.at(-1), "timeout 15000ms", "a change does not prolong a trial");
+  t.match(scripts.at(-1), "timeout 15000ms", "a port change does not extend the confirmation period");
   nowMs = 60_000;
   await t.rejects(firewall.confirm(), /No rules wait/);
   await firewall.follow();
@@ -95,7 +95,7 @@ t.test("only what was confirmed in time outlasts the minute and the daemon", asy
   t.strictSame(scripts.at(-1)?.match(/dport 9\d/g), ["dport 91"]);
 });
 
-t.test("the table of a former data directory is noticed, and goes only on request", async (t) => {
+t.test("the table of a former data directory is detected, and removed only on request", async (t) => {
   let table = "goto confirmed";
   const firewall = new MachineFirewall({
     file: join(shortDirectory(t), "firewall.json"),
@@ -115,7 +115,7 @@ t.test("the table of a former data directory is noticed, and goes only on reques
   t.notOk(firewall.hasStray);
 });
 
-t.test("the hook is told to close all that it may have opened, also after a restart", async (t) => {
+t.test("the hook is asked to close every port that it may have opened, also after a restart", async (t) => {
   const program = join(shortDirectory(t), "hook");
   const script = '#!/bin/sh\ntee "$0.in" | grep -q broken || exit 0\necho no quota >&2; exit 3\n';
   writeFileSync(program, script, { mode: 0o755 });

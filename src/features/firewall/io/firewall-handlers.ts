@@ -1,3 +1,5 @@
+// API handlers that show, enable, confirm and disable this node's host firewall.
+
 import type { FirewallView } from "../../../api/contract/index.ts";
 import { auditEntry } from "../../../api/server/audit.ts";
 import type { Handlers } from "../../../api/server/handler.ts";
@@ -64,12 +66,12 @@ async function viewAfter(deps: Deps, change?: () => Promise<void>): Promise<Fire
   };
 }
 
-/** What another one denies, no rule of this one can let in. */
+/** Warns about another default-deny firewall, whose drops Skein's rules cannot override. */
 async function otherFirewalls(): Promise<readonly string[]> {
   const rules = await runTool("iptables", ["--wait", "1", "-S", "INPUT"]).catch(() => "");
   if (!rules.includes("-P INPUT DROP")) return [];
   const other = rules.includes("-j ufw-") ? "ufw" : "iptables";
   return [
-    `${other} denies by default too, and a port that the proxy serves is open only where both let it in. Allow these in ${other}, by hand or by the daemon's --firewall-hook.`,
+    `${other} also denies by default, and a port that the proxy serves is open only if both firewalls allow it. Allow these ports in ${other}, manually or with the daemon's --firewall-hook.`,
   ];
 }

@@ -1,3 +1,5 @@
+// Runs the operator's `--firewall-hook` program, which manages an external firewall.
+
 import { execFile } from "node:child_process";
 import { existsSync } from "node:fs";
 import { z } from "zod";
@@ -11,16 +13,18 @@ const timeoutMs = 60_000;
 
 type Listing = {
   readonly node: string;
-  /** All of the cluster: the targets of a load balancer. */
+  /** All nodes of the cluster, for use as load balancer targets. */
   readonly nodes: readonly { readonly name: string; readonly address: string }[];
   readonly ports: readonly OpenPort[];
 };
 
-/** Tells a program of the machine's owner which ports are to be open, whenever that changes. */
+/** Sends the hook the list of ports that should be open, whenever it changes. */
 export class FirewallHook {
   readonly #program: string;
   readonly #file: string;
-  /** All that it may have opened: also by a call that failed half way, or of an earlier daemon. */
+  /**
+   * Every port that the hook may have opened, including in a failed run or under an earlier daemon.
+   */
   #mayBeOpen: readonly OpenPort[] = [];
   #told: Listing | undefined;
 
@@ -32,7 +36,7 @@ export class FirewallHook {
     this.#mayBeOpen = readWhole(file, parse, "Remove it.");
   }
 
-  /** Rejects when the program fails; the next call makes up for it. */
+  /** Rejects if the program fails. The next call then sends the changes again. */
   async tell(listing: Listing, signal: AbortSignal): Promise<void> {
     if (sameValue(listing, this.#told)) return;
     const open = without(listing.ports, this.#told?.ports ?? []);
@@ -54,17 +58,17 @@ export class FirewallHook {
     const options = { signal, timeout: timeoutMs, killSignal: "SIGKILL" } as const;
     const child = execFile(this.#program, [], options, (error, _, stderr) => {
       if (error === null) return resolve();
-      const how = error.killed ? "no end within a minute" : (error.code ?? error.signal);
-      const said = stderr.trim().split("\n").at(-1)?.slice(0, 200) || "run it by hand to see why";
-      reject(new Error(`The firewall hook ${this.#program} fails (${how}): ${said}`));
+      const how = error.killed ? "timed out after one minute" : (error.code ?? error.signal);
+      const said = stderr.trim().split("\n").at(-1)?.slice(0, 200) || "run it manually to see why";
+      reject(new Error(`The firewall hook ${this.#program} failed (${how}): ${said}`));
     });
-    // It need not read what it is told.
+    // The hook is not required to read its input.
     child.stdin?.on("error", () => undefined).end(`${input}\n`);
     return promise;
   }
 }
 
-/** A port that only passes to another service is neither closed nor opened. */
+/** Ignores `purpose`, so a port that moves to another service is neither closed nor reopened. */
 function without(ports: readonly OpenPort[], others: readonly OpenPort[]): readonly OpenPort[] {
   const keyOf = (port: OpenPort) => `${port.protocol} ${port.address} ${port.first} ${port.last}`;
   const left = new Map(ports.map((port) => [keyOf(port), port]));

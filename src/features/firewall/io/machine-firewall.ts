@@ -1,3 +1,5 @@
+// Manages the host's firewall table. New rules are reverted unless confirmed within a minute.
+
 import { existsSync } from "node:fs";
 import { z } from "zod";
 import { ApiError } from "../../../api/contract/index.ts";
@@ -11,7 +13,7 @@ import { type FirewallRules, firewallTable, firewallTableName } from "../firewal
 
 const trialMs = 60_000;
 
-/** The file is there for as long as the table may be. Without it, no rule is changed unasked. */
+/** The file exists as long as the table may. Without it, rules change only on request. */
 const fileSchema = z.object({ confirmed: exceptionsSchema.optional() });
 
 type Trial = { readonly exceptions: Exceptions; readonly untilMs: number };
@@ -24,7 +26,7 @@ type Options = {
   readonly needs: () => Promise<Pick<FirewallRules, "ports" | "bridges">>;
 };
 
-/** This machine's table: what was confirmed, what is being tried, and one change at a time. */
+/** Holds the confirmed and the pending rules, and serializes changes to the table. */
 export class MachineFirewall {
   readonly #options: Options;
   #isKept: boolean;
@@ -45,12 +47,12 @@ export class MachineFirewall {
     ).confirmed;
   }
 
-  /** Whether there is a table to look after. */
+  /** Whether this daemon manages a table. */
   get isKept(): boolean {
     return this.#isKept;
   }
 
-  /** Whether a table closes ports that this daemon has not made: that of a former data directory. */
+  /** Whether a table left by a former data directory is closing ports. */
   get hasStray(): boolean {
     return this.#hasStray && !this.#isKept;
   }
@@ -80,7 +82,7 @@ export class MachineFirewall {
       if (trial === undefined) {
         throw new ApiError(
           "conflict",
-          "No rules wait to be confirmed: they are taken back after a minute, or when the daemon restarts. Try them anew: skein firewall enable",
+          "No firewall rules are awaiting confirmation: they are reverted after a minute, or when the daemon restarts. Apply them again: skein firewall enable",
         );
       }
       this.#store(trial.exceptions);
@@ -93,7 +95,7 @@ export class MachineFirewall {
     return this.#inTurn(() => this.#remove());
   }
 
-  /** Makes the table what is needed now, and clears up after a trial. */
+  /** Updates the table to the current requirements, and cleans up expired pending rules. */
   follow(): Promise<void> {
     return this.#inTurn(async () => {
       const { trial } = this;
@@ -102,7 +104,9 @@ export class MachineFirewall {
     });
   }
 
-  /** Brings back a table that a boot or somebody's flush has taken, and a deleted file. */
+  /**
+   * Restores the table after a reboot or an external flush, and the state file if it was deleted.
+   */
   async mend(): Promise<void> {
     if (this.#isKept && !existsSync(this.#options.file)) this.#store(this.#confirmed);
     if (!this.#isKept || (await this.#isInForce())) return;
@@ -143,7 +147,7 @@ export class MachineFirewall {
     await this.#options.nft(lines).catch((error: unknown) => {
       throw new ApiError(
         "conflict",
-        `The firewall cannot be changed (${messageOf(error)}). It needs the package nftables, and a daemon that runs as root.`,
+        `Cannot change the firewall (${messageOf(error)}). Install the nftables package and run the daemon as root.`,
       );
     });
   }

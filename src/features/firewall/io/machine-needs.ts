@@ -7,7 +7,7 @@ import { findSshPorts } from "./ssh-ports.ts";
 
 type NeedsContext = Pick<NodeContext, "self" | "state" | "observations" | "settings">;
 
-/** What has to get into this machine. */
+/** Determines the ports and container bridges that the host firewall must allow. */
 export class MachineNeeds {
   readonly #context: NeedsContext;
   #sshPorts: Promise<readonly number[]> | undefined;
@@ -16,7 +16,10 @@ export class MachineNeeds {
     this.#context = context;
   }
 
-  /** To find SSH takes three processes, so it is not done for each change of the cluster. */
+  /**
+   * Clears the cached SSH ports. Finding them takes three processes, too much for every state
+   * change.
+   */
   forgetSsh(): void {
     this.#sshPorts = undefined;
   }

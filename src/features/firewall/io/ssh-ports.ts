@@ -1,7 +1,9 @@
 import { runTool } from "../../../lib/io/run-tool.ts";
 import { isLoopback } from "../../../model/spec/index.ts";
 
-/** Where SSH listens, or will once it has started. */
+/**
+ * Finds the ports on which SSH listens, or is configured to, so that the firewall keeps them open.
+ */
 export async function findSshPorts(): Promise<readonly number[]> {
   const ask = (tool: string, ...args: string[]) => runTool(tool, args).catch(() => "");
   const [sockets, settings, units] = await Promise.all([
@@ -12,7 +14,10 @@ export async function findSshPorts(): Promise<readonly number[]> {
   return readSshPorts({ sockets, settings, units });
 }
 
-/** From what the three tools print. Where none knows of any, it may be out of sight: 22. */
+/**
+ * Parses the output of the three tools. Falls back to 22, since SSH may run where they cannot see
+ * it.
+ */
 export function readSshPorts(
   printed: Readonly<Record<"sockets" | "settings" | "units", string>>,
 ): readonly number[] {

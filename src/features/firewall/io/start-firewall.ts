@@ -1,3 +1,5 @@
+// Starts the controllers of the host firewall and the firewall hook.
+
 import { bindHandlers, type Handlers } from "../../../api/server/handler.ts";
 import { filterChanges, selectChanges, startController } from "../../../lib/index.ts";
 import type { NodeWarning } from "../../../model/reasons/schemas.ts";
@@ -10,16 +12,16 @@ import { FirewallHook } from "./firewall-hook.ts";
 import { MachineFirewall } from "./machine-firewall.ts";
 import { MachineNeeds } from "./machine-needs.ts";
 
-/** For what tells nobody when it changes: the port of SSH, a flushed table. */
+/** Polls for changes that raise no event: a new SSH port, or a flushed table. */
 const lookAgainMs = 20_000;
-/** With neither a table nor a hook there is nothing to look at. */
+/** Without a table or a hook there is nothing to poll. */
 const unusedMs = 86_400_000;
 
 const strayWarning = nodeWarning(
   "firewall_stale",
   (node = "this machine") =>
-    `${node} still has the firewall rules of a former data directory, which open no port for new services`,
-  { remedy: "Enable the firewall anew, or remove them", command: "skein firewall disable" },
+    `${node} still has the firewall rules of a former data directory, which block the ports of new services`,
+  { remedy: "Enable the firewall again, or remove the rules", command: "skein firewall disable" },
 );
 
 type Firewall = {
@@ -27,7 +29,7 @@ type Firewall = {
   readonly warnings: () => readonly NodeWarning[];
 };
 
-/** Keeps the machine's table and the hook in step with the services. The table outlives it. */
+/** Keeps the host's table and the hook in sync with the services. The table outlives the daemon. */
 export function startFirewall(context: NodeContext): Firewall {
   const { self, settings, paths, state, observations, isReady, clock, resources } = context;
   const name = () => state.get().nodes.get(self)?.name ?? settings.name;
@@ -44,7 +46,7 @@ export function startFirewall(context: NodeContext): Firewall {
   const common = {
     resyncMs,
     retryMaxMs: 60_000,
-    failureMessage: "firewall not updated",
+    failureMessage: "failed to update firewall",
     clock,
     logger,
   };
@@ -53,7 +55,7 @@ export function startFirewall(context: NodeContext): Firewall {
     isReady,
     selectChanges(observations, ({ reports }) => [reports.get(self)]),
   ];
-  // Each by itself: a cloud that is slow holds up no rule of the machine.
+  // Separate controllers, so that a slow cloud API does not delay the host's rules.
   const controllers = [
     startController({
       ...common,
