@@ -1,17 +1,19 @@
+// Decides which unused images are garbage-collected.
+
 import { z } from "zod";
 
 const hourMs = 3_600_000;
 const keptForMs = 24 * hourMs;
 const maxUnusedBytes = 5 * 2 ** 30;
 
-/** A name that Skein has put into the engine of this machine. */
+/** An image name that Skein added to this node's engine. */
 export const imageRecordSchema = z.object({
   name: z.string(),
-  /** What it stood for then: a name that somebody has moved since is theirs. */
+  /** The image id at that time. If the name has been retagged since, Skein no longer owns it. */
   id: z.string(),
-  /** As services call it. */
+  /** The reference that services use. */
   image: z.string(),
-  /** `found`: the image was there, and only the name is Skein's. */
+  /** `found`: the image already existed, and Skein owns only the name. */
   origin: z.enum(["pulled", "received", "built", "found"]).catch("found"),
   size: z.number(),
   /** Wall clock, ms; absent while a service may need it. */
@@ -21,8 +23,8 @@ export const imageRecordSchema = z.object({
 export type ImageRecord = z.infer<typeof imageRecordSchema>;
 
 /**
- * Those that have been unused for a day; and where the unused ones take too much room, those
- * unused longest. Each has an hour: it may have been brought for a service that is still to come.
+ * Returns the images unused for a day and, above the size limit, the least recently used ones. Each
+ * is kept for at least an hour, since it may have been fetched for a service about to be deployed.
  */
 export function overdue(records: readonly ImageRecord[], nowMs: number): readonly ImageRecord[] {
   const ageOf = ({ unusedSinceMs = nowMs }: ImageRecord) => nowMs - unusedSinceMs;

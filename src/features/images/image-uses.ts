@@ -4,7 +4,7 @@ import { imagesOf } from "../../model/state/index.ts";
 
 type Use = { readonly services: string[]; readonly rollbacks: string[] };
 
-/** The images of all revisions that run or can be gone back to, with whose they are. */
+/** Maps each image to the services that run it or can roll back to it. */
 export function imageUses({ services }: ClusterState): ReadonlyMap<string, Use> {
   const uses = new Map<string, Use>();
   for (const [key, { spec, templates }] of services) {
@@ -17,7 +17,7 @@ export function imageUses({ services }: ClusterState): ReadonlyMap<string, Use> 
   return uses;
 }
 
-/** Whether services have it, and the pull policy of each keeps registries out. */
+/** Whether the image is in use, and only by containers whose pull policy forbids pulling. */
 export function isNeverPulled({ services }: ClusterState, image: string): boolean {
   const users = [...services.values()]
     .flatMap(({ spec }) => containersOf(spec.template))

@@ -1,3 +1,3 @@
-/** Images without a registry: what one is, which of its layers have to travel, and when it may go. */
+/** Image distribution without a registry: identity, layer reuse and garbage collection. */
 export { type ImageRecord, imageRecordSchema, overdue } from "./clean-up.ts";
 export { planLayers } from "./layer-plan.ts";

@@ -1,17 +1,19 @@
+// Plans which layers of an incoming image can be taken from images already on this node.
+
 import type { ImageFacts } from "../../agent/runtime/image-store.ts";
 import type { Layer } from "../../model/spec/parcel.ts";
 
-/** An engine hands out whole images only: for less than this the network is cheaper. */
+/** An engine exports only whole images, so for smaller savings the network is cheaper. */
 const worthCopyingBytes = 2 ** 20;
 
 type LayerPlan = {
-  /** So many of the lowest layers the engine needs not be given. */
+  /** The number of base layers that the engine already has and need not be given. */
   readonly reused: number;
-  /** Ids of the images of this machine out of which others are to be copied. */
+  /** Ids of the local images from which other layers are copied. */
   readonly donors: readonly string[];
 };
 
-/** How a machine does without fetching the layers that it has. */
+/** Picks donors greedily, by the number of bytes that each saves. */
 export function planLayers(
   layers: readonly Layer[],
   machine: {

@@ -1,3 +1,6 @@
+// Notifies the user when a deploy changes nothing although an image tag now points to another
+// image.
+
 import type { Abortable, NodeId } from "../../lib/index.ts";
 import {
   containersOf,
@@ -15,7 +18,7 @@ import {
 } from "../../model/state/index.ts";
 import type { PinImage } from "./pin-images.ts";
 
-/** Whether a container of this node was made of what the name of an image stands for now. */
+/** Whether a container on this node was created from the image that the name refers to now. */
 export type IsMadeOf = (containerId: string, image: string, options: Abortable) => Promise<boolean>;
 
 type Context = {
@@ -30,9 +33,8 @@ type Context = {
 };
 
 /**
- * Says of services that stay as they are where the name of an image stands for another one on this
- * node by now: whoever has built or pulled it and submits the file again wants to see it run.
- * `pinned` are the services that were submitted, as they are kept.
+ * Returns a notice for each unchanged service whose tag has moved on this node: a user who rebuilds
+ * or pulls and deploys again expects the new image. `pinned` is `submitted` after digest pinning.
  */
 export async function noticeMovedImages(
   submitted: readonly ServiceSpec[],
@@ -44,7 +46,7 @@ export async function noticeMovedImages(
     submitted.map(async (spec, index): Promise<readonly string[]> => {
       const kept = pinned[index];
       const before = services.get(keyOf(spec))?.spec;
-      // Told is only why nothing changes.
+      // The notice only explains why nothing changes.
       if (!kept || !before || !sameTemplate(before.template, kept.template)) return [];
       const found = containersOf(spec.template).map(async ({ name, template: { image } }) => {
         const own = containersOf(kept.template).find((each) => each.name === name);
@@ -66,7 +68,7 @@ async function noticeOf(
   context: Context,
 ): Promise<string | undefined> {
   const { pin, isMadeOf, signal, facts } = context;
-  // Who names a digest means just that, and what is known by content has followed its tag.
+  // An explicit digest is intentional, and a content-pinned image already follows its tag.
   if (isPinned(image) || fingerprintIn(of.kept ?? "") !== undefined) return undefined;
   const containerId = containerOf(of, context);
   if (containerId === undefined || (await isMadeOf(containerId, image, { signal })))
@@ -74,17 +76,19 @@ async function noticeOf(
   const key = keyOf(of.spec);
   const node = facts.state.nodes.get(facts.self)?.name ?? facts.self;
   if (image.startsWith("/")) {
-    return `On ${node} ${image} has changed since ${key} was started. To run it as it is now: skein restart ${key}`;
+    return `On ${node}, ${image} has changed since ${key} was started. To run the new version: skein restart ${key}`;
   }
-  const what = `On ${node} the tag ${image} stands for another image than the one that ${key} runs. To run that one`;
+  const what = `On ${node}, the tag ${image} points to a different image than ${key} runs. To run the new image`;
   if (of.kept === undefined || !isPinned(of.kept)) return `${what}: skein restart ${key}`;
   const now = await pin(image, { namespace: of.spec.namespace, isDryRun: true, signal });
   return now === undefined
-    ? `${what}, give it a tag of its own and name that in the file.`
-    : `${what}, name it in the file: ${now}`;
+    ? `${what}, give it a unique tag and use that in the Compose file.`
+    : `${what}, use this reference in the Compose file: ${now}`;
 }
 
-/** One of this node's. It tells for all: they were made within one roll-out. */
+/**
+ * Returns a container of the service on this node. It represents all, which come from one rollout.
+ */
 function containerOf(
   { spec, container }: { readonly spec: ServiceSpec; readonly container: string },
   { facts: { self, state, observations } }: Context,

@@ -1,3 +1,5 @@
+// Pins the image tags of submitted services to digests.
+
 import { serviceKey } from "../../lib/index.ts";
 import {
   containersOf,
@@ -13,27 +15,26 @@ import { type ClusterState, keyOf } from "../../model/state/index.ts";
 
 export type PinOptions = {
   readonly namespace: string;
-  /** As `pull_policy` says it. */
+  /** The value of `pull_policy`. */
   readonly policy?: string | undefined;
-  /** What the service has under that name now. */
+  /** The pinned image that the service currently runs under this tag. */
   readonly running?: string | undefined;
   readonly isDryRun: boolean;
   readonly warn?: (notice: string) => void;
   readonly signal: AbortSignal;
 };
 
-/** What holds for all images of one submission. */
+/** The options shared by all images of one deploy. */
 export type Pinning = Omit<PinOptions, "namespace" | "running">;
 
-/** The image with its digest or its content; undefined where nobody can tell either. */
+/** Pins an image by registry digest or by content. Returns undefined if neither is known. */
 export type PinImage = (image: string, options: PinOptions) => Promise<string | undefined>;
 
 /**
- * Services whose images mean the same for ever: with the digest that their tag stands for.
- * While a file names the tag that runs already, what runs is kept: a tag that was moved in
- * its registry changes nothing behind anybody's back. Only a pull policy changes that, or
- * another build of an image that no registry has. A `policy` given here goes before that of
- * services which pull at all.
+ * Returns the specs with immutable image references. An unchanged tag keeps its running pin, so a
+ * tag that moves in the registry changes nothing unexpectedly. The exceptions are a pull policy,
+ * and a new build of an image that no registry has. `policy` overrides that of every service that
+ * pulls.
  */
 export async function withPinnedImages(
   specs: readonly ServiceSpec[],
@@ -41,7 +42,7 @@ export async function withPinnedImages(
   { pin, ...options }: { readonly pin: PinImage } & Pinning,
 ): Promise<readonly ServiceSpec[]> {
   const pins = new Map<string, Promise<string | undefined>>();
-  /** The image to keep for one that a file names, where `before` is what runs in its place. */
+  /** Resolves one container's image. `before` is the image that it runs now. */
   const kept = async (
     { namespace }: ServiceSpec,
     { image, pullPolicy }: Pick<TaskTemplate, "image" | "pullPolicy">,
@@ -75,7 +76,7 @@ export async function withPinnedImages(
   );
 }
 
-/** A one-off runs what the service that it was made of runs under that name. */
+/** A one-off job uses the same pin as the service that it was created from. */
 function imageOfOrigin(spec: ServiceSpec, services: ClusterState["services"]): string | undefined {
   const name = originOf(spec);
   const origin = name === undefined ? undefined : services.get(serviceKey(spec.namespace, name));

@@ -1,3 +1,5 @@
+// The API handler that verifies registry credentials through the container engine.
+
 import type { Handlers } from "../../api/server/handler.ts";
 import { anyDeployer } from "../../api/server/rbac/checks.ts";
 import type { NodeContext } from "../../node/context.ts";
@@ -9,7 +11,7 @@ export const registryHandlers: Handlers<"registries", Pick<NodeContext, "runtime
     handle: async ({ body: { registry, login }, signal }, { runtime }) =>
       (await runtime.checkLogin?.(registry, { login, signal })) ?? {
         verdict: "unknown",
-        reason: "this machine has no container engine",
+        reason: "this node has no container engine",
       },
   },
 };

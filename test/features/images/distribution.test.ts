@@ -25,9 +25,9 @@ const dayMs = 86_400_000;
 const built = (id: string) => `web:1@content:${id.repeat(64)}`;
 const served = (id: string) => `web:1@sha256:${id.repeat(64)}`;
 
-/** An engine whose images are digits, the higher the newer. */
+/** A fake engine whose image ids are digits. A higher one is newer. */
 function storeOf(names: Map<string, string>): ImageStore {
-  const noArchives = () => Promise.reject(new Error("no image travels in this test"));
+  const noArchives = () => Promise.reject(new Error("this test transfers no images"));
   return {
     find: async (name) => {
       const id = names.get(name);
@@ -73,7 +73,7 @@ async function machine(t: Test, rules = 3) {
       pinImage(parts, "web:1", { namespace: "shop", isDryRun: false, signal, ...more }),
     bring: (image: string, more: Partial<ImageParts> = {}) =>
       new Bringer({ ...parts, ...more }).bring(image, { signal }),
-    /** As a daemon that was started anew. */
+    /** Reopens the ledger, as after a daemon restart. */
     clean: async (more: Partial<ImageParts> = {}) =>
       (
         await cleanImages({ ...parts, ledger: openLedger(), ...more }, { which: "overdue", signal })
@@ -85,7 +85,7 @@ async function machine(t: Test, rules = 3) {
   };
 }
 
-t.test("a list of images names the machines that are down", async (t) => {
+t.test("listImages names the nodes that are down", async (t) => {
   const { parts, signal } = await machine(t);
   const [id = parts.self] = parts.state.get().nodes.keys();
   const members = new Map([[id, { status: "failed" as const, sinceMs: 0, incarnation: 0 }]]);
@@ -102,7 +102,7 @@ t.test("a list of images names the machines that are down", async (t) => {
   matchWhole(t, failures, [{ node: "a", message: /is down/ }]);
 });
 
-t.test("a pull policy says when the registry is asked again", async (t) => {
+t.test("the pull policy determines when a tag is resolved again", async (t) => {
   const { world, pin } = await machine(t);
   const running = served("1");
   world.latest = running;
@@ -120,7 +120,7 @@ t.test("a pull policy says when the registry is asked again", async (t) => {
 });
 
 t.test(
-  "a tag that was built here is followed, but not back to what was pushed long ago",
+  "a pin follows a local rebuild, but not back to an older pushed image",
   async (t) => {
     const { names, pin, parts, signal } = await machine(t);
     names.set("web:1", "1");
@@ -134,7 +134,7 @@ t.test(
   },
 );
 
-t.test("where the engine cannot say whether there is a newer build, that is told", async (t) => {
+t.test("pinImage warns if the engine cannot be checked for a newer build", async (t) => {
   const { pin, parts } = await machine(t);
   parts.own.store.find = () => Promise.reject(new Error("It is busy."));
   const warnings: string[] = [];
@@ -142,14 +142,14 @@ t.test("where the engine cannot say whether there is a newer build, that is told
   t.match(warnings.join(), /newer web:1.*It is busy/);
 });
 
-t.test("nothing is pinned by content before all machines are upgraded", async (t) => {
+t.test("nothing is pinned by content before all nodes are upgraded", async (t) => {
   const { names, pin } = await machine(t, 2);
   names.set("web:1", "1");
   t.equal(await pin(), undefined);
 });
 
 t.test(
-  "nothing else is run in the place of a build, and nothing pulled against a policy",
+  "the fetcher substitutes no other image for a build, and respects pull_policy never",
   async (t) => {
     const { names, bring, run } = await machine(t);
     names.set("web:1", "1");
@@ -164,7 +164,7 @@ t.test(
 );
 
 t.test(
-  "clean-up leaves what runs, what a rollback needs, and what is somebody else's",
+  "garbage collection keeps running images, rollback images and the user's own",
   async (t) => {
     const { names, world, bring, run, clean } = await machine(t);
     names.set(served("5"), "5").set("web:1", "6");
@@ -182,7 +182,10 @@ t.test(
   },
 );
 
-/** Two nodes with the whole feature. `exports` has each image that an engine was asked to hand over. */
+/**
+ * Two nodes that run the whole feature. `exports` lists the images that each engine was asked to
+ * save.
+ */
 async function twoEngines(t: Test) {
   const cluster = virtualCluster(t, "a", "b");
   const start = async (name: string) => {

@@ -12,7 +12,7 @@ import { matchWhole } from "../../match-whole.ts";
 const wanted = { signal: new AbortController().signal };
 
 t.test(
-  "a fingerprint is the same in every engine and release, and differs with what runs",
+  "a fingerprint is stable across engines and releases, and changes with the image's content",
   async (t) => {
     const config = { Cmd: ["a", "b"], Labels: { x: "1", y: "2" } };
     const of = (more: object) =>
@@ -47,8 +47,8 @@ t.test(
   },
 );
 
-t.test("layers that a machine has are left out, or copied from its own images", async (t) => {
-  // Capitals are large.
+t.test("planLayers skips layers that the node has, or copies them from local images", async (t) => {
+  // Upper-case layers are large.
   const plan = (image: string, reusesLayers: boolean, pieces = "") =>
     planLayers(
       [...image].map((id) => ({ diffId: id, digest: id, size: id < "a" ? 2 ** 24 : 1 })),
@@ -66,7 +66,7 @@ t.test("layers that a machine has are left out, or copied from its own images", 
   t.strictSame(plan("ABY", false, "AB"), { reused: 0, donors: ["XY"] });
 });
 
-t.test("an archive is taken apart and put together, with linked and packed layers", async (t) => {
+t.test("an image archive round-trips through blobs, with linked and compressed layers", async (t) => {
   const pieces = await openFileStore(t.testdir());
   const saved = pack();
   saved.entry({ name: "2/layer.tar", type: "symlink", linkname: "../1/layer.tar" });
@@ -89,14 +89,14 @@ t.test("an archive is taken apart and put together, with linked and packed layer
   t.notOk((await buffer(written(2))).includes("lowest"));
   await t.rejects(
     readArchive(Readable.from([bytes.subarray(0, 1_027)]), pieces, wanted),
-    "one that is cut",
+    "a truncated archive",
   );
   await pieces.remove(parcel.config.digest);
-  await t.rejects(buffer(written(0)), "one whose piece is gone");
+  await t.rejects(buffer(written(0)), "an archive with a missing blob");
 });
 
 t.test(
-  "unused images go after a day, and after an hour where they take too much room",
+  "unused images expire after a day, or after an hour above the size limit",
   async (t) => {
     const record = (name: string, hours: number | undefined, gigabytes: number): ImageRecord => ({
       ...{ name, id: name, image: name, origin: "pulled", size: gigabytes * 2 ** 30 },

@@ -8,14 +8,14 @@ const old = `hub/web:1@sha256:${"a".repeat(64)}`;
 const now = `hub/web:1@sha256:${"b".repeat(64)}`;
 
 type Said = {
-  /** What runs, and what the file names. */
+  /** The running image; `named` is the one in the Compose file. */
   readonly runs: string;
   readonly named: string;
   readonly isMadeOf?: boolean;
   readonly hasTask?: boolean;
 };
 
-/** What is told to who submits a service again whose container `c1` runs on the node asked. */
+/** Returns the notices for redeploying a service whose container `c1` runs on this node. */
 async function noticesOf({ runs, named, isMadeOf = false, hasTask = true }: Said) {
   const spec = (image: string) => serviceSpec({ template: template({ image }) });
   const state = applyAll(
@@ -36,7 +36,7 @@ async function noticesOf({ runs, named, isMadeOf = false, hasTask = true }: Said
   });
 }
 
-t.test("Who submits a service again hears that its tag stands for another image", async (t) => {
+t.test("redeploying an unchanged service reports that its tag points to another image", async (t) => {
   t.strictSame(await noticesOf({ runs: "app:latest", named: "app:latest" }), [
     "On n1 the tag app:latest stands for another image than the one that shop/web runs. To run that one: skein restart shop/web",
   ]);
@@ -52,7 +52,7 @@ t.test("Who submits a service again hears that its tag stands for another image"
 });
 
 t.test(
-  "and nothing where that is not so, or is meant, or new containers start anyway",
+  "there is no notice if the tag is unchanged, a digest is given, or new containers start anyway",
   async (t) => {
     t.strictSame(await noticesOf({ runs: "app:1", named: "app:1", isMadeOf: true }), []);
     t.strictSame(await noticesOf({ runs: old, named: "hub/web:1", isMadeOf: true }), []);

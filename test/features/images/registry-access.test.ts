@@ -9,7 +9,9 @@ import { applyAll, clusterOf, serviceSpec, task, template } from "../../builders
 const image = "a.test/web:1";
 const wanted = { signal: new AbortController().signal };
 
-/** n1 runs the image for `shop`. Each login is its own name, and the registry takes one. */
+/**
+ * n1 runs the image for `shop`. Each credential's token is its name, and the registry accepts one.
+ */
 function accessWhere(accepted: string, refusal = "denied") {
   const specs = [serviceSpec({ template: template({ image }) })];
   const logins = ["a.test", "shop@a.test", "blog@a.test", "a.test:5000", "shop@b.test"].map(
@@ -38,7 +40,7 @@ function accessWhere(accepted: string, refusal = "denied") {
   return { access, tried };
 }
 
-t.test("a pull tries the namespace's login, the stored one, none, and no other", async (t) => {
+t.test("a pull tries the namespace's credential, the cluster-wide one, then none", async (t) => {
   const { access, tried } = accessWhere("none");
   await access.pull(image, wanted);
   t.strictSame(tried, ["shop@a.test", "a.test", "none"]);
@@ -48,13 +50,13 @@ t.test("a pull tries the namespace's login, the stored one, none, and no other",
   });
 });
 
-t.test("a registry that is silent is not asked again", async (t) => {
+t.test("a pull that times out is not retried with other credentials", async (t) => {
   const { access, tried } = accessWhere("none", "i/o timeout");
   await t.rejects(access.pull(image, wanted));
   t.strictSame(tried, ["shop@a.test"]);
 });
 
-t.test("a tag is looked up with the logins of the namespace that submits it", async (t) => {
+t.test("a tag is resolved with the credentials of the submitting namespace", async (t) => {
   const { access, tried } = accessWhere("a.test");
   t.equal(await access.pin(image, { ...wanted, namespace: "blog" }), "pinned");
   t.strictSame(tried, ["blog@a.test", "a.test"]);

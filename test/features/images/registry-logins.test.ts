@@ -17,7 +17,9 @@ esac`;
 
 const entry = (username: string) => ({ auth: btoa(`${username}:p:q`) });
 
-/** What reaches the daemon of a user with this config.json, and what the user is told. */
+/**
+ * Returns the credentials that the daemon receives for this config.json, and the user's notices.
+ */
 async function submit(t: Test, config: object | string, ...images: readonly string[]) {
   const text = typeof config === "string" ? config : JSON.stringify(config);
   const home = t.testdir({ ".docker": { "config.json": text }, "docker-credential-ring": helper });
@@ -39,10 +41,10 @@ async function submit(t: Test, config: object | string, ...images: readonly stri
     namespace: "shop",
     services: images.map((image) => serviceSpec({ template: template({ image }) })),
   });
-  return { stored, said: notes.join("") };
+  return { stored, output: notes.join("") };
 }
 
-t.test("only the logins to the images' own registries leave this machine", async (t) => {
+t.test("only the credentials for the images' own registries are uploaded", async (t) => {
   const auths = {
     "https://index.docker.io/v1/": entry("hub"),
     "https://A.test:5000/v2/": entry("a"),
@@ -60,27 +62,27 @@ t.test("only the logins to the images' own registries leave this machine", async
     "Box/web",
     "/bin/sleep",
   ];
-  t.strictSame(await submit(t, { auths }, ...others), { stored: {}, said: "" });
+  t.strictSame(await submit(t, { auths }, ...others), { stored: {}, output: "" });
 });
 
-t.test("a helper goes before the file, and a registry's own before that for all", async (t) => {
+t.test("a registry's helper takes precedence over the default helper, and that over config.json", async (t) => {
   const config = {
     auths: { "a.test": entry("old") },
     credsStore: "ring",
     credHelpers: { "d.test": "gone" },
   };
-  const { stored, said } = await submit(t, config, "a.test/w", "b.test/w", "c.test/w", "d.test/w");
+  const { stored, output } = await submit(t, config, "a.test/w", "b.test/w", "c.test/w", "d.test/w");
   t.strictSame(stored, {
     "shop@a.test": { username: "helped", password: "s" },
     "shop@b.test": { identitytoken: "t" },
   });
-  t.match(said, /^warning: no login to d\.test .*docker-credential-gone.* not installed\.\n$/);
+  t.match(output, /^warning: no login to d\.test .*docker-credential-gone.* not installed\.\n$/);
 });
 
 t.test("a broken file or helper is a warning that quotes neither", async (t) => {
   for (const config of ['{"auths": hunter2', { credsStore: "ring" }]) {
-    const { said } = await submit(t, config, "broken.test/w");
-    t.match(said, /^warning: .*(config\.json|docker-credential-ring)/);
-    t.notMatch(said, "hunter2");
+    const { output } = await submit(t, config, "broken.test/w");
+    t.match(output, /^warning: .*(config\.json|docker-credential-ring)/);
+    t.notMatch(output, "hunter2");
   }
 });

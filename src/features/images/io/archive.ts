@@ -1,3 +1,5 @@
+// Converts between `docker save` archives and content-addressed blobs.
+
 import { posix } from "node:path";
 import { json } from "node:stream/consumers";
 import { pipeline } from "node:stream/promises";
@@ -13,7 +15,7 @@ type Pieces = {
   read(digest: string): AsyncIterable<Uint8Array>;
 };
 
-/** Every engine writes and reads this file, also those whose archives are OCI layouts. */
+/** Every engine writes and reads this file, even if its archives are OCI layouts. */
 const manifestName = "manifest.json";
 const manifestSchema = z.tuple(
   [z.object({ Config: z.string(), Layers: z.array(z.string()).nullish() })],
@@ -22,7 +24,9 @@ const manifestSchema = z.tuple(
 const writeBytes = 2 ** 19;
 const unneeded = /(?:^|\/)(?:VERSION|json|repositories|index\.json|oci-layout)$/;
 
-/** Takes apart what `docker save` wrote. Which file is which layer it says only at its end. */
+/**
+ * Splits a `docker save` archive into blobs. The manifest that identifies the layers comes last.
+ */
 export async function readArchive(
   archive: AsyncIterable<Uint8Array>,
   pieces: Pieces,
@@ -31,7 +35,7 @@ export async function readArchive(
   const files = new Map<string, Piece>();
   const links = new Map<string, string>();
   const entries = extract();
-  // A failure on the way in ends the entries with it.
+  // An input error also surfaces through the iteration of `entries`.
   pipeline(archive, entries, wanted).catch(() => undefined);
   for await (const entry of entries) {
     const { name, type, linkname } = entry.header;
@@ -45,7 +49,7 @@ export async function readArchive(
     if (piece !== undefined) return piece;
     throw new CodedError(
       "invalid",
-      `The engine wrote the image without ${name}. Build or pull it again.`,
+      `The engine exported the image without ${name}. Build or pull it again.`,
     );
   };
   const [{ Config, Layers }] = manifestSchema.parse(await readJson(file(manifestName), pieces));
@@ -57,7 +61,9 @@ export async function readArchive(
   };
 }
 
-/** An engine sends 32 KiB at a time, and each write to a file is a trip to another thread. */
+/**
+ * Coalesces the engine's 32 KiB chunks, because each file write is a round trip to the thread pool.
+ */
 async function* gathered(bytes: Bytes): AsyncIterable<Uint8Array> {
   const chunks: Uint8Array[] = [];
   let size = 0;
@@ -78,11 +84,11 @@ export async function readJson(
   if (size <= maxDescriptionBytes) return await json(pieces.read(digest));
   throw new CodedError(
     "too_large",
-    `The description of the image has ${size} bytes; at most ${maxDescriptionBytes} are read.`,
+    `The image metadata is too large: ${size} bytes, and the limit is ${maxDescriptionBytes}.`,
   );
 }
 
-/** What `docker load` takes. The `reused` lowest layers are named and left out. */
+/** Builds a `docker load` archive. The first `reused` layers are listed but not included. */
 export function writeArchive(
   { config, layers }: Parcel,
   pieces: Pick<Pieces, "read">,
@@ -101,7 +107,7 @@ export function writeArchive(
     }
     archive.finalize();
   };
-  // Its reader learns of a failure by the iteration.
+  // The reader receives errors through the iteration.
   archive.on("error", () => undefined);
   fill().catch((error: Error) => archive.destroy(error));
   return archive as AsyncIterable<Uint8Array>;

@@ -1,3 +1,5 @@
+// Fetches images onto this node, from a registry or from another node.
+
 import { RuntimeError } from "../../../agent/runtime/errors.ts";
 import type { ImageTransfer } from "../../../api/contract/index.ts";
 import { type Abortable, codeOf, messageOf } from "../../../lib/index.ts";
@@ -11,14 +13,14 @@ import { type ImageParts, ownName } from "./image-parts.ts";
 import type { Holder, Machine } from "./image-peers.ts";
 import { SharedWork } from "./shared-work.ts";
 
-/** So long a registry may take to say that it has an image which a member has too. */
+/** Timeout for asking the registry about an image that another node also has. */
 const registryMs = 2_000;
 const maxSources = 3;
 
-/** What the engine calls the image, and the bytes that other machines sent for it. */
+/** The image's name in the engine, and the bytes received from other nodes. */
 type Brought = { readonly name: string; readonly bytes: number };
 
-/** Gets images onto this machine: from their registry where that answers, else from a member. */
+/** Prefers the registry if it responds. Concurrent requests for one image share a fetch. */
 export class Bringer {
   readonly #parts: ImageParts;
   readonly #work: SharedWork<Brought>;
@@ -33,7 +35,7 @@ export class Bringer {
     return [...this.#transfers.values()];
   }
 
-  /** @throws CodedError `image_not_found`, or what the engine fails with. */
+  /** @throws CodedError `image_not_found`, or the engine's error. */
   async bring(image: string, wanted: Abortable): Promise<Brought> {
     const work = (shared: Abortable) =>
       this.#bring(image, shared).finally(() => this.#transfers.delete(image));
@@ -65,7 +67,7 @@ export class Bringer {
     const summary = `No machine that answers has this build of ${withoutPin(image)}.`;
     throw unavailable(
       image,
-      `${summary}${silent} Where it is, run: skein image push ${withoutPin(image)}; or build it anew: skein up --build`,
+      `${summary}${silent} On a host that has it, run: skein image push ${withoutPin(image)}; or rebuild it: skein up --build`,
       { summary, imageProblem: "not_pushed" },
     );
   }
@@ -106,7 +108,7 @@ export class Bringer {
     }
     throw unavailable(
       image,
-      `The image ${withoutPin(image)} did not come ${failures.join(" Nor ")}`,
+      `The image ${withoutPin(image)} did not transfer ${failures.join(" Nor ")}`,
     );
   }
 
@@ -131,7 +133,7 @@ export class Bringer {
     const { name } = await own.load(image, fitted, { signal });
     logger.info({ image, from: source.name, bytes: transfer.bytes }, "image received");
     held.dispose();
-    // The engine has them now. What stays goes by itself in an hour.
+    // The engine has the layers now. Blobs that cannot be dropped expire in an hour.
     void Promise.allSettled(fitted.missing.map(({ digest }) => content.drop(digest)));
     return { name, bytes: transfer.bytes };
   }
@@ -144,8 +146,8 @@ export class Bringer {
 }
 
 function otherPlatform(image: string, its: string, own: string): Error {
-  const summary = `The image ${withoutPin(image)} is for ${its}, and this machine is ${own}`;
-  const remedy = "Say in `platform` what the service is built for and runs on";
+  const summary = `The image ${withoutPin(image)} is for ${its}, but this node is ${own}`;
+  const remedy = "Set `platform` to the platform that the service should be built for and run on";
   return unavailable(image, `${summary}. ${remedy}.`, { summary, remedy, isNodeSpecific: true });
 }
 

@@ -1,3 +1,5 @@
+// Lists this node's images and garbage-collects the unused ones.
+
 import type { ImageFacts } from "../../../agent/runtime/image-store.ts";
 import type { ImageCopy } from "../../../api/contract/index.ts";
 import type { Abortable } from "../../../lib/index.ts";
@@ -6,7 +8,7 @@ import { imageUses } from "../image-uses.ts";
 import { type ImageRecord, overdue } from "../index.ts";
 import { type ImageParts, ownName } from "./image-parts.ts";
 
-/** What this machine has of the images that services use or Skein has brought. */
+/** Lists the local copies of images that services use or that Skein has fetched. */
 export async function listCopies(parts: ImageParts, wanted: Abortable): Promise<ImageCopy[]> {
   const { state, ledger, own } = parts;
   const copies: ImageCopy[] = [];
@@ -23,7 +25,9 @@ export async function listCopies(parts: ImageParts, wanted: Abortable): Promise<
   return copies;
 }
 
-/** Takes away what Skein brought and no revision needs; gives the images that go with that. */
+/**
+ * Removes the names that Skein added and no revision needs. Returns the images deleted as a result.
+ */
 export async function cleanImages(
   parts: ImageParts,
   options: Abortable & { readonly which: "overdue" | "unused"; readonly isDryRun?: boolean },
@@ -49,7 +53,7 @@ async function markUnused(
   { state, ledger, own, clock }: ImageParts,
   wanted: Abortable,
 ): Promise<void> {
-  // By id: services may call one image by several names.
+  // Compared by id, because services may refer to one image by several names.
   const needed = new Set<string | undefined>();
   for (const image of imageUses(state.get()).keys())
     needed.add((await own.find(image, wanted))?.id);
@@ -61,7 +65,7 @@ async function markUnused(
   }
 }
 
-/** Of one image. Gives the record with which the image itself has gone, if it has. */
+/** Removes the names of one image. Returns the record whose removal deleted the image, if any. */
 async function removeNames(
   { state, ledger, own }: ImageParts,
   records: readonly ImageRecord[],
@@ -71,7 +75,7 @@ async function removeNames(
   for (const record of records) {
     const { name, id, image, origin } = record;
     const facts = await own.store.find(name, { signal });
-    // It may have been asked for since it was marked.
+    // The image may have been requested since it was marked.
     if (ledger.get(name) !== record || imageUses(state.get()).has(image)) return undefined;
     if (facts?.id !== id || isClaimed(name, facts)) {
       ledger.forget(name);
@@ -91,12 +95,15 @@ async function removeNames(
   return undefined;
 }
 
-/** Somebody has named what was pulled by its digest: containerd's store would remove both. */
+/**
+ * Whether a user has tagged an image that was pulled by digest. Containerd's store would remove
+ * both.
+ */
 export function isClaimed(name: string, facts: ImageFacts): boolean {
   return isPinned(name) && tagsOf(facts).some((tag) => !isPinTag(tag));
 }
 
-/** Containerd's store lists a digest among them. */
+/** Returns the tags without the digest references that containerd's store lists among them. */
 export function tagsOf({ tags }: ImageFacts): readonly string[] {
   return tags.filter((tag) => !isPinned(tag));
 }

@@ -1,3 +1,5 @@
+// API handlers that list, prune, upload and distribute images.
+
 import { ApiError } from "../../../api/contract/index.ts";
 import type { RouteResponse } from "../../../api/contract/routes.ts";
 import { auditEntry } from "../../../api/server/audit.ts";
@@ -16,10 +18,10 @@ import type { ImageParts } from "./image-parts.ts";
 import type { Machine } from "./image-peers.ts";
 
 const listMs = 15_000;
-const notListed = "It is down, so its images are not listed.";
+const notListed = "The node is down, so its images are not listed.";
 const pruneMs = 600_000;
 const pushMs = 6 * 3_600_000;
-/** Before each new try at a machine whose line has broken. */
+/** The delay before each retry of a node whose connection broke. */
 const retriesMs = [1_000, 2_000, 4_000, 8_000, 16_000, 30_000];
 
 export const imageHandlers: Handlers<"images", ImageParts> = {
@@ -142,7 +144,7 @@ function filterImages(
   return { ...view, images: scope.isWholeCluster ? rows : rows.filter(isUsed) };
 }
 
-/** @throws ApiError where no machine could run it. */
+/** Warns if some nodes cannot run the image. @throws ApiError if none can. */
 function checkPlatform(
   machines: readonly Machine[],
   { image, platform }: { readonly image: string; readonly platform: string },
@@ -153,16 +155,16 @@ function checkPlatform(
   const what = `The image ${withoutPin(image)} is for ${platform}`;
   if (unfit.length < machines.length) {
     return [
-      `${what}, and ${first.name} is ${first.platform}. To keep its service off such machines, write \`platform: ${platform}\`.`,
+      `${what}, but ${first.name} is ${first.platform}. To keep its service off such nodes, set \`platform: ${platform}\`.`,
     ];
   }
   throw new ApiError(
     "conflict",
-    `${what}, which no machine of the cluster is. Build it with \`platform: ${first.platform}\`.`,
+    `${what}, but no node has that platform. Build it with \`platform: ${first.platform}\`.`,
   );
 }
 
-/** A machine that is silent must not hold up the progress of the others. */
+/** An unresponsive node must not delay the progress reports of the others. */
 const transfersMs = 1_500;
 
 async function transfersOf(
@@ -200,7 +202,7 @@ async function push(
     if (machine !== undefined) return machine;
     throw new ApiError(
       "not_found",
-      `No node "${node}" is up and has a container engine. See: skein node ls`,
+      `Node "${node}" does not exist, is down or has no container engine. See: skein node ls`,
     );
   });
   const copy =
@@ -209,7 +211,7 @@ async function push(
   if (copy === undefined) {
     throw new ApiError(
       "not_found",
-      `No machine that answers has the image ${asked.image}. Build or pull it first.`,
+      `No reachable node has the image ${asked.image}. Build or pull it first.`,
     );
   }
   const image = isPinned(asked.image)
@@ -225,7 +227,7 @@ async function push(
         };
       } catch (error) {
         const pauseMs = retriesMs[tries];
-        // One that has just come back may fail for not knowing the others yet.
+        // A node that has just restarted may fail because it has not discovered its peers yet.
         if (pauseMs === undefined || (tries === 0 && codeOf(error) !== "unreachable")) throw error;
         await clock.sleep(pauseMs, wanted);
       }

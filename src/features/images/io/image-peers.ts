@@ -1,3 +1,5 @@
+// The peer RPC through which nodes find, transfer, list and prune each other's images.
+
 import { z } from "zod";
 import { imageCopySchema, imageTransferSchema } from "../../../api/contract/storage/images.ts";
 import type { Abortable } from "../../../lib/async.ts";
@@ -16,28 +18,33 @@ import {
   unaryProtocol,
 } from "../../../transport/index.ts";
 
-/** A request may take 30 s, an image longer: after this the answer is to ask again. */
+/**
+ * An RPC may take 30 s, but a transfer takes longer. After this time the caller is asked to poll
+ * again.
+ */
 const turnMs = 20_000;
 const asksAtOnce = 16;
-/** A machine that has just died must not hold up a deployment. */
+/** A node that has just died must not delay a deploy. */
 const searchMs = 3_000;
-/** For what only members have, as long as none has said so: its line may be full of layers. */
+/**
+ * Applies to images that no registry has, until one node responds: transfers may saturate its link.
+ */
 const longSearchMs = 20_000;
 
 const copySchema = z.object({
   fingerprint: z.string().regex(/^[a-f0-9]{64}$/),
   platform: z.string(),
   createdAtMs: z.number(),
-  /** Empty where it is certain that no registry served it. */
+  /** Empty if the image certainly did not come from a registry. */
   digests: z.array(z.string()).readonly(),
 });
 
-/** What machines ask each other about images, by what is answered. */
+/** The response schema of each kind of request. */
 const answers = {
   find: copySchema.nullable(),
   keep: z.boolean(),
   pack: parcelSchema,
-  /** The bytes that it lacked. */
+  /** Fetches an image, and returns the number of bytes transferred. */
   take: z.number(),
   list: z.array(imageCopySchema),
   transfers: z.array(imageTransferSchema),
@@ -69,7 +76,7 @@ export type Holder = z.infer<typeof copySchema> & { readonly machine: Machine };
 
 type Options = Pick<NodeContext, "state" | "observations" | "network" | "clock">;
 
-/** The machines that have images, this one among them. */
+/** Sends image requests to the nodes that have a container engine, including this one. */
 export class ImagePeers {
   readonly #options: Options;
   #call: UnaryClient<Question<Kind>, z.infer<typeof replySchema>>;
@@ -93,7 +100,7 @@ export class ImagePeers {
     });
   }
 
-  /** Those with a container engine that are not given up, by name. */
+  /** Returns the nodes with a container engine that have not failed or left, sorted by name. */
   machines(): readonly Machine[] {
     const { reports } = this.#options.observations.get();
     const found = [...this.#options.state.get().nodes.values()].flatMap(({ id, name }) => {
@@ -104,7 +111,7 @@ export class ImagePeers {
     return found.sort((a, b) => (a.name < b.name ? -1 : 1));
   }
 
-  /** The names of those that are not asked, because they are down. */
+  /** Returns the names of the nodes that are skipped because they are down. */
   away(): readonly string[] {
     const nodes = [...this.#options.state.get().nodes.values()];
     return nodes.flatMap(({ id, name }) => (this.#isAway(id) ? name : [])).sort();
@@ -133,7 +140,9 @@ export class ImagePeers {
     }
   }
 
-  /** Some at a time; one that fails or takes too long is named. */
+  /**
+   * Runs `work` for each node with bounded concurrency, and reports failures and timeouts by node.
+   */
   async each<Result>(
     machines: readonly Machine[],
     work: (machine: Machine, wanted: Abortable) => Promise<Result>,
@@ -157,7 +166,10 @@ export class ImagePeers {
     };
   }
 
-  /** The other machines that have an image, the newest copy first; with why some did not say. */
+  /**
+   * Finds the other nodes that have an image, newest copy first, and the errors of those that
+   * failed.
+   */
   async holders(
     image: string,
     wanted: Abortable,

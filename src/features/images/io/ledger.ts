@@ -11,7 +11,9 @@ const fileSchema = z.object({
   refreshes: z.array(z.tuple([z.string(), z.number()])),
 });
 
-/** What Skein has done to this machine's images. What is not written here is never removed. */
+/**
+ * Records the images that Skein added to this node. Images that are not recorded are never removed.
+ */
 export class Ledger {
   readonly #file: string;
   readonly #logger: Logger;
@@ -47,7 +49,7 @@ export class Ledger {
     if (this.#records.delete(name)) this.#save();
   }
 
-  /** When a registry last said that its tag stands for this pinned image; wall clock, ms. */
+  /** Returns when a registry last resolved its tag to this pinned image; wall clock, ms. */
   refreshedAtMs(image: string): number | undefined {
     return this.#refreshes.find(([each]) => each === image)?.[1];
   }
@@ -58,7 +60,7 @@ export class Ledger {
     this.#save();
   }
 
-  /** A full disk must keep no image from being removed. */
+  /** Only logs failures: a full disk must not prevent the removal of images. */
   #save(): void {
     try {
       writeFileAtomicSync(
@@ -73,7 +75,7 @@ export class Ledger {
   #warn(error: unknown): void {
     this.#logger.warn(
       { file: this.#file, reason: messageOf(error) },
-      "some images may never be cleaned up",
+      "cannot access image ledger; some images may never be cleaned up",
     );
   }
 }

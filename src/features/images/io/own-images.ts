@@ -1,3 +1,5 @@
+// Finds, tags, exports and loads the images of this node's container engine.
+
 import type { ImageFacts, ImageStore } from "../../../agent/runtime/image-store.ts";
 import { identityIn } from "../../../agent/runtime/io/inspection.ts";
 import { type Abortable, CodedError } from "../../../lib/index.ts";
@@ -12,10 +14,10 @@ import { SharedWork } from "./shared-work.ts";
 
 const maxParcels = 100;
 
-/** An image of this machine, and a name under which its engine has it. */
+/** A local image, and one of its names in the engine. */
 export type OwnImage = ImageFacts & { readonly name: string };
 
-/** A parcel as this machine would load it, with what it lacks for that. */
+/** An image manifest adapted to this node's layers, and the blobs that are still missing. */
 type Fitted = {
   readonly parcel: Parcel;
   readonly reused: number;
@@ -23,13 +25,15 @@ type Fitted = {
 };
 
 type Options = Abortable & {
-  /** Absent where the runtime has no images. */
+  /** Undefined if the runtime has no images. */
   readonly store: ImageStore | undefined;
   readonly content: Content;
   readonly ledger: Ledger;
 };
 
-/** The images of this machine's engine, by what services call them, and as pieces of content. */
+/**
+ * Addresses local images by the references that services use, and converts them to and from blobs.
+ */
 export class OwnImages {
   readonly #options: Options;
   readonly #parcels = new Map<string, Parcel>();
@@ -44,7 +48,7 @@ export class OwnImages {
     if (this.#options.store !== undefined) return this.#options.store;
     throw new CodedError(
       "conflict",
-      "This node runs processes and can hold no image. Ask one that has a container engine, with --host.",
+      "This node uses the process runtime and cannot store images. Use --host to select a node with a container engine.",
     );
   }
 
@@ -59,7 +63,7 @@ export class OwnImages {
     return undefined;
   }
 
-  /** The same under a name that the next build does not take away. */
+  /** Like {@link find}, but also tags the image with a name that the next build does not move. */
   async keep(
     image: string,
     options: Abortable & { readonly isBuilt?: boolean },
@@ -78,7 +82,7 @@ export class OwnImages {
     return { ...found, name };
   }
 
-  /** Gives an image that is here the name before its pin, as `docker load` would. */
+  /** Tags a local image with its unpinned name, as `docker load` would. */
   async name(image: string, wanted: Abortable): Promise<void> {
     const found = await this.#require(image, wanted);
     const name = engineTagOf(withoutPin(image));
@@ -91,7 +95,7 @@ export class OwnImages {
     this.#options.ledger.put({ name, id, image, origin, size });
   }
 
-  /** Resolves when others can fetch its pieces from this machine. */
+  /** Exports an image to the blob store, from which other nodes can fetch it. */
   async pack(image: string, wanted: Abortable): Promise<Parcel> {
     const { content } = this.#options;
     const { id } = await this.#require(image, wanted);
@@ -106,7 +110,7 @@ export class OwnImages {
     return await this.#packing.join(id, save, wanted);
   }
 
-  /** Puts the layers that this machine has in the place of those of another one's parcel. */
+  /** Substitutes local layers for those in another node's image manifest. */
   async fit({ config, layers: offered }: Parcel, wanted: Abortable): Promise<Fitted> {
     const { content } = this.#options;
     const { reused, donors } = planLayers(offered, {
@@ -116,7 +120,7 @@ export class OwnImages {
     });
     const own = new Map<string, Layer>();
     for (const id of donors) {
-      // What an image does not give is fetched.
+      // Layers that a donor fails to provide are fetched instead.
       const donor = await this.pack(id, wanted).catch(() => undefined);
       for (const layer of donor?.layers ?? []) own.set(layer.diffId, layer);
     }
@@ -129,14 +133,16 @@ export class OwnImages {
     };
   }
 
-  /** Once nothing is missing. The engine checks the layers against the configuration. */
+  /**
+   * Loads an image whose blobs are all present. The engine verifies the layers against the config.
+   */
   async load(image: string, { parcel, reused }: Fitted, wanted: Abortable): Promise<OwnImage> {
     const { content } = this.#options;
     const { fingerprint } = identityIn(await readJson(parcel.config, content));
     if ((fingerprintIn(image) ?? fingerprint) !== fingerprint) {
       throw new CodedError(
         "invalid",
-        `What was sent as ${image} is another image: ${fingerprint}.`,
+        `The image received as ${image} has a different fingerprint: ${fingerprint}.`,
       );
     }
     const tag = engineTagOf(image);
@@ -149,6 +155,6 @@ export class OwnImages {
   async #require(image: string, wanted: Abortable): Promise<OwnImage> {
     const found = await this.find(image, wanted);
     if (found !== undefined) return found;
-    throw new CodedError("not_found", `The engine does not have the image ${image}.`);
+    throw new CodedError("not_found", `Image ${image} not found in the container engine.`);
   }
 }

@@ -12,8 +12,8 @@ import type { ImageParts } from "./image-parts.ts";
 import type { OwnImage } from "./own-images.ts";
 
 /**
- * What a name is to stand for from now on: the digest that a registry served, else the content
- * that this machine has under it, else that of another member.
+ * Resolves an image tag to an immutable reference: the registry's digest, else the content of this
+ * node's copy, else that of another node's.
  */
 export async function pinImage(
   parts: ImageParts,
@@ -28,11 +28,11 @@ export async function pinImage(
   if (running !== undefined && built === undefined && mayPull) return running;
   const served = async () => (mayPull ? await parts.registries.pin(image, options) : undefined);
   if (rulesOf(parts.state.get()) < imageRules) return running ?? (await served());
-  // An engine that is down here keeps nothing from running elsewhere.
+  // An engine failure here must not prevent the service from running elsewhere.
   const own = await parts.own.find(image, { signal }).catch((error: unknown) => {
     if (built === undefined) return undefined;
     options.warn?.(
-      `The build that runs stays, though this machine may have a newer ${image}. ${messageOf(error)}`,
+      `Keeping the running build, because this node cannot be checked for a newer ${image}. ${messageOf(error)}`,
     );
     return undefined;
   });
@@ -46,7 +46,7 @@ export async function pinImage(
   return pinned;
 }
 
-/** The registry's word, where the policy asks for it now. */
+/** Resolves the tag in its registry, if the pull policy requires a refresh now. */
 async function refreshed(
   { registries, ledger, clock }: ImageParts,
   image: string,
@@ -59,13 +59,13 @@ async function refreshed(
   const fresh = await registries.pin(image, { ...options, isFresh: true });
   if (fresh === undefined) {
     options.warn?.(
-      `No registry says what ${image} stands for now, so it is what the cluster has under that name. Its registry does not answer, does not have it, or refuses the login.`,
+      `Cannot resolve ${image} in its registry, so the cluster's copy is used. The registry is unreachable, does not have the image, or rejects the credentials.`,
     );
   } else if (!options.isDryRun) ledger.noteRefresh(fresh, clock.now());
   return fresh;
 }
 
-/** Whether it was pushed here once, and a later build runs by now: nobody means to go back to it. */
+/** Whether the local copy is an old push that a newer running build has superseded. */
 async function isLeftBehind(
   { ledger, own, peers }: ImageParts,
   copy: OwnImage,
@@ -93,11 +93,11 @@ async function pinOfOthers(
   const digest = newest?.digests.length === 0 ? undefined : await served();
   if (digest !== undefined) return digest;
   if (newest === undefined) {
-    // What a dry run has not built is nowhere, and a program of the machine is no image.
+    // A dry run has built nothing, and a host program is not an image.
     if (running || !neverPulls(policy) || isDryRun || peers.machines().length === 0) return running;
     throw new CodedError(
       "not_found",
-      `No machine has the image ${image}, and the pull policy is \`${policy}\`.${silent} Where it is, run: skein image push ${image}`,
+      `No node has the image ${image}, and the pull policy is \`${policy}\`.${silent} On a host that has it, run: skein image push ${image}`,
     );
   }
   const pinned = pinnedByContent(image, newest.fingerprint);

@@ -14,8 +14,8 @@ export type RegistryAccessOptions = Pick<NodeContext, "self" | "state"> & {
 };
 
 /**
- * Asks registries with the logins that serve an image, the best first, and at last with none:
- * a login that has run out must not keep a public image away.
+ * Pulls and pins images, trying each matching registry credential in order and then anonymous
+ * access, so that an expired credential does not block a public image.
  */
 export class RegistryAccess implements Registries {
   readonly #options: RegistryAccessOptions;
@@ -36,7 +36,7 @@ export class RegistryAccess implements Registries {
       } catch (error) {
         if (signal.aborted || codeOf(error) === "engine_unreachable") throw error;
         failures.push(error);
-        // With another login it would take as long, and end the same.
+        // Other credentials would time out in the same way.
         if (error instanceof RuntimeError && error.details?.imageProblem === "timeout") break;
       }
     }
@@ -55,7 +55,10 @@ export class RegistryAccess implements Registries {
     return undefined;
   }
 
-  /** The names of those that exist. Without a namespace: for the tasks of this machine. */
+  /**
+   * Returns the names of the stored credentials for an image. Defaults to the namespaces of this
+   * node's tasks.
+   */
   loginsFor(image: string, namespace?: string): readonly string[] {
     const state = this.#options.state.get();
     if (state.values === undefined) return [];
@@ -63,7 +66,7 @@ export class RegistryAccess implements Registries {
     return loginsOf(namespaces, image).filter((name) => findValue(state, { kind: "login", name }));
   }
 
-  /** Also for the next revision, whose image is pulled before it has a task. */
+  /** Includes the next revision, whose image is pulled before it has a task. */
   #namespacesUsing(image: string): readonly string[] {
     const state = this.#options.state.get();
     const namespaces = new Set<string>();
@@ -86,10 +89,10 @@ export class RegistryAccess implements Registries {
       return loginSchema.parse(JSON.parse(new TextDecoder().decode(bytes)));
     } catch {
       const registryAndScope = name.replace(/(.*)@(.*)/, "$2 -n $1");
-      // A parser's own message would quote it.
+      // The parser's own message would quote the credential.
       throw new CodedError(
         "invalid",
-        `The login ${name} is unreadable. Store it again: skein registry login ${registryAndScope}`,
+        `Registry credential ${name} is unreadable. Store it again: skein registry login ${registryAndScope}`,
       );
     }
   }

@@ -1,3 +1,5 @@
+// Replicates images that no registry has to a second node.
+
 import { type Abortable, selectChanges, startController } from "../../../lib/index.ts";
 import { nodeWarning } from "../../../model/reasons/warning.ts";
 import { runsOn } from "../../../model/spec/images/platform.ts";
@@ -7,7 +9,7 @@ import { imageUses } from "../image-uses.ts";
 import type { Bringer } from "./bringer.ts";
 import type { ImageParts } from "./image-parts.ts";
 
-/** A rollout goes first, and mostly makes the second copy by itself. */
+/** Lets a rollout go first, since it usually creates the second copy anyway. */
 const delayMs = 10_000;
 /** Pruned images and failed nodes are found by polling. A pass may ask every node, so it scales. */
 const resyncPerNodeMs = 10_000;
@@ -36,7 +38,7 @@ export function keepSecondCopies(parts: ImageParts, bringer: Pick<Bringer, "brin
     delayMs,
     resyncMs: () => Math.min(Math.max(2, state.get().nodes.size) * resyncPerNodeMs, maxResyncMs),
     retryMaxMs: maxResyncMs,
-    failureMessage: "an image is on one machine only",
+    failureMessage: "failed to replicate image to a second node",
     clock,
     logger,
     signal,

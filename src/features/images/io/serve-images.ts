@@ -5,7 +5,7 @@ import { cleanImages, listCopies } from "./cleaner.ts";
 import type { ImageParts } from "./image-parts.ts";
 import { SharedWork } from "./shared-work.ts";
 
-/** Answers what the members ask about this machine's images. */
+/** Serves other nodes' requests for this node's images. */
 export function serveImages(parts: ImageParts, bringer: Bringer): void {
   const { peers, own, signal } = parts;
   const pruning = new SharedWork<ImageCopy[]>(signal);

@@ -1,3 +1,5 @@
+// Deduplicates concurrent calls for the same slow operation.
+
 import { type Abortable, raceAbort } from "../../../lib/index.ts";
 
 type Running<Result> = {
@@ -7,10 +9,13 @@ type Running<Result> = {
   timer?: NodeJS.Timeout;
 };
 
-/** Another machine waits by asking again and again, and its line may be cut for a while. */
+/** A remote caller waits by long polling, and may be disconnected for a while. */
 const lingerMs = 30_000;
 
-/** Does each thing once however many wait for it, and gives it up some time after the last of them. */
+/**
+ * Runs one operation per key for all waiters, and aborts it a grace period after the last one
+ * leaves.
+ */
 export class SharedWork<Result> {
   readonly #running = new Map<string, Running<Result>>();
   readonly #ending: AbortSignal;

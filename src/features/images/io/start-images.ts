@@ -18,7 +18,7 @@ import { serveImages } from "./serve-images.ts";
 const cleanEveryMs = 3_600_000;
 const cleanDelayMs = 10_000;
 
-/** Starts what pins images, brings them to this machine and cleans them up. */
+/** Starts image pinning, fetching, replication and garbage collection on this node. */
 export function startImages(context: NodeContext, registries: Registries) {
   const parts = partsOf(context, registries);
   const bringer = new Bringer(parts);
@@ -75,7 +75,7 @@ function startCleanup(parts: ImageParts): void {
     delayMs: cleanDelayMs,
     resyncMs: cleanEveryMs,
     retryMaxMs: cleanEveryMs,
-    failureMessage: "images not cleaned up",
+    failureMessage: "image garbage collection failed",
     clock,
     logger,
     signal,

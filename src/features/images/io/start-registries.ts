@@ -1,3 +1,5 @@
+// Starts registry access, including tag resolution on behalf of other nodes.
+
 import { z } from "zod";
 import type { Handlers } from "../../../api/server/handler.ts";
 import { bindHandlers } from "../../../api/server/handler.ts";
@@ -16,7 +18,10 @@ export const registryPinProtocol = unaryProtocol({
   request: z.object({
     image: z.string().max(1_000),
     namespace: z.string().max(256),
-    /** How far the asker's log is: the login was stored a moment ago. */
+    /**
+     * The caller's log index. The leader waits for it, since the credential may have just been
+     * stored.
+     */
     index: z.number(),
   }),
   response: z.string().optional(),
@@ -24,8 +29,8 @@ export const registryPinProtocol = unaryProtocol({
 });
 
 /**
- * The way to registries. A machine that does not vote can open no login of a service that it does
- * not run, so the leader finds out for it what a tag stands for.
+ * A non-voter cannot decrypt the credentials of a service that it does not run, so it asks the
+ * leader to resolve such a tag.
  */
 export function startRegistries(
   { self, state, runtime, network, raft, trust, clock }: NodeContext,
@@ -45,7 +50,7 @@ export function startRegistries(
     if (pinned !== undefined || trust.clusterKey.get() !== undefined) return pinned;
     const { leader } = raft.status.get();
     if (leader === undefined || namespace === undefined) return undefined;
-    // A copy that is present decides.
+    // A local copy takes precedence.
     if (!isFresh && (await runtime.images?.find(image, { signal }))) return undefined;
     return await pinOn(leader, { image, namespace, index: state.get().index }, { signal });
   };
@@ -55,7 +60,7 @@ export function startRegistries(
     pin: async (image, options) => {
       if (access.loginsFor(image, options.namespace).length === 0)
         return await access.pin(image, options);
-      // However many logins there are, a silent registry holds up a submission only so long.
+      // One deadline for all credentials bounds how long an unresponsive registry delays a deploy.
       using limit = deadline(clock, { timeoutMs: answerMs, signal: options.signal });
       return await pinWithLogins(image, { ...options, signal: limit.signal }).catch(() => {
         options.signal.throwIfAborted();

@@ -1,3 +1,5 @@
+// Translates a Compose `build` section into a `docker build` command.
+
 import { isAbsolute, resolve } from "node:path";
 import { DeployError } from "../../../../api/client/deploy-context.ts";
 import { type BuildSpec, isLocalContext, serviceOfContext } from "../../../../model/spec/index.ts";
@@ -5,15 +7,15 @@ import type { DockerCall } from "./docker-command.ts";
 
 export type BuildSurroundings = {
   readonly hasBuildx: boolean;
-  /** The one that is built; absent: the engine's own. */
+  /** The target platform. Defaults to the engine's. */
   readonly platform: string | undefined;
-  /** Makes a path absolute, so that it cannot be taken for a flag. */
+  /** Makes a path absolute, so that it cannot be mistaken for a flag. */
   readonly locate: (path: string) => string;
   readonly imageOf: (service: string) => string;
   readonly secretOf: (key: string) => { readonly path: string } | { readonly value: string };
 };
 
-/** The `docker build` that a `build` stands for. */
+/** Returns the arguments, input and environment of the command. */
 export function buildCall(
   { service, image, keys }: BuildSpec,
   around: BuildSurroundings,
@@ -25,7 +27,7 @@ export function buildCall(
   if (!hasBuildx && beyond !== undefined) {
     throw new DeployError(
       "failed",
-      `The build of ${service} has \`${beyond}\`, for which \`docker\` needs its buildx plugin. Install that on this machine.`,
+      `Cannot build ${service}: \`${beyond}\` requires the Docker buildx plugin. Install it on this host.`,
     );
   }
   const contextOf = (text: string) => {
@@ -56,7 +58,7 @@ export function buildCall(
     isolation: keys.isolation,
     ...(hasBuildx
       ? {
-          // A builder in a container would keep the result to itself.
+          // A containerized builder would otherwise not export the image to the engine.
           load: true,
           "build-context": pairs(keys.additional_contexts, contextOf),
           "no-cache-filter": keys.no_cache_filter,
@@ -70,7 +72,7 @@ export function buildCall(
   const args = Object.entries(flags).flatMap(([flag, values]) =>
     [values ?? []].flat().map((value) => `--${flag}=${value}`),
   );
-  // Commands before version 23 have BuildKit built in, and use it when they are told to.
+  // Docker CLIs before version 23 include BuildKit, but use it only on request.
   const needsBuildKit = secrets.length + keys.ssh.length > 0;
   return {
     args: [...(hasBuildx ? ["buildx"] : []), "build", ...args, context],
@@ -79,7 +81,9 @@ export function buildCall(
   };
 }
 
-/** Values go by the environment: arguments are there for every user of the machine to read. */
+/**
+ * Passes secret values in the environment, because arguments are visible to every user of the host.
+ */
 function secretsOf(keys: BuildSpec["keys"], { secretOf }: BuildSurroundings) {
   const variables: Record<string, string> = {};
   const field = (text: string) => `"${text.replaceAll('"', '""')}"`;

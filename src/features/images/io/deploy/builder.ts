@@ -1,3 +1,5 @@
+// Builds a project's images with the Docker CLI.
+
 import { existsSync } from "node:fs";
 import { homedir } from "node:os";
 import { resolve } from "node:path";
@@ -10,10 +12,10 @@ import { type BuildSpec, isLocalContext, type Manifest } from "../../../../model
 import { buildCall } from "./build-call.ts";
 import { findLocalImage, readDocker, remedyFor, runDocker } from "./docker-command.ts";
 
-/** Of a quiet build that has failed. */
+/** How much of a quiet build's output is kept, to be shown if it fails. */
 const maxKeptOutput = 16_384;
 
-/** Builds the images of one project on this machine. */
+/** Builds the images of one project on the host that runs the CLI. */
 export class Builder {
   readonly #context: DeployContext;
   readonly #manifest: Manifest;
@@ -32,7 +34,7 @@ export class Builder {
     if (isLocalContext(keys.context) && !existsSync(this.#locate(keys.context))) {
       throw new DeployError(
         "usage",
-        `${service} is built from ${this.#locate(keys.context)}, which is not there. Mend \`build.context\`.`,
+        `Cannot build ${service}: the build context ${this.#locate(keys.context)} does not exist. Fix \`build.context\`.`,
       );
     }
     this.#hasBuildx ??=
@@ -58,7 +60,7 @@ export class Builder {
     if (isQuiet) context.note(kept);
     throw new DeployError(
       "failed",
-      `The build of ${service} has failed, as \`docker\` says above.${remedyFor(kept)}`,
+      `The build of ${service} failed; see the output of \`docker\` above.${remedyFor(kept)}`,
     );
   }
 
@@ -68,7 +70,7 @@ export class Builder {
     const own = (await readDocker(this.#context, ["version", format], text)).trim();
     const chosen = platforms.find((each) => `${each}/`.startsWith(`${own}/`)) ?? platforms[0];
     this.#context.note(
-      `notice: ${service} is built for ${chosen} only; \`platform\` chooses another\n`,
+      `notice: ${service} is built for ${chosen} only; set \`platform\` to choose another\n`,
     );
     return chosen;
   }

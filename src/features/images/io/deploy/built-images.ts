@@ -1,3 +1,5 @@
+// The deploy step that builds images, uploads them and pins the services to them.
+
 import type { ImageFacts } from "../../../../agent/runtime/image-store.ts";
 import type { DeployContext } from "../../../../api/client/deploy-context.ts";
 import type { ParseManifestOptions } from "../../../../compose/parse-manifest.ts";
@@ -21,13 +23,13 @@ export type BuildOptions = {
   readonly isDryRun: boolean;
   /** Builds only the images that these services need. */
   readonly only?: readonly ServiceSpec[] | undefined;
-  /** Whether all images are built, or none; absent: those that are missing. */
+  /** True builds all images and false none. By default, missing images are built. */
   readonly build?: boolean | undefined;
   /** Overrides the pull policies of the services. */
   readonly pull?: "always" | "missing" | "never" | undefined;
 };
 
-/** Builds what has to be built, hands it to the cluster, and names it by its content. */
+/** Builds the required images, uploads them to the cluster, and pins them by content. */
 export async function withBuiltImages(
   context: DeployContext,
   manifest: Manifest,
@@ -37,13 +39,13 @@ export async function withBuiltImages(
   const { builds = [] } = manifest;
   const needed = options.only ? buildsFor(builds, options.only) : builds;
   const pins = new Map<string, string>();
-  // Services that name one image run one image, as in Compose.
+  // Services with the same image name share one build, as in Compose.
   for (const [image, [build]] of Map.groupBy(needed, (each) => each.image)) {
     if (build === undefined) continue;
     const { local, isDue } = await judge(context, { manifest, build }, options);
     if (isDue && options.isDryRun)
       context.note(
-        `${build.service}: ${image} would be built. What that changes is shown only after: skein build\n`,
+        `${build.service}: ${image} would be built. To see the resulting changes, first run: skein build\n`,
       );
     const facts = isDue && !options.isDryRun ? await builder.build(build) : local;
     if (facts === undefined) continue;
@@ -59,7 +61,9 @@ export async function withBuiltImages(
   return { ...manifest, services: manifest.services.map((spec) => withPins(spec, pins)) };
 }
 
-/** Whether it is to be built; `local` is this machine's image, unless a registry's goes before it. */
+/**
+ * Decides whether to build. `local` is this host's image, unless the registry's takes precedence.
+ */
 async function judge(
   context: DeployContext,
   { manifest, build }: { readonly manifest: Manifest; readonly build: BuildSpec },
@@ -73,7 +77,7 @@ async function judge(
   const written = containers[0]?.template.pullPolicy;
   const policy = neverPulls(written) ? written : (options.pull ?? written);
   const found = await findLocalImage(context, image).catch((error: unknown) => {
-    // Who builds nothing needs no engine.
+    // No engine is required if nothing is built.
     if (options.build !== false && !options.isDryRun) throw error;
     return undefined;
   });
@@ -95,7 +99,10 @@ function isFor(platforms: readonly string[], { platform }: ImageFacts): boolean 
   );
 }
 
-/** Such an image is the project's own: whatever a registry has under its name is somebody else's. */
+/**
+ * Whether the image has a generated name. A registry's image of that name is unrelated to the
+ * project.
+ */
 function isUnnamed({ namespace }: Manifest, { service, image }: BuildSpec): boolean {
   return image === builtImageName(namespace, service);
 }
@@ -115,7 +122,7 @@ function withPins(spec: ServiceSpec, pins: ReadonlyMap<string, string>): Service
   };
 }
 
-/** Those of the images that these services run, and of what the images are made of. */
+/** Selects the builds of these services' images, and of the images that those are based on. */
 function buildsFor(
   builds: readonly BuildSpec[],
   chosen: readonly ServiceSpec[],

@@ -12,7 +12,7 @@ import { readDocker } from "./docker-command.ts";
 
 const progressEveryMs = 2_000;
 
-/** Sees to it that a member has an image of this machine. Gives what to say of its platform. */
+/** Uploads a local image unless a node already has it. Returns warnings about its platform. */
 export async function deliverImage(
   context: DeployContext,
   name: string,
@@ -26,7 +26,7 @@ export async function deliverImage(
       if (codeOf(error) !== "not_found") throw error;
       throw new DeployError(
         "conflict",
-        "The daemon that was asked takes no images. Upgrade all machines first.",
+        "The daemon is too old to accept images. Upgrade all nodes first.",
       );
     });
   if (!isThere) await upload(context, image, id);
@@ -36,7 +36,7 @@ export async function deliverImage(
 async function upload(context: DeployContext, image: string, id: string): Promise<void> {
   const { client, signal, now } = context;
   const say = (text: string) => context.note(`${withoutPin(image)}: ${text}\n`);
-  say("packing it for the cluster");
+  say("packing for upload");
   await using directory = await mkdtempDisposable(join(tmpdir(), "skein-image-"));
   const pieces = await openFileStore(directory.path);
   const parcel = await readDocker(context, ["image", "save", id], (archive) =>
@@ -63,6 +63,6 @@ async function upload(context: DeployContext, image: string, id: string): Promis
   if ((await load()).length === 0) return;
   throw new DeployError(
     "conflict",
-    `Layers of ${withoutPin(image)} were removed from the node while the others were sent. Try again.`,
+    `Some layers of ${withoutPin(image)} were removed from the node during the upload. Try again.`,
   );
 }

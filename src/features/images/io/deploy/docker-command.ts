@@ -1,3 +1,5 @@
+// Runs the `docker` CLI on the user's host.
+
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { text } from "node:stream/consumers";
@@ -13,13 +15,13 @@ export type DockerCall = {
 };
 
 const toBeLetIn =
-  "\nImages are built with your own docker. To be let in, run this and log in anew: sudo usermod -aG docker $(whoami)";
+  "\nImages are built with your local Docker. To get access, run this and log in again: sudo usermod -aG docker $(whoami)";
 
-/** The `docker` of this machine, with its user's context, logins and builders. */
+/** Spawns `docker` with the user's own context, credentials and builders. */
 function start(context: DeployContext, { args, input, variables }: DockerCall) {
   const { workingDirectory: cwd, environment, signal } = context;
   const child = spawn("docker", args, { cwd, env: { ...environment, ...variables }, signal });
-  // One that ends before it has read says why by itself.
+  // If it exits before reading its input, it reports the cause itself.
   child.stdin.on("error", () => undefined).end(input);
   const succeeded = once(child, "close").then(
     ([status]) => status === 0,
@@ -27,14 +29,14 @@ function start(context: DeployContext, { args, input, variables }: DockerCall) {
       if (codeOf(error) !== "ENOENT") throw error;
       throw new DeployError(
         "failed",
-        "There is no `docker` command on this machine to build with. Install it; or, to run what the cluster has: skein up --no-build",
+        "Cannot build: the `docker` command was not found on this host. Install it; or, to run the cluster's images: skein up --no-build",
       );
     },
   );
   return { child, succeeded };
 }
 
-/** What `read` makes of its output. @throws DeployError with its own words where it fails. */
+/** Passes the command's output to `read`. @throws DeployError with its stderr if it fails. */
 export async function readDocker<Result>(
   context: DeployContext,
   args: readonly string[],
@@ -48,7 +50,7 @@ export async function readDocker<Result>(
     result.catch(() => child.stdout.destroy()),
   ]);
   if (isGood) return await result;
-  // Without a word it has ended because its reader has.
+  // A failure without stderr means that the reader failed first, so throw the reader's error.
   if (complaint === "") await result;
   throw new DeployError(
     "failed",
@@ -56,12 +58,12 @@ export async function readDocker<Result>(
   );
 }
 
-/** A line to add to what `docker` has said; empty where none is known. */
+/** Returns a hint to append to an error of `docker`, or "" if there is none. */
 export function remedyFor(complaint: string): string {
   return /permission denied while trying to connect/i.test(complaint) ? toBeLetIn : "";
 }
 
-/** Whether it succeeds; all that it prints goes to `say`. */
+/** Runs the command and returns whether it succeeded. All of its output goes to `onOutput`. */
 export async function runDocker(
   context: DeployContext,
   call: DockerCall,

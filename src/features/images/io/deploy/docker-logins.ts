@@ -1,3 +1,5 @@
+// Reads the user's registry credentials from Docker's config.json and credential helpers.
+
 import { readFile } from "node:fs/promises";
 import { join, resolve } from "node:path";
 import { type DeployContext, DeployError } from "../../../../api/client/deploy-context.ts";
@@ -10,14 +12,15 @@ import {
 
 type Here = Pick<DeployContext, "environment" | "workingDirectory" | "signal">;
 
-/** A helper may ask its user to unlock a key ring. */
+/** A helper may prompt the user to unlock a keyring. */
 const helperTimeoutMs = 60_000;
 
 type Fields = Readonly<Record<string, unknown>>;
 
 /**
- * What `docker pull` would use here: of the registry's own helper, else of the helper for all,
- * else of the file. No error quotes the file or a helper, as either may hold a password.
+ * Returns the credential that `docker pull` would use: from the registry's helper, else the default
+ * helper, else config.json. Errors quote neither the file nor a helper's output, which may hold a
+ * password.
  */
 export async function dockerLoginFor(
   here: Here,
@@ -48,7 +51,7 @@ async function readConfig({ environment, workingDirectory }: Here): Promise<Fiel
     if (codeOf(error) === "ENOENT") return {};
     throw new DeployError(
       "usage",
-      `${file} cannot be read (${codeOf(error) ?? "not as Docker writes it"}).`,
+      `Cannot read ${file} (${codeOf(error) ?? "invalid JSON"}).`,
     );
   }
 }
@@ -78,14 +81,14 @@ async function askHelper(
   const { stdin } = execFile(program, ["get"], how, (error, output) =>
     ended.resolve({ error, output }),
   );
-  // One that ends without reading says so by its status.
+  // A helper may exit without reading its input.
   stdin?.on("error", () => undefined).end(address);
   const { error, output } = await ended.promise;
   signal.throwIfAborted();
   if (codeOf(error) === "ENOENT")
     throw new DeployError(
       "usage",
-      `${program}, which Docker's config.json names, is not installed.`,
+      `The credential helper ${program}, set in Docker's config.json, is not installed.`,
     );
   if (output.startsWith("credentials not found")) return undefined;
   try {
@@ -96,12 +99,12 @@ async function askHelper(
   } catch {
     throw new DeployError(
       "failed",
-      `${program} gave no login. To see why: echo ${address} | ${program} get`,
+      `${program} returned no credentials. To see why: echo ${address} | ${program} get`,
     );
   }
 }
 
-/** In place of a schema, whose library every `up` would have to load before its first request. */
+/** Used instead of zod, which every `skein up` would have to load before its first request. */
 function fieldsOf(value: unknown): Fields {
   return typeof value === "object" ? { ...value } : {};
 }

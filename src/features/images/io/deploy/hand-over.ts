@@ -12,8 +12,8 @@ import { dockerLoginFor } from "./docker-logins.ts";
 import { storeLogin } from "./store-login.ts";
 
 /**
- * Gives the cluster this user's logins to the registries that these services pull from, and to no
- * others. What goes wrong is a warning: their images may well be had without.
+ * Stores the user's credentials in the cluster, only for the registries that these services pull
+ * from. Failures are warnings, since the images may be public.
  */
 export async function handOverLogins(
   context: DeployContext,
@@ -32,11 +32,11 @@ export async function handOverLogins(
       });
       if (isNew)
         context.note(
-          `Your login to ${registry} is kept, sealed, while services of ${namespace} use it.\n`,
+          `Your credentials for ${registry} are stored encrypted while services of ${namespace} use them.\n`,
         );
     } catch (error) {
       context.signal.throwIfAborted();
-      context.note(`warning: no login to ${registry} is handed over: ${messageOf(error)}\n`);
+      context.note(`warning: cannot send the credentials for ${registry} to the cluster: ${messageOf(error)}\n`);
     }
   }
 }

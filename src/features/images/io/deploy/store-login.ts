@@ -1,7 +1,10 @@
 import type { DeployContext } from "../../../../api/client/deploy-context.ts";
 import type { RegistryLogin } from "../../../../model/spec/images/registry-login.ts";
 
-/** The user's name is sealed with the rest: some registries take a token in its place. */
+/**
+ * Stores a registry credential in the cluster. The username is encrypted too, since it may be a
+ * token.
+ */
 export async function storeLogin(
   { client, signal }: DeployContext,
   name: string,
