@@ -1,6 +1,6 @@
 /**
- * Changes that were asked for while there was no quorum: kept on the node that took them, and
- * proposed once when there is one again.
+ * The offline queue stores changes on the node that accepted them while there is no quorum, and
+ * commits each at most once when quorum returns.
  */
 export {
   decodeIntents,

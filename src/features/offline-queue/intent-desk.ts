@@ -1,3 +1,5 @@
+// Submits changes to Raft, queues them while there is no quorum, and replays them afterwards.
+
 import {
   CodedError,
   type Controller,
@@ -23,19 +25,19 @@ const proposalIdLength = 24;
 export type IntentDeskOptions = Pick<NodeContext, "state" | "clock" | "random" | "logger"> & {
   readonly queue: IntentQueue;
   readonly log: ReadableCell<{ readonly hasQuorum: boolean }>;
-  /** Proposes to the log, which applies it once, and only while its author may ask for it. */
+  /** Proposes a command. Raft applies each id once, and only if its author is still authorized. */
   readonly submit: (
     command: Command,
     options: Asked & { readonly signal: AbortSignal; readonly id: string },
   ) => Promise<Outcome>;
 };
 
-/** What came of a change that somebody asked for. */
+/** The result of submitting a change. */
 export type ChangeOutcome = Outcome | { readonly kind: "queued"; readonly intent: Intent };
 
 /**
- * Takes changes. What cannot be agreed for want of a quorum is kept, and proposed when there
- * is one again: once, in order, and only while the services are as whoever asked saw them.
+ * Queued changes are replayed once, in order, and only if the services still have the versions that
+ * the author saw.
  */
 export class IntentDesk implements AsyncDisposable {
   readonly #options: IntentDeskOptions;
@@ -50,7 +52,7 @@ export class IntentDesk implements AsyncDisposable {
       reconcile: () => this.#replay(),
       resyncMs,
       retryMaxMs,
-      failureMessage: "queued changes wait on",
+      failureMessage: "failed to commit queued changes; will retry",
       failureLevel: "info",
       clock,
       logger,
@@ -58,9 +60,8 @@ export class IntentDesk implements AsyncDisposable {
   }
 
   /**
-   * Proposes a change, and keeps it when there is no quorum. Waits for one as long as the log
-   * does for a proposal.
-   * @throws CodedError `no_quorum` when it may not be kept, or cannot.
+   * Proposes a change, and queues it if there is no quorum within Raft's proposal timeout.
+   * @throws CodedError `no_quorum` if queueing is disallowed or fails.
    */
   async change(
     command: IntentCommand,
@@ -86,15 +87,15 @@ export class IntentDesk implements AsyncDisposable {
     }
   }
 
-  /** Takes a waiting change back. @throws IntentError */
+  /** Cancels a queued change. @throws ChangeQueueError */
   async cancel(number: number): Promise<Intent> {
     return this.#options.queue.cancel(number);
   }
 
   /**
-   * Has a refused change tried again, whatever has become of the services, for whoever says so
-   * now; resolves with it when it is refused again, or waits.
-   * @throws IntentError, CodedError `no_quorum`
+   * Retries a refused change on behalf of the caller, without its version preconditions. Returns
+   * the change if it is refused again or still queued.
+   * @throws ChangeQueueError, CodedError `no_quorum`
    */
   async release(number: number, asked: Asked): Promise<Intent | undefined> {
     const { queue, random } = this.#options;
@@ -103,14 +104,14 @@ export class IntentDesk implements AsyncDisposable {
     return queue.intents.get().find((each) => each.number === number);
   }
 
-  /** What a person has to know of them. */
+  /** Returns a warning if any changes are queued. */
   warnings(): readonly NodeWarning[] {
     const intents = this.#options.queue.intents.get();
     const refused = intents.filter(({ refusal }) => refusal !== undefined).length;
     if (intents.length === 0) return [];
-    const decide = refused === 0 ? "" : `; to be decided by you: ${refused}`;
+    const decide = refused === 0 ? "" : `; awaiting your decision: ${refused}`;
     const summary = (node = "this node") =>
-      `${counted(intents.length, "change")} queued on ${node}, not agreed yet${decide}. See: skein queue ls`;
+      `${counted(intents.length, "change")} queued on ${node}, not committed yet${decide}. See: skein queue ls`;
     return [nodeWarning("changes_queued", summary)];
   }
 
@@ -127,9 +128,9 @@ export class IntentDesk implements AsyncDisposable {
     if (outcome.kind === "rejected") {
       const agreed = state.get();
       if (apply(agreed, agreed.index + 1, bare).outcome.kind === "rejected") return outcome;
-      // Its remedy is for a state that has not come yet.
+      // Drop the remedy, which refers to a state that does not exist yet.
       const [reason] = splitSentences(outcome.message);
-      const message = `There is no quorum, and after the changes that wait for one on this node, this would be refused ("${reason}"). See: skein queue ls`;
+      const message = `There is no quorum, and this change would be rejected after those already queued on this node ("${reason}"). See: skein queue ls`;
       return { kind: "rejected", code: outcome.code, message };
     }
     try {
@@ -139,12 +140,12 @@ export class IntentDesk implements AsyncDisposable {
     } catch (error) {
       if (!(error instanceof IntentError)) throw error;
       const hint = error.code === "queue_full" ? " See: skein queue ls" : "";
-      const text = `No quorum, and the change cannot be kept until there is one: ${error.message}${hint}`;
+      const text = `No quorum, and the change cannot be queued: ${error.message}${hint}`;
       throw new CodedError("no_quorum", text, { cause: error });
     }
   }
 
-  /** Proposes what waits, one after the other. One pass at a time, whoever asks. */
+  /** Proposes the queued changes in order. Concurrent callers share one pass. */
   #replay(): Promise<void> {
     this.#pass ??= this.#proposeAll().finally(() => {
       this.#pass = undefined;
@@ -175,7 +176,7 @@ export class IntentDesk implements AsyncDisposable {
     );
     if (outcome.kind === "accepted") {
       queue.done(intent, outcome.index);
-      logger.info({ number, index: outcome.index }, "queued change agreed");
+      logger.info({ number, index: outcome.index }, "queued change committed");
     } else {
       queue.refused(intent, { code: outcome.code, message: outcome.message });
       logger.warn({ number, code: outcome.code }, "queued change refused");
@@ -187,7 +188,7 @@ function whoOf({ author, from }: Asked): Pick<Intent, "author" | "from"> {
   return { author, ...(from !== undefined && { from }) };
 }
 
-/** What no further attempt would mend. */
+/** Turns an error that no retry can fix into a rejection. */
 function refusedForGood(error: unknown): Refused {
   if (codeOf(error) !== "too_large") throw error;
   return { kind: "rejected", code: "invalid", message: messageOf(error) };

@@ -1,13 +1,15 @@
+// Records events when a change is queued, committed, refused or cancelled.
+
 import type { ReadableCell, ServiceKey } from "../../lib/index.ts";
 import { type EventDraft, serviceObject } from "../events/index.ts";
 
-/** A queued change, as far as it is told. */
+/** The fields of a queued change that appear in events. */
 export type ToldIntent = {
   readonly number: number;
-  /** As somebody would type it. */
+  /** The change as a CLI command. */
   readonly change: string;
   readonly services: readonly ServiceKey[];
-  /** Why it was refused when its turn came. */
+  /** Why it was refused on replay. */
   readonly refusal?: string | undefined;
 };
 
@@ -17,7 +19,7 @@ type IntentWatchOptions = {
   readonly note: (draft: EventDraft) => void;
 };
 
-/** Tells what becomes of the changes that wait on this node for a quorum. */
+/** Derives events from successive states of this node's offline queue. */
 export class IntentWatch implements Disposable {
   readonly #options: IntentWatchOptions;
   readonly #stop: () => void;
@@ -31,8 +33,8 @@ export class IntentWatch implements Disposable {
   }
 
   /**
-   * Says, before it is done, that somebody takes a change back: else its end means that it was
-   * agreed. Returns the undo, for when it cannot be taken back.
+   * Call before cancelling a change, or its removal is reported as a commit. Returns a function
+   * that undoes the mark if the cancellation fails.
    */
   cancelling(number: number): () => void {
     if (this.#known.has(number)) this.#cancelled.add(number);
@@ -48,16 +50,16 @@ export class IntentWatch implements Disposable {
     this.#known = byNumber(this.#options.intents.get());
     for (const intent of this.#known.values()) {
       const was = before.get(intent.number);
-      if (was === undefined) this.#tell("IntentQueued", intent, "waits here for a quorum.");
+      if (was === undefined) this.#tell("IntentQueued", intent, "is waiting for a quorum.");
       if (intent.refusal !== undefined && was?.refusal !== intent.refusal) {
-        this.#tell("IntentRefused", intent, `was not made: ${intent.refusal}`);
+        this.#tell("IntentRefused", intent, `was refused: ${intent.refusal}`);
       }
     }
     for (const intent of before.values()) {
       if (this.#known.has(intent.number)) continue;
       const isCancelled = this.#cancelled.delete(intent.number);
-      if (isCancelled) this.#tell("IntentCancelled", intent, "was taken back.");
-      else this.#tell("IntentAgreed", intent, "was agreed.");
+      if (isCancelled) this.#tell("IntentCancelled", intent, "was cancelled.");
+      else this.#tell("IntentAgreed", intent, "was committed.");
     }
   }
 

@@ -1,3 +1,5 @@
+// The durable, ordered queue of changes that wait for a quorum on this node.
+
 import { Cell, CodedError, type ReadableCell } from "../../lib/index.ts";
 import { apply, type ClusterState } from "../../model/state/index.ts";
 import {
@@ -10,29 +12,29 @@ import {
   type StoredIntents,
 } from "./intent.ts";
 
-/** More changes than this may not wait on one node. */
+/** Maximum number of queued changes per node. */
 export const maxIntents = 100;
-/** Of all of them together, as they are stored. */
+/** Maximum encoded size of the whole queue. */
 export const maxIntentBytes = 4 * 2 ** 20;
 
 /**
- * - `queue_full`: no more can be kept here.
- * - `disk_full`: there is no room to write; all is as it was.
- * - `not_found`: none has this number.
- * - `in_flight`: it is being agreed right now.
+ * - `queue_full`: the count or size limit is reached.
+ * - `disk_full`: the write failed for lack of space, and the queue is unchanged.
+ * - `not_found`: no change has this number.
+ * - `in_flight`: the change is being committed.
  */
 export class IntentError extends CodedError<
   "queue_full" | "disk_full" | "not_found" | "in_flight"
 > {}
 
-/** The changes that wait for a quorum on this node, in the order in which they were asked for. */
+/** Holds changes in submission order, and persists every modification. */
 export class IntentQueue {
   readonly #save: (bytes: Uint8Array) => void;
   readonly #intents: Cell<readonly Intent[]>;
   #next: number;
   #inFlight: number | undefined;
 
-  /** `save` returns when the bytes are durable, and throws when that failed. */
+  /** `save` must return only once the bytes are durable, and throw otherwise. */
   constructor(stored: StoredIntents, save: (bytes: Uint8Array) => void) {
     this.#save = save;
     this.#next = stored.next;
@@ -43,18 +45,18 @@ export class IntentQueue {
     return this.#intents;
   }
 
-  /** Durable when it returns. @throws IntentError `queue_full`, `disk_full` */
+  /** Appends a change durably. @throws ChangeQueueError `queue_full`, `disk_full` */
   take(taken: Omit<Intent, "number" | "refusal">): Intent {
     const before = this.#intents.get();
     if (before.length >= maxIntents) {
-      const text = `${maxIntents} changes wait on this node already.`;
+      const text = `${maxIntents} changes are already queued on this node.`;
       throw new IntentError("queue_full", text);
     }
     const intent = { ...taken, number: this.#next };
     const intents = [...before, intent];
     const bytes = encodeIntents({ next: intent.number + 1, intents });
     if (bytes.byteLength > maxIntentBytes) {
-      const text = `What waits on this node would be ${bytes.byteLength} bytes; ${maxIntentBytes} are kept.`;
+      const text = `The queue on this node would grow to ${bytes.byteLength} bytes; the limit is ${maxIntentBytes}.`;
       throw new IntentError("queue_full", text);
     }
     this.#next = intent.number + 1;
@@ -62,7 +64,7 @@ export class IntentQueue {
     return intent;
   }
 
-  /** Forgets it. @throws IntentError `not_found`, `in_flight`, `disk_full` */
+  /** Removes a change. @throws ChangeQueueError `not_found`, `in_flight`, `disk_full` */
   cancel(number: number): Intent {
     const intent = this.#changeable(number);
     this.#store(this.#intents.get().filter((each) => each !== intent));
@@ -70,9 +72,8 @@ export class IntentQueue {
   }
 
   /**
-   * Has it tried once more, under another name and another's authority, whatever has become of
-   * the services.
-   * @throws IntentError `not_found`, `in_flight`, `disk_full`
+   * Requeues a change with a new proposal id and author, and without its version preconditions.
+   * @throws ChangeQueueError `not_found`, `in_flight`, `disk_full`
    */
   release(number: number, by: Pick<Intent, "author" | "from" | "proposalId">): void {
     const { refusal: _, from: _first, ...intent } = this.#changeable(number);
@@ -80,14 +81,16 @@ export class IntentQueue {
     this.#replace({ ...intent, command, ...by });
   }
 
-  /** The one to propose next: none before a refused one of its namespace was decided. */
+  /** Returns the first change that is neither refused nor blocked by a refused one. */
   next(): Intent | undefined {
     return this.#intents
       .get()
       .find((intent) => intent.refusal === undefined && this.blockerOf(intent) === undefined);
   }
 
-  /** The refused intent that one waits for: what concerns one namespace stays in order. */
+  /**
+   * Returns the earlier refused change that blocks this one. Changes to a namespace stay in order.
+   */
   blockerOf({ number, command }: Intent): Intent | undefined {
     return this.#intents
       .get()
@@ -97,7 +100,7 @@ export class IntentQueue {
       );
   }
 
-  /** Whether a change of these services would overtake one that is about to be proposed. */
+  /** Whether submitting `command` now would overtake a queued change to the same namespace. */
   isAheadOf(command: IntentCommand): boolean {
     return this.#intents
       .get()
@@ -109,7 +112,10 @@ export class IntentQueue {
       );
   }
 
-  /** Marks it while it is proposed: it cannot be taken back then. Returns the undo. */
+  /**
+   * Marks a change as in flight, so that it cannot be cancelled. Returns a function that clears the
+   * mark.
+   */
   begin({ number }: Intent): () => void {
     this.#inFlight = number;
     return () => {
@@ -117,7 +123,7 @@ export class IntentQueue {
     };
   }
 
-  /** It was agreed at `index`. Forgotten, and known to those after it, in one write. */
+  /** Removes a change committed at `index` and rebases the later ones, in a single write. */
   done({ number, command }: Intent, index: number): void {
     const rest = this.#intents.get().filter((each) => each.number !== number);
     this.#store(
@@ -130,7 +136,7 @@ export class IntentQueue {
     this.#replace({ ...intent, refusal });
   }
 
-  /** The agreed state as it will be when what waits is done. */
+  /** Returns the state as it will be once the queued changes are committed. */
   preview(state: ClusterState): ClusterState {
     return this.#intents
       .get()
@@ -141,14 +147,14 @@ export class IntentQueue {
   #find(number: number): Intent {
     const found = this.#intents.get().find((each) => each.number === number);
     if (found !== undefined) return found;
-    const text = `No change with the number ${number} waits on this node. See: skein queue ls`;
+    const text = `Queued change ${number} not found on this node. See: skein queue ls`;
     throw new IntentError("not_found", text);
   }
 
   #changeable(number: number): Intent {
     const intent = this.#find(number);
     if (number !== this.#inFlight) return intent;
-    const text = `Change ${number} is being agreed right now. Look again in a moment: skein queue ls`;
+    const text = `Change ${number} is being committed. Check again in a moment: skein queue ls`;
     throw new IntentError("in_flight", text);
   }
 

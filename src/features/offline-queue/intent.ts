@@ -1,3 +1,5 @@
+// Queued changes: their type, version preconditions and on-disk encoding.
+
 import { Packr } from "msgpackr";
 import { z } from "zod";
 import { type ServiceKey, splitServiceKey } from "../../lib/index.ts";
@@ -11,7 +13,7 @@ import {
   servicesIn,
 } from "../../model/state/index.ts";
 
-/** The commands that wait for a quorum; others are refused while there is none. */
+/** The commands that can be queued. All others fail while there is no quorum. */
 export type IntentCommand = Extract<
   Command,
   {
@@ -25,25 +27,26 @@ export type IntentCommand = Extract<
   }
 >;
 
-/** Why the cluster did not do it: kept for a person to decide. */
+/** Why the cluster rejected a change. The change is kept for the user to retry or cancel. */
 export type Refusal = { readonly code: string; readonly message: string };
 
-/** A change that somebody asked for and that the cluster has not agreed to yet. */
+/** A submitted change that is not committed yet. */
 export type Intent = {
-  /** Counts up on its node and is never given twice. */
+  /** A per-node sequence number, never reused. */
   readonly number: number;
-  /** Its name in the log, the same at every attempt, so that it is applied once. */
+  /** The Raft deduplication id. It is the same in every attempt, so the change is applied once. */
   readonly proposalId: string;
   readonly author: string;
-  /** The address of his client. */
+  /** The address of the author's client. */
   readonly from?: string | undefined;
-  /** Wall clock, ms. */
+  /** When the change was queued; wall clock, ms. */
   readonly takenAtMs: number;
   readonly command: IntentCommand;
-  /** Absent while it waits. */
+  /** Absent while the change is waiting. */
   readonly refusal?: Refusal;
 };
 
+/** The content of the queue file. `intents` is the stored name of the queued changes. */
 export type StoredIntents = { readonly next: number; readonly intents: readonly Intent[] };
 
 export const noIntents: StoredIntents = { next: 1, intents: [] };
@@ -61,7 +64,10 @@ export function isIntentCommand(command: Command): command is IntentCommand {
   return Object.hasOwn(kinds, command.kind);
 }
 
-/** The services that a command is about; of a namespace those that were seen in it. */
+/**
+ * Returns the services that a command affects. For a namespace, those it had when the command was
+ * queued.
+ */
 export function servicesOf(command: IntentCommand): readonly ServiceKey[] {
   switch (command.kind) {
     case "put_services":
@@ -80,10 +86,7 @@ export function namespacesOf(command: IntentCommand): ReadonlySet<string> {
   return new Set(servicesOf(command).map((key) => splitServiceKey(key).namespace));
 }
 
-/**
- * The command, to be applied only while the services are as its author says that he saw them, else
- * as this state shows them.
- */
+/** Adds the current service versions as preconditions, unless the command already has some. */
 export function expecting(command: IntentCommand, state: ClusterState): IntentCommand {
   if (command.expected !== undefined) return command;
   const keys =
@@ -98,8 +101,8 @@ export function expecting(command: IntentCommand, state: ClusterState): IntentCo
 }
 
 /**
- * A later intent once `done` was agreed at `index`: it was made by somebody who had asked for
- * that before, so what `done` made of the services is what it expects.
+ * Updates a later change's preconditions after `committed` was applied at `index`. The later change
+ * was queued on top of it, so it expects the resulting versions.
  */
 export function following(later: Intent, done: IntentCommand, index: number): Intent {
   const { expected } = later.command;
@@ -114,14 +117,14 @@ export function following(later: Intent, done: IntentCommand, index: number): In
   return { ...later, command: { ...later.command, expected: next } };
 }
 
-/** Of a namespace everything is meant, also what was not there yet when it was asked for. */
+/** Removing a namespace also covers services that did not exist when the removal was queued. */
 function isWithin(command: IntentCommand, key: ServiceKey): boolean {
   return (
     command.kind === "remove_namespace" && splitServiceKey(key).namespace === command.namespace
   );
 }
 
-/** One that was as asked for already keeps its version. */
+/** The old versions stay valid, because a command that changes nothing keeps the version. */
 function versionsAfter(
   versions: readonly number[],
   { kind }: IntentCommand,
@@ -155,7 +158,7 @@ export function encodeIntents({ next, intents }: StoredIntents): Uint8Array {
   return new Uint8Array(packr.pack({ formatVersion, next, intents: stored }));
 }
 
-/** Undefined when the bytes hold no intents that this version understands. */
+/** Returns undefined if this version cannot decode the bytes. */
 export function decodeIntents(bytes: Uint8Array): StoredIntents | undefined {
   let value: unknown;
   try {

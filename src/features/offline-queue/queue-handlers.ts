@@ -1,3 +1,5 @@
+// API handlers that list, cancel and retry queued changes.
+
 import type { IntentView } from "../../api/contract/cluster/offline-queue.ts";
 import type { RouteResponse } from "../../api/contract/routes.ts";
 import { auditEntry } from "../../api/server/audit.ts";
@@ -12,7 +14,10 @@ export type QueuedChanges = {
   views(): readonly IntentView[];
   /** @throws CodedError `not_found`, `conflict` */
   cancel(number: number): Promise<IntentView>;
-  /** Resolves with what is left of it. @throws CodedError `not_found`, `conflict` */
+  /**
+   * Retries a change, and returns it if it is still queued. @throws CodedError `not_found`,
+   * `conflict`
+   */
   apply(number: number, options: Asking): Promise<IntentView | undefined>;
 };
 
@@ -40,12 +45,12 @@ export const queueHandlers: Handlers<"offlineQueue", QueuedChanges> = {
   },
 };
 
-/** Numbers count on the machine that keeps the change, which the record names. */
+/** Change numbers are per node. The audit record identifies the node. */
 export function queuedChange(number: number): Deed["object"] {
   return { kind: "change", name: String(number) };
 }
 
-/** What is another's may be an admin's, whose right would go with it. */
+/** Another author may be an admin, whose privileges the change would carry. */
 function checkOwnIntent(
   { params, author }: RouteRequest<"cancelIntent" | "applyIntent">,
   _scope: Scope,
@@ -53,7 +58,7 @@ function checkOwnIntent(
 ) {
   const intent = queue.views().find(({ number }) => number === params.number);
   if (intent === undefined || intent.author === author) return;
-  throw new Refusal(`Only an admin may decide on change ${params.number}: it is somebody else's.`);
+  throw new Refusal(`Only an admin can apply or cancel change ${params.number}, because another user submitted it.`);
 }
 
 function filterIntents(

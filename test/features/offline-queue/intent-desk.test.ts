@@ -33,7 +33,7 @@ function images({ store }: RingNode): Record<string, string> {
   return Object.fromEntries([...services].map(([key, { spec }]) => [key, spec.template.image]));
 }
 
-t.test("with a quorum a change is made at once, and nothing is kept", async (t) => {
+t.test("with a quorum, a change is committed at once and nothing is queued", async (t) => {
   await using ring = await Ring.start();
   const node = ring.follower();
   t.match(await ask(node, up("web:1")), { kind: "accepted" });
@@ -41,7 +41,7 @@ t.test("with a quorum a change is made at once, and nothing is kept", async (t) 
   t.strictSame(node.disk, []);
 });
 
-t.test("without a quorum changes are kept in order, and made once when it is back", async (t) => {
+t.test("without a quorum, changes are queued in order and committed once when it returns", async (t) => {
   await using ring = await Ring.start();
   const node = ring.follower();
   await ask(node, up("web:1"));
@@ -50,7 +50,7 @@ t.test("without a quorum changes are kept in order, and made once when it is bac
   t.match(await ask(node, up("web:2")), { kind: "queued", intent: { number: 1 } });
   t.match(await ask(node, scale(7)), { kind: "queued", intent: { number: 2 } });
   t.match(await ask(node, up("db:1", { name: "db" })), { kind: "queued", intent: { number: 3 } });
-  t.equal(node.store.state.get().index, index, "nothing is agreed yet");
+  t.equal(node.store.state.get().index, index, "nothing is committed yet");
   await ring.heal(node);
   await settled(node);
   t.strictSame(node.queue.intents.get(), []);
@@ -60,19 +60,19 @@ t.test("without a quorum changes are kept in order, and made once when it is bac
   t.equal(service?.revision, 2, "one revision for the one change of the image");
 });
 
-t.test("who may not wait, or asks for nonsense, is told so at once", async (t) => {
+t.test("without a quorum, a change that is invalid or may not be queued fails at once", async (t) => {
   await using ring = await Ring.start();
   const node = ring.follower();
   await ask(node, up("web:1"));
   await ring.isolate(node);
   await t.rejects(ask(node, scale(2), false), { code: "no_quorum" });
   const nobody: IntentCommand = { kind: "scale_service", service: web, replicas: 2, nowMs: 0 };
-  const other = { ...nobody, service: serviceKey("shop", "nobody") };
+  const other = { ...nobody, service: serviceKey("shop", "unknown") };
   t.match(await ask(node, other), { kind: "rejected", code: "not_found" });
   t.strictSame(node.queue.intents.get(), []);
 });
 
-t.test("what only a queued change stands against is not told as how things are", async (t) => {
+t.test("a rejection that is caused by a queued change says so", async (t) => {
   await using ring = await Ring.start();
   const node = ring.follower();
   await ask(node, up("web:1"));
@@ -86,7 +86,7 @@ t.test("what only a queued change stands against is not told as how things are",
   });
 });
 
-t.test("a service that others changed since is left alone, until a person decides", async (t) => {
+t.test("a queued change is refused if its service has changed, until the user retries it", async (t) => {
   await using ring = await Ring.start();
   const node = ring.follower();
   await ask(node, up("web:1"));
@@ -100,12 +100,12 @@ t.test("a service that others changed since is left alone, until a person decide
   t.strictSame(images(node), { "shop/web": "web:theirs", "night/etl": "etl:mine" });
   const [first, second] = node.queue.intents.get();
   t.match(first?.refusal, { code: "conflict", message: /shop\/web was changed since.*revision 2/ });
-  t.equal(second?.refusal, undefined, "what follows in its namespace waits behind it");
+  t.equal(second?.refusal, undefined, "later changes to its namespace wait behind it");
 
   t.equal(
     await node.desk.release(1, { author: "local" }),
     undefined,
-    "the person has it made all the same",
+    "a retry applies it despite the conflict",
   );
   await settled(node);
   t.strictSame(images(node), {
@@ -115,7 +115,7 @@ t.test("a service that others changed since is left alone, until a person decide
   });
 });
 
-t.test("what a token asked for is done only while the token is good", async (t) => {
+t.test("a queued change is applied only while its author's token is valid", async (t) => {
   await using ring = await Ring.start();
   const node = ring.follower();
   const put = async (id: string, ttlMs: number) => {
@@ -132,19 +132,19 @@ t.test("what a token asked for is done only while the token is good", async (t) 
   await ring.isolate(node);
   for (const id of ["kept", "revoked", "short"]) t.match(await by(id), { kind: "queued" });
   await submit(ring.other(node), { kind: "revoke_token", tokenId: "revoked" });
-  await systemClock.sleep(3_000, soon()); // Time is what this is about.
+  await systemClock.sleep(3_000, soon()); // Lets the short token expire.
   await ring.heal(node);
   await settled(node);
   t.strictSame(images(node), { "short/short": "by:short", "kept/kept": "by:kept" });
   const refusals = node.queue.intents.get().map(({ refusal }) => refusal?.message.slice(0, 22));
   t.strictSame(refusals, ["The token was revoked.", "The token has expired."]);
-  t.match(await by("revoked"), { kind: "rejected", code: "token_invalid" }, "nor anew");
+  t.match(await by("revoked"), { kind: "rejected", code: "token_invalid" }, "a new change is rejected too");
 
   t.equal(await node.desk.release(2, { author: authorOf("kept") }), undefined);
-  t.equal(images(node)["revoked/revoked"], "by:revoked", "who may, can have it done");
+  t.equal(images(node)["revoked/revoked"], "by:revoked", "an authorized user can retry it");
 });
 
-t.test("a refused change that is cancelled makes way for those behind it", async (t) => {
+t.test("cancelling a refused change unblocks those behind it", async (t) => {
   await using ring = await Ring.start();
   const node = ring.follower();
   await ask(node, up("web:1"));
@@ -162,7 +162,7 @@ t.test("a refused change that is cancelled makes way for those behind it", async
 });
 
 t.test(
-  "a crash after it was agreed, and before that was noted, makes it no second time",
+  "a crash between the commit and the queue's write does not apply a change twice",
   async (t) => {
     await using ring = await Ring.start();
     const node = ring.follower();
@@ -177,30 +177,30 @@ t.test(
     // The process died before its last write: the change is still on its disk.
     const again = startDesk(node, before);
     await settled(again);
-    t.strictSame(again.queue.intents.get(), [], "known to be done");
-    t.strictSame(images(node), {}, "and not made again");
+    t.strictSame(again.queue.intents.get(), [], "it is recognized as committed");
+    t.strictSame(images(node), {}, "it is not applied again");
     await again.desk[Symbol.asyncDispose]();
   },
 );
 
-t.test("a first attempt that had reached the log of a leader alone counts", async (t) => {
+t.test("an attempt that reached only an isolated leader's log is not applied twice", async (t) => {
   await using ring = await Ring.start();
   const leader = ring.leader();
   await ask(leader, up("web:1"));
   await ask(leader, up("web:2"));
-  // It still believes to lead: what is asked of it goes to its log, and no further.
+  // It still considers itself the leader, so a proposal is appended to its log but not replicated.
   ring.cutOthers(leader);
   const back: IntentCommand = { kind: "roll_back_service", service: web, nowMs: 1_000 };
   t.match(await ask(leader, back), { kind: "queued" });
-  // With one of the others, whose log is shorter, only it can lead.
+  // With one other node, whose log is shorter, only the old leader can be elected.
   ring.network.down.delete(ring.other(leader).id);
   await settled(leader);
   t.strictSame(leader.queue.intents.get(), []);
-  t.strictSame(images(leader), { "shop/web": "web:1" }, "back once, not there and back");
+  t.strictSame(images(leader), { "shop/web": "web:1" }, "it is rolled back exactly once");
   t.equal(leader.store.state.get().services.get(web)?.revision, 3);
 });
 
-t.test("what is asked for while others wait does not overtake them", async (t) => {
+t.test("a new change does not overtake queued ones", async (t) => {
   await using ring = await Ring.start();
   const node = ring.follower();
   await ring.isolate(node);
@@ -213,7 +213,7 @@ t.test("what is asked for while others wait does not overtake them", async (t) =
 });
 
 t.test(
-  "a namespace is removed with what was asked for in it before, and nothing newer",
+  "a queued namespace removal covers earlier queued services, but conflicts with newer ones",
   async (t) => {
     await using ring = await Ring.start();
     const node = ring.follower();

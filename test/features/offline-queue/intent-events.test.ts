@@ -9,7 +9,7 @@ const intent = (number: number, refusal?: string): ToldIntent => ({
   refusal,
 });
 
-t.test("what becomes of queued changes is told, once each", async (t) => {
+t.test("each transition of a queued change records one event", async (t) => {
   const intents = new Cell<readonly ToldIntent[]>([intent(1)]);
   const told: string[] = [];
   const note = ({ reason, message }: { readonly reason: string; readonly message: string }) =>

@@ -34,7 +34,7 @@ function open(t: Test) {
   return { file, fatal, damaged, open: () => openIntentQueue({ file, onFatal, onDamaged }) };
 }
 
-t.test("what was taken, refused and cancelled is so after a restart", (t) => {
+t.test("queued, refused and cancelled changes keep their state across a restart", (t) => {
   const on = open(t);
   const queue = on.open();
   const [first, second, third] = [1, 2, 3].map((n) => queue.take(change(`web:${n}`)));
@@ -48,11 +48,11 @@ t.test("what was taken, refused and cancelled is so after a restart", (t) => {
   ]);
   again.cancel(1);
   again.cancel(2);
-  t.equal(on.open().take(change()).number, 4, "no number is given twice");
+  t.equal(on.open().take(change()).number, 4, "numbers are not reused");
   t.end();
 });
 
-t.test("a write that a crash cut short leaves what was before", (t) => {
+t.test("a write interrupted by a crash leaves the previous queue", (t) => {
   const on = open(t);
   on.open().take(change());
   writeFileSync(`${on.file}.new`, readFileSync(on.file).subarray(0, 20));
@@ -61,7 +61,7 @@ t.test("a write that a crash cut short leaves what was before", (t) => {
   t.end();
 });
 
-t.test("a damaged file is put aside and told of, and the node starts", (t) => {
+t.test("a corrupt file is moved aside and reported, and the queue opens empty", (t) => {
   const on = open(t);
   on.open().take(change());
   const bytes = readFileSync(on.file);
@@ -72,14 +72,14 @@ t.test("a damaged file is put aside and told of, and the node starts", (t) => {
   ]) {
     writeFileSync(on.file, damage);
     t.strictSame(on.open().intents.get(), []);
-    t.ok(readFileSync(`${on.file}.damaged`).equals(damage), "for whoever can make sense of it");
+    t.ok(readFileSync(`${on.file}.damaged`).equals(damage), "the corrupt file is preserved");
     t.notOk(existsSync(on.file));
   }
   t.equal(on.damaged.length, 3);
   t.end();
 });
 
-t.test("a failed write ends the daemon, and nothing counts as kept", (t) => {
+t.test("a failed write is fatal, and queues nothing", (t) => {
   const on = open(t);
   const directory = join(on.file, "..");
   const queue = on.open();
@@ -91,7 +91,7 @@ t.test("a failed write ends the daemon, and nothing counts as kept", (t) => {
   t.end();
 });
 
-t.test("a full disk refuses a change, and the daemon goes on with what it has", (t) => {
+t.test("a full disk rejects a change, and the queue stays usable", (t) => {
   const on = open(t);
   const queue = on.open();
   const kept = queue.take(change());
@@ -104,14 +104,14 @@ t.test("a full disk refuses a change, and the daemon goes on with what it has", 
   syncBuiltinESMExports();
   t.strictSame(on.fatal, []);
   t.strictSame(queue.intents.get(), [kept]);
-  t.strictSame(readdirSync(dirname(on.file)), ["intents"], "nothing half-made is left");
+  t.strictSame(readdirSync(dirname(on.file)), ["intents"], "no temporary file remains");
   t.strictSame(on.open().intents.get(), [kept]);
   const next = queue.take(change("web:3"));
-  t.strictSame(on.open().intents.get(), [kept, next], "there is room again");
+  t.strictSame(on.open().intents.get(), [kept, next], "it works again once there is space");
   t.end();
 });
 
-t.test("so many changes, and so many bytes of them, are kept and no more", (t) => {
+t.test("the queue is limited in count and size", (t) => {
   const many = new IntentQueue(noIntents, () => undefined);
   for (let n = 0; n < maxIntents; n += 1) many.take(change(`web:${n}`));
   t.throws(() => many.take(change()), { code: "queue_full", message: /100 changes wait/ });
@@ -123,7 +123,7 @@ t.test("so many changes, and so many bytes of them, are kept and no more", (t) =
   t.end();
 });
 
-t.test("what is being agreed right now cannot be taken back", (t) => {
+t.test("a change that is being committed cannot be cancelled", (t) => {
   const queue = new IntentQueue(noIntents, () => undefined);
   const intent = queue.take(change());
   const end = queue.begin(intent);

@@ -16,18 +16,18 @@ import { submitter } from "../../../src/node/consensus/submit.ts";
 import type { RaftRunner } from "../../../src/raft/index.ts";
 import { MemoryNetwork, soon, startNode } from "../../raft/runners.ts";
 
-/** A node with the real log, the real state, and the changes that wait for a quorum. */
+/** A node with real Raft, the real state machine and an offline queue. */
 export type RingNode = {
   readonly id: NodeId;
   readonly runner: RaftRunner;
   readonly store: ClusterStore;
   readonly desk: IntentDesk;
   readonly queue: IntentQueue;
-  /** What the disk held after each write. */
+  /** The content of the queue file after each write. */
   readonly disk: readonly Uint8Array[];
 };
 
-/** The desk as it is after a start from what the disk held. */
+/** Starts a submitter from the stored bytes of a queue, as after a restart. */
 export function startDesk(
   { runner, store }: Pick<RingNode, "runner" | "store">,
   from?: Uint8Array,
@@ -79,7 +79,7 @@ export class Ring implements AsyncDisposable {
 
   leader(): RingNode {
     const found = this.nodes.find(({ runner, id }) => runner.status.get().leader === id);
-    if (found === undefined) throw new Error("nobody leads");
+    if (found === undefined) throw new Error("there is no leader");
     return found;
   }
 
@@ -90,17 +90,17 @@ export class Ring implements AsyncDisposable {
     return found;
   }
 
-  /** Some node that does not lead. */
+  /** Any node but the leader. */
   follower(): RingNode {
     return this.other(this.leader());
   }
 
-  /** Power goes on all machines but one. */
+  /** Takes all other nodes down. */
   cutOthers(node: RingNode): void {
     for (const { id } of this.nodes) if (id !== node.id) this.network.down.add(id);
   }
 
-  /** One is cut off and knows it; the others go on. */
+  /** Partitions one node, and waits until it has noticed the loss of quorum. */
   async isolate(node: RingNode): Promise<void> {
     this.network.down.add(node.id);
     await whenCell(node.runner.status, ({ hasQuorum }) => !hasQuorum, soon());
@@ -123,7 +123,7 @@ export async function submit(node: RingNode, command: Command): Promise<Outcome>
   return await node.store.submit(node.runner, command, soon());
 }
 
-/** Nothing waits any more, or for a person only. */
+/** Waits until every remaining change is refused or blocked. */
 export async function settled({ queue }: Pick<RingNode, "queue">): Promise<void> {
   await whenCell(queue.intents, () => queue.next() === undefined, soon());
 }

@@ -13,15 +13,14 @@ import {
 const checksumBytes = 4;
 
 /**
- * The queue of this node, kept in one file that is replaced as a whole: a crash leaves the old
- * one or the new one. Each change is on the disk when the call returns; a write that fails is
- * told to `onFatal` and thrown, as nobody knows then what the disk holds. Only where there was
- * no room for the new file the old one is known to be there still: that is thrown and no more.
+ * Opens this node's offline queue, stored in one file that is replaced atomically and durably. A
+ * failed write leaves the disk in an unknown state, so it is passed to `onFatal` and thrown. A full
+ * disk leaves the old file intact, so that error is only thrown.
  */
 export function openIntentQueue(options: {
   readonly file: string;
   readonly onFatal: (error: unknown) => void;
-  /** Told where a file that cannot be read was put aside. */
+  /** Called with the new path of a corrupt file. */
   readonly onDamaged: (movedTo: string) => void;
 }): IntentQueue {
   const { file, onFatal, onDamaged } = options;
@@ -39,7 +38,8 @@ function load(file: string, onDamaged: (movedTo: string) => void): StoredIntents
   if (!existsSync(file)) return noIntents;
   const stored = read(readFileSync(file));
   if (stored !== undefined) return stored;
-  // Containers matter more than what nobody can read: the daemon starts, and the file is kept.
+  // Running containers matter more than an unreadable queue: keep the file and let the daemon
+  // start.
   const movedTo = `${file}.damaged`;
   renameSync(file, movedTo);
   onDamaged(movedTo);
@@ -60,12 +60,12 @@ function replaceFile(file: string, bytes: Uint8Array): void {
     writeFileAtomicSync(file, content);
   } catch (error) {
     if (!isOutOfSpace(error)) throw error;
-    const text = `There is no room in ${dirname(file)} on this node. Free some space there.`;
+    const text = `No space left in ${dirname(file)} on this node. Free some space there.`;
     throw new IntentError("disk_full", text, { cause: error });
   }
 }
 
-/** Not for a failed sync or rename, after which the content on disk is unknown. */
+/** False for a failed sync or rename, after which the content on disk is unknown. */
 function isOutOfSpace(error: unknown): boolean {
   const { code, syscall } = error as NodeJS.ErrnoException;
   return (code === "ENOSPC" || code === "EDQUOT") && (syscall === "open" || syscall === "write");

@@ -21,7 +21,9 @@ import { IntentWatch, type ToldIntent } from "../intent-events.ts";
 import { type QueuedChanges, queuedChange, queueHandlers } from "../queue-handlers.ts";
 import { openIntentQueue } from "./intent-file.ts";
 
-/** Keeps the changes for which there is no quorum, and has them agreed when there is one. */
+/**
+ * Starts the offline queue, which stores changes while there is no quorum and commits them later.
+ */
 export function startIntents(
   context: NodeContext,
   events: EventRecorder,
@@ -32,7 +34,7 @@ export function startIntents(
   readonly hasQueuedChanges: (namespace: string) => boolean;
   readonly views: QueuedChanges["views"];
   readonly statusWarnings: () => readonly NodeWarning[];
-  /** Of these, what `views` does not show. */
+  /** The subset of `statusWarnings` about lost changes, which `views` cannot show. */
   readonly losses: () => readonly NodeWarning[];
 } {
   const { self, state, paths, raft, submit, logger, onFatal, resources } = context;
@@ -43,7 +45,7 @@ export function startIntents(
     onFatal,
     onDamaged: (movedTo) => {
       damaged = (node = "this node") =>
-        `The changes that were queued on ${node} could not be read; the file is ${movedTo}.`;
+        `The changes queued on ${node} are unreadable; the file was moved to ${movedTo}.`;
       log.error({ movedTo }, "queued changes unreadable");
     },
   });
@@ -100,7 +102,7 @@ export function startIntents(
         if (!raft.status.get().hasQuorum) {
           throw new ApiError(
             "no_quorum",
-            "There is no quorum now. It waits on; see: skein queue ls. If the voters are gone for good: skein recover",
+            "There is no quorum, so the change stays queued; see: skein queue ls. If the voters are permanently lost: skein recover",
           );
         }
         const left = await desk.release(number, asking).catch(asApiError);
@@ -117,9 +119,9 @@ function toldOf({ number, command, refusal }: Intent): ToldIntent {
 
 function queuedText({ number, node, change }: IntentView): string {
   return [
-    `Queued: no quorum. "${change}" is kept on ${node} with the number ${number}`,
-    "and runs once when a majority of the voters is back; if that is gone for good: skein recover.",
-    `Containers run on. See: skein queue ls; take it back: skein queue cancel ${number}`,
+    `Queued: no quorum. "${change}" is stored on ${node} as change ${number}`,
+    "and is applied once quorum returns; if the voters are permanently lost: skein recover.",
+    `Containers keep running. See: skein queue ls; to cancel: skein queue cancel ${number}`,
   ].join(" ");
 }
 
@@ -129,10 +131,10 @@ function messageOf({ refusal }: Intent, blocker: Intent | undefined, hasQuorum: 
     return `${kind}: ${refusal.message}`;
   }
   if (blocker !== undefined) return `Queued: after ${blocker.number}, which needs a decision`;
-  return hasQuorum ? "Queued: being agreed" : "Queued: no quorum";
+  return hasQuorum ? "Queued: being committed" : "Queued: no quorum";
 }
 
-/** As somebody would type it. */
+/** Formats a change as the CLI command that would make it. */
 function describe(command: IntentCommand): string {
   switch (command.kind) {
     case "put_services":
