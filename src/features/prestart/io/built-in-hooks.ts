@@ -5,7 +5,10 @@ import type { NodeContext } from "../../../node/context.ts";
 import type { PrestartHook } from "../../../node/feature.ts";
 import { withoutHttpPort } from "../../../proxy/controller/io/machine-ports.ts";
 
-/** Tells a container what its file could not know: Swarm's templates, and the real addresses. */
+/**
+ * A prestart hook that expands Swarm-style templates and substitutes real addresses in a
+ * container's spec.
+ */
 export function fillIn(context: Pick<NodeContext, "state" | "runtime">): PrestartHook {
   let platform: RuntimeInfo | undefined;
   return async (request, { signal }) => {
@@ -14,7 +17,7 @@ export function fillIn(context: Pick<NodeContext, "state" | "runtime">): Prestar
     const task = state.tasks.get(request.taskId);
     const spec = task && state.services.get(task.service)?.spec;
     const facts = factsOfTask(state, request.taskId, platform);
-    if (spec === undefined || facts === undefined) throw new Error("Its service was removed.");
+    if (spec === undefined || facts === undefined) throw new Error("The task's service was removed.");
     const filled = filledIn(request.template, () => facts);
     return { ...request, template: withRealAddresses(state, spec, filled) };
   };

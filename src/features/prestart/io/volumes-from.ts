@@ -4,7 +4,10 @@ import { volumeSourcesOf } from "../../../model/spec/index.ts";
 import { type ClusterState, templateOf, volumeSourceTasks } from "../../../model/state/index.ts";
 import type { PrestartHook } from "../../../node/feature.ts";
 
-/** Finds the containers of other services that `volumes_from` names. Without one, the start fails. */
+/**
+ * A prestart hook that resolves `volumes_from` to containers on this node, and fails if one is
+ * missing.
+ */
 export function findVolumeSources(context: {
   readonly state: ReadableCell<ClusterState>;
   readonly runtime: Pick<ContainerRuntime, "list">;
@@ -13,7 +16,7 @@ export function findVolumeSources(context: {
     const state = context.state.get();
     const task = state.tasks.get(request.taskId);
     const template = task && templateOf(state, task);
-    // Other containers of the pod may take the volumes over in turn, and need the label too.
+    // Other containers of the pod may inherit the volumes indirectly, so they need the label too.
     if (volumeSourcesOf(template ?? request.template).length === 0) return request;
     const { volumeSources = [] } = request.template;
     const containers = await context.runtime.list(options);
