@@ -1,4 +1,7 @@
-/** Configs, secrets and logins on a machine: who may open what, and what a container gets. */
+/**
+ * Secrets, configs and registry credentials: which node may decrypt them, and how containers get
+ * them.
+ */
 export { SecretsError } from "./errors.ts";
 export { isAtWork, keysNeededOn } from "./readers.ts";
 export {

@@ -1,3 +1,5 @@
+// Decides which secrets a node may decrypt: those that its tasks and its proxy need.
+
 import type { NodeId } from "../../lib/index.ts";
 import {
   type ClusterState,
@@ -7,12 +9,12 @@ import {
   templateOf,
 } from "../../model/state/index.ts";
 
-/** Whether a container of it may still be started. */
+/** Whether a container of the task may still be started. */
 export function isAtWork(task: Task | undefined): boolean {
   return task?.desired === "running" && task.result === undefined;
 }
 
-/** The keys, as the log has them, of all envelopes that a node may open without being a voter. */
+/** Returns the sealed data keys of all envelopes that a node may open without being a voter. */
 export function keysNeededOn(state: ClusterState, node: NodeId): ReadonlySet<string> {
   const keys = new Set<string>();
   for (const task of state.tasks.values()) {
@@ -20,7 +22,7 @@ export function keysNeededOn(state: ClusterState, node: NodeId): ReadonlySet<str
     const spec = state.services.get(task.service)?.spec;
     const template = templateOf(state, task);
     if (spec === undefined || template === undefined) continue;
-    // The image of a successor is pulled before that has a task.
+    // The next revision's image is pulled before it has a task.
     const ahead = referencesOf(spec.namespace, spec.template).filter(
       ({ kind }) => kind === "login",
     );
@@ -29,7 +31,7 @@ export function keysNeededOn(state: ClusterState, node: NodeId): ReadonlySet<str
       if (body?.kind === "sealed") keys.add(body.key);
     }
   }
-  // Every machine serves every host name.
+  // Every node serves every host name.
   for (const { record } of state.https?.hosts.values() ?? []) {
     if (record.certificate) keys.add(record.certificate.key.key);
   }

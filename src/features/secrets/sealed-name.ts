@@ -1,10 +1,12 @@
+// The names to which encrypted data in the replicated state is bound.
+
 import { valueKinds } from "../../model/spec/storage/value-spec.ts";
 import { type ClusterState, type Envelope, findValue } from "../../model/state/index.ts";
 
-/** Values; the key of the certificate of a host name; the keys of HTTPS that no name has. */
+/** `certificate` is the private key of a host name; `https` covers the cluster-wide TLS keys. */
 export const sealedKinds = [...valueKinds, "certificate", "https"] as const;
 
-/** An envelope opens only under the name that it was closed with. */
+/** An envelope opens only under the name that it was sealed with. */
 export type SealedName = { readonly kind: (typeof sealedKinds)[number]; readonly name: string };
 
 export const certificateKey = (host: string): SealedName => ({ kind: "certificate", name: host });
@@ -12,7 +14,10 @@ export const authorityKey: SealedName = { kind: "https", name: "authority" };
 export const accountKey: SealedName = { kind: "https", name: "account" };
 export const ticketKey: SealedName = { kind: "https", name: "tickets" };
 
-/** Those that another machine may ask a voter about: never the authority's or the account's. */
+/**
+ * Returns the envelopes that another node may request from a voter. Excludes the CA and ACME
+ * account keys.
+ */
 export function envelopesOf(state: ClusterState, { kind, name }: SealedName): readonly Envelope[] {
   if (kind === "certificate" || kind === "https") {
     const { hosts, tickets } = state.https ?? {};

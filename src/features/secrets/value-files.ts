@@ -1,3 +1,5 @@
+// Renders the secret and config files of a container.
+
 import { codeOf, messageOf } from "../../lib/index.ts";
 import {
   fillTemplate,
@@ -12,7 +14,7 @@ import { SecretsError } from "./errors.ts";
 
 type OpenedUse = ValueUse & { readonly bytes: Uint8Array; readonly isTemplate: boolean };
 
-/** A file as a container is to find it. */
+/** A secret or config file, as the container sees it. */
 export type ValueFile = {
   readonly target: string;
   readonly bytes: Uint8Array;
@@ -23,7 +25,7 @@ export type ValueFile = {
 
 type Container = Pick<TaskTemplate, "user" | "environment">;
 
-/** The files of one container, with templates filled in. */
+/** Returns the files of one container, with templates expanded. */
 export function filesOf(
   uses: readonly OpenedUse[],
   container: Container,
@@ -49,15 +51,15 @@ function filled(
 ): Uint8Array {
   const { uses, container, facts } = around;
   const variables = new Map(Object.entries(container.environment));
-  // As in Swarm: by target, only what this container has, and as it is stored.
+  // As in Swarm: looked up by target, limited to this container, and not expanded recursively.
   const embed = (kind: ValueUse["kind"]) => (target: string) => {
     const other = uses.find(
       (each) => each.kind === kind && each.target === valuePath(kind, target),
     );
     if (other !== undefined) return textOf(other);
-    // What was asked for is not repeated: it may have been made of a secret.
+    // The argument is not quoted, since it may be derived from a secret.
     const known = uses.filter((each) => each.kind === kind).map((each) => each.target);
-    const what = `\`${kind}\` names none of this container's targets (${known.join(", ") || "it has none"})`;
+    const what = `\`${kind}\` refers to none of this container's targets (${known.join(", ") || "it has none"})`;
     throw new SecretsError("invalid", what);
   };
   const functions = {
@@ -68,11 +70,11 @@ function filled(
   try {
     return new TextEncoder().encode(fillTemplate(textOf(use), facts, functions));
   } catch (error) {
-    // The filler names the words that it does not know.
+    // Template errors quote unknown tokens, which would leak part of a secret.
     const isQuoting = use.kind === "secret" && codeOf(error) === "bad_template";
-    const line = error instanceof TemplateError && error.line ? `line ${error.line}` : "it";
-    const why = isQuoting ? `there is a mistake in ${line}` : messageOf(error);
-    throw new SecretsError("invalid", `The ${valueKey(use)} cannot be filled in: ${why}.`);
+    const line = error instanceof TemplateError && error.line ? `line ${error.line}` : "the template";
+    const why = isQuoting ? `syntax error in ${line}` : messageOf(error);
+    throw new SecretsError("invalid", `Cannot render ${valueKey(use)}: ${why}.`);
   }
 }
 
@@ -80,7 +82,7 @@ function textOf(use: OpenedUse): string {
   try {
     return new TextDecoder("utf-8", { fatal: true, ignoreBOM: true }).decode(use.bytes);
   } catch {
-    const what = `the ${valueKey(use)} is no text in UTF-8`;
+    const what = `${valueKey(use)} is not valid UTF-8`;
     throw new SecretsError("invalid", what);
   }
 }

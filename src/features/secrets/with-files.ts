@@ -1,8 +1,10 @@
+// Adds secret and config files to a task template, as mounts or as rewritten paths.
+
 import { withRemedy } from "../../model/reasons/failure.ts";
 import type { TaskTemplate } from "../../model/spec/index.ts";
 import { SecretsError } from "./errors.ts";
 
-/** Where each file lies on the machine, by its target. */
+/** The host path of each file, by its target. */
 type Paths = ReadonlyMap<string, string>;
 
 export function withMountedFiles(template: TaskTemplate, paths: Paths): TaskTemplate {
@@ -13,8 +15,8 @@ export function withMountedFiles(template: TaskTemplate, paths: Paths): TaskTemp
 }
 
 /**
- * For a plain process, which has no mounts: a variable or an argument that is a target, or ends
- * with `=` and a target, gets the real path.
+ * Rewrites paths for the process runtime, which has no mounts. A variable or argument that is a
+ * target, or ends with `=` and a target, gets the host path instead.
  */
 export function withNamedFiles(template: TaskTemplate, paths: Paths): TaskTemplate {
   const unnamed = new Set(paths.keys());
@@ -37,7 +39,7 @@ export function withNamedFiles(template: TaskTemplate, paths: Paths): TaskTempla
     "invalid",
     ...withRemedy(
       `The process runtime cannot put a file at ${[...unnamed].join(", ")}`,
-      "give that path to the program in a variable or as an argument, where the real one takes its place; or run a container engine",
+      "give that path to the program in a variable or an argument, where Skein substitutes the real path; or use a container engine",
     ),
   );
 }

@@ -15,7 +15,7 @@ function filled(kind: "config" | "secret", text: string | Uint8Array): string {
   return new TextDecoder().decode(file?.bytes);
 }
 
-t.test("A template takes in what its container has, and its errors tell no secret", async (t) => {
+t.test("a template embeds its container's files, and its errors leak no secret", async (t) => {
   t.equal(filled("config", '{{config "b"}}{{env "constructor"}} {{.Task.Slot}}'), "{{b}} 2");
   t.throws(() => filled("config", '{{secret "b"}}'), /names none of this container's targets/);
   t.throws(() => filled("config", Uint8Array.of(0xff)), /no text in UTF-8/);
@@ -23,7 +23,7 @@ t.test("A template takes in what its container has, and its errors tell no secre
   t.throws(() => filled("secret", "\n{{hunter2}}"), /filled in: there is a mistake in line 2\.$/);
 });
 
-t.test("A plain process is told the real path, or does not start", async (t) => {
+t.test("the process runtime gets host paths in place of targets, or fails to start", async (t) => {
   const paths = new Map([["/db", "/memory/db"]]);
   const named = template({ environment: { FILE: "/db" }, command: ["--key=/db", "/db2"] });
   const { environment, command } = withNamedFiles(named, paths);
@@ -34,7 +34,7 @@ t.test("A plain process is told the real path, or does not start", async (t) => 
 const skip = !isInMemory("/dev/shm") && "needs /dev/shm";
 
 t.test(
-  "Files lie in private memory only, and the next daemon clears them up",
+  "secret files are written only to a private tmpfs, and a later daemon cleans them up",
   { skip },
   async (t) => {
     const root = mkdtempSync("/dev/shm/skein-test-");

@@ -24,7 +24,7 @@ const cluster = keyPair();
 const keys = { n1: keyPair(), n2: keyPair(), n3: keyPair() };
 const envelope = closeEnvelope(db, plain, cluster.publicKey);
 
-/** With one task that uses the secret, on n2. */
+/** A state with one task on n2 that uses the secret. */
 function agreed(desired: Task["desired"]): ClusterState {
   const state = stateAfter(
     { kind: "put_value", value: db, version: 1, body: { kind: "sealed", ...envelope }, nowMs: 1 },
@@ -35,7 +35,7 @@ function agreed(desired: Task["desired"]): ClusterState {
   return { ...state, tasks: new Map([[task.id, task]]) };
 }
 
-/** Of a cluster in which n1 votes, and another one that is gone. */
+/** Starts nodes of a cluster with two voters: n1, and one that is down. */
 function members(t: Test, directory = shortDirectory(t)) {
   const hub = createMemoryNetwork();
   return (name: keyof typeof keys) => {
@@ -56,7 +56,7 @@ function members(t: Test, directory = shortDirectory(t)) {
   };
 }
 
-t.test("An envelope gives back any bytes, to its key and under its name only", async (t) => {
+t.test("an envelope round-trips any bytes, and opens only with its key and name", async (t) => {
   const close = (bytes: Uint8Array) => closeEnvelope(db, bytes, cluster.publicKey);
   for (const length of [0, 1, 127, 128, 129]) {
     const bytes = Buffer.alloc(length, Uint8Array.of(0x80, 0));
@@ -65,10 +65,10 @@ t.test("An envelope gives back any bytes, to its key and under its name only", a
   t.throws(() => openEnvelope(db, envelope, keys.n2.seed));
   t.throws(() => openEnvelope({ ...db, name: "other" }, envelope, cluster.seed));
   t.throws(() => openEnvelope(db, { ...envelope, box: close(plain).box }, cluster.seed));
-  t.equal(close(Buffer.alloc(100)).box.length, envelope.box.length, "and hides their length");
+  t.equal(close(Buffer.alloc(100)).box.length, envelope.box.length, "it hides their length");
 });
 
-t.test("A voter passes a key on to the machine that runs a user, and to no other", async (t) => {
+t.test("a voter grants a key only to a node whose task uses the secret", async (t) => {
   const start = members(t);
   const [voter, user, other] = [start("n1"), start("n2"), start("n3")];
   await t.rejects(other.open(), { message: /No task of n3 uses it/ });
@@ -76,12 +76,12 @@ t.test("A voter passes a key on to the machine that runs a user, and to no other
   t.ok(await other.desk.holds(db, { envelope, plain }, wanted));
   t.notOk(await other.desk.holds(db, { envelope, plain: Buffer.from("hunter3") }, wanted));
   voter.state.set(agreed("stopped"));
-  await t.rejects(user.open(), { message: /No task of n2/ }, "by what the voter knows");
+  await t.rejects(user.open(), { message: /No task of n2/ }, "the voter's own state decides");
   voter.state.set(agreed("running"));
   t.same(await user.open(), plain);
 });
 
-t.test("A machine keeps a key over a restart, until its task is stopped", async (t) => {
+t.test("a node keeps a granted key across restarts, until its task is stopped", async (t) => {
   const directory = shortDirectory(t);
   const start = members(t, directory);
   start("n1");

@@ -4,17 +4,17 @@ import { seal, unseal } from "../../../transport/io/pki/seal.ts";
 import type { SealedName } from "../sealed-name.ts";
 
 /**
- * A value is encrypted once, with a random key. Only that key is sealed anew for whoever else may
- * read the value. All keys that are named here are raw Ed25519 ones, as `seal` takes them.
+ * Envelope encryption: a secret is encrypted once with a random data key, and only that key is
+ * resealed for other readers. Public keys and seeds are raw Ed25519 keys, as `seal` expects.
  */
 
 const cipherName = "aes-256-gcm";
 const tagBytes = 16;
-/** Each key encrypts one value, so one nonce is enough. */
+/** Each data key encrypts a single message, so a fixed nonce is safe. */
 const nonce = Buffer.alloc(12);
-/** Values are filled up to a multiple of this: the length of a password is a part of it. */
+/** Plaintext is padded to a multiple of this, to hide the length of a password. */
 const blockBytes = 128;
-/** Stands between a value and the zeros that fill it up, as in ISO/IEC 7816-4. */
+/** Separates the plaintext from its zero padding, as in ISO/IEC 7816-4. */
 const endMark = 0x80;
 
 export function closeEnvelope(
@@ -31,7 +31,7 @@ export function closeEnvelope(
   return { key: sealKey(name, key, publicKey), box: box.toString("base64") };
 }
 
-/** @throws for what was sealed for somebody else or under another name, or was altered. */
+/** @throws if the envelope was sealed for another key or under another name, or was altered. */
 export function openEnvelope(name: SealedName, { key, box }: Envelope, seed: Uint8Array): Buffer {
   const bytes = Buffer.from(box, "base64");
   const options = { authTagLength: tagBytes };
@@ -41,7 +41,7 @@ export function openEnvelope(name: SealedName, { key, box }: Envelope, seed: Uin
   return padded.subarray(0, padded.lastIndexOf(endMark));
 }
 
-/** The key of an envelope that `seed` opens, sealed for the holder of `publicKey`. */
+/** Unseals a data key with `seed` and seals it for the holder of `publicKey`. */
 export function passKeyOn(
   name: SealedName,
   key: string,

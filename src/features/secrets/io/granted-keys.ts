@@ -1,3 +1,5 @@
+// Caches on disk the data keys that voters have granted to this node.
+
 import { readFileSync } from "node:fs";
 import { z } from "zod";
 import { codeOf, type Logger, messageOf, type NodeId } from "../../../lib/index.ts";
@@ -6,16 +8,16 @@ import type { ClusterState } from "../../../model/state/index.ts";
 import { keysNeededOn } from "../index.ts";
 
 const grantSchema = z.object({
-  /** Sealed for this machine. */
+  /** The data key, sealed for this node. */
   key: z.string(),
-  /** Of the log when it was needed: a state from before cannot tell that it is not. */
+  /** The log index at which it was needed. An older state cannot show that it is obsolete. */
   index: z.number(),
 });
 type Grant = z.infer<typeof grantSchema>;
 
 /**
- * The keys of the envelopes that this machine's tasks need, by what the log has in their place. On
- * disk, so that the tasks start after a reboot at which no voter answers.
+ * Maps the data keys in the replicated state to copies sealed for this node. They are persisted, so
+ * that tasks can start after a reboot while no voter is reachable.
  */
 export class GrantedKeys {
   readonly #file: string;
@@ -31,7 +33,7 @@ export class GrantedKeys {
         .parse(JSON.parse(readFileSync(file, "utf8")));
       this.#grants = new Map(Object.entries(stored));
     } catch (error) {
-      if (codeOf(error) !== "ENOENT") logger.warn({ file }, "unreadable: voters are asked anew");
+      if (codeOf(error) !== "ENOENT") logger.warn({ file }, "key cache unreadable; keys will be requested from voters");
     }
   }
 
@@ -59,13 +61,13 @@ export class GrantedKeys {
     this.save();
   }
 
-  /** A full disk keeps no container from starting. */
+  /** Only logs failures: a full disk must not prevent a container from starting. */
   save(): void {
     try {
       if (this.#grants.size === 0) removeFileSync(this.#file);
       else writeFileAtomicSync(this.#file, JSON.stringify(Object.fromEntries(this.#grants)));
     } catch (error) {
-      this.#logger.warn({ error: messageOf(error) }, "the keys of secrets are not saved");
+      this.#logger.warn({ error: messageOf(error) }, "failed to save key cache");
     }
   }
 }

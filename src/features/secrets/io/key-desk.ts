@@ -1,3 +1,5 @@
+// Encrypts and decrypts secrets, and serves their data keys to the nodes that need them.
+
 import { hash, timingSafeEqual } from "node:crypto";
 import { z } from "zod";
 import type { Abortable } from "../../../lib/async.ts";
@@ -11,15 +13,15 @@ import type { GrantedKeys } from "./granted-keys.ts";
 
 const questionSchema = z.object({
   value: z.object({ kind: z.enum(sealedKinds), name: z.string().max(400) }),
-  /** Says which envelope is meant. */
+  /** The sealed data key, which identifies the envelope. */
   key: z.string().max(256),
-  /** How far the asker's log is: the voter's may be behind. */
+  /** The caller's log index. The voter waits for it, since it may be behind. */
   index: z.number(),
-  /** Asks whether this holds the same. Absent: asks for the key. */
+  /** If set, requests a comparison with this envelope instead of the key. */
   other: z.object({ key: z.string().max(256), box: z.string() }).optional(),
 });
 
-/** Returns the key sealed for the caller or, given `other`, whether the values are equal. */
+/** Returns the key sealed for the caller or, given `other`, whether the plaintexts are equal. */
 export const valueKeyProtocol = unaryProtocol({
   id: "/skein/value-key/1",
   request: questionSchema,
@@ -36,13 +38,13 @@ type KeyDeskOptions = Pick<NodeContext, "state" | "network" | "clock"> & {
   readonly ownSeed: Uint8Array;
   readonly publicKeyOf: (node: NodeId) => Uint8Array;
   readonly clusterPublicKey: Uint8Array;
-  /** Where this machine holds the cluster key. */
+  /** Returns undefined unless this node holds the cluster key. */
   readonly clusterSeed: () => Uint8Array | undefined;
 };
 
 /**
- * Every member seals values, for the cluster key. Voters pass the key of one on to a machine that,
- * by their own copy of the log, has a task that needs it.
+ * Any node can seal a secret for the cluster key. A voter reseals its data key for another node
+ * only if the voter's own state shows a task there that needs it.
  */
 export class KeyDesk {
   readonly #options: KeyDeskOptions;
@@ -71,27 +73,33 @@ export class KeyDesk {
     const known = grants.get(key);
     const own = known ?? z.string().parse(await this.#ask({ value, key, index }, wanted));
     const plain = openEnvelope(value, { key: own, box }, ownSeed);
-    // A voter keeps it too: it may have lost its vote when it needs it next.
+    // Voters cache the key too, since they may be demoted before they next need it.
     if (known === undefined) grants.add(key, { key: own, index }, wanted);
     return plain;
   }
 
-  /** Whether it opens without a voter. */
+  /** Whether the envelope can be opened without a voter. */
   isGranted({ key }: Envelope): boolean {
     return this.#options.grants.get(key) !== undefined;
   }
 
-  /** After many were opened with `isSavedLater`. */
+  /** Call after opening a batch with `isSavedLater`. */
   saveGrants(): void {
     this.#options.grants.save();
   }
 
-  /** For the leader's own work: nothing is kept that would open it without the cluster key. */
+  /**
+   * Opens an envelope for the leader's own use, without caching a key that would outlast the
+   * cluster key.
+   */
   openAsVoter(value: SealedName, envelope: Envelope): Buffer {
     return openEnvelope(value, envelope, this.#clusterSeed());
   }
 
-  /** Whether an envelope holds these bytes. Nothing in the log lets anybody try that by himself. */
+  /**
+   * Whether an envelope holds these bytes. The state has no digest that would allow offline
+   * guessing.
+   */
   async holds(
     value: SealedName,
     { envelope, plain }: { readonly envelope: Envelope; readonly plain: Uint8Array },
@@ -104,7 +112,9 @@ export class KeyDesk {
     return z.boolean().parse(await this.#ask(question, wanted));
   }
 
-  /** For a backup. No voter does it for another machine, which could name a key of its own. */
+  /**
+   * Reseals an envelope for a backup. Not offered to other nodes, which could supply their own key.
+   */
   sealFor(publicKey: Uint8Array, value: SealedName, { key, box }: Envelope): Envelope {
     return { key: passKeyOn(value, key, { seed: this.#clusterSeed(), publicKey }), box };
   }
@@ -115,8 +125,8 @@ export class KeyDesk {
     if (seed !== undefined) return seed;
     const others = voters().filter((node) => node !== network.self);
     const names = others.map((node) => nodeName(state.get(), node)).join(", ");
-    const remedy = names === "" ? "See: skein status" : `Ask a voter: ${names}.`;
-    throw new SecretsError("forbidden", `This machine has no key to all secrets. ${remedy}`);
+    const remedy = names === "" ? "See: skein status" : `Use a voter: ${names}.`;
+    throw new SecretsError("forbidden", `This node does not have the cluster key. ${remedy}`);
   }
 
   #answer(from: NodeId, { value, key, other }: Question): string | boolean {
@@ -125,18 +135,20 @@ export class KeyDesk {
     const seed = this.#clusterSeed();
     const envelope = envelopesOf(state, value).find((each) => each.key === key);
     if (envelope === undefined) {
-      throw new SecretsError("not_found", `That version of ${valueKey(value)} is not kept.`);
+      throw new SecretsError("not_found", `That version of ${valueKey(value)} is no longer stored.`);
     }
     if (other !== undefined) {
       return areSame(openEnvelope(value, envelope, seed), openEnvelope(value, other, seed));
     }
     if (from !== network.self && !keysNeededOn(state, from).has(key)) {
-      throw new SecretsError("forbidden", `No task of ${nodeName(state, from)} uses it.`);
+      throw new SecretsError("forbidden", `No task on ${nodeName(state, from)} uses it.`);
     }
     return passKeyOn(value, key, { seed, publicKey: publicKeyOf(from) });
   }
 
-  /** All voters at once: the first answer counts, and one that is gone delays nothing. */
+  /**
+   * Queries all voters in parallel and takes the first response, so a failed voter causes no delay.
+   */
   async #ask(question: Question, { signal }: Abortable): Promise<unknown> {
     const { network, voters, clusterSeed, state } = this.#options;
     if (clusterSeed() !== undefined) return this.#answer(network.self, question);
@@ -153,7 +165,7 @@ export class KeyDesk {
       );
     const answer = await Promise.any(answers).catch(() => signal.throwIfAborted());
     if (answer !== undefined) return answer;
-    const what = `No voter opens the ${valueKey(question.value)} for this machine.`;
+    const what = `Cannot decrypt ${valueKey(question.value)} on this node: no voter returned its key.`;
     throw new SecretsError("no_quorum", [what, ...failures.sort(), "See: skein status"].join(" "), {
       details: { isNodeSpecific: true },
     });

@@ -1,3 +1,5 @@
+// Keeps the decrypted secret and config files of tasks on a tmpfs.
+
 import {
   chmodSync,
   chownSync,
@@ -25,8 +27,9 @@ export function isInMemory(directory: string): boolean {
 }
 
 /**
- * The files that containers mount, in a directory in memory that only the daemon's user enters. It
- * is there while it holds any. Calls are synchronous: none waits for a disk, and none overlap.
+ * Manages the files that containers mount, in an in-memory directory that only the daemon's user
+ * can enter. The directory exists only while it has files. Calls are synchronous, so they cannot
+ * overlap; no disk is involved.
  */
 export class MemoryFiles {
   readonly #root: string;
@@ -37,7 +40,10 @@ export class MemoryFiles {
     this.#tasks = new Set(this.#isOwn() ? readdirSync(root).map(taskId) : []);
   }
 
-  /** Gives the paths by target: always the same, for a container that is started again. */
+  /**
+   * Writes the files and returns their paths by target. The paths are stable across container
+   * restarts.
+   */
   write(task: TaskId, container: string, files: readonly ValueFile[]): Map<string, string> {
     this.#makeRoot();
     this.#tasks.add(task);
@@ -55,7 +61,7 @@ export class MemoryFiles {
     return paths;
   }
 
-  /** Removes those of all other tasks. */
+  /** Removes the files of all other tasks. */
   keep(isWanted: (task: TaskId) => boolean): void {
     for (const task of this.#tasks) {
       if (isWanted(task)) continue;
@@ -68,16 +74,16 @@ export class MemoryFiles {
   #makeRoot(): void {
     const parent = dirname(this.#root);
     if (!isInMemory(parent)) {
-      const what = `Configs and secrets are kept in memory, and ${parent} is not: mount a tmpfs there.`;
+      const what = `Configs and secrets must be stored in memory, but ${parent} is on disk: mount a tmpfs there.`;
       throw new SecretsError("invalid", what);
     }
     mkdirSync(this.#root, { recursive: true, mode: 0o700 });
     if (this.#isOwn()) return;
-    const what = `${this.#root} is open to others, so no secret is put there: remove it.`;
+    const what = `Cannot store secrets in ${this.#root}, which other users can access: remove it.`;
     throw new SecretsError("invalid", what);
   }
 
-  /** Everybody may make something in /dev/shm. */
+  /** Checks owner and mode, because any user can create entries in /dev/shm. */
   #isOwn(): boolean {
     const found = lstatSync(this.#root, { throwIfNoEntry: false });
     if (!found?.isDirectory()) return false;
@@ -89,10 +95,10 @@ function giveToOwner(path: string, { target, mode, uid, gid }: ValueFile): void 
   try {
     chownSync(path, uid, gid);
   } catch (cause) {
-    // Whoever is meant reads it all the same.
+    // Harmless if the intended user can read the file anyway.
     const isOwnerServed = uid === 0 || uid === process.geteuid?.();
     if ((mode & 0o004) !== 0 || (isOwnerServed && gid === 0)) return;
-    const what = `Only a daemon that is root can give ${target} to ${uid}:${gid}: run it as root, or leave \`mode\` out.`;
+    const what = `Cannot change the owner of ${target} to ${uid}:${gid} without root: run the daemon as root, or omit \`mode\`.`;
     throw new SecretsError("invalid", what, { cause });
   }
 }

@@ -1,14 +1,16 @@
+// Derives the key pair that protects the secrets in a backup from its passphrase.
+
 import { createPrivateKey, randomBytes, scryptSync } from "node:crypto";
 
-/** What a backup says of its passphrase. Both base64url. */
+/** The public parameters stored in a backup, both in base64url. */
 export type Lock = { readonly salt: string; readonly publicKey: string };
 
-/** 128 MiB for each guess. */
+/** scrypt parameters that cost 128 MiB per guess. */
 const cost = { N: 2 ** 17, r: 8, p: 1, maxmem: 2 ** 28 };
-/** PKCS #8 of an Ed25519 key, up to its seed. */
+/** The PKCS #8 encoding of an Ed25519 key, up to its seed. */
 const privatePrefix = Buffer.from("302e020100300506032b657004220420", "hex");
 
-/** A pair of keys, so that a daemon can seal for a passphrase that it is never told. */
+/** Derives a key pair, so that a daemon can seal secrets without learning the passphrase. */
 export function keysOfPassphrase(
   passphrase: string,
   salt: string = randomBytes(16).toString("base64url"),

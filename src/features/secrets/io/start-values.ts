@@ -1,3 +1,5 @@
+// Starts the handling of secrets, configs and registry credentials on a node.
+
 import { join } from "node:path";
 import { buffer } from "node:stream/consumers";
 import { peerIdFromString } from "@libp2p/peer-id";
@@ -22,10 +24,12 @@ import { KeyDesk } from "./key-desk.ts";
 import { isInMemory, MemoryFiles } from "./memory-files.ts";
 import { valueHandlers } from "./value-handlers.ts";
 
-/** A burst of changes is cleared up after once. */
+/** A burst of state changes triggers a single cleanup. */
 const coalesceMs = 100;
 
-/** Configs, secrets and logins: their routes, and their way to the tasks of this machine. */
+/**
+ * Returns the API handlers, and the prestart hook that gives tasks their secret and config files.
+ */
 export function startValues(context: NodeContext) {
   const { content, runtime, submit, state, clock } = context;
   const grants = new GrantedKeys(join(context.paths.data, "value-keys.json"), context.logger);
@@ -38,14 +42,14 @@ export function startValues(context: NodeContext) {
       .flatMap(({ body }) => (body?.kind === "piece" ? body : [])),
   );
 
-  /** The bytes of a value that a task of this machine needs. */
+  /** Returns the plaintext of a secret, config or credential that a task on this node needs. */
   async function open(reference: ValueReference, wanted: Abortable): Promise<Uint8Array> {
     const body = findVersion(state.get(), reference)?.body;
     if (body === undefined) throw new SecretsError("not_found", missingValueText(reference));
     if (body.kind === "sealed") return await desk.open(reference, body, wanted);
     await content.fetch(body, wanted).catch((cause: unknown) => {
       wanted.signal.throwIfAborted();
-      const what = `The ${valueKey(reference)} cannot be fetched. ${messageOf(cause)}`;
+      const what = `Cannot fetch ${valueKey(reference)}. ${messageOf(cause)}`;
       throw new SecretsError("not_found", what, { cause });
     });
     return await buffer(content.read(body.digest));
@@ -61,9 +65,9 @@ export function startValues(context: NodeContext) {
       uses.push({ ...use, isTemplate, bytes: await open(use, wanted) });
     }
     const facts = factsOfTask(state.get(), taskId, engine);
-    // Nothing would clear up after it.
+    // Files written for a stopped task would never be cleaned up.
     if (facts === undefined || !isAtWork(state.get().tasks.get(taskId))) {
-      throw new SecretsError("not_found", "The task was stopped meanwhile.");
+      throw new SecretsError("not_found", "The task was stopped while it was starting.");
     }
     const container = labels[containerLabels.container] ?? "";
     const paths = memory.write(taskId, container, filesOf(uses, template, facts));
@@ -92,7 +96,7 @@ function startKeyDesk(context: NodeContext, grants: GrantedKeys) {
     ownSeed: context.identity.privateKey.raw.subarray(0, 32),
     publicKeyOf: (node) => {
       const { publicKey } = peerIdFromString(node);
-      assert(publicKey?.type === "Ed25519", "members are named after Ed25519 keys");
+      assert(publicKey?.type === "Ed25519", "node ids are Ed25519 keys");
       return publicKey.raw;
     },
     clusterPublicKey: Buffer.from(context.credentials.clusterPublicKey, "base64url"),
@@ -103,15 +107,15 @@ function startKeyDesk(context: NodeContext, grants: GrantedKeys) {
   });
 }
 
-/** Never in the data directory, which people copy. */
+/** Never inside the data directory, which users copy. */
 function memoryDirectory({ paths, self }: NodeContext): string {
   const hasOwn = paths.run !== paths.data && isInMemory(paths.run);
   return hasOwn ? join(paths.run, "values") : sharedMemoryOf(self);
 }
 
 /**
- * Files and keys go when their task is to stop; a container keeps what it has mounted until it
- * ends. A daemon that merely stops leaves them, as it leaves the containers.
+ * Removes a task's files and keys once it is to stop; its container keeps what it has mounted until
+ * it exits. A daemon that only shuts down leaves them in place, as it does the containers.
  */
 function clearUp(
   { state, self, removedBy, isSettled, clock, logger, resources }: NodeContext,
@@ -123,7 +127,7 @@ function clearUp(
       grants.keepNeeded(state.get(), self);
       memory.keep((task) => isAtWork(state.get().tasks.get(task)));
     } catch (error) {
-      logger.warn({ error: messageOf(error) }, "files of ended tasks are left in memory");
+      logger.warn({ error: messageOf(error) }, "failed to remove secret files of stopped tasks");
     }
   };
   resources.defer(onChange([state, isSettled], look, { delayMs: coalesceMs, clock }));

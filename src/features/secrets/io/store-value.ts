@@ -36,7 +36,10 @@ export type ValueParts = Pick<NodeContext, "state" | "submit"> & {
 type Request = RouteRequest<"putValue">;
 type Draft = { readonly plain: Uint8Array; readonly isTemplate: boolean };
 
-/** Makes a version of these bytes unless there is one, and proposes nothing that changes nothing. */
+/**
+ * Stores a new version of a secret, config or credential unless an equal one exists. Commits
+ * nothing if nothing changes.
+ */
 export async function storeValue(
   parts: ValueParts,
   request: Request,
@@ -45,7 +48,7 @@ export async function storeValue(
   const plain = checkedBytes(request);
   const isTemplate = asked.isTemplate ?? findVersion(parts.state.get(), value)?.isTemplate ?? false;
   const same = await versionWith(parts, request, { plain, isTemplate });
-  // Also what is known: that mends a piece which was lost.
+  // Stored even if the version exists, which repairs a lost blob.
   const isPiece = value.kind === "config" && !asked.dryRun;
   const piece = isPiece ? await parts.content.put([plain], { signal }) : undefined;
   const before = parts.state.get();
@@ -90,7 +93,7 @@ function commandOf({ params, body }: Request, made: Omit<PutValue, "kind" | "val
 
 function checkedBytes({ params: { kind, name }, body }: Request): Uint8Array {
   if (!isValueName(kind, name)) {
-    throw new ApiError("invalid", `A ${kind} cannot be called "${name}": use ${valueNameRule}.`);
+    throw new ApiError("invalid", `Invalid ${kind} name "${name}": use ${valueNameRule}.`);
   }
   const bytes = Buffer.from(body.data, "base64");
   if (bytes.length <= maxValueBytes[kind]) return bytes;
@@ -98,7 +101,7 @@ function checkedBytes({ params: { kind, name }, body }: Request): Uint8Array {
   throw new ApiError("too_large", `The ${kind} ${name} is larger than ${limit}. Split it.`);
 }
 
-/** The current version, or the one that was staged last, where it says the same. */
+/** Returns the current or the last staged version, if it has the same content. */
 async function versionWith(
   { state, desk }: ValueParts,
   { params, body: asked, signal }: Request,
@@ -118,7 +121,7 @@ async function versionWith(
   return undefined;
 }
 
-/** A backup brings a value that is not there, or one more of its earlier versions. */
+/** A restore may only create a missing object, or add a missing earlier version to one. */
 function refuseOtherForm(state: ClusterState, { params, body }: Request): void {
   const { isStaged, version } = body;
   const rival = isStaged ? findVersion(state, { ...params, version }) : findValue(state, params);
@@ -129,7 +132,7 @@ function refuseOtherForm(state: ClusterState, { params, body }: Request): void {
       : `skein ${valueCommands[params.kind]} rm ${params.name}`;
   throw new ApiError(
     "conflict",
-    `The ${valueKey(params)} is here already, in another form. A backup is restored into a new cluster; or remove it first: ${remove}`,
+    `The ${valueKey(params)} already exists with different content. Restore the backup into a new cluster, or remove it first: ${remove}`,
   );
 }
 

@@ -1,3 +1,5 @@
+// API handlers that list, store, remove and back up secrets, configs and registry credentials.
+
 import { ApiError, type ValueView } from "../../../api/contract/index.ts";
 import { auditEntry } from "../../../api/server/audit.ts";
 import { commit } from "../../../api/server/commit.ts";
@@ -90,7 +92,7 @@ function filterValue(view: ValueView, scope: Scope): ValueView {
     ...view,
     labels: scope.seesValues ? view.labels : masked(view.labels),
     usedBy: ownKeys(view.usedBy, scope),
-    // By its digest a guess at a config could be checked.
+    // A config's digest would let the caller verify a guess at its content.
     versions: view.versions.map(({ piece, ...version }) => ({
       ...version,
       usedBy: ownKeys(version.usedBy, scope),

@@ -1,3 +1,5 @@
+// Keeps a deploy from accidentally replacing a secret or config with blank content.
+
 import { type DeployContext, DeployError } from "../../../../api/client/deploy-context.ts";
 import {
   type ValueKind,

@@ -1,3 +1,5 @@
+// The deploy step that reads and uploads a manifest's secrets and configs.
+
 import { homedir } from "node:os";
 import { resolve } from "node:path";
 import { type DeployContext, DeployError } from "../../../../api/client/deploy-context.ts";
@@ -21,16 +23,16 @@ import { readValueBytes } from "./value-bytes.ts";
 export type ValueOptions = {
   readonly files: ParseManifestOptions;
   readonly isDryRun: boolean;
-  /** A config or secret that services use stays as it is, since a change would roll them. */
+  /** Leaves configs and secrets that are in use unchanged, since a change would start a rollout. */
   readonly keepsValuesInUse?: boolean | undefined;
 };
 
 type Declared = FileSpec & Pick<ValueUse, "kind">;
 
 /**
- * Stages the configs and secrets that the services use, and writes their versions into these. They
- * take effect with the services, so that a service rolls once for all that has changed.
- * `beforeStoring` runs after all are read, unless there is nothing to store.
+ * Stages the configs and secrets that the services use, and writes their versions into the specs.
+ * They take effect with the services, so all changes cause a single rollout. `beforeStoring` runs
+ * after all are read, unless there is nothing to store.
  */
 export async function storeValues(
   context: DeployContext,
@@ -41,7 +43,7 @@ export async function storeValues(
   const used = new Set(
     manifest.services.flatMap(({ template }) => valueUsesOf(template)).map(valueKey),
   );
-  // No revision names a version of these, so there is nothing that they could wait for.
+  // Secrets of ingress rules are not staged, because no revision references their versions.
   const ofRoutes = new Set(manifest.services.flatMap(ingressValuesOf).map(valueKey));
   const declared = (["config", "secret"] as const)
     .flatMap((kind) => manifest[`${kind}s`].map((file) => ({ ...file, kind })))
@@ -82,20 +84,20 @@ export async function storeValues(
       versions.set(valueKey(file), tried.before.version);
       if (tried.version !== tried.before.version)
         context.note(
-          `notice: the ${valueKey(file)} is taken as it is deployed, not as it is here\n`,
+          `notice: using the deployed ${valueKey(file)}, which differs from the local one\n`,
         );
       continue;
     }
     const { version, before } = await put(isDryRun);
     versions.set(valueKey(file), version);
-    // No service changes for it, so nothing else would tell.
+    // No service changes, so the output would not mention it otherwise.
     if (!isStaged && before !== undefined && version !== before.version) {
       const what = `${valueKey(file)} of a certificate ${isDryRun ? "would be" : "is"} replaced`;
-      context.note(`notice: the ${what}; no service changes for that\n`);
+      context.note(`notice: the ${what}; this changes no service\n`);
     }
     const others = before?.usedBy.filter((service) => !own.has(service)) ?? [];
     if (!isStaged || version === before?.version || others.length === 0) continue;
-    context.note(`notice: the ${valueKey(file)} changes, which rolls ${others.join(", ")} too\n`);
+    context.note(`notice: the ${valueKey(file)} changes, which also updates ${others.join(", ")}\n`);
   }
   const withVersion = (use: ValueUse) => {
     const version = versions.get(valueKey(use));
@@ -112,7 +114,7 @@ function describeSource({ source }: FileSpec): string {
   return source.kind === "file" ? `the file ${source.path}` : "its `content`";
 }
 
-/** Undefined for what the cluster has. */
+/** Returns undefined for an external secret or config. */
 async function bytesOf(
   context: DeployContext,
   { kind, key, source }: Declared,
@@ -127,7 +129,7 @@ async function bytesOf(
     case "environment": {
       const text = source.read?.() ?? environment[source.variable];
       if (typeof text === "string") return Buffer.from(text);
-      const why = `the variable ${source.variable} is not set. Set it here, or in .env`;
+      const why = `the variable ${source.variable} is not set. Set it in the environment or in .env`;
       throw new DeployError("usage", `Cannot read ${what}: ${why}`);
     }
     case "file": {

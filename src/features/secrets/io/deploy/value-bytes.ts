@@ -5,7 +5,10 @@ import { codeOf, messageOf } from "../../../../lib/index.ts";
 import { openPipe, readPipe } from "../../../../lib/io/pipe.ts";
 import { formatBytes } from "../../../../lib/units.ts";
 
-/** A file or a pipe, byte for byte. `what` it holds is for messages: `the secret db`. */
+/**
+ * Reads a secret or config from a file or pipe, unmodified. `what` names it in errors: `the secret
+ * db`.
+ */
 export async function readValueBytes(
   { workingDirectory, signal }: DeployContext,
   file: string,
@@ -27,5 +30,5 @@ export async function readValueBytes(
 
 const reasons: Readonly<Record<string, string>> = {
   ENOENT: "there is no such file",
-  EISDIR: "it is a directory. Name each file in it, or mount it under `volumes`",
+  EISDIR: "it is a directory. Declare each file in it, or mount it under `volumes`",
 };
