@@ -1,3 +1,5 @@
+// Warns when a deploy would leave a service's existing data behind.
+
 import {
   isJobMode,
   keepsAnonymousVolumes,
@@ -110,7 +112,7 @@ function changedMounts(state: ClusterState, old: ServiceSpec, spec: ServiceSpec)
     }));
 }
 
-/** Without the old spec, the records still say what a service of this name used. */
+/** Without the old spec, the storage records still show what a service of this name used. */
 function changedWhileDown(state: ClusterState, spec: ServiceSpec): Abandoned[] {
   const mounts = mountsIn(spec);
   if (!hasNewStorage(state, spec)) return [];
@@ -124,7 +126,7 @@ function changedWhileDown(state: ClusterState, spec: ServiceSpec): Abandoned[] {
     }));
 }
 
-/** Anonymous volumes belong to a service's name, and give way to a declared mount. */
+/** Anonymous volumes belong to a service's name, and are overridden by a declared mount. */
 function anonymousVolumes(state: ClusterState, old: ServiceSpec, spec: ServiceSpec): Abandoned[] {
   return dataOf(state, keyOf(old)).flatMap((location) =>
     (location.imageVolumes ?? [])
@@ -136,7 +138,9 @@ function anonymousVolumes(state: ClusterState, old: ServiceSpec, spec: ServiceSp
   );
 }
 
-/** After `down`, nothing tells which of the new services is the successor. */
+/**
+ * Warns of a possible rename after `down`, when it is unknown which new service is the successor.
+ */
 export function noticeRenamedWhileDown(
   state: ClusterState,
   specs: readonly ServiceSpec[],

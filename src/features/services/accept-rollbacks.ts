@@ -9,11 +9,12 @@ import {
 } from "../../model/state/index.ts";
 
 /**
- * Who deploys what a roll-back has brought back wants it so: the failed update needs nobody any
- * more. Undefined where there is no such service.
+ * Builds the command that clears the `rolled_back` state of services that are deployed again with
+ * the rolled-back spec, or returns undefined if there are none.
  *
- * It is a command of the planner's, since `put_services` of the same spec must change nothing on
- * any release. A roll-back that still replaces tasks is left alone: it must not go back again.
+ * It is a scheduler command, because `put_services` with an unchanged spec must be a no-op in every
+ * release. A rollback that is still replacing tasks is skipped, so that it cannot be rolled back
+ * itself.
  */
 export function acceptanceOfRollbacks(
   state: ClusterState,

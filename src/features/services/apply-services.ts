@@ -36,7 +36,7 @@ export async function applyServices(
   const changes = specs.map((spec) => changeOf(before.get(keyOf(spec)), spec));
   const isDone =
     changes.every(({ action }) => action === "none") &&
-    // What is so now may be about to change by what was asked for before.
+    // A queued change may be about to modify these services.
     !body.services.some(({ namespace }) => deps.hasQueuedChanges(namespace));
   const { onlyNew = false } = body;
   const isNew = onlyNew ? { onlyNew } : {};
@@ -108,7 +108,7 @@ async function prepare({ body, signal, within }: RouteRequest<"applyServices">, 
   return { specs, going, notices };
 }
 
-/** The deploy stands without it: where this fails, the warning stays until the next one. */
+/** Best effort: if this fails, the rollback warning remains until the next deploy. */
 async function acceptRollbacks(
   { facts, submit }: ApplyDeps,
   specs: readonly ServiceSpec[],

@@ -1,3 +1,5 @@
+// API handlers that export the cluster's services and settings, and restore its storage records.
+
 import { ApiError } from "../../api/contract/problem.ts";
 import type { RouteResponse } from "../../api/contract/routes.ts";
 import { auditEntry, auditedCluster } from "../../api/server/audit.ts";
@@ -46,7 +48,7 @@ export const backupHandlers: Handlers<"backup", Deps> = {
       if (newer === undefined) return backup;
       throw new ApiError(
         "conflict",
-        `Service ${keyOf(newer)} has settings that Skein 0.1 cannot read. Upgrade this client; another program has to send a User-Agent header.`,
+        `Service ${keyOf(newer)} has settings that Skein 0.1 cannot read. Upgrade this client; other programs must send a User-Agent header.`,
       );
     },
   },

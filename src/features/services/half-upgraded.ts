@@ -9,9 +9,9 @@ import {
 import { namesRules, rulesOf, upgradeNeeded, upgradeRemedy } from "../../model/state/index.ts";
 
 /**
- * The services as the rules in force can hold them. An upgrade that is under way holds up no
- * deployment for the sake of names, which nobody has before it is over.
- * @throws ApiError where more than names has to wait, also for who only asks what would be.
+ * Adapts service specs to the current cluster version. Service discovery settings are dropped with
+ * a notice, so an unfinished upgrade does not block a deploy for a feature that is not active yet.
+ * @throws ApiError if any other setting needs a newer version, even in a dry run.
  */
 export function fittedToRules(
   wanted: readonly ServiceSpec[],
@@ -22,6 +22,6 @@ export function fittedToRules(
   const refusal = upgradeNeeded({ kind: "put_services", specs, nowMs: 0 }, facts);
   if (refusal !== undefined) throw new ApiError("conflict", refusal);
   if (!wanted.some(needsNames)) return { specs, notices: [] };
-  const what = "Networks and names are left out until this is submitted to an upgraded cluster.";
+  const what = "Networks and service discovery are ignored until you deploy again after the cluster upgrade.";
   return { specs, notices: [`${what} ${upgradeRemedy(namesRules, facts)}`] };
 }

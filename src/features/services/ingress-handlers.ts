@@ -1,3 +1,5 @@
+// API handlers that list ingress routes and explain how a URL would be routed.
+
 import type { RouteView, UrlView } from "../../api/contract/network/ingress.ts";
 import type { RouteResponse } from "../../api/contract/routes.ts";
 import type { Handlers } from "../../api/server/handler.ts";
@@ -53,14 +55,14 @@ function filterRoutes<View extends RouteView>(views: readonly View[], scope: Sco
 function filterUrl(view: RouteResponse<"whyUrl">, scope: Scope): RouteResponse<"whyUrl"> {
   const shown = filterRoutes(view.routes, scope);
   if (scope.isWholeCluster || shown.length > 0) return { ...view, routes: shown };
-  // The notes would name paths and hosts that are near.
-  const notes = ["No route of this token's namespaces has it. See: skein route ls"];
+  // The notes would reveal similar paths and hosts.
+  const notes = ["No route in this token's namespaces matches. See: skein route ls"];
   return { url: view.url, isServed: false, routes: [], notes };
 }
 
 const privateRouteKeys = ["basic_auth", "request_headers"];
 
-/** Made of the table that this node's proxy gets. */
+/** Lists routes from the same route table that this node's proxy gets. */
 function listed(facts: Facts): readonly Listed[] {
   const { state, nowMs = 0 } = facts;
   const certificates =
@@ -92,7 +94,7 @@ function listed(facts: Facts): readonly Listed[] {
   });
 }
 
-/** By the proxy's own router and rules; no request is made. */
+/** Evaluates a URL with the proxy's own router and middleware, without sending a request. */
 export function explainUrl(facts: Facts, url: URL): UrlView {
   const all = listed(facts);
   const scheme = url.protocol === "https:" ? "https" : "http";
@@ -101,7 +103,7 @@ export function explainUrl(facts: Facts, url: URL): UrlView {
   const elsewhere =
     ports.length === 0 || ports.includes(port)
       ? []
-      : [`The machines serve ${scheme.toUpperCase()} on port ${ports.join(", ")}, not ${port}.`];
+      : [`The nodes serve ${scheme.toUpperCase()} on port ${ports.join(", ")}, not ${port}.`];
   const asked = url.pathname + url.search;
   const match = new HostRouter(all).match(url.host, asked);
   if (match === undefined) {
@@ -124,7 +126,7 @@ export function explainUrl(facts: Facts, url: URL): UrlView {
   };
 }
 
-/** Undefined where no service publishes it. */
+/** Returns undefined if no service publishes the port. */
 function atPublishedPort({ state, observations }: Facts, url: URL, port: number) {
   const claims = [...state.services].flatMap(([key, service]) =>
     [...service.spec.ports, ...service.spec.template.hostPorts]
@@ -132,35 +134,35 @@ function atPublishedPort({ state, observations }: Facts, url: URL, port: number)
       .map(({ address }) => ({ key, service, address })),
   );
   const host = url.hostname.replace(/^\[|\]$/g, "").replace(/^localhost$/, "127.0.0.1");
-  // Where a name leads is not known here.
+  // A host name is not resolved here, so it matches any address.
   const isName = /[a-z]/.test(host) && !host.includes(":");
   const [first] = claims;
   if (first === undefined) return undefined;
   const claim = claims.find(({ address = host }) => isName || address === host);
   if (claim === undefined)
     return refused(
-      `No route has it, and ${first.key} publishes port ${port} only on ${first.address}.`,
+      `No route matches, and ${first.key} publishes port ${port} only on ${first.address}.`,
     );
   const { key, service, address } = claim;
   const isReady = tasksOf(state, key).some((task) => {
     const status = statusOf(observations, task);
     return task.desired === "running" && status !== undefined && isServing(status);
   });
-  const way = `No route has it, so it goes to ${key}, which publishes port ${port}${address === undefined ? "" : ` on ${address}`}`;
+  const way = `No route matches, so it goes to ${key}, which publishes port ${port}${address === undefined ? "" : ` on ${address}`}`;
   return isReady || isAsleep(service)
     ? served(`${way}. See: skein why ${key}`)
-    : refused(`${way} and has no replica that is ready. See: skein why ${key}`);
+    : refused(`${way} and has no ready replica. See: skein why ${key}`);
 }
 
 function whyNoRoute(all: readonly Listed[], { hostname, pathname }: URL): string {
   const paths = all.flatMap(({ host, path }) => (host === hostname ? path : []));
   if (paths.length > 0)
-    return `No route of ${hostname} has ${pathname}. It has: ${paths.join(", ")}`;
+    return `No route of ${hostname} matches ${pathname}. Its paths are: ${paths.join(", ")}`;
   const near = nearest(
     hostname,
     all.map(({ host }) => host),
   );
-  return `No route has ${hostname}${pathname}. ${near === undefined ? "See: skein route ls" : `Did you mean ${near}?`}`;
+  return `No route matches ${hostname}${pathname}. ${near === undefined ? "See: skein route ls" : `Did you mean ${near}?`}`;
 }
 
 const served = (text: string): Outcome => ({ isServed: true, text });
@@ -175,14 +177,14 @@ function atTheDoor(
   if (!isThere && scheme === "https") {
     return refused(
       certificate === undefined
-        ? "is not served: no machine has a port for HTTPS. Start the daemons with a free --https-port"
-        : "is not served: the name has no valid certificate",
+        ? "is not served: no node has an HTTPS port. Start the daemons with a free --https-port"
+        : "is not served: the host name has no valid certificate",
     );
   }
   if (refusal !== undefined) return refused(`gets 400: ${refusal}`);
   return isThere
     ? undefined
-    : served("is redirected to HTTPS, unless a trusted proxy says that it came so");
+    : served("is redirected to HTTPS, unless a trusted proxy reports that it arrived over HTTPS");
 }
 
 function outcomeOf(
@@ -198,6 +200,6 @@ function outcomeOf(
   const guard = options.users === undefined ? "" : ", with a password";
   if (location !== undefined) return served(`is redirected to ${location}${guard}`);
   if (value.replicas.length === 0 && !value.isAsleep)
-    return refused(`finds no replica that is ready. See: skein why ${backend.service}`);
+    return refused(`finds no ready replica. See: skein why ${backend.service}`);
   return served(`goes to ${backend.service}:${value.port} as ${rules.targetFor(target)}${guard}`);
 }

@@ -1,3 +1,5 @@
+// API handlers that trigger a job and suspend or resume its schedule.
+
 import { commit } from "../../api/server/commit.ts";
 import type { Handlers } from "../../api/server/handler.ts";
 import { namespaceDeployer } from "../../api/server/rbac/checks.ts";

@@ -3,7 +3,10 @@ import type { ServiceSpec } from "../../model/spec/index.ts";
 import { type ClusterState, keyOf } from "../../model/state/index.ts";
 import { describeServices } from "../../proxy/discovery/index.ts";
 
-/** A network is there once somebody names it: a misspelt `external` one would fail in silence. */
+/**
+ * Warns of external networks that no other service uses. Networks are created implicitly, so a
+ * misspelled name would otherwise go unnoticed.
+ */
 export function noticeLoneNetworks(specs: readonly ServiceSpec[], state: ClusterState): string[] {
   const external = specs
     .flatMap(({ network }) => network?.attachments ?? [])
@@ -18,7 +21,7 @@ export function noticeLoneNetworks(specs: readonly ServiceSpec[], state: Cluster
   return [...new Set(external).difference(inUse)].map((name) => {
     const meant = nearest(name, inUse);
     const hint =
-      meant === undefined ? "Others join it by this very name." : `Did you mean "${meant}"?`;
-    return `nobody else is on the external network "${name}" yet. ${hint}`;
+      meant === undefined ? "Other services must use exactly this name to join it." : `Did you mean "${meant}"?`;
+    return `no other service is on the external network "${name}" yet. ${hint}`;
   });
 }

@@ -1,3 +1,5 @@
+// API handlers that list namespaces, set quotas, and remove namespaces and services.
+
 import { expecting } from "../../api/contract/common/expecting.ts";
 import { ApiError } from "../../api/contract/problem.ts";
 import type { KeptVolume, NamespaceView } from "../../api/contract/workloads/namespaces.ts";
@@ -63,7 +65,7 @@ export const namespaceHandlers: Handlers<"namespaces", Deps> = {
       const { state } = deps.facts();
       const keys = servicesIn(state, namespace);
       if (keys.length === 0 && !state.quotas.has(namespace)) {
-        throw new ApiError("not_found", `There is nothing in namespace "${namespace}".`);
+        throw new ApiError("not_found", `Namespace "${namespace}" has no services and no quota. See: skein ns ls`);
       }
       return await remove(deps, { kind: "remove_namespace", namespace }, keys, request);
     },
@@ -74,7 +76,7 @@ export const namespaceHandlers: Handlers<"namespaces", Deps> = {
     handle: async (request, deps) => {
       const key = serviceKey(request.params.namespace, request.params.name);
       if (!deps.facts().state.services.has(key)) {
-        throw new ApiError("not_found", `There is no service ${key}. See: skein ls`);
+        throw new ApiError("not_found", `Service ${key} not found. See: skein ls`);
       }
       const seen = expecting({ [key]: request.query.version });
       return await remove(
@@ -100,7 +102,7 @@ export const namespaceHandlers: Handlers<"namespaces", Deps> = {
       );
       const services = wanted.filter((key) => deps.facts().state.services.has(key));
       if (services.length === 0) {
-        throw new ApiError("not_found", `None of these services is there: ${wanted.join(", ")}`);
+        throw new ApiError("not_found", `None of these services exists: ${wanted.join(", ")}`);
       }
       const seen = expecting(request.body.versions);
       return await remove(deps, { kind: "remove_services", services, ...seen }, services, request);
@@ -126,7 +128,7 @@ async function remove(
   };
 }
 
-/** Those that have a service or a quota. */
+/** Lists the namespaces that have a service or a quota. */
 function namespaceViews(state: ClusterState): NamespaceView[] {
   const names = [...state.services.values()].map(({ spec }) => spec.namespace);
   return [...new Set([...names, ...state.quotas.keys()])]
@@ -139,7 +141,7 @@ function namespaceView(state: ClusterState, namespace: string): NamespaceView {
   return { namespace, ...usageOf(state.services, namespace, state.nodes.size), quota };
 }
 
-/** The named volumes of services, and the nodes where their data lies or may lie. */
+/** Lists the services' named volumes, and the nodes that hold or may hold their data. */
 function volumesOf(state: ClusterState, keys: readonly ServiceKey[]): KeptVolume[] {
   const nodes = new Map<string, Set<string>>();
   const nodesOf = (volume: string) => {
@@ -174,7 +176,7 @@ function nodesWithUnnamedVolumes(
 ): string[] {
   const names = keys
     .flatMap((key) => tasksOf(state, key))
-    // Those of a job go with it.
+    // A job's anonymous volumes are removed with it.
     .filter((task) => task.run === undefined && statusOf(observations, task)?.holdsVolumes === true)
     .map(({ nodeId }) => nodeName(state, nodeId));
   return [...new Set(names)].sort(compareText);

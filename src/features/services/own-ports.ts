@@ -1,3 +1,5 @@
+// Validates the published ports of submitted services and assigns the dynamic ones.
+
 import { ApiError } from "../../api/contract/problem.ts";
 import type { Facts } from "../../api/views/views-of-state.ts";
 import {
@@ -15,22 +17,22 @@ import {
   withChosenPorts,
 } from "../../model/state/index.ts";
 
-/** Whether a program of this machine has the port. */
+/** Whether a process on this host is using the port. */
 export type IsPortTaken = (port: PortSpec) => Promise<boolean>;
 
-/** After so many ports that other programs had, the next is taken untried. */
+/** After this many rounds of occupied ports, the last choice is accepted as it is. */
 const maxRounds = 200;
 
 /**
- * The services with the ports that they will have. The log chooses again, should another service
- * have been faster; it knows nothing of what else runs on machines.
+ * Returns the specs with their ports assigned. The state machine reassigns a port that another
+ * service took first, but it cannot see ports that other processes use.
  * @throws ApiError `invalid`, `port_taken`
  */
 export async function withSettledPorts(
   wanted: readonly ServiceSpec[],
   facts: Facts,
   isTaken: IsPortTaken,
-  /** Services that are about to be removed, whose ports are to be had. */
+  /** Services that are about to be removed, whose ports are available. */
   going: readonly ServiceSpec[] = [],
 ): Promise<readonly ServiceSpec[]> {
   const own = ownPorts(facts);
@@ -60,7 +62,10 @@ export async function withSettledPorts(
 
 type OwnPort = { readonly number: number; readonly node: string; readonly isHttp: boolean };
 
-/** Nodes may differ, and a published port has to answer on each of them. */
+/**
+ * Lists Skein's own ports on all nodes. They may differ, and a published port must work on every
+ * node.
+ */
 function ownPorts({ state, observations }: Facts): readonly OwnPort[] {
   return [...state.nodes.values()]
     .sort((a, b) => compareText(a.name, b.name))
@@ -77,14 +82,14 @@ function checkPorts(spec: ServiceSpec, own: readonly OwnPort[]): void {
       throw new ApiError("invalid", `Port ${portText(port)} of service ${keyOf(spec)}: ${fault}.`);
   }
   for (const port of spec.ports.filter(({ protocol, among }) => protocol === "tcp" && !among)) {
-    // The HTTP port is shared with a service, but long ranges are not read.
+    // A service can share the HTTP port, but not as part of a range, whose traffic is not parsed.
     const needed = own.find(
       ({ number, isHttp }) => covers(port, number) && (!isHttp || port.count),
     );
     if (needed === undefined) continue;
     const why = needed.isHttp
-      ? `${needed.node} serves host names there. Publish it apart from its range.`
-      : `it is the cluster's own port of ${needed.node}. Publish another port.`;
+      ? `${needed.node} serves HTTP ingress there. Publish it separately from its range.`
+      : `it is the cluster port of ${needed.node}. Publish another port.`;
     const what = `Service ${keyOf(spec)} cannot be published on port ${needed.number}`;
     throw new ApiError("port_taken", `${what}: ${why}`);
   }

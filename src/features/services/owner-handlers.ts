@@ -1,3 +1,5 @@
+// API handlers that list, assign and release namespaces' ownership of shared resources.
+
 import { ApiError } from "../../api/contract/problem.ts";
 import { commit } from "../../api/server/commit.ts";
 import type { Handlers } from "../../api/server/handler.ts";

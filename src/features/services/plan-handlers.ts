@@ -1,3 +1,5 @@
+// API handlers that predict the effect of a change without applying it.
+
 import type { RouteResponse } from "../../api/contract/routes.ts";
 import type { Handlers } from "../../api/server/handler.ts";
 import { checkValueAccess, namespaceDeployer } from "../../api/server/rbac/checks.ts";
@@ -35,8 +37,8 @@ export const planHandlers: Handlers<"plan", Deps> = {
       authorize: ({ query, body }, scope) => {
         if (body.takeover) scope.need(body.takeover.namespace);
         if (body.takeover?.adoptions.length)
-          throw new Refusal("Planning a takeover takes a token of the role admin.");
-        // That a service would not change tells what its values are.
+          throw new Refusal("Planning a takeover requires a token with the admin role.");
+        // Learning that a spec would change nothing reveals the service's hidden values.
         checkValueAccess(scope, query.values === "true" || body.services.length > 0);
         checkSpec(scope, ...body.services);
         for (const { namespace } of [...body.scale, ...(body.load ?? [])]) scope.need(namespace);

@@ -1,3 +1,5 @@
+// Deploys some services and removes others in one operation, as for `--remove-orphans`.
+
 import { rejectionError } from "../../api/contract/problem.ts";
 import type { SubmitOrQueue } from "../../api/server/commit.ts";
 import type { Asking, RouteRequest } from "../../api/server/handler.ts";
@@ -16,7 +18,7 @@ import {
 
 type Put = Extract<Command, { readonly kind: "put_services" }>;
 
-/** Of those that a submission removes: the ones that are there, and are not submitted anew. */
+/** Returns the services that a request removes, if they exist and are not also submitted. */
 export function goingOf(
   { services, remove = [] }: RouteRequest<"applyServices">["body"],
   state: ClusterState,
@@ -43,8 +45,8 @@ export function stepsToReplace(
 }
 
 /**
- * Before cluster version 7 it takes two commands. The removal comes last where it can: it cannot be
- * taken back, and the configs and secrets of a renamed service would go with it.
+ * Before cluster version 7 this needs two commands. The removal goes last if possible: it cannot be
+ * undone, and would delete the configs and secrets of a renamed service.
  */
 function separateSteps(
   state: ClusterState,
@@ -55,17 +57,17 @@ function separateSteps(
   const removeAsSeen: Command = { ...remove, ...(put.expected && { expected: put.expected }) };
   const beside = played(state, [put, removeAsSeen]);
   if (beside.refusal?.code === "conflict" && put.expected) throw beside.refusal;
-  // One that was chosen from a range would not be refused, but chosen anew.
+  // A conflicting port from a range would be reassigned instead of rejected.
   const held = going.flatMap(({ ports }) => ports);
   const inherits = put.specs
     .flatMap(({ ports }) => ports)
     .some(({ published = 0 }) => held.some((port) => covers(port, published)));
   if (beside.refusal === undefined && !inherits) return beside.steps;
-  // They are in the way: one entry of the log takes from them what their successors get.
+  // The old services conflict, so empty them in the same entry that creates their successors.
   const instead = played(state, [{ ...put, specs: [...put.specs, ...going.map(emptied)] }, remove]);
   if (instead.refusal === undefined) return instead.steps;
   if (instead.refusal.code !== "quota_exceeded") throw instead.refusal;
-  // A quota of services counts the empty ones, too.
+  // The service quota also counts emptied services.
   const after = played(state, [removeAsSeen, put]);
   if (after.refusal?.code === "quota_exceeded") throw after.refusal;
   const losesCertificate = put.specs
@@ -75,7 +77,9 @@ function separateSteps(
   return after.steps;
 }
 
-/** Resolves with the index at which the services were put. No step is queued for a quorum. */
+/**
+ * Commits the steps, and returns the index of `put_services`. No step goes to the offline queue.
+ */
 export async function takeSteps(
   steps: readonly Command[],
   log: { readonly change: SubmitOrQueue },
@@ -83,7 +87,7 @@ export async function takeSteps(
 ): Promise<number> {
   let putAt = 0;
   for (const [place, step] of steps.entries()) {
-    // What was begun is finished, also when its client has gone.
+    // Once the first step is committed, the rest run even if the client disconnects.
     const until = place === 0 ? signal : new AbortController().signal;
     const outcome = await log.change(step, { author, from, mayQueue: false, signal: until });
     if (outcome.kind === "rejected") throw rejectionError(outcome);

@@ -1,3 +1,5 @@
+// API handlers that scale, start, stop, roll back and promote services, and control their rollouts.
+
 import { expecting } from "../../api/contract/common/expecting.ts";
 import { ApiError } from "../../api/contract/problem.ts";
 import { commit, commitOrQueue, type SubmitOrQueue } from "../../api/server/commit.ts";

@@ -1,3 +1,5 @@
+// Detects a new service that would write to the same storage as an existing one.
+
 import { isJobMode, repositoryOf, type ServiceSpec } from "../../model/spec/index.ts";
 import { keyOf } from "../../model/state/cluster-state.ts";
 import { sameValue } from "../../model/state/same-value.ts";
@@ -65,5 +67,5 @@ function describeOverlap(spec: ServiceSpec, old: ServiceSpec, mount: StorageMoun
     old.namespace === spec.namespace
       ? "If it was renamed, deploy with --remove-orphans."
       : `If the project was renamed, first run: skein rm ${keyOf(old)}`;
-  return `${keyOf(spec)} would write to ${describeMount(mount)} beside ${keyOf(old)}, which is not in the file. If both are meant to, ${toShare}. ${toReplace}`;
+  return `${keyOf(spec)} would write to ${describeMount(mount)} beside ${keyOf(old)}, which is not in the file. If this is intended, ${toShare}. ${toReplace}`;
 }

@@ -1,3 +1,5 @@
+// API handlers that list, watch and apply services.
+
 import type { ServiceView } from "../../api/contract/workloads/services.ts";
 import type { Handlers } from "../../api/server/handler.ts";
 import { checkQueryNamespace, namespaceViewer, unfiltered } from "../../api/server/rbac/checks.ts";
@@ -62,7 +64,7 @@ export const serviceHandlers: Handlers<"services", Deps> = {
   },
 };
 
-/** The present value, then the value after each change, never two alike in a row. */
+/** Yields the current value and then every distinct new one. */
 async function* watch<T>(
   subscribe: Deps["subscribe"],
   read: () => T,

@@ -1,3 +1,5 @@
+// Helpers for the service handlers: lookups and dry runs against the cluster state.
+
 import type { Change } from "../../api/contract/common/changes.ts";
 import { ApiError } from "../../api/contract/problem.ts";
 import { acceptedIndex } from "../../api/server/commit.ts";
@@ -16,7 +18,7 @@ import {
 export function findService({ state }: Facts, key: ServiceKey): Service {
   const service = state.services.get(key);
   if (service === undefined) {
-    throw new ApiError("not_found", `There is no service ${key}. See: skein ls`);
+    throw new ApiError("not_found", `Service ${key} not found. See: skein ls`);
   }
   return service;
 }

@@ -1,3 +1,5 @@
+// Warns when containers that expect to share storage may run on different nodes.
+
 import type { NodeId } from "../../lib/index.ts";
 import {
   networkShareId,
@@ -23,7 +25,7 @@ import { describeMount } from "./describe-mount.ts";
 
 type Facts = { readonly state: ClusterState; readonly observations: Observations };
 
-/** A service's use of something that each node has its own of. */
+/** A service's use of a node-local resource. */
 type Use = Pick<StorageMount, "name" | "isWritten"> & {
   readonly spec: ServiceSpec;
   readonly label: string;

@@ -1,3 +1,5 @@
+// Exports the cluster's storage records for a backup, and restores them.
+
 import type { RouteResponse } from "../../api/contract/routes.ts";
 import { commit } from "../../api/server/commit.ts";
 import type { RouteRequest } from "../../api/server/handler.ts";
@@ -12,7 +14,7 @@ import {
 import { storageRecordSchema } from "../../model/state/volumes/storage-codec.ts";
 import type { NodeContext } from "../../node/context.ts";
 
-/** How long members get to find their data before it is reported as unconfirmed. */
+/** How long nodes get to find their data before it is reported as unconfirmed. */
 const confirmTimeoutMs = 10_000;
 
 /** The storage records for a backup. A new cluster recognizes their nodes by name. */

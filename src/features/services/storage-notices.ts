@@ -1,3 +1,5 @@
+// Collects the warnings about abandoned and split storage that a deploy prints.
+
 import type { Facts } from "../../api/views/views-of-state.ts";
 import type { ServiceSpec } from "../../model/spec/index.ts";
 import { keyOf } from "../../model/state/index.ts";

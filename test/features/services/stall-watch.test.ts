@@ -7,7 +7,7 @@ import { StallWatch } from "../../../src/features/services/io/rollout/stall-watc
 import { serviceSpec, template } from "../../builders.ts";
 import { quietSession, serviceView, taskView } from "../../cli/views.ts";
 
-/** A watch over these tasks, looked at every second of a clock that is turned. */
+/** A `StallWatch` over these tasks, with a fake clock. */
 function watching(tasks: readonly TaskView[]) {
   let nowMs = 0;
   const client = createApiClient({
@@ -20,25 +20,25 @@ function watching(tasks: readonly TaskView[]) {
   });
   const session = quietSession(client, { now: () => nowMs });
   const stall = new StallWatch(session, "shop");
-  /** Looks every second for so long, at what the service is at each second. */
+  /** Checks once per simulated second, with the service view that `at` returns. */
   return async (seconds: number, at: (second: number) => ServiceView) => {
     for (let second = 0; second < seconds; second += 1) {
       nowMs += 1_000;
       const service = at(second);
       const verdict = rolloutVerdict(service, { stall: (await stall.look([service])).get("web") });
-      const told = { since: new Date(0), revisionOf: () => undefined };
-      const failure = await explainFailure(session, service, verdict, told);
+      const filter = { since: new Date(0), revisionOf: () => undefined };
+      const failure = await explainFailure(session, service, verdict, filter);
       if (failure !== undefined) throw failure;
     }
   };
 }
 
-t.test("tasks that die over and over are given up on, with their words", async (t) => {
+t.test("crash-looping tasks fail the rollout, with their messages", async (t) => {
   const look = watching([
     taskView({ restarts: 5, message: "The container exited (exit code 1)." }),
     taskView({ name: "web.2", node: "n2", status: "failed", message: "no such image" }),
   ]);
-  // Up for a moment now and then, which is no progress.
+  // Briefly running now and then is not progress.
   await t.rejects(
     look(120, (second) => serviceView({ running: second % 2, updated: second % 2 })),
     {
@@ -49,7 +49,7 @@ t.test("tasks that die over and over are given up on, with their words", async (
   );
 });
 
-t.test("what fails and is not to be started again is said at once", async (t) => {
+t.test("failed tasks that are never restarted fail the rollout at once", async (t) => {
   const spec = serviceSpec({
     template: template({ restart: { ...template().restart, condition: "none" } }),
   });
@@ -64,7 +64,7 @@ t.test("what fails and is not to be started again is said at once", async (t) =>
   await ofBefore(20, () => serviceView({ spec, revision: 7 }));
 });
 
-t.test("what a hook has printed is not looked for in the logs", async (t) => {
+t.test("a hook failure does not refer the user to the logs", async (t) => {
   const told = (message: string) =>
     watching([taskView({ restarts: 3, message })])(60, () => serviceView());
   const hook = "The container was stopped: Its post_start hook 1 (a) failed: no";
@@ -72,7 +72,7 @@ t.test("what a hook has printed is not looked for in the logs", async (t) => {
   await t.rejects(told("The container exited."), { message: /See: skein logs/ });
 });
 
-t.test("what says nothing is given up on later, and its health check has its time", async (t) => {
+t.test("a task that never becomes ready times out, but not within its start period", async (t) => {
   await t.rejects(
     watching([taskView()])(120, () => serviceView()),
     { code: "timed_out", message: /come no further for 6\d s: 0 of 2 run/ },
@@ -94,7 +94,7 @@ t.test("what says nothing is given up on later, and its health check has its tim
   );
 });
 
-t.test("the check that an image brings along has the time that such checks take", async (t) => {
+t.test("an image's own health check extends the deadline", async (t) => {
   const look = watching([taskView({ status: "running", health: "starting" })]);
   await look(240, () => serviceView());
   await t.rejects(
@@ -103,7 +103,7 @@ t.test("the check that an image brings along has the time that such checks take"
   );
 });
 
-t.test("an image that is being pulled, and tasks that come one by one, have time", async (t) => {
+t.test("neither a slow pull nor steady progress times out", async (t) => {
   await watching([taskView({ status: "preparing" })])(500, () => serviceView());
   const steady = watching([taskView()]);
   const at = (second: number) => {
@@ -113,7 +113,7 @@ t.test("an image that is being pulled, and tasks that come one by one, have time
   await t.resolves(steady(500, at));
 });
 
-t.test("the wait for a dependency or an image is not taken from the time to start", async (t) => {
+t.test("waiting for a dependency or an image does not count against the start deadline", async (t) => {
   const tasks: TaskView[] = [];
   const look = watching(tasks);
   await look(900, () => serviceView());
@@ -127,18 +127,18 @@ t.test("the wait for a dependency or an image is not taken from the time to star
   await t.rejects(
     look(6, () => serviceView()),
     { code: "timed_out" },
-    "to go back and forth is no progress",
+    "returning to an earlier stage is not progress",
   );
 });
 
-t.test("what ends well over and over is told how to run once", async (t) => {
+t.test("a task that keeps exiting with 0 gets the hint to set restart \"no\"", async (t) => {
   const after = (exitCode: number) =>
     watching([taskView({ restarts: 5, exitCode })])(120, () => serviceView({})).catch(String);
   t.match(await after(0), 'restart: "no"');
   t.notMatch(await after(1), "restart:");
 });
 
-t.test("a slow start is awaited until its node gives it up, and then has failed", async (t) => {
+t.test("a slow start is awaited during its grace period, and fails after it", async (t) => {
   const slow = taskView({ status: "running", health: "unhealthy", restarts: 0 });
   await t.resolves(watching([{ ...slow, isInStartGrace: true }])(400, () => serviceView({})));
   await t.rejects(

@@ -128,7 +128,7 @@ function setUp(t: Test, nodes = ["a", "b", "c"]) {
   };
 }
 
-t.test("split storage is named, and storage that is meant to be apart is not", async (t) => {
+t.test("split storage gets a warning, and intentionally separate storage does not", async (t) => {
   const { notices } = setUp(t);
   const host = { image: "db:1", network_mode: "host" };
   const cases: readonly (readonly [object, ...RegExp[]])[] = [
@@ -152,7 +152,7 @@ t.test("split storage is named, and storage that is meant to be apart is not", a
   for (const [services, ...expected] of cases) matchWhole(t, notices(services), expected);
 });
 
-t.test("sharers that run apart are named, though no constraint separates them", async (t) => {
+t.test("sharers that run on different nodes get a warning, even without a constraint", async (t) => {
   const { up, notices } = setUp(t);
   up({ a: using("./state.json", on("a")), b: using("./state.json", on("b")) });
   matchWhole(t, notices({ a: using("./state.json"), b: using("./state.json") }), [
@@ -194,7 +194,7 @@ t.test(
   },
 );
 
-t.test("anonymous volumes that a mount or a rename leaves behind are named", async (t) => {
+t.test("anonymous volumes that a mount or a rename leaves behind get a warning", async (t) => {
   const { up, down, notices, recordAnonymous } = setUp(t, ["a"]);
   const db = { image: "db:1" };
   up({ db });
@@ -228,7 +228,7 @@ t.test(
 );
 
 t.test(
-  "scale and start warn of the split storage of their service, if the daemon can tell",
+  "scale and start warn of split storage, if the daemon supports the check",
   async (t) => {
     const { up, world, session, notes, routes } = setUp(t);
     up({ db: using("data"), web: using("other", three) });
@@ -287,7 +287,7 @@ t.test("a one-off task and its dependencies are not taken for a rename", async (
 });
 
 t.test(
-  "a detached anonymous volume is named after the rollout, unless a mount replaces it",
+  "a detached anonymous volume is reported after the rollout, unless a mount replaces it",
   async (t) => {
     const { up, notices, recordAnonymous, world } = setUp(t, ["a"]);
     const deployed = () => noticeDeployedStorage(world, { namespace: "shop" });
@@ -300,7 +300,7 @@ t.test(
   },
 );
 
-t.test("a directory that two projects sync is named", async (t) => {
+t.test("a directory that two projects sync gets a warning", async (t) => {
   const { up, compile, session, notes } = setUp(t);
   const services = { a: using("../downloads"), b: using("./data") };
   up(services);
@@ -309,7 +309,7 @@ t.test("a directory that two projects sync is named", async (t) => {
   matchWhole(t, notes, [/^warning: \.\.\/downloads is split: project shop/]);
 });
 
-t.test("a restored service waits for its data, and restore names the ways on", async (t) => {
+t.test("a restored service waits for its data, and restore lists the remedies", async (t) => {
   const [old, { world, session, notes }] = [setUp(t, ["a"]), setUp(t, ["b"])];
   const [file, db] = [join(session.workingDirectory, "backup.json"), serviceKey("shop", "db")];
   old.up({ db: using("data") });

@@ -40,7 +40,7 @@ const beyondNames = [
 ].map(servicesOf);
 
 t.test(
-  "a cluster that is half upgraded does without names, and without nothing else",
+  "a partly upgraded cluster drops service discovery settings, and rejects other new ones",
   async (t) => {
     const reports = new Map([
       reportOf("n1", { rules: 3 }),
@@ -62,7 +62,7 @@ t.test(
   },
 );
 
-t.test("so does a daemon of version 0.1", async (t) => {
+t.test("for a 0.1 daemon, the client drops service discovery settings and rejects other new ones", async (t) => {
   const notes: string[] = [];
   const sessionWith = (version: string) => {
     const answer = JSON.stringify({ ...statusWith({ hasQuorum: true }), version });
@@ -82,7 +82,7 @@ t.test("so does a daemon of version 0.1", async (t) => {
   }
 });
 
-t.test("a client of version 0.1 is shown no field that it would refuse", async (t) => {
+t.test("a 0.1 client receives no field that it would reject", async (t) => {
   const spec = web("network_mode: host\ncontainer_name: a\nx-healthcheck: {http: ':80/', host: b}");
   const view = serviceView({ spec });
   const services = [web("x-healthcheck: {http: ':80/'}")];

@@ -21,8 +21,8 @@ const facts = {
 } as Facts;
 const explain = (url: string) => explainUrl(facts, new URL(url));
 
-t.test("what becomes of a URL is told, with the way on", async (t) => {
-  const cases: readonly (readonly [url: string, isServed: boolean, told: RegExp])[] = [
+t.test("explainUrl describes how a URL is routed, with a remedy", async (t) => {
+  const cases: readonly (readonly [url: string, isServed: boolean, explanation: RegExp])[] = [
     ["http://shop.test/%6fld/a?b", true, /redirected to \/new\/a\?b$/],
     ["http://shop.test:81/old", true, /on port 80, not 81/],
     ["http://shop.test/old/..%2f", false, /400/],
@@ -35,9 +35,9 @@ t.test("what becomes of a URL is told, with the way on", async (t) => {
     ["https://shop.test/old", false, /--https-port/],
     ["http://a.bücher.test/", false, /no replica .* skein why default\/web/],
   ];
-  for (const [url, wanted, told] of cases) {
+  for (const [url, wanted, explanation] of cases) {
     const { isServed, routes, notes } = explain(url);
-    t.match([...routes.map(({ outcome }) => outcome), ...notes].join("\n"), told, url);
+    t.match([...routes.map(({ outcome }) => outcome), ...notes].join("\n"), explanation, url);
     t.equal(isServed, wanted);
   }
 });
@@ -52,7 +52,7 @@ t.test("a published port is served once a replica is ready", async (t) => {
   t.equal(explainUrl(ready, new URL("http://10.0.0.1:8081/")).isServed, false);
 });
 
-t.test("the keys of balancing, protocol and certificate are among those shown", async (t) => {
+t.test("a route's keys include its balancing, protocol and TLS settings", async (t) => {
   t.strictSame(explain("http://a.bücher.test/").routes[0]?.keys, {
     tls: "local",
     sticky: true,
@@ -61,7 +61,7 @@ t.test("the keys of balancing, protocol and certificate are among those shown", 
   });
 });
 
-t.test("how a replica is chosen is told with what no key says", async (t) => {
+t.test("the balancing description includes the defaults", async (t) => {
   t.equal(
     explain("http://a.bücher.test/").routes[0]?.balancing,
     "by cookie, then a kept connection stays, then the less loaded of two",

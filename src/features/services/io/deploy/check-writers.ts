@@ -1,3 +1,5 @@
+// The deploy step that keeps a renamed service from writing to storage beside its predecessor.
+
 import { type DeployContext, DeployError } from "../../../../api/client/deploy-context.ts";
 import { findServices, type ParseManifestOptions } from "../../../../compose/parse-manifest.ts";
 import { mountsOf, type ServiceSpec } from "../../../../model/spec/index.ts";
@@ -33,7 +35,7 @@ export async function checkWriters(
     .filter(isOfAFile)
     .filter((spec) => spec.namespace !== namespace || !(removeOrphans || names.has(spec.name)));
   const { findSecondWriters } = await import("../../second-writers.ts");
-  // The spec of a service with a directory in place stops first, whatever its file allows.
+  // Read from the file: with an in-place directory the spec is always stop-first.
   const overlapping = findServices(
     files,
     (service) =>

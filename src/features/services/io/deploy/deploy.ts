@@ -1,3 +1,5 @@
+// The client side of `skein up`: deploys a manifest to the cluster.
+
 import type { DeployContext } from "../../../../api/client/deploy-context.ts";
 import type { AppliedChanges, RouteResponse, ServiceView } from "../../../../api/contract/index.ts";
 import { isJobMode, type Manifest, type ServiceSpec } from "../../../../model/spec/index.ts";
@@ -67,8 +69,8 @@ export async function deploy(
 }
 
 /**
- * Restarts those of the services that were there `before` and that the changes
- * give no new containers anyway. A job is not run again.
+ * Restarts the services in `before`, unless their changes already replace their containers. Jobs
+ * are not run again.
  */
 export async function withRestarts(
   { client, signal, note }: DeployContext,
@@ -81,7 +83,7 @@ export async function withRestarts(
     const old = before.find((each) => each.name === name);
     if (old?.job?.schedule === null && change.action === "none")
       note(
-        `notice: ${name} is a job, and is not run again. For that: skein job run ${namespace}/${name}\n`,
+        `notice: ${name} is a job and is not run again. To run it: skein job run ${namespace}/${name}\n`,
       );
     if (
       old === undefined ||

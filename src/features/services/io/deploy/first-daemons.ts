@@ -8,8 +8,8 @@ import {
 } from "../../../../model/spec/index.ts";
 
 /**
- * The services as the daemon that is asked can take them. One of version 0.1 would refuse a
- * network in the words of its schema, and take a UDP port without serving it.
+ * Adapts service specs to a 0.1 daemon, which would reject a network with an obscure schema error,
+ * and accept a UDP port without serving it.
  */
 export async function fittedToDaemon(
   context: DeployContext,
@@ -23,19 +23,19 @@ export async function fittedToDaemon(
   if (specs === undefined) {
     throw new DeployError(
       "conflict",
-      `${daemon}, which cannot keep services apart, and has neither \`network_mode\` nor UDP ports on every node. Upgrade all machines first.`,
+      `${daemon}, which supports neither network isolation, \`network_mode\` nor UDP ports on every node. Upgrade all nodes first.`,
     );
   }
   const setting = newerSetting(specs);
   if (setting !== undefined) {
     throw new DeployError(
       "conflict",
-      `${setting} is too new: ${daemon}. Upgrade all machines first.`,
+      `${setting} is not supported: ${daemon}. Upgrade all nodes first.`,
     );
   }
   if (!wanted.some(needsNames)) return specs;
   context.note(
-    `warning: ${daemon}, so networks and names are left out. Upgrade all machines, and submit this again.\n`,
+    `warning: ${daemon}, so networks and service discovery are ignored. Upgrade all nodes and deploy again.\n`,
   );
   return specs;
 }

@@ -3,7 +3,9 @@ import type { ServiceView } from "../../../../api/contract/index.ts";
 import { type ParseManifestOptions, parseManifest } from "../../../../compose/parse-manifest.ts";
 import { isJobMode, type ServiceSpec } from "../../../../model/spec/index.ts";
 
-/** What `--remove-orphans` takes of a namespace's services: those that no profile of the files has. */
+/**
+ * Returns the services that `--remove-orphans` removes: those that are in no profile of the files.
+ */
 export function orphansAmong(
   present: readonly ServiceView[],
   files: ParseManifestOptions,
@@ -12,7 +14,7 @@ export function orphansAmong(
   if (known === undefined) {
     throw new DeployError(
       "usage",
-      "The profiles of the file cannot be read together, so it is not known what is left over. Leave --remove-orphans out, and remove services by name.",
+      "Cannot determine the orphans: the file is invalid with all profiles enabled. Omit --remove-orphans, and remove services by name.",
     );
   }
   return present.filter(({ name, spec }) => !known.has(name) && isOfAFile(spec));
@@ -26,7 +28,7 @@ export function namesInFiles(files: ParseManifestOptions): ReadonlySet<string> |
     : new Set(whole.manifest.services.map(({ name }) => name));
 }
 
-/** A job that runs once, as `skein run` makes them, belongs to no file. */
+/** False for a one-off job, such as `skein run` creates. */
 export function isOfAFile({ schedule, mode }: ServiceSpec): boolean {
   return schedule !== undefined || !isJobMode(mode);
 }

@@ -1,3 +1,5 @@
+// Runs the steps that precede a deploy: takeover planning, builds, file sync and secret uploads.
+
 import type { DeployContext } from "../../../../api/client/deploy-context.ts";
 import { refuseOtherCluster } from "../../../../api/client/right-cluster.ts";
 import type { Manifest, ServiceSpec } from "../../../../model/spec/index.ts";

@@ -1,6 +1,7 @@
 import { CodedError } from "../../../../lib/index.ts";
 
 /**
+ * Why the wait for a rollout failed.
  * - `failed`: the rollout was halted, or its tasks keep failing.
  * - `not_placeable`: tasks wait for capacity or for a dependency.
  * - `timed_out`: the progress deadline has passed.

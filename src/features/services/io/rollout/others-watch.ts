@@ -1,13 +1,15 @@
+// Detects that another client changed or removed a service during the wait for its rollout.
+
 import type { Change, ServiceView } from "../../../../api/contract/index.ts";
 import { ServiceError } from "./errors.ts";
 
-/** A service that was accepted and that no view shows for so long is not there any more. */
+/** An accepted service that appears in no view for this long is presumed removed. */
 const unseenPatienceMs = 10_000;
 
-/** The replicas that were asked for, and the entry of the log that says so. */
+/** The requested replica count, and the log index at which it was committed. */
 export type Scaled = { readonly replicas: number; readonly index: number };
 
-/** Tells when what is followed is taken away, or changed into something else, by others. */
+/** Compares service views with the accepted changes, and throws a `conflict` if they diverge. */
 export class OthersWatch {
   readonly #names: ReadonlySet<string>;
   readonly #seen = new Set<string>();
@@ -34,7 +36,7 @@ export class OthersWatch {
     return this.#seen.isSupersetOf(this.#names);
   }
 
-  /** Gives up on a change that never appears, if a fresh read does not show it either. */
+  /** Fails if a change never appears and a fresh read does not show it either. */
   async checkUnseen(nowMs: number, read: () => Promise<readonly ServiceView[]>): Promise<void> {
     this.#unseenSinceMs ??= nowMs;
     if (nowMs - this.#unseenSinceMs <= unseenPatienceMs) return;
@@ -48,7 +50,10 @@ export class OthersWatch {
     return revision >= (this.#revisions.get(name) ?? 0);
   }
 
-  /** The revision that is followed. A roll-back that is seen first has made one more already. */
+  /**
+   * Returns the revision being followed. If the first view shows a rollback, that added one
+   * revision.
+   */
   followed({ name, revision, rollout }: ServiceView): number {
     return this.#revisions.get(name) ?? (rollout === "rolled_back" ? revision - 1 : revision);
   }
@@ -60,12 +65,12 @@ export class OthersWatch {
       const followed = this.#revisions.get(name) ?? revision;
       this.#revisions.set(name, followed);
       if (revision <= followed) continue;
-      const what = `${name} was changed meanwhile, by another command: it is at revision ${revision} now, and this was about revision ${followed}. See: skein history ${namespace}/${name}`;
+      const what = `${name} was changed by another command: it is now at revision ${revision}, and this command was waiting for revision ${followed}. See: skein history ${namespace}/${name}`;
       throw new ServiceError(name, "conflict", what);
     }
   }
 
-  /** A number of replicas holds for any revision, until somebody asks for another. */
+  /** A replica count applies to any revision, so only another count is a conflict. */
   compareReplicas(services: readonly ServiceView[], { replicas, index }: Scaled): void {
     const changed = services.find(
       ({ desired, completed, version }) => desired + completed !== replicas && version > index,
@@ -78,5 +83,5 @@ export class OthersWatch {
 }
 
 function overtaken(name: string, what: string): ServiceError {
-  return new ServiceError(name, "conflict", `${name} was ${what} meanwhile, by another command.`);
+  return new ServiceError(name, "conflict", `${name} was ${what} by another command.`);
 }

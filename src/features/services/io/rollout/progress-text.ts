@@ -1,3 +1,5 @@
+// Formats the progress of a rollout or job, and the status of its tasks.
+
 import type { JobView, ServiceView, TaskView } from "../../../../api/contract/index.ts";
 
 export function progressOf(service: ServiceView): string {
@@ -5,11 +7,11 @@ export function progressOf(service: ServiceView): string {
   if (job !== null) return jobProgress(job, running);
   const old = running - updated;
   const parts = [
-    service.isAsleep ? "asleep until the next request" : `${updated}/${desired} running`,
+    service.isAsleep ? "scaled to zero until the next request" : `${updated}/${desired} running`,
   ];
   if (service.spec.isStopped) parts.push("stopped");
   if (completed > 0) parts.push(`${completed} completed`);
-  if (standby > 0) parts.push(`${standby} standing by`);
+  if (standby > 0) parts.push(`${standby} on standby`);
   if (old > 0) parts.push(`${old} of the old version`);
   if (stopping > 0) parts.push(`${stopping} stopping`);
   return parts.join(", ");
@@ -17,16 +19,16 @@ export function progressOf(service: ServiceView): string {
 
 function jobProgress({ runs, completions, nextDueAt }: JobView, running: number): string {
   const run = runs.at(-1);
-  if (run === undefined) return nextDueAt === null ? "waits" : `due next at ${nextDueAt}`;
+  if (run === undefined) return nextDueAt === null ? "waiting" : `next run at ${nextDueAt}`;
   const of = completions === null ? "" : ` of ${completions}`;
   const failed = run.failed === 0 ? "" : `, ${run.failed} failed`;
   return `run ${run.number} ${run.state}: ${running} running, ${run.succeeded}${of} completed${failed}`;
 }
 
-/** How a task that does not serve yet stands, and why. */
+/** Formats the status of a task that is not ready, with the reason. */
 export function standingOf({ status, health, message }: TaskView): string {
   const state = status === "running" && health !== "none" ? health : status;
   const isChecked = status === "running" && health === "starting";
-  const why = message || (isChecked ? "its health check or its port does not answer yet" : "");
+  const why = message || (isChecked ? "waiting for its health check or port" : "");
   return why === "" ? state : `${state}, ${why}`;
 }

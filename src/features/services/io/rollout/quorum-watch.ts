@@ -1,12 +1,14 @@
+// Detects a loss of quorum during the wait for a rollout.
+
 import { withoutQuorum } from "../../../../api/client/quorum-text.ts";
 import type { RolloutContext } from "./context.ts";
 import { RolloutError } from "./errors.ts";
 
-/** Where enough voters are there, they elect a leader in less. */
+/** With a majority of the voters alive, an election takes less than this. */
 const electionMs = 4_000;
 const lookEveryMs = 1_000;
 
-/** Notices that the cluster that is waited for can decide nothing any more. */
+/** Polls the cluster status at most once a second. */
 export class QuorumWatch {
   readonly #context: RolloutContext;
   #lookedAt = Number.NEGATIVE_INFINITY;
@@ -17,8 +19,8 @@ export class QuorumWatch {
   }
 
   /**
-   * Whether the cluster can decide now, as far as the daemon that is asked can tell.
-   * @throws RolloutError `no_quorum` when too few voters are there, or no leader comes of it.
+   * Whether the daemon sees a quorum.
+   * @throws RolloutError `no_quorum` if too few voters are alive, or they elect no leader in time.
    */
   async look(): Promise<boolean> {
     const { client, signal, now } = this.#context;
@@ -35,7 +37,7 @@ export class QuorumWatch {
     if (canElect && now() - this.#lostAt < electionMs) return false;
     throw new RolloutError(
       "no_quorum",
-      `The cluster cannot decide now: ${withoutQuorum(quorum)}. What was accepted goes on once it can.`,
+      `The cluster has no quorum: ${withoutQuorum(quorum)}. Accepted changes continue once it returns.`,
     );
   }
 }

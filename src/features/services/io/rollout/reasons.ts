@@ -1,12 +1,14 @@
+// Formats and deduplicates the reasons why a service is not ready.
+
 import type { ServiceView } from "../../../../api/contract/index.ts";
 import type { PendingReason } from "../../../../model/reasons/schemas.ts";
 
-/** Of one service, while it is waited for. */
+/** Maximum number of reasons printed per service during one wait. */
 const maxTold = 10;
 
 type Trouble = NonNullable<ServiceView["troubles"]>[number];
 
-/** All that is known of why a service is not as it should be, in sentences. */
+/** Returns the pending reasons, task problems and remedies of a service. */
 export function reasonsOf({ pending, troubles = [] }: ServiceView): readonly string[] {
   return [...pending, ...troubles.map(formatTrouble), ...remediesOf(troubles)];
 }

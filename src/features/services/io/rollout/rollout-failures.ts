@@ -1,3 +1,5 @@
+// Builds the error message for a failed rollout from its verdict, tasks and events.
+
 import type { EventView, RunView, ServiceView, TaskView } from "../../../../api/contract/index.ts";
 import { haveFailedPermanently, type Verdict } from "../../../../api/views/rollout/verdict.ts";
 import type { RolloutContext } from "./context.ts";
@@ -6,10 +8,10 @@ import { standingOf } from "./progress-text.ts";
 
 const maxReasons = 3;
 
-/** Which failures belong to what is followed. */
+/** Selects the events that belong to the rollout being followed. */
 export type Told = {
   readonly since: Date;
-  /** Undefined where it does not matter, as with a number of replicas. */
+  /** Returns undefined if any revision counts, as after scaling. */
   readonly revisionOf: (service: ServiceView) => number | undefined;
 };
 
@@ -38,10 +40,10 @@ export async function explainFailure(
     case "UpdateFailed":
       return await halted("was paused: new tasks failed");
     case "Paused":
-      return await halted(`was paused by hand; it goes on with: skein rollout resume ${key}`);
+      return await halted(`was paused manually; to continue: skein rollout resume ${key}`);
     case "BackingOff":
       return await withEvents(
-        `The tasks of ${name} do not start, or do not stay up. The cluster goes on trying. See: skein ps ${key}; for what has started: skein logs ${key}`,
+        `The tasks of ${name} fail to start or keep exiting. The cluster keeps retrying. See: skein ps ${key}; for their output: skein logs ${key}`,
       );
     case "JobFailed":
       return await failedRun(context, service, verdict.run);
@@ -54,22 +56,22 @@ export async function explainFailure(
       return notStayingUp(service, verdict.tasks);
     case "ProgressDeadlineExceeded": {
       const seconds = Math.round(verdict.stalledMs / 1_000);
-      const summary = `${name} has come no further for ${seconds} s: ${updated} of ${desired} run.`;
+      const summary = `Rollout of ${name} timed out: no progress for ${seconds} s, ${updated} of ${desired} replicas updated.`;
       return new ServiceError(name, "timed_out", summary + wayOn(service, verdict.tasks));
     }
   }
 }
 
-/** Of what waits for a job that has failed, and has said why. */
+/** The error for a service that depends on a failed job, which reports its own cause. */
 function heldUp({ name, running, updated }: ServiceView, job: string): ServiceError {
   const what =
     running > updated
-      ? `The former version of ${name} goes on; its update`
-      : `What is missing of ${name}`;
+      ? `The previous version of ${name} keeps running; its update`
+      : `The rest of ${name}`;
   return new ServiceError(name, "not_placeable", `${what} waits until a run of ${job} succeeds.`);
 }
 
-/** The tasks that failed are gone after a roll-back; what happened to them is known still. */
+/** Reads the causes from events, since a rollback removes the failed tasks. */
 async function whatFailed(
   context: RolloutContext,
   service: ServiceView,
@@ -81,24 +83,24 @@ async function whatFailed(
   const query = { namespace, object: name, type: "Warning", reason: "", ...when } as const;
   const { events } = await client.call("listEvents", { query, signal });
   const wanted = revisionOf(service);
-  // An update before this one may have failed only just now. What was not made has no revision.
+  // Filter by revision: an earlier update may have just failed. `Pending` events have no revision.
   const failures = events.filter(
     ({ object, revision, reason, pending }) =>
       object.startsWith("task/") &&
-      // That wait was over before anything could fail.
+      // The wait for a dependency ended before any task could fail.
       pending?.reason !== "dependency" &&
-      // That of a task which is stopped because it has failed.
+      // A failed `pre_stop` hook is a consequence of the failure.
       reason !== "HookFailed" &&
       (wanted === undefined || revision === wanted || reason === "Pending"),
   );
-  // The last words of each kind; a pause by hand needs no reason.
+  // The most recent distinct causes. A manual pause has none.
   return [...new Set(failures.map(formatCause).reverse())].slice(0, maxReasons);
 }
 
 /** The cause in a task's warning event, without the time of the next attempt. */
 export function formatCause({ reason, message, failure }: EventView): string {
   if (reason === "Unhealthy" && failure?.reason !== "hook_failed")
-    return `The health check fails. ${message}`;
+    return `Health check failed. ${message}`;
   if (failure === undefined || (reason !== "Restarted" && reason !== "StartFailed")) return message;
   return failure.message.replace(/(?<![.!?])$/, ".");
 }
@@ -108,11 +110,11 @@ function notPlaced(
   { reason, pending }: Extract<Verdict, { pending: unknown }>,
 ): ServiceError {
   const isHeld = pending.some(({ details }) => details?.volume !== undefined);
-  const when = isHeld ? "the machine with its data takes it" : "there is room";
+  const when = isHeld ? "the node with its data can run it" : "capacity is available";
   const summary =
     reason === "WaitingForDependency"
-      ? `Accepted, but not all of ${name} can start now; it will once what it depends on is ready.`
-      : `Accepted, but not all of ${name} can be placed now; it will be when ${when}.`;
+      ? `Accepted, but ${name} has pending tasks; they start once its dependencies are ready.`
+      : `Accepted, but ${name} has pending tasks; they are scheduled when ${when}.`;
   const lines = [summary, ...pending.map(({ message }) => message)];
   return new ServiceError(name, "not_placeable", lines.join("\n  "));
 }
@@ -122,7 +124,7 @@ async function failedRun(
   { namespace, name, spec }: ServiceView,
   run: RunView,
 ): Promise<ServiceError> {
-  // The failure stands without the answer.
+  // The tasks only refine the message, so a failure to list them is ignored.
   const tasks = await client
     .call("listTasks", { query: { namespace, service: name }, signal })
     .catch(() => []);
@@ -132,7 +134,7 @@ async function failedRun(
   const what = `Run ${run.number} of ${name} failed: ${reason}.${logs}`;
   const again = spec.removedAtEnd
     ? ""
-    : `\nTo run it again as it is: skein job run ${namespace}/${name}`;
+    : `\nTo run it again unchanged: skein job run ${namespace}/${name}`;
   return new ServiceError(name, "failed", what + again);
 }
 
@@ -142,7 +144,7 @@ function notStayingUp(service: ServiceView, tasks: readonly TaskView[]): Service
   const endsWell =
     service.spec.template.restart.condition === "any" &&
     tasks.every(({ exitCode }) => exitCode === 0);
-  const remedy = `\nAs in Swarm, what ends is started again. If it is meant to run once, write: restart: "no"`;
+  const remedy = `\nAs in Swarm, a container that exits is restarted. If it should run only once, set: restart: "no"`;
   return new ServiceError(service.name, "failed", endsWell ? what + remedy : what);
 }
 
@@ -153,7 +155,7 @@ function hasNeverRun({ status, exitCode, restarts }: TaskView): boolean {
 function wayOn(service: ServiceView, waiting: readonly TaskView[]): string {
   const key = `${service.namespace}/${service.name}`;
   const isOver = haveFailedPermanently(service, waiting);
-  const next = isOver ? "Its restart policy leaves them so." : "The cluster goes on trying.";
+  const next = isOver ? "Its restart policy does not restart them." : "The cluster keeps retrying.";
   const lines = waiting
     .slice(0, 5)
     .map((task) => `\n  ${task.name} on ${task.node}: ${standingOf(task)}`);

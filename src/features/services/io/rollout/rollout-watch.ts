@@ -1,3 +1,5 @@
+// Follows the rollouts of several services, prints their progress and decides when they are done.
+
 import type { Change, ServiceView } from "../../../../api/contract/index.ts";
 import {
   type Evidence,
@@ -17,26 +19,26 @@ import { explainFailure, type Told } from "./rollout-failures.ts";
 import { StallWatch } from "./stall-watch.ts";
 import { StartWatch } from "./start-watch.ts";
 
-/** A process that dies at once was running for a moment: as it should be means to stay so. */
+/** A process that crashes at once is briefly running, so services must stay ready for this long. */
 const settledForMs = 1_000;
 
-/** After so long without a line one says what is waited for; while nothing changes, not as often. */
+/** After this long without output, the unready tasks are listed; repeats are less frequent. */
 const silentForMs = 10_000;
 const sayAgainAfterMs = 30_000;
 const maxTasksNamed = 5;
 
-/** Events bear the clocks of the nodes that saw them. */
+/** Events are timestamped by the clocks of their nodes. */
 const earlyMs = 5_000;
 
 export type FollowOptions = {
   readonly namespace: string;
-  /** Whether a roll-out that was stopped is the one that is followed. */
+  /** Whether this command started an update, so that a halted rollout is its failure. */
   readonly isUpdate: boolean;
-  /** What was accepted; absent: the revisions that are seen first are the ones to follow. */
+  /** The accepted changes. If absent, the revisions in the first view are followed. */
   readonly changes?: readonly Change[];
-  /** The run of a job that is followed; absent: the one of its present revision. */
+  /** The job run to follow. Defaults to the run of the current revision. */
   readonly run?: { readonly name: string; readonly number: number };
-  /** Where nothing but the number of replicas was changed. */
+  /** Set if only the replica count was changed. */
   readonly scaled?: Scaled;
 };
 
@@ -59,7 +61,7 @@ export class RolloutWatch {
   #settledAt: number | undefined;
   #silentUntil = 0;
 
-  /** `names` may lose those that are followed no more. */
+  /** The caller removes services from `names` to stop following them. */
   constructor(context: RolloutContext, names: ReadonlySet<string>, options: FollowOptions) {
     this.#context = context;
     this.#names = names;
@@ -83,8 +85,8 @@ export class RolloutWatch {
   }
 
   /**
-   * Whether all of them are as they should be, and stay so.
-   * @throws ServiceError for the first that will not be, RolloutError `no_quorum`.
+   * Whether all services are ready and stable.
+   * @throws ServiceError for the first that has failed, or RolloutError `no_quorum`.
    */
   async look(services: readonly ServiceView[]): Promise<boolean> {
     const now = this.#context.now();
@@ -99,7 +101,7 @@ export class RolloutWatch {
     }
     this.#checkOtherChanges(services);
     if (unsettled.length > 0) this.#settledAt = undefined;
-    // Without a quorum nothing gets any further, and what looks settled may be old.
+    // Without a quorum nothing progresses, and a view that looks settled may be stale.
     if (!(await this.#quorum.look())) return false;
     const areStable = await this.#monitorStarts(services);
     if (unsettled.length > 0) {
@@ -116,7 +118,7 @@ export class RolloutWatch {
     return true;
   }
 
-  /** A line of progress. */
+  /** Prints a progress line. */
   note(name: string, text: string): void {
     const now = this.#context.now();
     this.#silentUntil = now + silentForMs;
@@ -139,7 +141,7 @@ export class RolloutWatch {
       this.#progressedAt = this.#context.now();
       this.note(service.name, text);
     }
-    // What was pending before a step down is listed until the leader has planned again.
+    // After a scale-down, old pending reasons remain until the leader plans again.
     const isFull = service.running >= service.desired && service.updated >= service.desired;
     const pending = isFull
       ? []
@@ -147,24 +149,26 @@ export class RolloutWatch {
     for (const reason of this.#reasons.of(service, pending)) this.note(service.name, reason);
   }
 
-  /** A job that is followed says itself why it has failed. */
+  /** A followed job reports its own failure. */
   #isToldByJob({ details: { dependency = "", failedRun } }: PendingReason): boolean {
     return (
       failedRun !== undefined && (this.#names.has(dependency) || this.#failedJobs.has(dependency))
     );
   }
 
-  /** Of an update that another command began: else the old tasks would pass for the new ones. */
+  /**
+   * Reports the rollback of another command's update, or the old tasks would be taken for the new.
+   */
   #noteRollback({ name, rollout }: ServiceView): void {
     if (rollout !== "rolled_back") this.#unreverted.add(name);
     else if (this.#unreverted.delete(name))
-      this.note(name, "its update was rolled back: the former version runs");
+      this.note(name, "its update was rolled back: the previous version is running");
   }
 
   async #sayWhatIsWaitedFor(unsettled: readonly ServiceView[]): Promise<void> {
     const { client, signal, now } = this.#context;
     if (now() < this.#silentUntil) return;
-    // Of a job only the tasks of its newest run: those before it are over.
+    // For a job, only the tasks of its latest run matter.
     const runs = new Map(unsettled.map(({ name, job }) => [name, job?.runs.at(-1)?.number]));
     const query = { namespace: this.#options.namespace };
     const tasks = await client.call("listTasks", { query, signal });
@@ -213,7 +217,7 @@ export class RolloutWatch {
       const { name, node, message } = restarted;
       this.note(
         service.name,
-        `${name} on ${node} had to be started again${message && `: ${message}`}`,
+        `${name} on ${node} was restarted${message && `: ${message}`}`,
       );
     }
     return areStable;
@@ -223,8 +227,7 @@ export class RolloutWatch {
     const { client, signal } = this.#context;
     if (this.#context.now() - this.#progressedAt <= pendingGraceMs) return;
     const names = new Set(unsettled.map(({ name }) => name));
-    // Who waits for another service waits for that one's progress, not for room; and what waits
-    // for an old task to stop waits for its requests.
+    // A service is not stuck while it waits for a followed dependency, or for an old task to drain.
     const stuck = unsettled.filter(
       ({ pending, stopping, spec }) =>
         pending.length > 0 &&
@@ -241,7 +244,7 @@ export class RolloutWatch {
   }
 }
 
-/** Whether it was rolled back before this was submitted: going back makes one more revision. */
+/** Whether the rollback predates this change. A rollback adds a revision. */
 function wasBackBefore(service: ServiceView, changes: readonly Change[] = []): boolean {
   const change = changes.find(({ name }) => name === service.name);
   if (service.rollout !== "rolled_back" || change === undefined) return false;
@@ -254,10 +257,10 @@ function notePause({ note }: RolloutContext, service: ServiceView): void {
   const { reason } = rolloutVerdict(service);
   const goOn = `skein rollout resume ${namespace}/${name}`;
   if (reason === "UpdateFailed") {
-    note(`The update of ${name} has failed, and is paused. What helps: skein status\n`);
+    note(`The update of ${name} failed and is paused. For remedies: skein status\n`);
   } else if (reason === "Paused") {
-    note(`The update of ${name} is paused. To go on with it: ${goOn}\n`);
+    note(`The update of ${name} is paused. To continue: ${goOn}\n`);
   } else if (reason === "CanaryReady") {
-    note(`The canary of ${name} stays healthy. When you are content: ${goOn}\n`);
+    note(`The canary of ${name} is healthy. To continue the rollout: ${goOn}\n`);
   }
 }

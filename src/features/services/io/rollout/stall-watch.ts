@@ -1,3 +1,5 @@
+// Detects rollouts that make no progress.
+
 import type { ServiceView, TaskView } from "../../../../api/contract/index.ts";
 import {
   blockingTasks,
@@ -12,7 +14,7 @@ const pollMs = 5_000;
 /** Used within the grace period, for services whose failed tasks are not restarted. */
 const fastPollMs = 1_000;
 
-/** What a service goes through before its next task serves. Each has its own time. */
+/** The stages before a service's next task is ready. Each has its own deadline. */
 const stage = { noTask: 0, image: 1, start: 2 } as const;
 
 /**
@@ -23,7 +25,7 @@ export class StallWatch {
   readonly #context: RolloutContext;
   readonly #namespace: string;
   readonly #best = new Map<string, number>();
-  /** The furthest that was seen since the service last did better. */
+  /** The furthest stage reached since the service's score last improved. */
   readonly #stages = new Map<string, number>();
   #advancedAt: number;
   #lookedAt = 0;
@@ -71,7 +73,7 @@ export class StallWatch {
     return { tasks, stalledMs, inStageMs: hasAdvanced ? 0 : stalledMs };
   }
 
-  /** Whether that is further than it was seen before, which counts as progress. */
+  /** Records a stage, and returns whether it is a new furthest one, which counts as progress. */
   #reach(name: string, reached: number): boolean {
     const before = this.#stages.get(name) ?? reached;
     this.#stages.set(name, Math.max(before, reached));

@@ -1,3 +1,5 @@
+// Checks that newly started tasks stay up for their `monitor` period.
+
 import type { ServiceView, TaskView } from "../../../../api/contract/index.ts";
 import { isUnready } from "../../../../api/views/rollout/verdict.ts";
 import { formatSeconds } from "../../../../lib/units.ts";
@@ -5,16 +7,16 @@ import { keepsAnonymousVolumes } from "../../../../model/spec/index.ts";
 import type { RolloutContext } from "./context.ts";
 
 const boundByVolume =
-  "has a volume without a name (by its image, or the file), and stays on its node for it; mount a `tmpfs` there if it is only scratch space";
+  "has an anonymous volume (from its image or the file), which pins it to its node; mount a `tmpfs` there if it is only scratch space";
 const unnamedVolumes =
-  "has a volume without a name (by its image, or the file), which is empty on another machine; name it under `volumes` if its data counts";
+  "has an anonymous volume (from its image or the file), which starts empty on another node; name it under `volumes` if its data matters";
 
-/** A version that has all of its tasks up, and since when. */
+/** A monitoring period, which begins when all tasks of a revision are up. */
 type Started = {
   readonly sinceMs: number;
-  /** For how long it is watched from then on; 0 where its tasks have run for long. */
+  /** The length of the period; 0 if the tasks have already proven stable. */
   readonly watchedMs: number;
-  /** How often each of its tasks had been started again by then. */
+  /** Each task's restart count at the beginning. */
   readonly restarts: ReadonlyMap<string, number>;
 };
 
@@ -27,22 +29,21 @@ type Monitoring = {
 
 export type StartWatchOptions = {
   readonly namespace: string;
-  /** Services of which nothing was changed. */
+  /** The services that this deploy did not change. */
   readonly unchanged: readonly string[];
-  /** A line of progress. */
+  /** Prints a progress line. */
   readonly note: (service: string, text: string) => void;
 };
 
 /**
- * Watches what was started for the time of `monitor`, as an update is watched: a process that dies
- * after a second was running for a moment. Where older tasks run the same version, it has shown
- * what it can.
+ * Monitors new tasks as an update would, since a process that crashes after a second is briefly
+ * running. Monitoring is skipped if older tasks already run the same revision.
  */
 export class StartWatch {
   readonly #context: RolloutContext;
   readonly #options: StartWatchOptions;
   readonly #started = new Map<string, Started>();
-  /** Unchanged, and all up whenever they were seen. */
+  /** Unchanged services that were fully up in every view. */
   readonly #untouched: Set<string>;
 
   constructor(context: RolloutContext, options: StartWatchOptions) {
@@ -96,13 +97,13 @@ export class StartWatch {
       const isRestarted = this.#untouched.has(name) && tasks.every(({ restarts }) => restarts > 0);
       this.#options.note(
         name,
-        `${isRestarted ? "has had restarts" : "started"}; watching for ${formatSeconds(watchedMs)} whether it stays up …`,
+        `${isRestarted ? "has restarted before" : "started"}; monitoring for ${formatSeconds(watchedMs)} …`,
       );
     }
     return started;
   }
 
-  /** Those that should run, of the newest version. */
+  /** Lists the tasks of the current revision that should be running. */
   async #tasksOf({ name, revision }: ServiceView): Promise<readonly TaskView[]> {
     const { client, signal } = this.#context;
     const query = { namespace: this.#options.namespace, service: name };

@@ -1,10 +1,12 @@
+// Waits for the rollouts of a deploy to finish.
+
 import type { ServiceView } from "../../../../api/contract/index.ts";
 import { withTicks } from "../../../../lib/io/with-ticks.ts";
 import type { RolloutContext } from "./context.ts";
 import { RolloutError, ServiceError } from "./errors.ts";
 import { type FollowOptions, RolloutWatch } from "./rollout-watch.ts";
 
-/** A failure is kept for the end where that comes so soon. */
+/** A failure is printed early only if the wait continues for longer than this. */
 const nearEndMs = 3_000;
 
 /**
@@ -30,7 +32,7 @@ export async function waitForRollout(
     // A busy daemon may be slow to send its first view. That says nothing about the services.
     if (newest === undefined) continue;
     const services = newest.filter(({ name }) => left.has(name));
-    // All is said again at the end, which may be far.
+    // The final error repeats these, but it may be a long way off.
     for (const [error, failedAt] of untold) {
       if (context.now() - failedAt < nearEndMs) continue;
       untold.delete(error);
@@ -49,10 +51,10 @@ export async function waitForRollout(
     if (failure !== undefined) throw failure;
     return services;
   }
-  throw new RolloutError("unreachable", "The daemon that was asked is stopping.");
+  throw new RolloutError("unreachable", "The daemon is shutting down.");
 }
 
-/** What failed weighs more than what only waits. */
+/** Combines errors. The code `failed` takes precedence over the others. */
 function together(failures: readonly ServiceError[]): RolloutError | undefined {
   const [first, ...others] = failures;
   if (first === undefined || others.length === 0) return first;
