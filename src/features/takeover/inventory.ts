@@ -1,3 +1,5 @@
+// Lists the containers and volumes that Docker Compose has for a project on this node.
+
 import { z } from "zod";
 import type { ForeignContainer } from "../../agent/runtime/foreign-containers.ts";
 import {
@@ -18,7 +20,7 @@ export const inventoryQuerySchema = z.object({
   sources: z.array(text),
 });
 
-/** What one node's engine has of a project, outside Skein. */
+/** A project's containers and storage in one node's engine that Skein does not manage. */
 export const inventorySchema = z.object({
   containers: z.array(
     z.object({
@@ -30,7 +32,7 @@ export const inventorySchema = z.object({
       mounts: z.array(z.object({ source: text, target: text, isWritten: z.boolean() })).readonly(),
     }),
   ),
-  /** Those of the queried sources that exist. */
+  /** The queried sources that exist. */
   storage: z.array(z.object({ name: text, isEmpty: z.boolean(), shareId: text.optional() })),
   /** The named volumes that Compose created for the project. */
   composeVolumes: z.array(text),

@@ -116,7 +116,7 @@ function compareWithRecord(
   if (!isRunning && !isUnrelated) return { warning: `the cluster ${both}, which is not used` };
   const remedy = isUnrelated
     ? `Choose the node of ${spec.name} with \`x-machines\`.`
-    : `To go on with the cluster's, stop Compose first. To go on with Compose's, first run: skein volume reset ${name} --node ${where}`;
+    : `To keep the cluster's copy, stop Compose first. To keep Compose's, first run: skein volume reset ${name} --node ${where}`;
   throw new ApiError("conflict", `The cluster ${both}. ${remedy}`);
 }
 

@@ -68,7 +68,7 @@ export function planDirectories(project: Project): Directories {
   };
 }
 
-/** Undefined if the path is to be decided again: on request, or after its data was given up. */
+/** Undefined if the path is to be decided again: on request, or after its data was abandoned. */
 function keepRecorded(
   project: Project,
   local: LocalPath,
@@ -326,12 +326,12 @@ function mountsHostPath({ template }: ServiceSpec, source: string): boolean {
 }
 
 function leftBehind(path: string, storage: string): string {
-  return `${path} no longer stands for ${storage}. What was written there stays there`;
+  return `${path} no longer maps to ${storage}. Existing data remains there`;
 }
 
 function inUseError(path: string, storage: string, { namespace, name }: ServiceSpec): ApiError {
   return new ApiError(
     "conflict",
-    `${path} stands for ${storage}, which ${namespace}/${name} uses. To change that, remove the service first and bring its data here.`,
+    `${path} maps to ${storage}, which ${namespace}/${name} uses. To change that, remove the service first and copy its data here.`,
   );
 }

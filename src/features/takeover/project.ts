@@ -1,3 +1,5 @@
+// Identifies the Docker Compose project that a deploy takes over, and the node where it ran.
+
 import { ApiError } from "../../api/contract/index.ts";
 import type { TakeoverRequest } from "../../api/contract/storage/takeover.ts";
 import { isTakenOver } from "../../model/spec/compose-origin.ts";
@@ -11,7 +13,7 @@ import {
 } from "../../model/state/index.ts";
 import type { Inventory } from "./inventory.ts";
 
-/** A node that has a container engine and has answered. */
+/** A node that has a container engine and has responded. */
 export type Host = Inventory & {
   readonly node: ClusterNode;
   readonly report: NodeReport | undefined;
@@ -31,7 +33,7 @@ export type Survey = TakeoverRequest & {
 export type Project = Survey & {
   /** The services to deploy. */
   readonly chosen: readonly ServiceSpec[];
-  /** Those of them that the cluster does not have. Only they adopt anything from Compose. */
+  /** The chosen services that are new to the cluster. Only they adopt anything from Compose. */
   readonly added: readonly ServiceSpec[];
   /** The services that the namespace has now. */
   readonly deployed: readonly ServiceSpec[];

@@ -1,3 +1,6 @@
+// The peer RPCs of a Compose takeover: list a node's inventory, create a directory, stop a
+// container.
+
 import { z } from "zod";
 import type { ContainerRuntime } from "../../agent/runtime/index.ts";
 import { messageOf } from "../../lib/index.ts";

@@ -182,7 +182,7 @@ t.test(
   },
 );
 
-t.test("a stopped container that would start at boot is disabled without a question", async (t) => {
+t.test("a stopped container that would start at boot is disabled without confirmation", async (t) => {
   const { up, stopped } = setUp(t, {
     n1: { containers: [container("app", {}, { isRunning: false, startsAtBoot: true })] },
   });
@@ -201,7 +201,7 @@ t.test("another writer of the same storage needs a decision, once", async (t) =>
   t.strictSame(stopped, []);
 });
 
-t.test("exit status 0 stays the end in a project that was taken over", async (t) => {
+t.test("after a takeover, exit status 0 causes no restart unless a policy is set", async (t) => {
   const engines = { n1: leftVolume as Partial<Inventory> };
   const { up, down } = setUp(t, engines);
   const services = {
@@ -217,7 +217,7 @@ t.test("exit status 0 stays the end in a project that was taken over", async (t)
   t.strictSame((await up(services)).restarts, expected);
 });
 
-t.test("what Compose has left does not change a deployed service", async (t) => {
+t.test("leftovers of Compose do not change a deployed service", async (t) => {
   const engines = { n2: {} };
   const { up, nodeOf } = setUp(t, engines);
   const { specs } = await up(withVolume);
@@ -245,7 +245,7 @@ t.test(
   },
 );
 
-t.test("data that cannot be attributed or used is named", async (t) => {
+t.test("data that cannot be attributed or used is reported", async (t) => {
   const { up } = setUp(t, { n2: { ...leftVolume, unattached: [anonymous] } });
   await t.rejects(up(withData), /not known where \.\/data is/);
   await t.rejects(

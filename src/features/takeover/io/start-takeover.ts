@@ -1,3 +1,6 @@
+// Starts Compose takeover: its handlers, and a prestart hook that refuses to run beside Compose on
+// the same data.
+
 import { containerLabels, type RuntimeErrorCode } from "../../../agent/runtime/index.ts";
 import { bindHandlers } from "../../../api/server/handler.ts";
 import { CodedError, splitServiceKey } from "../../../lib/index.ts";

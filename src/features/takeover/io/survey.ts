@@ -1,3 +1,5 @@
+// Collects a Compose project's inventory from all nodes and plans its takeover.
+
 import { ApiError } from "../../../api/contract/index.ts";
 import type { TakeoverPlan } from "../../../api/contract/storage/takeover.ts";
 import type { RouteRequest } from "../../../api/server/handler.ts";
@@ -29,7 +31,9 @@ export type SurveyDeps = Pick<NodeContext, "self" | "state" | "observations" | "
 const updateTimeoutMs = 2_000;
 const concurrency = 32;
 
-/** Asks the nodes what they have of a project, and plans its takeover. Changes nothing. */
+/**
+ * Queries the nodes for a project's containers and data, and plans its takeover. Changes nothing.
+ */
 export async function surveyAndPlan(
   { params: { namespace }, body, author, signal }: RouteRequest<"planTakeover">,
   deps: SurveyDeps,
@@ -116,7 +120,7 @@ async function askNodes(
   );
   signal.throwIfAborted();
   for (const [node, error] of failures) {
-    // Going on would sync a directory that Compose may be writing to.
+    // Continuing would sync a directory that Compose may be writing to.
     if (node.id === self && !isUpdate && queryFor(node).sources.length > 0)
       throw new ApiError(
         "conflict",

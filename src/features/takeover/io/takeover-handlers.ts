@@ -1,3 +1,5 @@
+// API handlers that plan and perform the takeover of a Docker Compose project.
+
 import { ApiError } from "../../../api/contract/index.ts";
 import { auditEntry } from "../../../api/server/audit.ts";
 import { commit } from "../../../api/server/commit.ts";
@@ -41,7 +43,7 @@ async function takeOver(request: RouteRequest<"takeOver">, { state, submit, peer
     signal,
   } = request;
   const act = async (what: string, node: string, action: Parameters<TakeoverPeers["act"]>[1]) => {
-    const [result = { error: "It did not answer." }] = await Array.fromAsync(
+    const [result = { error: "The node did not respond." }] = await Array.fromAsync(
       peers.act(nodeIdOf(state.get(), node), action, { signal }),
     ).catch((error: unknown) => [{ error: messageOf(error) }]);
     if (result.error !== undefined)

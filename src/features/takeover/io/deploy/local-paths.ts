@@ -1,3 +1,6 @@
+// Inspects a project's relative mount sources, so that the planner can sync them or use them in
+// place.
+
 import { execFile } from "node:child_process";
 import { homedir } from "node:os";
 import { basename, dirname, isAbsolute, relative } from "node:path";
@@ -17,7 +20,7 @@ import { inside, type Place } from "../../../file-sync/index.ts";
 import { findPlace, listLocalFiles } from "../../../file-sync/io/local-files.ts";
 import { isWithin } from "../../../file-sync/paths.ts";
 
-/** Each path also stands for those below it. */
+/** Each choice also applies to the paths below it. */
 export type PathChoices = {
   /** Relative mount sources to use in place. */
   readonly inPlace?: readonly string[] | undefined;
@@ -45,7 +48,7 @@ export async function inspectLocalPaths(
     try {
       return findPlace(path, origin);
     } catch (cause) {
-      throw new DeployError("usage", `${path} cannot be delivered: ${messageOf(cause)}`, { cause });
+      throw new DeployError("usage", `Cannot sync ${path}: ${messageOf(cause)}`, { cause });
     }
   });
   const choices = parseChoices(flags, project, places);
@@ -117,7 +120,7 @@ function canSync(
   mountsByService: readonly (readonly MountSpec[])[],
   project: string,
 ): boolean {
-  // What another mount hides, such as `node_modules`, is not synced and does not count.
+  // Paths that another mount hides, such as `node_modules`, are not synced and do not count.
   const mountPoints = mountsByService
     .flatMap((mounts) =>
       mounts

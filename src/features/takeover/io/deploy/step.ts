@@ -1,3 +1,5 @@
+// The deploy steps that take over the containers and data of a Docker Compose project.
+
 import { existsSync, realpathSync } from "node:fs";
 import { resolve } from "node:path";
 import { probePath } from "../../../../agent/runtime/io/path-probe.ts";
@@ -13,7 +15,7 @@ import { inspectLocalPaths, type PathChoices } from "./local-paths.ts";
 type Containers = TakeoverSteps["containers"];
 
 type TakeoverFlags = PathChoices & {
-  /** Stops the containers that are in the way without asking. */
+  /** Stops conflicting containers without asking. */
   readonly takeOver?: boolean | undefined;
   /** Leaves other containers running that write to the project's storage. */
   readonly shareStorage?: boolean | undefined;
@@ -52,7 +54,10 @@ export async function prepareTakeover(
   return { manifest: { ...manifest, services }, ...(hasSteps && { steps }) };
 }
 
-/** For a container that belongs to no file: only what its namespace uses in place is not synced. */
+/**
+ * For a one-off container: maps the paths that its namespace uses in place, and leaves the rest to
+ * sync.
+ */
 export async function withRecordedDirectories(
   context: DeployContext,
   manifest: Manifest,
@@ -79,7 +84,7 @@ export async function takeOver<Result>(
   } catch (error) {
     if (steps.containers.some(({ isRunning }) => isRunning))
       note(
-        "warning: these containers may be stopped with nothing in their place. Deploy again, or go back with: docker compose up -d --force-recreate\n",
+        "warning: these containers may have been stopped without a replacement. Deploy again, or go back with: docker compose up -d --force-recreate\n",
       );
     throw error;
   }
@@ -130,7 +135,7 @@ async function requireConsent(containers: Containers, options: TakeoverOptions):
     : "\nIf they are meant to write beside its services, add --share-storage.";
   throw new DeployError(
     "conflict",
-    `${list}Nothing was changed. To stop them and go on with their data, deploy with --take-over.${sharing}`,
+    `${list}Nothing was changed. To stop them and keep using their data, deploy with --take-over.${sharing}`,
   );
 }
 
@@ -148,7 +153,7 @@ function describeDirectory({
   isLocal,
 }: TakeoverPlan["directories"][number]): string {
   return isLocal
-    ? `data: ${path}${existsSync(source) ? "" : " (missing here)"} is used in place, so its services stay on ${node}`
+    ? `data: ${path}${existsSync(source) ? "" : " (not found locally)"} is used in place, so its services stay on ${node}`
     : `data: ${path} stays ${source} on ${node}; the files here are not used`;
 }
 
