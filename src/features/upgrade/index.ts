@@ -1,6 +1,6 @@
 /**
- * Changing the version that a cluster runs: what a machine is asked, and which one is next.
- * `io/`: packages, and the versions on a machine's disk.
+ * Rolling upgrades of Skein: the requests that a node handles and the order of nodes. `io/` manages
+ * packages and the versions on a node's disk.
  */
 export { UpgradeError } from "./errors.ts";
 export {

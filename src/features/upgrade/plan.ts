@@ -1,11 +1,13 @@
+// Plans a rolling upgrade or rollback of Skein: which nodes change version, and in what order.
+
 import type { Standing, Version } from "../../api/contract/cluster/upgrade.ts";
 import { refuseOlderRules } from "./rules.ts";
 
-/** Without a standing where its daemon is older than upgrades, and nothing answers for it yet. */
+/** `status` is undefined for a daemon that predates `skein upgrade`, until its shim is running. */
 export type Machine = { readonly name: string; readonly standing: Standing | undefined };
 export type Move<M> = { readonly machine: M; readonly to: Version };
 
-/** Who can be missed best goes first. */
+/** In upgrade order: the least critical role first. */
 const roles = ["follower", "learner", "voter", "leader"] as const;
 
 type Member = {
@@ -15,7 +17,7 @@ type Member = {
   readonly isSelf: boolean;
 };
 
-/** An upgrade that is taken up again keeps its round, so that it is taken back as one. */
+/** A resumed upgrade keeps its round number, so that it is rolled back as a whole. */
 export function planUpgrade<M extends Machine>(
   machines: readonly M[],
   to: Version,
@@ -40,7 +42,7 @@ export function isOlderRelease(name: string, other: string): boolean {
   return otherPrerelease === undefined || compare(prerelease, otherPrerelease) < 0;
 }
 
-/** Machines that the last upgrade has not reached stay as they are. */
+/** Reverts the last round. Nodes that it did not reach are left unchanged. */
 export function planRollback<M extends Machine>(machines: readonly M[]): readonly Move<M>[] {
   const moves = planOfLastRound(machines);
   const inForce = Math.max(...machines.map(({ standing }) => standing?.rulesInForce ?? 0));
@@ -48,7 +50,7 @@ export function planRollback<M extends Machine>(machines: readonly M[]): readonl
   return moves;
 }
 
-/** Those that the way back leaves on the release that it takes back: it was installed there. */
+/** Returns the nodes that keep the reverted release, because it is their installed package. */
 export function leftBehind<M extends Machine>(
   machines: readonly M[],
   moves: readonly Move<M>[],
@@ -74,7 +76,7 @@ function lastRound(machines: readonly Machine[]): number {
   return Math.max(0, ...machines.map(({ standing }) => standing?.round ?? 0));
 }
 
-/** The leader last, and the machine through which the others are watched last among its like. */
+/** Sorts by role, leader last. Within a role, the node that the CLI is connected to goes last. */
 export function inTurn<M extends Machine>(
   moves: readonly Move<M>[],
   members: readonly Member[],
@@ -86,7 +88,7 @@ export function inTurn<M extends Machine>(
   return moves.toSorted((a, b) => rankOf(a) - rankOf(b));
 }
 
-/** Why no daemon may be stopped now; undefined where one may. */
+/** Returns why no daemon may be stopped now, or undefined if the cluster is healthy. */
 export function whyUnwell(members: readonly Member[]): string | undefined {
   const absent = members.filter(({ status }) => status !== "ready");
   if (absent.length > 0)

@@ -1,3 +1,5 @@
+// The API handler that forwards an upgrade step to a node.
+
 import type { Question, Standing } from "../../api/contract/cluster/upgrade.ts";
 import { auditEntry } from "../../api/server/audit.ts";
 import type { Handlers } from "../../api/server/handler.ts";
@@ -26,7 +28,7 @@ export const upgradeHandlers: Handlers<"upgrade", Deps> = {
         .nodes.values()
         .find(({ name }) => name === params.node);
       if (node === undefined)
-        throw new UpgradeError("invalid", `There is no node "${params.node}".`);
+        throw new UpgradeError("invalid", `Node "${params.node}" not found. See: skein node ls`);
       return await ask(node.id, body, { signal });
     },
   },

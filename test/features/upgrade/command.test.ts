@@ -7,7 +7,7 @@ import { nodeDetail, quietSession, statusWith } from "../../cli/views.ts";
 const back = { rollback: true, watch: "0s" };
 const installed = (name: string) => ({ name, rules: 3, isInstalled: true });
 
-/** `a` was upgraded from 0.2.0 to 0.3.0; on `b`, a version was installed. */
+/** `a` was upgraded from 0.2.0 to 0.3.0; `b` runs its installed version. */
 function cluster(onB: string, overrides: Partial<Session> = {}) {
   const usual = { staged: [], node: "26", arch: "x64" };
   const current = { name: "0.3.0+1a2b3c4d", rules: 3 };
@@ -34,7 +34,7 @@ function cluster(onB: string, overrides: Partial<Session> = {}) {
   return { session, asked, notes };
 }
 
-t.test("it names the cluster and its machines, and changes nothing after a no", async (t) => {
+t.test("upgrade lists the cluster and its nodes, and changes nothing if the user declines", async (t) => {
   const { session, asked, notes } = cluster("0.2.0", { ask: async () => "n" });
   await t.rejects(upgrade(session, undefined, back), { code: "interrupted" });
   t.match(notes.join(""), /^In cluster .*\nNAME.*\na +0\.3\.0\S+ +0\.2\.0/);
@@ -43,15 +43,15 @@ t.test("it names the cluster and its machines, and changes nothing after a no", 
   t.ok(asked.has("back"));
 });
 
-t.test("a script is told the cluster, and not asked", async (t) => {
+t.test("without a terminal, upgrade prints the cluster and does not prompt", async (t) => {
   const { session, asked, notes } = cluster("0.2.0");
   await upgrade(session, undefined, back);
   t.match(notes[0], /^In cluster /);
   t.ok(asked.has("back"));
 });
 
-t.test("a machine that cannot be taken back is no success", async (t) => {
+t.test("a rollback fails if a node cannot be rolled back", async (t) => {
   const { session, asked } = cluster("0.3.0", { ask: async () => "y" });
   await t.rejects(upgrade(session, undefined, back), /no way back for b \(0\.3\.0\)/);
-  t.ok(asked.has("back"), "the others are taken back");
+  t.ok(asked.has("back"), "the other nodes are rolled back");
 });

@@ -36,7 +36,7 @@ async function tarball(files: Readonly<Record<string, string>>): Promise<Buffer>
   return gzipSync(await buffer(archive));
 }
 
-/** Version 1 is installed. Those that come bring their own "Node", which is a few lines of shell. */
+/** A node with version 1 installed. Offered versions bring a shell script as their "Node.js". */
 function machine(t: Test, rulesInForce = () => 2) {
   const home = shortDirectory(t);
   const [installed, data] = [join(home, "1"), join(home, ".local/share/skein")];
@@ -70,7 +70,7 @@ function machine(t: Test, rulesInForce = () => 2) {
 }
 
 t.test(
-  "a version that is well is chosen, until it is taken back or another is installed",
+  "a verified version is selected until it is rolled back or another is installed",
   async (t) => {
     const { installed, versions, desk, launch, offer } = machine(t);
     const names = ["2", "3", "4", "5"].map((name) => `${name}+1a2b3c4d`);
@@ -87,7 +87,7 @@ t.test(
   },
 );
 
-t.test("a crash, a hang and a power loss each leave the version that ran", async (t) => {
+t.test("a crash, a hang and a power loss each revert to the previous version", async (t) => {
   const { installed, versions, desk, clock, launch, offer } = machine(t);
   await offer("2", "exit 3");
   t.equal(await launch(), installed);
@@ -105,20 +105,20 @@ t.test("a crash, a hang and a power loss each leave the version that ran", async
   t.match(desk.standing().failure, /went down during the trial/);
 });
 
-t.test("a hang after the start is given up in 20 s, however long the watch", async (t) => {
+t.test("a hang after startup fails verification in 20 s, however long the watch period", async (t) => {
   const { home, installed, desk, clock, launch, offer } = machine(t);
   const words = `printf '{"kind":"started"}\\n{"kind":"alive"}\\n' >&3`;
-  await offer("2", `${words}; touch ${home}/said; exec sleep 600`, {}, 3_600_000);
+  await offer("2", `${words}; touch ${home}/ready; exec sleep 600`, {}, 3_600_000);
   const launching = launch();
-  while (!existsSync(join(home, "said"))) await sleep(5);
-  // Two turns of the event loop read what is in the pipe.
+  while (!existsSync(join(home, "ready"))) await sleep(5);
+  // Two event loop turns drain the pipe.
   await sleep(1).then(() => sleep(1));
   await clock.advance(27_000);
   t.equal(await launching, installed);
   t.equal(desk.standing().failure, "it stopped answering");
 });
 
-t.test("clearing up spares what no upgrade has made", async (t) => {
+t.test("pruning keeps directories that no upgrade created", async (t) => {
   const { versions, offer } = machine(t);
   const others = ["0.3.0", "1+1a2b3c4d", "draft-letter", "photos"];
   for (const name of [...others, "skein-draft-a1B2c3"])
@@ -131,7 +131,7 @@ t.test("clearing up spares what no upgrade has made", async (t) => {
 const asRoot = { skip: process.getuid?.() !== 0 && "needs root" };
 
 t.test(
-  "a directory that others can change is refused before anything",
+  "a directory that other users can modify is rejected before any change",
   { ...asRoot },
   async (t) => {
     const { home, data, versions, desk, offer } = machine(t);
@@ -155,9 +155,9 @@ t.test(
   },
 );
 
-t.test("nor is a daemon launched from one, until it is closed", async (t) => {
+t.test("no daemon is launched from such a directory until its permissions are fixed", async (t) => {
   const { data, installed, versions, launch, offer } = machine(t);
-  await offer("2", `[ -z "$SKEIN_TRIAL_1" ] && exec echo brought\n${saysWell}`);
+  await offer("2", `[ -z "$SKEIN_TRIAL_1" ] && exec echo upgraded\n${saysWell}`);
   await launch();
   const module = JSON.stringify(join(root, "src/features/upgrade/io/launch-daemon.ts"));
   const code = `await (await import(${module})).launchDaemon(process.argv[1], ["daemon"])`;
@@ -165,13 +165,13 @@ t.test("nor is a daemon launched from one, until it is closed", async (t) => {
   const start = () =>
     spawnSync(process.execPath, ["-e", code, installed], { env, encoding: "utf8" });
   chmodSync(versions.directory, 0o777);
-  t.match(start(), { status: 1, stdout: /^$/, stderr: /others may write/ }, "systemd tries again");
+  t.match(start(), { status: 1, stdout: /^$/, stderr: /others may write/ }, "status 1 lets systemd retry");
   chmodSync(versions.directory, 0o700);
   chmodSync(data, 0o775);
-  t.match(start(), { status: 0, stdout: "brought" }, "the data directory it closes by itself");
+  t.match(start(), { status: 0, stdout: "upgraded" }, "the launcher fixes the data directory's mode itself");
 });
 
-t.test("a package that cannot be used leaves nothing", async (t) => {
+t.test("an unusable package leaves no files behind", async (t) => {
   const { versions, offer } = machine(t);
   await t.rejects(
     offer("2", "", { "bin/skein": "#!/bin/sh\necho boom >&2; exit 1" }),
@@ -182,7 +182,7 @@ t.test("a package that cannot be used leaves nothing", async (t) => {
   t.strictSame(readdirSync(versions.directory), []);
 });
 
-t.test("a claim keeps others out until it is released, or old", async (t) => {
+t.test("the upgrade lock excludes others until it is released or expires", async (t) => {
   const { versions, desk } = machine(t);
   const claim = (run: string) => desk.answer({ kind: "claim", run, by: run });
   await claim("ann");
@@ -195,7 +195,7 @@ t.test("a claim keeps others out until it is released, or old", async (t) => {
 });
 
 t.test(
-  "the command follows, but not into a directory that another user can change",
+  "the CLI delegates to the upgraded version, unless another user can modify its directory",
   { ...asRoot },
   async (t) => {
     const { home, data, installed, versions, launch, offer } = machine(t);
@@ -207,7 +207,7 @@ t.test(
       execFileSync(join(installed, "bin/skein"), ["-V"], { env, stdio: "pipe" }).toString();
     t.equal(ask(), "2\n");
     env = { ...process.env, HOME: installed, SKEIN_DATA_DIR: data };
-    t.equal(ask(), "2\n", "also into a data directory of one's choice");
+    t.equal(ask(), "2\n", "also with a custom data directory");
     for (const path of [data, versions.directory, join(versions.directory, "2")]) {
       chmodSync(path, 0o770);
       t.throws(ask, /installed without being built/);
@@ -218,7 +218,7 @@ t.test(
   },
 );
 
-t.test("a trial is held to the old cluster version, and each version keeps its own", async (t) => {
+t.test("verification runs at the old cluster version, and each package's maximum is recorded", async (t) => {
   for (const [rulesInForce, previous] of [
     [2, 3],
     [5, 5],
@@ -238,7 +238,7 @@ t.test("a trial is held to the old cluster version, and each version keeps its o
   }
 });
 
-t.test("a node does not go back to a version below the cluster version in force", async (t) => {
+t.test("a node does not roll back to a package that lacks the current cluster version", async (t) => {
   const { desk, launch, offer } = machine(t, () => 4);
   await offer("2", saysWell, { "package.json": manifest("2", 8) });
   await launch();

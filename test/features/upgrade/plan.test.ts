@@ -21,11 +21,11 @@ function machine(name: string, more: Partial<Standing> = {}): Machine {
   return { name, standing: { ...usual, staged: [], node: "26", arch: "x64", ...more } };
 }
 
-t.test("the package states the rules that it knows", async (t) => {
+t.test("package.json declares the highest supported cluster version", async (t) => {
   t.equal(versionIn(root).rules, knownRules);
 });
 
-t.test("an upgrade that stopped halfway goes on, or back where it has been", async (t) => {
+t.test("an interrupted upgrade can be resumed, or rolled back on the nodes that it reached", async (t) => {
   const halfway = [
     machine("a", { current: version("3"), previous: version("2"), round: 2 }),
     machine("b"),
@@ -37,12 +37,12 @@ t.test("an upgrade that stopped halfway goes on, or back where it has been", asy
   t.strictSame(planRollback([machine("a", { previous: undefined, round: 2 }), machine("b")]), []);
 });
 
-t.test("no way leads to a version that does not know the rules in force", async (t) => {
+t.test("neither an upgrade nor a rollback targets a package that lacks the cluster version", async (t) => {
   t.throws(() => planRollback([machine("a", { rulesInForce: 4 })]), /no way back to 1.*rules 4/);
   t.throws(() => planUpgrade([machine("a")], version("9", 2)), /no way back to 9/);
 });
 
-t.test("followers go first, the leader last, and none while one is missing", async (t) => {
+t.test("followers are upgraded first, the leader last, and none while a node is not ready", async (t) => {
   const members = (["leader", "voter", "follower"] as const).map((role) => ({
     name: role,
     role,

@@ -4,7 +4,7 @@ import { whenWell } from "../../../src/cli/upgrade/turns.ts";
 import { nodeDetail, quietSession } from "../../cli/views.ts";
 import { matchWhole } from "../../match-whole.ts";
 
-/** `b` is away for the first two looks. */
+/** `b` is down for the first two polls. */
 function cluster(ofB: { isUpgrading?: boolean }) {
   let looks = 0;
   const call = async () => [
@@ -16,12 +16,12 @@ function cluster(ofB: { isUpgrading?: boolean }) {
   return { session: quietSession(client, { note: (text) => notes.push(text) }), notes };
 }
 
-t.test("a daemon that an earlier run has restarted is waited for", async (t) => {
+t.test("upgrade waits for a daemon that an earlier run has restarted", async (t) => {
   const { session, notes } = cluster({ isUpgrading: true });
   matchWhole(t, await whenWell(session, 0), [{ status: "ready" }, { status: "ready" }]);
   t.strictSame(notes, ["b: waiting for its daemon, which an upgrade has restarted\n"]);
 });
 
-t.test("one that is away for another reason is not", async (t) => {
+t.test("upgrade does not wait for a daemon that is down for another reason", async (t) => {
   await t.rejects(whenWell(cluster({}).session, 0), /while b is not ready \(failed\)/);
 });

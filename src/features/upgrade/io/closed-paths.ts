@@ -1,13 +1,16 @@
+// Checks that no other user can replace the programs that the daemon runs.
+
 import { existsSync, lstatSync, realpathSync } from "node:fs";
 import { dirname } from "node:path";
 
 const writableByOthers = 0o022;
-/** As of /tmp: nobody moves what is another's. */
+/** The sticky bit, as on /tmp, keeps users from renaming each other's entries. */
 const sticky = 0o1000;
 
 /**
- * How a user other than this one and root could change one of `paths`; undefined where none can.
- * For root the directories above count too: who may write there can put another tree in its place.
+ * Describes how a user other than this one or root could modify one of `paths`, or returns
+ * undefined. For root, ancestors are checked too, since write access to one allows replacing the
+ * whole tree.
  */
 export function whyOpen(paths: readonly string[]): string | undefined {
   const user = process.getuid?.() ?? 0;
@@ -17,7 +20,7 @@ export function whyOpen(paths: readonly string[]): string | undefined {
     const found = lstatSync(path);
     if (found.uid !== 0 && found.uid !== user) return `${path} belongs to user ${found.uid}`;
     const isHarmless = found.isSymbolicLink() || (!own.includes(path) && found.mode & sticky);
-    if (found.mode & writableByOthers && !isHarmless) return `others may write to ${path}`;
+    if (found.mode & writableByOthers && !isHarmless) return `${path} is writable by other users`;
   }
   return undefined;
 }

@@ -1,3 +1,5 @@
+// Handles the steps of an upgrade on one node: lock, stage, switch and roll back.
+
 import { existsSync, readFileSync, rmSync, statSync } from "node:fs";
 import { join } from "node:path";
 import {
@@ -16,12 +18,12 @@ import { type State, type Versions, versionIn } from "./versions.ts";
 type DeskOptions = {
   readonly versions: Versions;
   readonly read: ReadPiece;
-  /** Has the daemon stop and be launched again, which begins the trial. */
+  /** Relaunches the daemon, which starts the verification. */
   readonly restart: () => Promise<void>;
   readonly rulesInForce?: () => number;
 };
 
-/** A machine's half of an upgrade. All that it knows is on the disk, and outlives the daemon. */
+/** The node's side of an upgrade. All of its state is on disk and survives a daemon restart. */
 export class Desk {
   readonly #options: DeskOptions;
   readonly #versions: Versions;
@@ -33,7 +35,7 @@ export class Desk {
   }
 
   async answer(question: Question): Promise<Standing> {
-    // Now, while the daemon runs: its launcher would refuse the same after it has stopped.
+    // Fail now: the launcher makes the same check, but only after the daemon has stopped.
     if (question.kind !== "look") this.#versions.refuseOpen();
     switch (question.kind) {
       case "look":
@@ -50,14 +52,14 @@ export class Desk {
       case "switch": {
         const { name, round, watchMs } = question;
         if (!this.#versions.staged().includes(name))
-          throw new UpgradeError("conflict", `${name} has not been brought here.`);
+          throw new UpgradeError("conflict", `${name} is not staged on this node.`);
         await this.#begin({ of: versionIn(join(this.#versions.directory, name)), round, watchMs });
         break;
       }
       case "back": {
         const { previous } = this.#versions.read();
         if (previous === undefined)
-          throw new UpgradeError("conflict", "No upgrade is left to take back.");
+          throw new UpgradeError("conflict", "There is no upgrade to roll back.");
         await this.#begin({ of: previous, watchMs: question.watchMs });
         break;
       }
@@ -80,7 +82,9 @@ export class Desk {
     };
   }
 
-  /** One at a time: who finds that it was another's asks again. */
+  /**
+   * Stages one package at a time. A caller that joins the staging of another package has to retry.
+   */
   #stage(parcel: Parcel): Promise<void> {
     const { current, previous, trial } = this.#versions.read();
     this.#staging ??= stage(parcel, {
@@ -96,7 +100,7 @@ export class Desk {
   async #begin(trial: NonNullable<State["trial"]>): Promise<void> {
     const state = this.#versions.read();
     if (state.trial !== undefined)
-      throw new UpgradeError("conflict", `${state.trial.of.name} is on trial here.`);
+      throw new UpgradeError("conflict", `${state.trial.of.name} is still being verified on this node.`);
     if (state.current.name === trial.of.name) return;
     refuseOlderRules(trial.of, this.#options.rulesInForce?.());
     this.#versions.write({ ...state, trial, failure: undefined });
@@ -125,7 +129,7 @@ export class Desk {
     if (holder !== undefined && holder.run !== run) {
       throw new UpgradeError(
         "conflict",
-        `Another upgrade is under way, by ${holder.by}. Wait for its end; if it was killed, ${formatSeconds(claimMs)}.`,
+        `Another upgrade is in progress, started by ${holder.by}. Wait for it to finish; if it was killed, its lock expires within ${formatSeconds(claimMs)}.`,
       );
     }
     createDirectorySync(this.#versions.directory);

@@ -1,9 +1,12 @@
-/** The line in which a program that has ended says why, as the end of a sentence; else nothing. */
+/**
+ * Extracts the cause of a crash from stderr, as a suffix in parentheses. Returns "" if it finds
+ * none.
+ */
 export function lastWords(stderr: string): string {
   const lines = stderr.trimEnd().split("\n");
   const line =
     lines.findLast((each) => /^(\w*Error\b|skein: )|: error |not found/.test(each)) ??
-    // Among many, as in a log, the last need not be the cause.
+    // In longer output, such as a log, the last line need not be the cause.
     (lines.length === 1 ? lines[0] : undefined);
   return line ? ` (${line.slice(0, 300)})` : "";
 }

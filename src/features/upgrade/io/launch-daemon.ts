@@ -1,3 +1,5 @@
+// The launcher of `skein daemon`: verifies a pending upgrade, then executes the selected version.
+
 import { realpathSync } from "node:fs";
 import { dirname } from "node:path";
 import { parseArgs } from "node:util";
@@ -11,10 +13,13 @@ import { ownProgramIn } from "./older-package.ts";
 import { ownTrial } from "./trial.ts";
 import { Versions } from "./versions.ts";
 
-/** By the environment, as the version that goes on may be another program in this process. */
+/** Passed in the environment, because this process may exec another version. */
 const failureVariable = "SKEIN_FAILED_TRIAL";
 
-/** Which version has failed its trial just before this daemon began, and why. To be asked once. */
+/**
+ * Returns the verification failure that preceded this daemon's start, if any. Only the first call
+ * does.
+ */
 export function failedTrial(): string | undefined {
   const failure = process.env[failureVariable];
   delete process.env[failureVariable];
@@ -22,8 +27,8 @@ export function failedTrial(): string | undefined {
 }
 
 /**
- * What `skein daemon` does before it reads its flags, which may be those of a later version.
- * Resolves only where the package in `root` is the one to run; with its trial, if it is on one.
+ * Runs before `skein daemon` parses its flags, which may belong to a later version. Resolves only
+ * if the package in `root` is the one to run, with the verification that it is under, if any.
  */
 export async function launchDaemon(
   root: string,
@@ -39,18 +44,18 @@ export async function launchDaemon(
     if (state === undefined) return undefined;
     const isOwnTurn = state.current.isInstalled && state.installed.root === root;
     if (isOwnTurn && state.trial === undefined) return undefined;
-    // It closes one that was only left open, as the daemon would.
+    // Tightens loose permissions first, as the daemon would.
     ownDirectory(data);
     versions.refuseOpen();
     const chosen = await chooseVersion(versions, { args, clock, note });
     if (chosen === undefined) process.exit(0);
     const { failure } = versions.read();
     if (state.trial !== undefined && failure !== undefined)
-      process.env[failureVariable] = `${state.trial.of.name} has failed its trial: ${failure}`;
+      process.env[failureVariable] = `${state.trial.of.name} failed verification: ${failure}`;
     return realpathSync(chosen) === root ? undefined : become(ownProgramIn(chosen), args);
   } catch (error) {
     note(messageOf(error));
-    // With 2, systemd does not try again.
+    // systemd does not restart the daemon after status 2.
     return process.exit(codeOf(error) === "invalid" ? 2 : 1);
   }
 }
@@ -63,7 +68,7 @@ export function dataDirectoryOf(args: readonly string[], environment: NodeJS.Pro
     : (environment["SKEIN_DATA_DIR"] ?? defaultDataDirectory(environment));
 }
 
-/** Of the package that has this entry. */
+/** Returns the root of the package that contains this entry point. */
 export function rootOf(mainPath: string): string {
   return dirname(dirname(mainPath));
 }

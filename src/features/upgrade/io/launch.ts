@@ -13,9 +13,9 @@ type Launch = {
 };
 
 /**
- * Holds the trial that is due, if one is, and resolves with the root of the version that is to run;
- * undefined when the daemon was told to stop meanwhile. Only a trial that ends well changes the
- * choice, so that whatever else happens leaves the version that ran before.
+ * Runs a pending upgrade verification, and returns the root of the version to run, or undefined if
+ * the daemon was asked to stop meanwhile. Only a successful verification changes the selection, so
+ * any failure leaves the previous version in place.
  */
 export async function chooseVersion(
   versions: Versions,
@@ -27,7 +27,7 @@ export async function chooseVersion(
     const verdict = await verdictOn({ ...state, trial }, versions, launch);
     const next = concluded({ ...state, trial }, verdict);
     if (next.failure !== undefined)
-      launch.note(`${trial.of.name} is given up for ${current.name}: ${next.failure}`);
+      launch.note(`${trial.of.name} failed verification, reverting to ${current.name}: ${next.failure}`);
     try {
       versions.write(next);
       state = next;
@@ -40,7 +40,7 @@ export async function chooseVersion(
   if (existsSync(programIn(root))) return root;
   throw new UpgradeError(
     "invalid",
-    `${root}, to which this machine was upgraded, is gone. Remove ${versions.directory} to run the installed version.`,
+    `The upgraded version in ${root} is missing. Remove ${versions.directory} to run the installed version.`,
   );
 }
 
@@ -57,19 +57,19 @@ async function verdictOn(
     if (watcher !== undefined && watcher !== process.pid) {
       throw new UpgradeError(
         "conflict",
-        `Another daemon (process ${watcher}) is trying ${trial.of.name} with this data directory.`,
+        `Another daemon (process ${watcher}) is verifying ${trial.of.name} with this data directory.`,
       );
     }
     if (leftOver !== undefined) process.kill(leftOver, "SIGKILL");
-    return { kind: "unwell", reason: "the machine or its daemon went down during the trial" };
+    return { kind: "unwell", reason: "the host or its daemon went down during verification" };
   }
   try {
     const root = versions.rootOf(trial.of);
-    // It has run here before.
+    // A version that predates verification is accepted, since it has run here before.
     if (trial.of.isMute) return { kind: "well", rulesInForce: 0 };
     const begun = { ...trial, watcher: markOf(process.pid) };
     versions.write({ ...state, trial: begun });
-    note(`trying ${trial.of.name}`);
+    note(`verifying ${trial.of.name}`);
     return await tryDaemon({
       program: programIn(root),
       args,
@@ -84,16 +84,16 @@ async function verdictOn(
 
 function concluded({ trial, ...state }: OnTrial, verdict: Verdict): State {
   if (verdict.kind === "stopped")
-    return { ...state, failure: "the daemon was stopped during the trial" };
+    return { ...state, failure: "the daemon was stopped during verification" };
   if (verdict.kind === "unwell") return { ...state, failure: verdict.reason };
   if (trial.round === undefined) return { ...state, current: trial.of, previous: undefined };
-  // A package that does not state its rules knows at least those by which it has run.
+  // A package that declares no cluster version supports at least the one that it has run with.
   const rules = Math.max(state.current.rules, verdict.rulesInForce);
   return { ...state, current: trial.of, previous: { ...state.current, rules }, round: trial.round };
 }
 
-/** This process becomes that program: who has started it, systemd or a shell, sees no end. */
+/** Replaces this process with `program`, so that systemd or the shell sees no exit. */
 export function become(program: string, args: readonly string[]): never {
-  assert(process.execve !== undefined, "this Node can replace its process");
+  assert(process.execve !== undefined, "this Node.js version has process.execve");
   return process.execve(program, [program, ...args], process.env);
 }

@@ -1,10 +1,12 @@
+// Lets a package that predates `skein upgrade` launch an upgraded version.
+
 import { existsSync, linkSync } from "node:fs";
 import { join } from "node:path";
 import { shellWord } from "../../../lib/index.ts";
 import { writeFileAtomicSync } from "../../../lib/io/atomic-file.ts";
 import { manifestIn, programIn } from "./package.ts";
 
-/** What starts the very package in `root`. */
+/** Returns the script that runs exactly the package in `root`, bypassing an installed launcher. */
 export function ownProgramIn(root: string): string {
   return manifestIn(root).skein === undefined
     ? join(root, "bin", "skein.installed")
@@ -12,8 +14,8 @@ export function ownProgramIn(root: string): string {
 }
 
 /**
- * A package that is older than upgrades would start itself, whatever was chosen. So its `bin/skein`
- * makes way for one that has `launcher` start the daemon.
+ * A legacy package always starts itself, whichever version is selected. This replaces its
+ * `bin/skein` with a script that starts the daemon through `launcher`.
  */
 export function putLauncherBefore(
   root: string,
@@ -23,7 +25,7 @@ export function putLauncherBefore(
   if (program === own) return;
   if (!existsSync(own)) linkSync(program, own);
   const script = `#!/bin/sh
-# Written by an upgrade: runs the version that it has brought. The former script is beside this one.
+# Written by skein upgrade to run the upgraded version. The original script is skein.installed.
 [ "\${1-}" = daemon ] && exec ${launcher.map(shellWord).join(" ")} "$@"
 versions=${shellWord(directory)}
 if [ -O "\${versions%/*}" ] && [ -O "$versions" ] && [ -O "$versions/command" ] &&

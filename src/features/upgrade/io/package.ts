@@ -1,3 +1,5 @@
+// Reads the package.json and layout of an unpacked Skein package.
+
 import { createHash } from "node:crypto";
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -6,7 +8,9 @@ import { z } from "zod";
 const manifestSchema = z.looseObject({
   name: z.literal("skein"),
   version: z.string().regex(/^\d[\w.-]{0,43}(\+[\w.-]+)?$/),
-  /** Absent in a package that is older than upgrades. */
+  /**
+   * `rules` is the highest supported cluster version. Absent in a package that predates upgrades.
+   */
   skein: z.looseObject({ rules: z.int() }).optional(),
   optionalDependencies: z.record(z.string(), z.string()).default({}),
 });
@@ -15,7 +19,7 @@ export type Manifest = z.infer<typeof manifestSchema>;
 
 export function parseManifest(text: string): Manifest {
   const manifest = manifestSchema.safeParse(JSON.parse(text));
-  if (!manifest.success) throw new Error("its package.json is not that of Skein");
+  if (!manifest.success) throw new Error("its package.json is not Skein's");
   return manifest.data;
 }
 
@@ -35,7 +39,9 @@ export function programIn(root: string): string {
   return join(root, "bin", "skein");
 }
 
-/** Tells one build from another: the entry of a bundle names its other files by their hashes. */
+/**
+ * Identifies a build. The entry point suffices, since it imports the other files by hashed names.
+ */
 export function stampOf(root: string): string {
   const hash = createHash("sha256");
   for (const path of [join(root, "package.json"), join(root, "dist", "main.mjs")]) {

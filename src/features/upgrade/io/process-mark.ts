@@ -1,6 +1,9 @@
 import { readFileSync } from "node:fs";
 
-/** Names a process for good, which its id does not; undefined when it has ended. */
+/**
+ * Identifies a process by pid, start time and boot id, as pids are reused. Undefined if it has
+ * exited.
+ */
 export function markOf(pid: number | undefined): string | undefined {
   try {
     const stat = readFileSync(`/proc/${pid}/stat`, "latin1");
@@ -12,7 +15,7 @@ export function markOf(pid: number | undefined): string | undefined {
   }
 }
 
-/** The id of the process that has this mark, while it runs. */
+/** Returns the pid of the identified process, if it is still running. */
 export function pidOf(mark: string | undefined): number | undefined {
   if (mark === undefined) return undefined;
   const pid = Number.parseInt(mark, 10);

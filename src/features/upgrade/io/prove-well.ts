@@ -1,3 +1,5 @@
+// The health checks that a new daemon runs on itself during upgrade verification.
+
 import type { Trial } from "../../../api/contract/cluster/upgrade.ts";
 import { type Cell, messageOf, type ReadableCell, whenCell } from "../../../lib/index.ts";
 import { rulesOf } from "../../../model/state/index.ts";
@@ -6,7 +8,7 @@ import type { UpgradeNews } from "../../../node/report/report-loop.ts";
 import { renewProxy } from "./renew-proxy.ts";
 
 const retryMs = 200;
-/** For a report to reach the others, and their proxies. */
+/** Time for a node report to reach the other nodes and their proxies. */
 export const spreadMs = 500;
 
 export type Vitals = {
@@ -14,7 +16,10 @@ export type Vitals = {
   readonly routesIndex: ReadableCell<number>;
 };
 
-/** What a daemon on trial goes through. The proxy is touched only once the daemon has held up. */
+/**
+ * Runs the checks and reports to the launcher. The proxy is replaced only once the daemon is
+ * stable.
+ */
 export async function proveWell(
   context: NodeContext,
   parts: Vitals & { readonly trial: Trial; readonly news: Cell<UpgradeNews> },
@@ -35,13 +40,16 @@ export async function proveWell(
   await clock.sleep(trial.watchMs / 2, { signal });
   await untilAtWork(context, parts);
   if (proxy.pid.get() !== pid || !proxy.isAttached)
-    throw new Error(`its proxy has ended (see ${paths.proxyLog})`);
+    throw new Error(`its proxy exited (see ${paths.proxyLog})`);
   const problem = (await proxy.problems({ signal })).find(({ port }) => !closed.has(port));
   if (problem !== undefined) throw new Error(`its proxy does not serve port ${problem.port}`);
   trial.say({ kind: "well", rulesInForce: rulesOf(state.get()) });
 }
 
-/** It has applied all that is agreed, has seen its containers, and the proxy goes by its routes. */
+/**
+ * Waits until the daemon has applied the Raft log, listed its containers and sent routes to the
+ * proxy.
+ */
 async function untilAtWork(
   { raft, clock, signal }: NodeContext,
   { hasLooked, routesIndex }: Vitals,
@@ -57,14 +65,15 @@ async function untilAtWork(
 }
 
 /**
- * Older proxies of other nodes do not learn that this node has a new one, and would use their tunnels
- * to the former until it cuts them in mid-request. They do give them up when the way here changes.
+ * Older proxies on other nodes do not notice a proxy restart, and would keep their tunnels until
+ * these break in mid-request. They do close them when the route changes, so briefly report this
+ * node as dial-out-only.
  */
 async function shakeOffTunnels(
   { observations, clock, signal }: NodeContext,
   news: Cell<UpgradeNews>,
 ): Promise<void> {
-  // Two of that kind do not reach each other.
+  // Two dial-out-only nodes cannot reach each other.
   if (
     observations
       .get()

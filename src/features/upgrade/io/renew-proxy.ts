@@ -13,8 +13,8 @@ const pollMs = 20;
 const loadTimeoutMs = 10_000;
 
 /**
- * Sees to it that the proxy is of this daemon's version, and says how. One that cannot hand over is
- * restarted only in an upgrade, for that cuts its long connections.
+ * Brings the proxy to this daemon's version, and returns how. A proxy without hot restart is
+ * restarted only during an upgrade, because that cuts long-lived connections.
  */
 export async function renewProxy(
   context: NodeContext,
@@ -39,7 +39,9 @@ export async function renewProxy(
   return "restarted";
 }
 
-/** A proxy says a word when it has loaded, and then waits for its ports. */
+/**
+ * Checks that the new proxy loads. It sends a message once it has, and then waits for its ports.
+ */
 async function refuseBroken(command: readonly string[], { paths }: NodeContext): Promise<void> {
   const child = await spawnDetached(command, paths.proxyLog);
   const signal = timeoutSignal(loadTimeoutMs);
@@ -56,6 +58,6 @@ async function untilServing({ paths, clock, signal }: NodeContext): Promise<void
   while ((await control.request({ kind: "hello" }, { signal })).tableVersion === 0) {
     await clock.sleep(pollMs, { signal });
   }
-  // Answered after the rules for calls between services stand.
+  // The proxy responds once the rules for service connections are installed.
   await control.request({ kind: "names" }, { signal });
 }

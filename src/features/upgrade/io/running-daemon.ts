@@ -1,3 +1,5 @@
+// Restarts a running daemon from another process.
+
 import { execFileSync, spawn } from "node:child_process";
 import { openSync, readFileSync, readlinkSync, statSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -6,23 +8,26 @@ import { markOf, pidOf } from "./process-mark.ts";
 
 const pollMs = 25;
 const stopWithinMs = 10_000;
-/** For a supervisor other than systemd to start the daemon again. */
+/** How long a supervisor other than systemd gets to restart the daemon. */
 const supervisorMs = 1_500;
 
-/** How a daemon was started. */
+/** Reads a daemon's arguments, environment and working directory from /proc. */
 export function startOf(pid: number) {
   const words = (file: string) =>
     readFileSync(`/proc/${pid}/${file}`, "utf8").split("\0").slice(0, -1);
   const argv = words("cmdline");
   if (!argv.includes("daemon"))
-    throw new UpgradeError("conflict", `Process ${pid} is the daemon no more. Try again.`);
+    throw new UpgradeError("conflict", `Process ${pid} is no longer the daemon. Try again.`);
   const env: NodeJS.ProcessEnv = Object.fromEntries(
     words("environ").map((pair) => pair.split(/=(.*)/s)),
   );
   return { args: argv.slice(argv.indexOf("daemon")), env, cwd: readlinkSync(`/proc/${pid}/cwd`) };
 }
 
-/** Restarts a daemon from outside: by its unit, else as it was started, unless somebody else does. */
+/**
+ * Restarts through systemd, or else repeats the daemon's command line unless a supervisor does so
+ * first.
+ */
 export async function restartDaemon(
   pid: number,
   how: { readonly program: string; readonly logPath: string; readonly isLaunched: () => boolean },
@@ -35,7 +40,7 @@ export async function restartDaemon(
     return;
   }
   const outputs = [1, 2].map((fd) => {
-    // A terminal or a pipe may end with the process.
+    // A terminal or pipe may close when the process exits.
     const isFile = statSync(`/proc/${pid}/fd/${fd}`).isFile();
     return isFile ? openSync(`/proc/${pid}/fd/${fd}`, "a") : openSync(how.logPath, "a", 0o600);
   });

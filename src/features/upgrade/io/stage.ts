@@ -27,8 +27,8 @@ const answerTimeoutMs = 30_000;
 export type ReadPiece = (piece: Piece) => Bytes;
 
 /**
- * Unpacks a version with its Node into `directory`, from which earlier ones go that are not `kept`.
- * One that stands there under its name is whole, on the disk, and has said its version here.
+ * Unpacks a release with its Node.js into `directory`, and prunes the versions that are not `kept`.
+ * A version appears under its name only once it is complete, durable and has run `--version`.
  */
 export async function stage(
   parcel: Parcel,
@@ -56,7 +56,7 @@ export async function stage(
     await writeFile(join(draft, "package.json"), JSON.stringify(manifest, undefined, 2));
     await addNode(draft, parcel.node && read(parcel.node));
     const said = await versionOf(draft);
-    if (said !== name) throw new Error(`asked for its version, it says "${said.slice(0, 80)}"`);
+    if (said !== name) throw new Error(`it reports version "${said.slice(0, 80)}"`);
   };
   const temporary = join(directory, `skein-draft-${randomBytes(3).toString("hex")}`);
   try {
@@ -74,14 +74,14 @@ async function prune(directory: string, kept: readonly (string | undefined)[]): 
   for (const entry of await readdir(directory, { withFileTypes: true })) {
     if (!entry.isDirectory() || kept.includes(entry.name)) continue;
     if (!wasMadeHere(directory, entry.name)) continue;
-    // Half of a version must not stand under its name.
+    // Rename first, so that a partly deleted version never appears under its name.
     const waste = await mkdtemp(join(directory, "skein-waste-"));
     await rename(join(directory, entry.name), waste);
     await rm(waste, { recursive: true });
   }
 }
 
-/** A data directory that somebody chose may have had a folder `versions` before. */
+/** A user-chosen data directory may already have had an unrelated `versions` folder. */
 function wasMadeHere(directory: string, name: string): boolean {
   if (/^skein-(draft|waste)-[A-Za-z0-9]{6}$/.test(name)) return true;
   try {
@@ -105,19 +105,19 @@ async function addNode(root: string, tarball: Bytes | undefined): Promise<void> 
   for await (const { path, bytes } of filesOf(tarball)) {
     if (path === "bin/node") await writeFile(node, bytes, { mode: 0o755 });
   }
-  if (!existsSync(node)) throw new Error("the package of its Node has no bin/node");
+  if (!existsSync(node)) throw new Error("its Node.js package has no bin/node");
 }
 
-/** What the command of a package says. */
+/** Runs the package's `skein --version`. */
 export function versionOf(root: string): Promise<string> {
   const { promise, resolve, reject } = Promise.withResolvers<string>();
   const options = { timeout: answerTimeoutMs, killSignal: "SIGKILL" } as const;
   execFile(programIn(root), ["--version"], options, (error, stdout, stderr) => {
     if (error === null) resolve(stdout.trim());
-    else if (error.killed) reject(new Error("it hangs when asked for its version"));
+    else if (error.killed) reject(new Error("running it with --version timed out"));
     else if (error.code === "EACCES")
-      reject(new Error("nothing may run there (mount it without noexec)"));
-    else reject(new Error(`it fails when asked for its version${lastWords(stderr)}`));
+      reject(new Error("programs cannot be executed there (mount it without noexec)"));
+    else reject(new Error(`running it with --version failed${lastWords(stderr)}`));
   });
   return promise;
 }

@@ -11,12 +11,12 @@ import { restartDaemon, startOf } from "./running-daemon.ts";
 import { Versions } from "./versions.ts";
 
 /**
- * Does for a daemon that is older than upgrades what it cannot do itself. A program of its own, so
- * that the machine falls back also where the daemon beside it does not even load.
+ * A shim that performs upgrade steps for a daemon that predates `skein upgrade`. It is a separate
+ * program, so that the node can revert even if the new daemon fails to load.
  *
- *   locate PID                        prints the data directory
- *   answer ROOT PID DATA QUESTION     a parcel's bytes are on stdin
- *   launch ROOT daemon FLAG…
+ * - `locate PID` prints the data directory.
+ * - `answer ROOT PID DATA REQUEST` handles an upgrade request, with the release package on stdin.
+ * - `launch ROOT daemon FLAG…` launches the selected version.
  */
 async function run([verb, first = "", ...rest]: readonly string[]): Promise<string> {
   if (verb === "answer") return JSON.stringify(await answer(first, rest));
@@ -24,7 +24,7 @@ async function run([verb, first = "", ...rest]: readonly string[]): Promise<stri
     const { cwd, args, env } = startOf(Number(first));
     return resolve(cwd, dataDirectoryOf(args, env));
   }
-  if (verb !== "launch") throw new Error("This program is run by an upgrade.");
+  if (verb !== "launch") throw new Error("This program is internal to `skein upgrade`.");
   await launchDaemon(first, rest);
   return become(ownProgramIn(first), rest);
 }
@@ -35,7 +35,7 @@ async function answer(root: string, [pid, data = "", text = ""]: readonly string
   const input = await buffer(process.stdin);
   const packageDigest = question.kind === "stage" && question.parcel.package.digest;
   const restart = async () => {
-    // Between the daemon's stop and its start, the end of the connection must not end this.
+    // A dropped SSH connection must not end this process between the daemon's stop and start.
     for (const signal of ["SIGHUP", "SIGINT", "SIGTERM"]) process.on(signal, () => undefined);
     const launcher = [
       process.execPath,

@@ -1,3 +1,5 @@
+// Starts the upgrade feature on a node: its peer RPC, API handler and post-start checks.
+
 import {
   type Question,
   questionSchema,
@@ -40,7 +42,10 @@ export const upgradeProtocol = unaryProtocol({
   response: standingSchema,
 });
 
-/** A request may take 30 s, a package longer: after this the answer is that it is not staged yet. */
+/**
+ * An RPC may take 30 s, but staging can take longer. After this time the response is "not staged
+ * yet".
+ */
 const turnMs = 20_000;
 
 type Upgrades = {
@@ -48,7 +53,7 @@ type Upgrades = {
   readonly news: ReadableCell<UpgradeNews>;
 };
 
-/** Answers what an upgrade asks of this machine, and passes on what it asks of others. */
+/** Handles upgrade requests for this node, and forwards those for other nodes. */
 export function startUpgrades(
   given: NodeContext,
   parts: Vitals & {
@@ -90,10 +95,10 @@ export function startUpgrades(
   });
 
   const ask = async (node: NodeId, body: Question, { signal }: Abortable) => {
-    // Since there are upgrades, reports name the proxy.
+    // Every daemon that supports upgrades reports its proxy's pid.
     const report = context.observations.get().reports.get(node);
     if (node !== network.self && report !== undefined && report.proxyPid === undefined) {
-      throw new UpgradeError("not_found", "Its daemon is older than upgrades.");
+      throw new UpgradeError("not_found", "Its daemon is too old to upgrade itself.");
     }
     return await call(node, body, { signal }).catch(inWords);
   };
@@ -108,7 +113,7 @@ export function startUpgrades(
 
   const onError = (error: unknown) => {
     if (signal.aborted) return;
-    logger.warn({ error: messageOf(error) }, "this version has not taken over");
+    logger.warn({ error: messageOf(error) }, "failed to activate this version");
     trial?.say({ kind: "unwell", reason: messageOf(error) });
   };
   whenCell(context.hasStarted, Boolean, { signal }).then(settleIn).catch(onError);
@@ -123,7 +128,7 @@ function tellOfFailedTrial(
   if (failure === undefined) return;
   const state = store.state.get();
   const node = nodeName(state, self);
-  const message = `${failure}. ${node} is back on ${version}.`;
+  const message = `${failure}. ${node} reverted to ${version}.`;
   events.note({ reason: "UpgradeFailed", object: nodeObject(state, self), node, message });
 }
 

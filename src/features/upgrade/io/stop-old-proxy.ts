@@ -1,4 +1,4 @@
-// How a proxy that cannot hand its ports over is ended without losing requests.
+// Stops a proxy that does not support hot restart, without losing requests.
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { messageOf } from "../../../lib/index.ts";
@@ -9,10 +9,11 @@ import type { NodeContext } from "../../../node/context.ts";
 const table = "inet skein_upgrade";
 
 /**
- * As it ends, the proxy closes each connection on which it has no request, though the next may be on
- * its way. So it is held until those that are in use have one waiting. No answer may be waiting then:
- * it would go out first, and leave its connection idle. So requests are dropped for a moment before,
- * and their senders repeat them while it is held. By a shell, which cannot die with the daemon.
+ * On shutdown the proxy closes idle connections, even if their next request is in flight. So it is
+ * frozen until every busy connection has a request waiting. No response may be pending then, since
+ * sending it would leave its connection idle. Requests are therefore dropped briefly beforehand,
+ * and TCP retransmits them during the freeze. A detached shell does this, so it completes even if
+ * the daemon dies.
  */
 export async function stopBetweenRequests(
   pid: number,
@@ -24,7 +25,7 @@ export async function stopBetweenRequests(
     "sleep 0.2",
     `kill -STOP ${pid}`,
     ...nft(`flush chain ${table} requests`),
-    // TCP repeats after 0.2, 0.6 and 1.4 s.
+    // TCP retransmits after 0.2, 0.6 and 1.4 s.
     "sleep 0.8",
     `kill -TERM ${pid}`,
     `kill -CONT ${pid}`,
@@ -37,8 +38,8 @@ export async function stopBetweenRequests(
 }
 
 /**
- * Drops the first packet of who connects: that is sent again after a second, while a closed port
- * would be a failure. The kernel ends this by itself, should the daemon die.
+ * Drops the first packet of new connections. Clients retransmit it after a second, whereas a closed
+ * port would fail them. The rule expires in the kernel, in case the daemon dies.
  */
 export async function delayNewcomers(
   sockets: readonly Listening[],

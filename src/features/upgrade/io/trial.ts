@@ -1,3 +1,5 @@
+// Upgrade verification: the old version runs the new daemon as a child and monitors its health.
+
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import {
@@ -13,16 +15,19 @@ import { type Clock, messageOf } from "../../../lib/index.ts";
 import { formatSeconds } from "../../../lib/units.ts";
 import { lastWords } from "./last-words.ts";
 
-/** Holds the terms. Any two versions speak this: a change that one could misread needs another name. */
+/**
+ * Carries the verification settings between any two versions. An incompatible change needs a new
+ * name.
+ */
 const variable = "SKEIN_TRIAL_1";
 const stopTimeoutMs = 6_000;
 const lastWordsMs = 500;
 const pulseMs = 1_000;
-/** With the stop and the next start, well within the time for which the leader waits. */
+/** Even with the stop and the next start, this stays well within the leader's grace period. */
 const silenceMs = 20_000;
 export type Verdict = Exclude<Word, { kind: "started" | "alive" }> | { readonly kind: "stopped" };
 
-/** Runs a daemon as a child until there is a verdict on it. It has ended when this resolves. */
+/** Runs a daemon as a child until it passes or fails. The child has exited when this resolves. */
 export async function tryDaemon(options: {
   readonly program: string;
   readonly args: readonly string[];
@@ -53,9 +58,9 @@ export async function tryDaemon(options: {
   const closed = once(child, "close").catch(() => undefined);
   const ended = once(child, "exit").then(
     async ([status, by]) => {
-      // A process that it has started may keep the pipe open.
+      // One of its own children may keep the pipe open.
       await Promise.race([closed, after(lastWordsMs, () => undefined)]);
-      fail(`it ended with ${by ?? `status ${status}`}${lastWords(said)}`);
+      fail(`it exited with ${by ?? `status ${status}`}${lastWords(said)}`);
     },
     (error: unknown) => fail(messageOf(error)),
   );
@@ -64,7 +69,7 @@ export async function tryDaemon(options: {
   const hearPulse = () => {
     pulses += 1;
     const last = pulses;
-    void after(silenceMs, () => hasStarted && pulses === last && fail("it stopped answering"));
+    void after(silenceMs, () => hasStarted && pulses === last && fail("it stopped responding"));
   };
   child.on("message", (message) => {
     const word = wordSchema.safeParse(message).data;
@@ -75,13 +80,13 @@ export async function tryDaemon(options: {
   void after(
     startWithinMs,
     () =>
-      hasStarted || fail(`it was not back in the cluster after ${formatSeconds(startWithinMs)}`),
+      hasStarted || fail(`it did not rejoin the cluster within ${formatSeconds(startWithinMs)}`),
   );
-  void after(trialMs(terms.watchMs), () => fail("it stopped answering"));
+  void after(trialMs(terms.watchMs), () => fail("it stopped responding"));
 
   let stoppedBy: NodeJS.Signals | undefined;
   for (const name of ["SIGTERM", "SIGINT", "SIGHUP", "SIGUSR2"] as const) {
-    // They mean what they mean to a daemon.
+    // Signals have the same effect as on a daemon.
     const hear = () => {
       if (name === "SIGUSR2" || (name === "SIGHUP" && process.stdin.isTTY !== true)) return;
       stoppedBy = name;
@@ -99,12 +104,12 @@ export async function tryDaemon(options: {
   return stoppedBy === undefined ? verdict : { kind: "stopped" };
 }
 
-/** The child's half; undefined in a process that is not on trial. To be asked once. */
+/** Returns the child's side of a verification, or undefined if there is none. Call it only once. */
 export function ownTrial(): Trial | undefined {
   const terms = process.env[variable];
   if (terms === undefined) return undefined;
   delete process.env[variable];
-  // Who has killed the watcher meant the daemon.
+  // Killing the parent is meant to kill the daemon.
   process.once("disconnect", () => process.exit(1));
   process.channel?.unref();
   const say = (word: Word) => void process.send?.(word);

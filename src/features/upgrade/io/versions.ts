@@ -1,3 +1,5 @@
+// Stores the Skein versions in a data directory, and which of them is selected to run.
+
 import { existsSync, readdirSync, readFileSync, realpathSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
 import { z } from "zod";
@@ -11,10 +13,13 @@ import { UpgradeError } from "../index.ts";
 import { whyOpen } from "./closed-paths.ts";
 import { manifestIn, stampOf } from "./package.ts";
 
-/** What all packages know that do not say so, and can be upgraded. */
+/** The cluster version supported by every upgradable package that declares none. */
 const unstatedRules = 2;
 
-/** The installed version reads what any later one writes: fields may be added, never changed. */
+/**
+ * The installed version reads what any later one writes, so fields may be added but never changed.
+ * `trial` is the pending verification, and `of` the version under test.
+ */
 const stateSchema = z.looseObject({
   installed: z.object({ root: z.string(), stamp: z.string() }),
   current: versionSchema,
@@ -23,10 +28,13 @@ const stateSchema = z.looseObject({
   trial: z
     .object({
       of: versionSchema,
-      /** Absent on the way back. */
+      /** Absent in a rollback. */
       round: z.int().optional(),
       watchMs: z.number(),
-      /** Once it has begun: the process that watches, and the one that is tried. */
+      /**
+       * Once verification has started: the identities of the monitoring process and of the new
+       * daemon.
+       */
       watcher: z.string().optional(),
       daemon: z.string().optional(),
     })
@@ -36,13 +44,13 @@ const stateSchema = z.looseObject({
 
 export type State = z.infer<typeof stateSchema>;
 
-/** The versions in a data directory, and which of them is to run. */
+/** Reads and writes the `versions` folder of a data directory. */
 export class Versions {
   readonly directory: string;
   readonly #root: string;
   readonly #path: string;
 
-  /** `root`: of the package that asks, which is the installed one or one of these. */
+  /** `root` is the calling package: the installed one, or one of the staged versions. */
   constructor(dataDirectory: string, root: string) {
     this.directory = resolve(dataDirectory, "versions");
     this.#root = root;
@@ -78,7 +86,9 @@ export class Versions {
     writeFileAtomicSync(this.#path, `${JSON.stringify(state, undefined, 2)}\n`, { isShared: true });
   }
 
-  /** For the daemon that has started: the command follows it, and a choice that is void goes. */
+  /**
+   * Called after the daemon has started: points the CLI at its version, and removes stale state.
+   */
   tidy(): void {
     const state = this.stored();
     if (state === undefined) removeFileSync(this.#path);
@@ -99,7 +109,7 @@ export class Versions {
       : [];
   }
 
-  /** What lies here is run with the daemon's rights. */
+  /** Throws if another user could modify these programs, which run with the daemon's privileges. */
   refuseOpen(): void {
     const { directory } = this;
     const versions = this.staged().map((name) => join(directory, name));
@@ -107,7 +117,7 @@ export class Versions {
     if (why === undefined) return;
     throw new UpgradeError(
       "conflict",
-      `No version is run from ${directory}: ${why}, so any program could be put there. Make it the daemon's user's, and writable by no other.`,
+      `Refusing to run a version from ${directory}: ${why}, so its programs could be replaced. Make it owned by the daemon's user and writable by no one else.`,
     );
   }
 
@@ -121,7 +131,7 @@ export class Versions {
     } catch (cause) {
       throw new UpgradeError(
         "invalid",
-        `${this.#path} is damaged. Remove it to run the installed version.`,
+        `${this.#path} is corrupt. Remove it to run the installed version.`,
         { cause },
       );
     }
@@ -135,7 +145,7 @@ export function versionIn(root: string): Version {
     : { name: version, rules: unstatedRules, isMute: true };
 }
 
-/** Has `bin/skein` of the package in `from` run commands by the version `to` of this directory. */
+/** Makes `bin/skein` of the package in `from` delegate to version `to` in this directory. */
 export function leadCommand(
   directory: string,
   way: { readonly from: string; readonly to: string } | undefined,
