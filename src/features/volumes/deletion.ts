@@ -1,6 +1,7 @@
 /**
- * What `volume prune`, `volume rm` and `down -v` may delete. These work on the views that nodes
- * derive from the storage records, and never choose what may be the only copy of needed data.
+ * Decides what `volume prune`, `volume rm` and `down -v` may delete. The planners use the views
+ * that nodes derive from the storage records, and never select what may be the only copy of needed
+ * data.
  */
 import type { VolumeView } from "../../api/contract/index.ts";
 import { composeLabels } from "../../model/spec/compose-origin.ts";
@@ -19,24 +20,24 @@ const keepReasons: Readonly<Record<string, string>> = {
 /** A synced folder that was taken down before cluster version 7 is known only by its name. */
 const syncedName = /_[A-Za-z0-9-]+-[0-9a-f]{8}$/;
 
-/** Whether the services of a volume would not use this copy. */
+/** Whether this is a leftover copy, which the volume's services would not use. */
 export function isLeftCopy({ status, wasLeft }: VolumeView): boolean {
   return status === "left" || wasLeft === true;
 }
 
-/** `volumes` are those of all nodes that answered. `isUnattended`: nobody confirms the list. */
+/** `volumes` come from all nodes that responded. `isUnattended`: no user confirms the list. */
 export function planPrune(
   volumes: readonly VolumeView[],
   { isUnattended }: { readonly isUnattended: boolean },
 ): DeletionPlan {
   const candidates = volumes
-    // A plugin may delete what other machines use.
+    // A plugin may delete data that other nodes use.
     .filter(({ isOwn, kind }) => isOwn && kind !== "plugin")
     .filter(({ status }) => status === "unused" || status === "left");
   return partition(candidates, (view) => {
     const doubt = whyMayBeLastCopy(view, volumes);
     if (doubt !== undefined || !isUnattended) return doubt;
-    if (view.status === "left") return "--yes spares those that are left";
+    if (view.status === "left") return "--yes skips leftover copies";
     const isSynced = view.isSynced || syncedName.test(view.name);
     return isSynced ? "it may be the only copy of what was written to a synced folder" : undefined;
   });
@@ -53,7 +54,7 @@ export function removalRefusal(
     const remedy = spare
       ? `For the copy on ${spare.node}, add --node ${spare.node}`
       : "Remove that first.";
-    return `The volume ${used.name} on ${used.node} is used by ${usersOf(used) || "a task that is stopping"}, now or after a roll-back. ${remedy}`;
+    return `The volume ${used.name} on ${used.node} is used by ${usersOf(used) || "a task that is stopping"}, now or after a rollback. ${remedy}`;
   }
   for (const view of views.filter(({ status }) => status === "lost" || status === "left")) {
     const { name, node, status, storage: volume = name } = view;
@@ -91,13 +92,13 @@ export function planProjectDeletion(
       .filter((key) => !services.includes(key));
     if (user !== undefined) return `${user} uses it`;
     if (composeLabels.project in labels) return "Compose created it";
-    if (kind === "plugin") return "its plugin may delete what others use";
+    if (kind === "plugin") return "its plugin may delete data that others use";
     const maker = labels["skein.namespace"] ?? labels["skein.service"]?.split("/")[0];
-    return isOwn && maker === namespace ? undefined : "it was not made for this project";
+    return isOwn && maker === namespace ? undefined : "it was not created for this project";
   });
 }
 
-/** The services that name a volume that is left use the one on another machine. */
+/** Lists a copy's users. Services do not use a leftover copy, but the one on another node. */
 export function usersOf({ status, services, containers }: VolumeView): string {
   return [
     ...(status === "left" ? [] : services),
@@ -105,7 +106,7 @@ export function usersOf({ status, services, containers }: VolumeView): string {
   ].join(", ");
 }
 
-/** A copy that was left is redundant only while its successors are seen to be intact. */
+/** A leftover copy is redundant only while its successors are known to be intact. */
 function whyMayBeLastCopy(view: VolumeView, volumes: readonly VolumeView[]): string | undefined {
   if (!isLeftCopy(view)) return undefined;
   const { keepReason, supersededBy = [] } = view;

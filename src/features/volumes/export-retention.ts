@@ -1,3 +1,5 @@
+// Decides which archives of a volume's scheduled exports are rotated out.
+
 import type { StorageState } from "../../agent/runtime/index.ts";
 import { type ClusterState, recordNameOf, storageOf } from "../../model/state/index.ts";
 

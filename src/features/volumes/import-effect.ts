@@ -1,3 +1,5 @@
+// Determines whether services will use a volume that was imported on a node.
+
 import type { NodeId } from "../../lib/index.ts";
 import { tiesToMachine } from "../../model/spec/index.ts";
 import {
@@ -22,7 +24,7 @@ export function findStandIn(
   volume: string,
   node: NodeId,
 ): NodeId | undefined {
-  // Older members would ignore it.
+  // Older nodes would ignore it.
   if (state.storage === undefined) return undefined;
   const locations = locationsOfVolume(state, volume);
   if (locations.some(({ nodeId, lost }) => nodeId === node || lost)) return undefined;
@@ -36,7 +38,7 @@ export function findStandIn(
   return chosen?.nodeId;
 }
 
-/** After an import: why services will not start on it, and what changes that. */
+/** Explains why services will not start on an import, and how to change that. */
 export function whyImportUnused(
   { state, observations }: Facts,
   volume: string,
@@ -62,7 +64,7 @@ export function whyImportUnused(
     (replaced ? [replaced] : locations).map((each) => locationNodeName(state, each)),
   );
   if (replaced !== undefined) {
-    return `the import is not used yet, because ${name} may return with newer data. If it is gone for good: skein node rm --force ${name}`;
+    return `the import is not used yet, because ${name} may return with newer data. If it is permanently lost: skein node rm --force ${name}`;
   }
   const problem = `no service will use the import: the data of ${volume} is on ${[name, ...others].join(", ")}`;
   if (state.storage === undefined)

@@ -1,3 +1,5 @@
+// The control loops that probe this node's storage and keep its storage records accurate.
+
 import type { VolumeStore } from "../../agent/runtime/index.ts";
 import {
   type Abortable,
@@ -12,7 +14,7 @@ import {
 import { maxProbes, probedStorage, type StorageProbe, sameValue } from "../../model/state/index.ts";
 import { StorageGuard, type StorageGuardOptions } from "./storage-guard.ts";
 
-/** A volume or directory that was created or deleted by hand is noticed within this time. */
+/** A volume or directory that was created or deleted manually is noticed within this time. */
 const resyncMs = 30_000;
 /** Enough for a task to be placed again. After that an offer would only keep replicas together. */
 const offerMs = 60_000;
@@ -21,13 +23,13 @@ type Options = StorageGuardOptions & {
   readonly store: Pick<VolumeStore, "list"> | undefined;
   readonly isSettled: ReadableCell<boolean>;
   readonly isIncomplete: (volume: string) => boolean;
-  /** Paths that another node has missed and this one has, with the monotonic time. */
+  /** Paths that this node has and another node lacks, with the monotonic time of the offer. */
   readonly offeredPaths: ReadableCell<ReadonlyMap<string, number>>;
   readonly clock: Clock;
   readonly logger: Logger;
 };
 
-/** Answers the scheduler's probes, and keeps this node's storage records true. */
+/** Publishes probe results for the scheduler, and reconciles this node's storage records. */
 export function startStorageControllers(options: Options) {
   const { self, state, observations, isSettled, offeredPaths, clock, logger } = options;
   const guard = new StorageGuard(options);
@@ -35,7 +37,7 @@ export function startStorageControllers(options: Options) {
   const common = { resyncMs, retryMaxMs: 10_000, clock, logger };
   const running = new AsyncDisposableStack();
   const records = onChange(state, () => [state.get().storage, state.get().volumeLocks]);
-  // A new version of a service may follow a `mkdir`, so the answers are refreshed for it.
+  // A new version of a service may follow a `mkdir`, so it refreshes the probes.
   const questions = onChange(state, () => [
     ...probedStorage(state.get()),
     ...state
@@ -63,14 +65,14 @@ export function startStorageControllers(options: Options) {
         startFailures,
         holdsVolumes,
       ]),
-      // The answers of other nodes decide whether restored data is adopted.
+      // The probes of other nodes decide whether restored data is adopted.
       ...reports.values().map(({ volumes }) => volumes?.length),
     ];
   });
   running.use(
     startController({
       ...common,
-      failureMessage: "storage records not updated",
+      failureMessage: "failed to update storage records",
       watch: [records(), questions(), observed(), isSettled],
       reconcile: async ({ signal }) => {
         if (isSettled.get()) await guard.reconcile({ signal, allowsCached: true });

@@ -1,3 +1,5 @@
+// Keeps a task from starting on missing or outdated data, and records where its storage is.
+
 import {
   containerLabels,
   isAnonymousVolume,
@@ -136,7 +138,7 @@ export class StorageGuard {
     if (isLocked(state, name)) return;
     const locations = state.storage?.get(name)?.locations ?? [];
     const isFormer = ({ lost }: StorageLocation) => lost === "restored" || lost === "node_removed";
-    // This machine has joined again, or is part of a restored cluster.
+    // This host has rejoined, or is part of a restored cluster.
     const former = locations.find(
       (each) => isFormer(each) && each.nodeName === nodeName(state, self),
     );
@@ -284,7 +286,7 @@ export class StorageGuard {
         continue;
       const volume = await store.find(name, options);
       if (volume === undefined || !isAnonymousVolume(volume)) continue;
-      // What `volumes_from` brings belongs to its source.
+      // A volume inherited through `volumes_from` belongs to its source.
       const isOwn =
         volume.labels[containerLabels.service] === task.service ||
         known.some((each) => each.name === name);

@@ -1,3 +1,5 @@
+// Finds all storage that has to move together with a volume.
+
 import type { NodeId, ServiceKey } from "../../lib/index.ts";
 import {
   allStorageMounts,
@@ -20,8 +22,8 @@ export type StorageBinding = {
 };
 
 /**
- * All storage of the replicas that have to follow a volume off a node. A replica needs its storage
- * in one place, so this is transitive over volumes. Host paths are listed, but are not moved.
+ * Returns all storage of the replicas that follow a volume off a node. A replica needs its storage
+ * on one node, so this is transitive over volumes. Host paths are listed, but are not moved.
  */
 export function bindingsMovingWith(
   state: ClusterState,

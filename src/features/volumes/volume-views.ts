@@ -1,3 +1,5 @@
+// Derives the API view of a volume, including its status, from the engine and the storage records.
+
 import {
   containerLabels,
   type StorageState,
@@ -22,7 +24,7 @@ import {
 } from "../../model/state/index.ts";
 import { holdsData } from "./storage-guard.ts";
 
-/** What a node knows about one volume of its engine. */
+/** A node's local information about one volume. */
 type LocalVolume = {
   readonly volume: Volume;
   readonly users: readonly VolumeUser[];
@@ -31,7 +33,7 @@ type LocalVolume = {
   readonly probe?: StorageState | undefined;
 };
 
-/** Judges a node's copy of a volume by the storage records. */
+/** Classifies a node's copy of a volume by the storage records. */
 export function volumeView(state: ClusterState, node: NodeId, local: LocalVolume): VolumeView {
   const { volume, users, isIncomplete, probe } = local;
   const { name, driver, options, labels } = volume;
@@ -70,7 +72,7 @@ export function volumeView(state: ClusterState, node: NodeId, local: LocalVolume
     driver,
     options: shownOptions(options),
     labels,
-    // Those of read-only deliveries come and go by themselves.
+    // File sync creates and removes its read-only volumes automatically.
     isOwn: isOwn && !(containerLabels.delivery in labels),
     services,
     containers: users
@@ -121,7 +123,7 @@ function servicesOf(state: ClusterState, volume: string, labelled?: string): str
   ];
 }
 
-/** Of a volume that services mount. */
+/** Classifies a volume that services mount. */
 function needOf(state: ClusterState, node: NodeId, volume: string): "used" | "kept" | "left" {
   const storage = recordNameOf(state, volume);
   const isNeededAnywhere = usesOfVolume(state, volume).some(

@@ -9,9 +9,9 @@ const cases = [
   ["steady data keeps the newest", "a10 a11 a12 a9", "a12 a9"],
   ["a new lineage spares the earlier ones", "a10 a11 b12 b13 b14 c15", "a10 a11 b13 b14 c15"],
   ["archives without a lineage are rotated out", "10 11 a12 a13", "a12 a13"],
-  ["but not by a later lineage", "10 a11 b12 b13", "10 a11 b12 b13"],
-  ["emptied data stays", "a10 a11 a0 a0 a0 a0", "a11 a0 a0 a0"],
-  ["so does data that was initialized again", "a90 a10 a50 a95 a99", "a90 a10 a95 a99"],
+  ["a later lineage spares archives without one", "10 a11 b12 b13", "10 a11 b12 b13"],
+  ["the archive before the data was emptied is kept", "a10 a11 a0 a0 a0 a0", "a11 a0 a0 a0"],
+  ["the archive before the data was reinitialized is kept", "a90 a10 a50 a95 a99", "a90 a10 a95 a99"],
   ["repeated drops are bounded", "a11 a0 a12 a0 a13 a0 a14 a0", "a12 a0 a13 a0 a14 a0"],
 ] as const;
 

@@ -23,7 +23,7 @@ const operations: Readonly<Record<string, (rig: Rig) => Promise<unknown>>> = {
   },
 };
 
-/** Each changes the rig, in which `shop/web` starts out on `a`. */
+/** Each changes the fixture, in which `shop/web` starts out on `a`. */
 const faults: Readonly<Record<string, (rig: Rig) => unknown>> = {
   healthy: () => undefined,
   down: ({ world }) => world.submit({ kind: "remove_services", services: [web] }),

@@ -15,7 +15,7 @@ const backup = await archiveOf("backup");
 
 for (const to of ["b", "c"]) {
   t.test(
-    `a backup imported on ${to} while the home is down is used once that is removed`,
+    `a backup imported on ${to} while the data's node is down is used once that node is removed`,
     async (t) => {
       const rig = await volumeRig(t);
       const { a, world, settle } = rig;

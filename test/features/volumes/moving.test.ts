@@ -9,7 +9,7 @@ import { web } from "../../scheduler/world.ts";
 import { mount, one, operationsOn, type Rig } from "./operations.ts";
 import { archiveOf, volumeRig } from "./volume-rig.ts";
 
-/** As adopted from Compose: only the record says whose it is. */
+/** Adds an anonymous volume as if adopted from Compose: only the record identifies its service. */
 async function addAnonymous({ a, world, settle, signal }: Rig) {
   await a.store.create({ name: "anon" }, { signal });
   a.files.set("anon", await archiveOf("sessions"));
@@ -193,7 +193,7 @@ t.test("a copy onto a volume of another container is refused before tasks stop",
   t.equal(rig.world.state.index, before.index);
 });
 
-t.test("down tells the current data from the copy that Compose mounts", async (t) => {
+t.test("down distinguishes the current data from the copy that Compose mounts", async (t) => {
   const rig = await volumeRig(t);
   await moveFromCompose(rig);
   takeDown(rig);

@@ -64,7 +64,7 @@ t.test("a node does not take another replica's new volume for its former data", 
   t.strictSame(losses("data"), ["restored", undefined]);
 });
 
-t.test("after a reset, anonymous volumes get other names than those given up", async (t) => {
+t.test("after a reset, anonymous volumes get new names", async (t) => {
   const { a, world, settle, signal } = await volumeRig(t);
   const owner = async () => {
     const [{ id: taskId } = task()] = world.running();

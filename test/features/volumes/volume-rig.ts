@@ -19,7 +19,9 @@ export function archiveOf(text: string): Promise<Buffer> {
   return buffer(archive);
 }
 
-/** Three members under the real scheduler. `shop/web` runs on `a`, with the volume `data`; `a` leads. */
+/**
+ * Three nodes under the real scheduler. `shop/web` runs on the leader `a`, with the volume `data`.
+ */
 export async function volumeRig(
   t: Test,
   spec: Partial<ServiceSpec> = {},

@@ -48,7 +48,7 @@ function start({ a, world, signal }: Rig, more: Partial<MountSpec> = {}) {
 }
 
 t.test(
-  "a copy is made while the task stands still, which then runs where the copy is",
+  "a copy stops the task, and restarts it on the target",
   async (t) => {
     const rig = await volumeRig(t);
     const { a, b, world, members } = rig;
@@ -62,13 +62,13 @@ t.test(
     t.strictSame(
       [...members.a.store.digests(), ...members.b.store.digests()],
       [],
-      "no piece stays",
+      "no blob remains",
     );
     await t.rejects(copy(rig, { to: "a" }), /a has .*export data .* --node a\n.*--replace/);
   },
 );
 
-t.test("a copy that fails leaves the task where it was, and an event", async (t) => {
+t.test("a failed copy leaves the task on its node and records an event", async (t) => {
   const faults: Record<string, (rig: Rig, asker: AbortController) => void> = {
     "cannot be reached": ({ hub, b, c }) => hub.cut(b.id, c.id),
     "The command was ended": (_, asker) => asker.abort(),
@@ -90,11 +90,11 @@ t.test("a copy that fails leaves the task where it was, and an event", async (t)
     await t.rejects(copy({ ...rig, signal: asker.signal }), new RegExp(words));
     t.strictSame(rig.world.perNode(), { a: 1 });
     matchWhole(t, await rig.told(1), [/^VolumeWorkFailed: .*tasks start again on a/]);
-    t.equal(await removed, "data", "the half copy goes");
+    t.equal(await removed, "data", "the partial copy is removed");
   }
 });
 
-t.test("what was left behind comes back by export and import, not by a copy", async (t) => {
+t.test("a leftover copy can replace the current data by export and import, but not by copy", async (t) => {
   const rig = await volumeRig(t);
   await copy(rig);
   await t.rejects(
@@ -103,7 +103,7 @@ t.test("what was left behind comes back by export and import, not by a copy", as
   );
 });
 
-t.test("without its service, the copy that was left is still told from the other", async (t) => {
+t.test("a leftover copy is still marked after its service is removed", async (t) => {
   const rig = await volumeRig(t);
   await copy(rig);
   rig.world.submit({ kind: "remove_services", services: [web] });
@@ -123,14 +123,14 @@ t.test("without its service, the copy that was left is still told from the other
   );
 });
 
-t.test("a copy that differs is not used", async (t) => {
+t.test("a copy that differs from the original is not used", async (t) => {
   const rig = await volumeRig(t);
   rig.b.hooks.onWrite = () => archiveOf("origami!");
   await t.rejects(copy(rig), /differs from the original/);
   t.strictSame(rig.world.perNode(), { a: 1 });
 });
 
-t.test("a lock that a daemon finds of its former self is released", async (t) => {
+t.test("a restarted daemon releases its earlier lock", async (t) => {
   const { world, settle, told, a, c } = await volumeRig(t);
   const lock = { id: "old", holder: c.id, volumes: ["data"], nodes: [a.id], purpose: "exported" };
   world.submit({ kind: "lock_volumes", lock });
@@ -141,7 +141,7 @@ t.test("a lock that a daemon finds of its former self is released", async (t) =>
 });
 
 t.test(
-  "an import deletes nothing for a bad archive, and no task starts on half of one",
+  "an import deletes nothing for a bad archive, and no task starts on a partial import",
   async (t) => {
     const rig = await volumeRig(t);
     const archive = await archiveOf("imported");
@@ -172,7 +172,7 @@ t.test("an incomplete volume that the engine has lost is listed, and can be remo
   await t.resolves(start(rig));
 });
 
-t.test("the volume of a replica that was scaled away is kept, until it is removed", async (t) => {
+t.test("the volume of a scaled-down replica is kept until it is removed", async (t) => {
   const rig = await volumeRig(t, { mode: { kind: "replicated", replicas: 3 } });
   const { a, b, c, world, settle, signal } = rig;
   for (const { store } of [b, c]) await store.create({ name: "data" }, { signal });
@@ -196,10 +196,10 @@ t.test("the volume of a replica that was scaled away is kept, until it is remove
   world.scale(0);
   settle();
   const statuses = (await listed()).map(({ status }) => status);
-  t.strictSame(statuses.toSorted(), ["kept", "used"], "a stopped service holds its first");
+  t.strictSame(statuses.toSorted(), ["kept", "used"], "a service with zero replicas still uses its first volume");
 });
 
-t.test("nothing is replaced while a machine that is silent may be the one meant", async (t) => {
+t.test("an import replaces nothing while an unreachable node may be the intended one", async (t) => {
   const rig = await volumeRig(t, { template: template() });
   const archive = await archiveOf("imported");
   rig.hub.cut(rig.b.id, rig.c.id);
@@ -210,7 +210,7 @@ t.test("nothing is replaced while a machine that is silent may be the one meant"
   t.strictSame(rig.a.filled, ["data"]);
 });
 
-t.test("a volume with other options is never used in silence", async (t) => {
+t.test("a volume with different options is rejected or reported", async (t) => {
   const rig = await volumeRig(t);
   const driver = (word: string) => ({
     name: "local",
@@ -227,13 +227,13 @@ t.test("a volume with other options is never used in silence", async (t) => {
   matchWhole(t, await rig.told(1), [/^VolumeUnexpected: .*as somebody has made it/]);
 });
 
-t.test("a missing directory is made, unless another machine may have it", async (t) => {
+t.test("a missing directory is created, unless another node may have it", async (t) => {
   const rig = await volumeRig(t, { requiredPaths: ["/no/never"] });
   const bind = (source: string, more = {}) => start(rig, { kind: "bind", source, ...more });
   rig.b.paths.add("/no/theirs");
   await t.rejects(bind("/no/theirs"), /b has it/);
   const offered = await whenCell(rig.b.probes, (all) => all.length > 0, rig);
-  t.strictSame(offered, [{ name: "/no/theirs", isThere: true }], "which says so");
+  t.strictSame(offered, [{ name: "/no/theirs", isThere: true }], "that node reports the path");
   await bind("/no/new");
   await t.rejects(bind("/no/never"), /does not exist on a/);
   rig.hub.cut(rig.a.id, rig.c.id);
@@ -244,7 +244,7 @@ t.test("a missing directory is made, unless another machine may have it", async 
 
 const named = (day: number) => `data@a.2030010${day}T000000Z.tar.gz`;
 
-/** With daily exports, of which that of the second day is the last. */
+/** A fixture with daily exports, the last of which was on day 2. */
 async function exporting(t: Test, madeOnDay?: number) {
   const directory = writeFiles(shortDirectory(t), { [named(1)]: "", [named(2)]: "", notes: "" });
   const time = { day: madeOnDay ?? 2 };
@@ -271,7 +271,7 @@ async function exporting(t: Test, madeOnDay?: number) {
   };
 }
 
-t.test("exports make up for a missed time, keep their number, and tell of failures", async (t) => {
+t.test("exports catch up on a missed time, rotate, and report failures", async (t) => {
   const { a, world, told, directory, time } = await exporting(t);
   time.day = 5;
   matchWhole(t, await told(1), [/^VolumeExported/]);
@@ -285,7 +285,7 @@ t.test("exports make up for a missed time, keep their number, and tell of failur
     { message: /last export of the volume data has failed.*breaks off/ },
   ]);
 
-  a.files.set("data", await archiveOf("mended"));
+  a.files.set("data", await archiveOf("repaired"));
   rmSync(directory, { recursive: true });
   time.day = 7;
   await told(3);
@@ -293,10 +293,10 @@ t.test("exports make up for a missed time, keep their number, and tell of failur
   mkdirSync(directory);
   time.day = 8;
   t.match((await told(4))[3], /^VolumeExported/);
-  t.strictSame(a.warnings(), [], "it goes when it is over");
+  t.strictSame(a.warnings(), [], "the warning clears after a success");
 });
 
-t.test("no export makes up for times before the service was made", async (t) => {
+t.test("no export catches up on times before the service was created", async (t) => {
   const { told, time, looks, signal } = await exporting(t, 5);
   await whenCell(looks, (count) => count > 100, { signal });
   time.day = 6;
@@ -310,7 +310,7 @@ async function passTo({ time, looks, signal }: Awaited<ReturnType<typeof exporti
   await whenCell(looks, (count) => count > from + 200, { signal });
 }
 
-t.test("exports go on after the clock was ahead once", async (t) => {
+t.test("exports continue after the clock has jumped ahead and back", async (t) => {
   const rig = await exporting(t);
   for (const [i, day] of [3, 366, 4, 5].entries()) {
     rig.time.day = day;
@@ -383,7 +383,7 @@ for (const [how, startOver] of Object.entries<(rig: Rig) => unknown>({
   );
 }
 
-t.test("an export that hangs is given up, and its tasks start again", async (t) => {
+t.test("a stalled export is aborted, and its tasks restart", async (t) => {
   const { a, world, told, time } = await exporting(t);
   a.store.read = async function* () {
     time.day += 0.5;
@@ -403,13 +403,13 @@ t.test("no export stops the tasks of a volume in memory, which would empty it", 
 });
 
 t.test(
-  "an archive leaves the log its room, and may fill any other disk",
+  "writeArchiveFile reserves space on the data disk, but not on other disks",
   { skip: notFull ?? false },
   async (t) => {
     const other = shortDirectory(t);
     const small = writeFiles(join(other, "small"), {});
     if (spawnSync("mount", ["-t", "tmpfs", "-o", "size=1m", "tmpfs", small]).status !== 0) {
-      return void t.pass("a small disk", { skip: "needs the right to mount" });
+      return void t.pass("a small disk", { skip: "needs permission to mount" });
     }
     using _mounted = { [Symbol.dispose]: () => void spawnSync("umount", [small]) };
     const write = (name: string, dataDirectory: string) =>

@@ -1,3 +1,5 @@
+// Writes and inspects the gzip archives of scheduled volume exports.
+
 import { createWriteStream } from "node:fs";
 import { open, stat } from "node:fs/promises";
 import { dirname } from "node:path";
@@ -10,7 +12,9 @@ import type { ExportArchive } from "../export-retention.ts";
 import { hasEntries } from "./inventory.ts";
 import type { VolumeParts } from "./volume-parts.ts";
 
-/** Tasks may stand still for an export, and a file server that is away holds a write for ever. */
+/**
+ * Tasks may be stopped during an export, and a write to an unreachable file server blocks forever.
+ */
 const stallMs = 600_000;
 
 type Origin = Omit<ExportArchive, "bytes">;
@@ -19,7 +23,7 @@ type Origin = Omit<ExportArchive, "bytes">;
 const gzipHeader = { bytes: 10, flagsAt: 3, hasComment: 0x10 };
 const maxCommentBytes = 256;
 
-/** What rotation needs to know about an archive. */
+/** Reads the lineage and size of an archive, for rotation. */
 export async function inspectArchiveFile(path: string): Promise<ExportArchive> {
   await using file = await open(path);
   const { buffer } = await file.read(Buffer.alloc(gzipHeader.bytes + maxCommentBytes));
@@ -41,7 +45,10 @@ async function* withOrigin(gzip: AsyncIterable<Uint8Array>, { lineage, isEmpty }
   }
 }
 
-/** Packs an archive into a new file, with nobody there to see it hang or fill the disk. */
+/**
+ * Writes a compressed archive. It runs unattended, so it fails if it stalls or the data disk runs
+ * low.
+ */
 export async function writeArchiveFile(
   path: string,
   {
@@ -69,7 +76,7 @@ export async function writeArchiveFile(
   }
   async function stalled(): Promise<never> {
     while (clock.monotonic() - movedAtMs < stallMs) await clock.sleep(stallMs / 10, { signal });
-    throw new Error(`Nothing moved for ${stallMs / 60_000} minutes on the way to ${path}.`);
+    throw new Error(`No progress for ${stallMs / 60_000} minutes while writing ${path}.`);
   }
 
   async function write() {

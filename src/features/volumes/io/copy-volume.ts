@@ -32,7 +32,10 @@ import { asApiError } from "./volume-rpc.ts";
 
 type Request = RouteRequest<"copyVolume">;
 
-/** Stops, copies, checks, and only then lets the tasks follow. The original is only ever read. */
+/**
+ * Copies a volume to another node: stops its tasks, copies, verifies, and only then moves the
+ * tasks. The original is never modified.
+ */
 export async function* copyVolume(desk: VolumeDesk, request: Request): AsyncGenerator<VolumeStep> {
   const {
     params: { volume },
@@ -48,15 +51,15 @@ export async function* copyVolume(desk: VolumeDesk, request: Request): AsyncGene
     { author, signal },
   );
   const { services } = lock;
-  const notDone = `${volumes.join(", ")} not ${purpose}; tasks start again on ${from.name}, which has all the data.`;
-  let failure: string | undefined = `${notDone} The command was ended.`;
+  const notDone = `${volumes.join(", ")} not ${purpose}; tasks restart on ${from.name}, which still has all the data.`;
+  let failure: string | undefined = `${notDone} The command was interrupted.`;
   try {
     yield { step: "stopping", volume, node: from.name, services };
     await lock.untilStopped();
     const added = bindingsMovingWith(desk.state.get(), volume, from.id).find(
       ({ name }) => !bindings.some((each) => each.name === name) && !volumes.includes(name),
     );
-    if (added) throw conflict(`${added.service} has begun to use ${added.name} too. Try again.`);
+    if (added) throw conflict(`${added.service} has started using ${added.name} too. Try again.`);
     for (const { name, options, labels, isOwn, sizeBytes } of views) {
       // The plan was made without the lock. The data may have been moved or lost since.
       const checkSource = () => findSource(desk, { name, on: from.id, flag: "--from" }, lock);
@@ -79,11 +82,11 @@ export async function* copyVolume(desk: VolumeDesk, request: Request): AsyncGene
   }
   await lock.settleOn(to.id);
   for (const name of volumes)
-    desk.tell("VolumeCopied", name, `${name} was ${purpose}; the original stays.`);
+    desk.tell("VolumeCopied", name, `${name} was ${purpose}; the original is kept.`);
   yield { step: "done", volume, node: to.name, services };
 }
 
-/** Whatever can be refused is, before anything stops. */
+/** Runs every possible check before any task is stopped. */
 async function planCopy(desk: VolumeDesk, { params: { volume }, body, signal }: Request) {
   await desk.catchUp({ signal });
   const to = findNode(desk, body.to);
@@ -94,7 +97,7 @@ async function planCopy(desk: VolumeDesk, { params: { volume }, body, signal }: 
   );
   if (from.id === to.id) {
     throw conflict(
-      `The volume ${volume} is on ${to.name} already. If another machine's copy is meant, name it with --from.`,
+      `The volume ${volume} is already on ${to.name}. To copy it from another node, use --from.`,
     );
   }
   const bindings = bindingsMovingWith(desk.state.get(), volume, from.id);
@@ -113,14 +116,14 @@ async function planCopy(desk: VolumeDesk, { params: { volume }, body, signal }: 
   await refuseStranded(desk, { bindings, from, to }, { signal });
   const tasks = activeTasks(desk, { volumes: views.map(({ name }) => name), nodes: [from.id] });
   refuseUnfit(desk, to, tasks);
-  // Those without a record are scratch space, or the cluster is too old to move them.
+  // Anonymous volumes without a record are scratch space, or the cluster is too old to move them.
   const unnamed = tasks.find(
     (task) =>
       statusOf(desk.observations.get(), task)?.holdsVolumes && !anonymous.includes(task.service),
   );
   if (unnamed !== undefined && !body.leaveUnnamed) {
     throw conflict(
-      `${unnamed.service} has volumes without a name too, which would be empty on ${to.name}. If their data does not count, add --leave-unnamed.`,
+      `${unnamed.service} also has anonymous volumes, which would be empty on ${to.name}. If their data does not matter, add --leave-unnamed.`,
     );
   }
   return { from, to, views, leftBehind, bindings };
@@ -191,14 +194,14 @@ function refuseImmovable(
   const { name, kind, services } = view;
   if (kind !== "engine") {
     throw conflict(
-      `The files of ${name} are not the engine's (${kind}), so they are not copied. See: skein volume export VOLUME FILE`,
+      `Cannot copy ${name}: its files are not managed by the container engine (${kind}). See: skein volume export VOLUME FILE`,
     );
   }
   refuseForeignUser(view);
   const uses = usesOfVolume(state.get(), name);
   if (uses.length === 0 && services.length > 0 && view.storage === undefined) {
     throw conflict(
-      `${name} has no name in the manifest, so no task would follow it. Export it, and import it into a named one.`,
+      `${name} is an anonymous volume, so no task would follow it. Export it, and import it into a named volume.`,
     );
   }
   const known = { node: to, report: observations.get().reports.get(to.id) };
@@ -207,7 +210,7 @@ function refuseImmovable(
     const mount = uses.find((use) => use.service === service)?.mount;
     if (runsPerNode(spec.mode) || mount?.source?.includes(".Node.")) {
       throw conflict(
-        `${service} has a volume ${name} of its own on each machine. See: skein volume export VOLUME FILE`,
+        `${service} has a separate volume ${name} on each node. See: skein volume export VOLUME FILE`,
       );
     }
     const unmet = unmetConstraint(spec, known);
@@ -230,17 +233,17 @@ function refuseTaken(
   const [ofSource, ofTarget] = [source.node, to.name].map((node) => `${name}-${node}.tgz`);
   if (isLeftCopy(source) && locations.every(({ lost }) => lost)) {
     throw conflict(
-      `The copy of ${name} on ${source.node} is not the current data. To make it that, first: skein volume adopt ${storage} --node ${source.node}`,
+      `The copy of ${name} on ${source.node} is not the current data. To make it current, first run: skein volume adopt ${storage} --node ${source.node}`,
     );
   }
   if (locations.some(({ nodeId }) => nodeId === to.id)) {
-    // No task would follow a copy of what was left behind, to whichever machine.
+    // No task would follow a copy of leftover data, whichever node it goes to.
     const remedy = isLeftCopy(source)
-      ? `To replace that by the data of ${source.node}, first: skein volume export ${name} ${ofSource} --node ${source.node}\nThen: skein volume import ${name} ${ofSource} --node ${to.name} --replace`
-      : "Choose another machine, or let one join.";
+      ? `To replace it with the data on ${source.node}, first: skein volume export ${name} ${ofSource} --node ${source.node}\nThen: skein volume import ${name} ${ofSource} --node ${to.name} --replace`
+      : "Choose another node, or add one.";
     const use =
       status === "kept"
-        ? "for a replica that was scaled away"
+        ? "for a replica that was scaled down"
         : status === "used"
           ? "in use"
           : "on record";
@@ -248,20 +251,20 @@ function refuseTaken(
   }
   if (there !== undefined && status !== "incomplete" && !replace) {
     throw conflict(
-      `${to.name} has a volume ${name} already, perhaps with data that ${source.node} lacks. To save that: skein volume export ${name} ${ofTarget} --node ${to.name}\nTo delete it for the copy, add --replace.`,
+      `${to.name} already has a volume ${name}, possibly with data that ${source.node} lacks. To save it: skein volume export ${name} ${ofTarget} --node ${to.name}\nTo overwrite it, add --replace.`,
     );
   }
   // The engine does not delete a volume that a container mounts, even a stopped one.
   const holder = there?.containers[0];
   if (holder !== undefined) {
     throw conflict(
-      `The container ${holder.name} on ${to.name} has the volume ${name}. Remove that first.`,
+      `The container ${holder.name} on ${to.name} mounts the volume ${name}. Remove the container first.`,
     );
   }
 }
 
 function refuseUnfit(desk: VolumeDesk, to: ClusterNode, coming: readonly Task[]): void {
-  if (to.eligibility !== "active") throw conflict(`${to.name} is draining, and takes no tasks.`);
+  if (to.eligibility !== "active") throw conflict(`${to.name} is draining and accepts no tasks. Choose another node.`);
   const state = desk.state.get();
   const capacity = desk.observations.get().reports.get(to.id)?.capacity;
   const there = state.tasks
@@ -277,7 +280,7 @@ function refuseUnfit(desk: VolumeDesk, to: ClusterNode, coming: readonly Task[])
     )
       continue;
     throw conflict(
-      `${to.name} has not the ${word} free that the tasks of the volume reserve. Make room first.`,
+      `${to.name} does not have enough free ${word} for the reservations of the volume's tasks. Free some, or choose another node.`,
     );
   }
 }

@@ -1,3 +1,5 @@
+// Fills a volume on this node from an archive, for an import or a copy, and verifies the result.
+
 import { hash } from "node:crypto";
 import type { Volume, VolumeDefinition } from "../../../agent/runtime/index.ts";
 import { movedInto } from "../../../agent/runtime/io/docker/volumes/tar-entries.ts";
@@ -13,18 +15,20 @@ import { asApiError } from "./volume-rpc.ts";
 type FillOptions = {
   readonly definition: VolumeDefinition;
   readonly archive: AsyncIterable<Uint8Array>;
-  /** Files that are there may be deleted. */
+  /** Allows existing files to be deleted. */
   readonly replace: boolean;
   /** Accepts an archive that looks like a mistake. */
   readonly force: boolean;
-  /** Of a copy: compares the volume with its original. An import is compared with its archive. */
+  /**
+   * Set for a copy: compares the volume with its original. An import is compared with its archive.
+   */
   readonly compare: ((options: Abortable) => Promise<void>) | undefined;
   readonly report: (progress: { readonly step?: "checking"; readonly warning?: string }) => void;
 };
 
 /**
- * Gives a volume of this node the files of an archive, and no others. The volume is marked
- * incomplete from its first change until it has been read back.
+ * Replaces a volume's files with those of an archive. The volume is marked incomplete from its
+ * first change until it has been read back.
  */
 export class VolumeFill {
   readonly #parts: VolumeParts;
@@ -49,9 +53,9 @@ export class VolumeFill {
     const { driver = "local", options: driverOptions = {} } = found ?? definition;
     const kind = storageKind({ name: driver, options: driverOptions });
     if (kind === "memory")
-      throw new ApiError("invalid", `The ${this.#what} is in memory, and empty at each start.`);
+      throw new ApiError("invalid", `The ${this.#what} is in memory and starts empty every time, so it cannot be filled.`);
     const isIncomplete = own.isIncomplete(name);
-    // The rest of an interrupted copy can go at once, because its original exists.
+    // The remains of an interrupted copy can be deleted at once, because its original exists.
     if (kind === "engine" && (found === undefined || (isIncomplete && compare))) {
       if (found !== undefined) await own.erase(name, options);
       return await this.#fillNew(found ? this.#definitionOf(found) : definition, options);
@@ -61,13 +65,13 @@ export class VolumeFill {
     if (mustErase && kind !== "engine") {
       throw new ApiError(
         "conflict",
-        `The ${this.#what} has files that lie outside of the engine. Delete them there first.`,
+        `The ${this.#what} has files that the container engine does not manage. Delete them at their source first.`,
       );
     }
     if (mustErase && !replace && !isIncomplete) {
       throw new ApiError(
         "conflict",
-        `The ${this.#what} has files. To delete them for the new ones, add --replace.`,
+        `The ${this.#what} is not empty. To replace its files, add --replace.`,
       );
     }
     await this.#fillExisting(volume, { mustErase, ...options });
@@ -88,7 +92,7 @@ export class VolumeFill {
       await own.store.remove(name, parts).then(
         () => (keepsMark ? undefined : own.markComplete(name)),
         (why: unknown) =>
-          parts.logger.warn({ volume: name, reason: messageOf(why) }, "an incomplete volume stays"),
+          parts.logger.warn({ volume: name, reason: messageOf(why) }, "failed to remove incomplete volume"),
       );
       throw error;
     }
@@ -111,7 +115,7 @@ export class VolumeFill {
     this.#judgeArchive(before);
     if (mustErase) await this.#rehearse(() => content.read(digest), options);
     options.signal.throwIfAborted();
-    // From here on there is no way back, so it continues if the client disconnects.
+    // The following steps cannot be undone, so they continue if the client disconnects.
     if (mustErase) await this.#recreate(volume, before);
     else await own.markIncomplete(name);
     await own.store.write(name, content.read(digest), parts);
@@ -119,7 +123,7 @@ export class VolumeFill {
     await own.markComplete(name);
   }
 
-  /** Proves on a scratch volume that the engine unpacks this archive, and has room for it. */
+  /** Verifies on a scratch volume that the engine can unpack this archive and has space for it. */
   async #rehearse(archive: () => AsyncIterable<Uint8Array>, options: Abortable): Promise<void> {
     const { store } = this.#own;
     // A fixed name, so that the next attempt removes what a crash has left.
@@ -134,7 +138,7 @@ export class VolumeFill {
       const { code, message } = asApiError(error);
       throw new ApiError(
         code,
-        `The ${this.#what} is unchanged, because a trial in a scratch volume failed. ${message}`,
+        `The ${this.#what} is unchanged, because a test import into a scratch volume failed. ${message}`,
       );
     }
     await store.remove(name, this.#parts);

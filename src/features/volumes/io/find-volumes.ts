@@ -1,3 +1,5 @@
+// Looks up volumes across the cluster, and resolves which node a volume command refers to.
+
 import { ApiError, type VolumeList, type VolumeView } from "../../../api/contract/index.ts";
 import { type Abortable, messageOf } from "../../../lib/index.ts";
 import { timeoutSignal } from "../../../lib/io/system.ts";
@@ -16,7 +18,7 @@ import type { VolumeLocks } from "./volume-locks.ts";
 import type { VolumeParts } from "./volume-parts.ts";
 import type { VolumePeers } from "./volume-peers.ts";
 
-/** What a command about volumes is carried out with. */
+/** The dependencies of the volume commands. */
 export type VolumeDesk = VolumeParts & { readonly peers: VolumePeers; readonly locks: VolumeLocks };
 
 type Query = Parameters<VolumePeers["list"]>[1];
@@ -34,7 +36,7 @@ export async function volumesOn(
     const signal = AbortSignal.any([wanted.signal, late]);
     return (await Array.fromAsync(peers.list(node.id, query, { signal }))).flat();
   } catch (error) {
-    throw late.aborted ? new ApiError("timed_out", `${node.name} gave no answer in time.`) : error;
+    throw late.aborted ? new ApiError("timed_out", `${node.name} did not respond in time.`) : error;
   }
 }
 
@@ -61,7 +63,7 @@ export async function gatherVolumes(
   return { volumes, unanswered, ...(lost.length > 0 && { lost }) };
 }
 
-/** The one machine that is meant where none is named; undefined where none has the volume. */
+/** Infers the node when the user names none. Returns undefined if no node has the volume. */
 export async function nodeWith(
   desk: VolumeDesk,
   name: string,
@@ -69,7 +71,8 @@ export async function nodeWith(
   { isReplaced = false, ...wanted }: Abortable & { readonly isReplaced?: boolean },
 ): Promise<ClusterNode | undefined> {
   const state = desk.state.get();
-  // Before what is found: while its home is away, an old copy must not be taken for it.
+  // Records take precedence: while the recorded node is down, an old copy must not be mistaken for
+  // the data.
   const locations = locationsOfVolume(state, name).filter(({ slot }) => slot !== perNodeSlot);
   let names = [...new Set(locations.flatMap(({ nodeId }) => state.nodes.get(nodeId)?.name ?? []))];
   const gone = locations.find(({ nodeId }) => !state.nodes.has(nodeId));
@@ -77,7 +80,7 @@ export async function nodeWith(
   if (isReplaced && gone !== undefined && names.length > 0) {
     throw new ApiError(
       "conflict",
-      `The volume ${name} was lost with ${gone.nodeName}, and other replicas have theirs on ${names.join(", ")}. Say which node with ${flag}.`,
+      `The volume ${name} was lost with ${gone.nodeName}, and other replicas have theirs on ${names.join(", ")}. Select a node with ${flag}.`,
     );
   }
   if (names.length === 0) {
@@ -86,14 +89,14 @@ export async function nodeWith(
     if (isReplaced && found !== undefined && silent !== undefined) {
       throw new ApiError(
         "conflict",
-        `${found.node} has a volume ${name}, and ${silent.node} may have one too: it does not answer. Say which with ${flag}.`,
+        `${found.node} has a volume ${name}, and ${silent.node} may have one too but is not responding. Select a node with ${flag}.`,
       );
     }
     const outdated = volumes.find(isLeftCopy);
     if (outdated !== undefined) {
       throw new ApiError(
         "conflict",
-        `The copy of ${name} on ${outdated.node} is not the current data, but may be the last one. Say which node with ${flag}.`,
+        `The copy of ${name} on ${outdated.node} is not the current data, but may be the last one. Select a node with ${flag}.`,
       );
     }
     const areOne = volumes.every(({ kind }) => kind === "server");
@@ -102,11 +105,11 @@ export async function nodeWith(
   if (names.length <= 1) return names[0] === undefined ? undefined : findNode(desk, names[0]);
   throw new ApiError(
     "invalid",
-    `Each of ${names.sort().join(", ")} has a volume ${name}. Say which with ${flag}.`,
+    `Each of ${names.sort().join(", ")} has a volume ${name}. Select a node with ${flag}.`,
   );
 }
 
-/** A volume whose files are to be read, with its size. */
+/** Finds a readable copy of a volume, with its size. */
 export async function findSource(
   desk: VolumeDesk,
   {
@@ -141,22 +144,22 @@ export function findNode({ state }: VolumeDesk, text: string): ClusterNode {
     .nodes.values()
     .find(({ id, name }) => name === text || id === text);
   if (node !== undefined) return node;
-  throw new ApiError("not_found", `There is no node "${text}". See: skein node ls`);
+  throw new ApiError("not_found", `Node "${text}" not found. See: skein node ls`);
 }
 
-export function noVolume(name: string, where = "any machine that answers"): ApiError {
+export function noVolume(name: string, where = "any reachable node"): ApiError {
   return new ApiError(
     "not_found",
-    `There is no volume "${name}" on ${where}. See: skein volume ls`,
+    `Volume "${name}" not found on ${where}. See: skein volume ls`,
   );
 }
 
-/** What is no task cannot be stopped. */
+/** Skein cannot stop a container that it does not manage. */
 export function refuseForeignUser({ name, node, containers }: VolumeView): void {
   const user = containers.find(({ isRunning }) => isRunning);
   if (user === undefined) return;
   throw new ApiError(
     "conflict",
-    `The container ${user.name} on ${node} uses ${name}, and is no task. Stop it first.`,
+    `The container ${user.name} on ${node} uses ${name} and is not managed by Skein. Stop it first.`,
   );
 }

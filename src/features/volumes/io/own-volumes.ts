@@ -25,9 +25,11 @@ import type { VolumeParts } from "./volume-parts.ts";
 
 const maxOfferedPaths = 50;
 
-/** The volumes of this machine, and what they are to the cluster. */
+/** Lists and removes the volumes of this node, and tracks which are incomplete. */
 export class OwnVolumes {
-  /** What another machine has missed and this one has, and when; monotonic, ms. */
+  /**
+   * Host paths that this node has and another lacks, with the monotonic time of the offer in ms.
+   */
   readonly offeredPaths = new Cell<ReadonlyMap<string, number>>(new Map());
   readonly #parts: VolumeParts;
   readonly #marks: string;
@@ -47,12 +49,12 @@ export class OwnVolumes {
     throw new ApiError("invalid", `${this.node} runs no container engine, so it has no volumes.`);
   }
 
-  /** All of them, or that of one name. */
+  /** Lists all volumes, or only the named one. */
   async views(name: string | undefined, wanted: Abortable): Promise<VolumeView[]> {
     if (this.#parts.runtime.volumes === undefined) return [];
     const found =
       name === undefined ? await this.store.list(wanted) : [await this.store.find(name, wanted)];
-    // A mark keeps tasks from starting also without its volume, so it has to be there to remove.
+    // A mark blocks tasks even if its volume is gone, so it is listed to let the user remove it.
     const lost = this.#incomplete()
       .filter((each) => each === (name ?? each) && !found.some((volume) => volume?.name === each))
       .map((name) => ({ name, driver: "local", options: {}, labels: {}, mountpoint: "" }));
@@ -63,7 +65,7 @@ export class OwnVolumes {
     );
   }
 
-  /** @throws ApiError `conflict` where anybody needs it. */
+  /** @throws ApiError `conflict` if the volume is in use. */
   async remove(name: string, wanted: Abortable): Promise<void> {
     const { state, self, catchUp, submit, tell } = this.#parts;
     await catchUp(wanted);
@@ -87,14 +89,14 @@ export class OwnVolumes {
     await this.store.remove(name, wanted);
   }
 
-  /** The ended containers of this node's tasks would keep the engine from removing the volume. */
+  /** Removes the exited task containers that would keep the engine from removing the volume. */
   async removeEndedUsers(name: string, wanted: Abortable): Promise<void> {
     const users = (await this.store.users(wanted)).filter(({ volume }) => volume === name);
     const user = users.find(({ isOwn, isRunning }) => isRunning || !isOwn);
     if (user !== undefined) {
       throw new ApiError(
         "conflict",
-        `The container ${user.name} on ${this.node} has the volume ${name}. Remove that first.`,
+        `The container ${user.name} on ${this.node} mounts the volume ${name}. Remove the container first.`,
       );
     }
     for (const { containerId } of users) {
@@ -102,7 +104,9 @@ export class OwnVolumes {
     }
   }
 
-  /** Whether this machine has a path. Its reports then say so, which leads the task here. */
+  /**
+   * Whether this node has a host path. If so, its reports advertise it, so the task is placed here.
+   */
   async offerPath(path: string, wanted: Abortable): Promise<boolean> {
     const { runtime, clock } = this.#parts;
     if (!(await runtime.volumes?.hasPath(path, wanted))) return false;
@@ -116,7 +120,7 @@ export class OwnVolumes {
     return labels[containerLabels.clusterId] === this.#parts.state.get().clusterId;
   }
 
-  /** Noted in a file, as it has to outlast the daemon and a volume's labels cannot be changed. */
+  /** The mark is a file, because it must survive the daemon and volume labels are immutable. */
   isIncomplete(name: string): boolean {
     return existsSync(this.#markOf(name));
   }

@@ -25,7 +25,10 @@ import type { OwnVolumes } from "./own-volumes.ts";
 
 type Use = { readonly source: string; readonly mount: MountSpec; readonly spec: ServiceSpec };
 
-/** Checks all mounts of a container, and only then creates the volumes and directories it lacks. */
+/**
+ * A prestart hook that checks all mounts of a container, and only then creates missing volumes and
+ * directories.
+ */
 export function prepareMounts(
   desk: VolumeDesk,
   own: OwnVolumes,
@@ -56,7 +59,7 @@ export function prepareMounts(
     }
     for (const path of new Set(missing)) {
       await own.store.makePath(path, wanted);
-      desk.tell("DirectoryMade", path, `${path} was made on ${own.node}, empty, for ${spec.name}.`);
+      desk.tell("DirectoryMade", path, `Created the empty directory ${path} on ${own.node} for ${spec.name}.`);
     }
     const name = recordedContainer(state, task, request.labels[containerLabels.container]);
     // The revisions of a blue-green update run side by side, and cannot share them.
@@ -65,7 +68,7 @@ export function prepareMounts(
     )
       .filter(({ container }) => container === name)
       .map((volume) => [volume.target, volume.name]);
-    // The runtime derives their names from the owner, and must not find those that were given up.
+    // The runtime derives volume names from the owner, and must not find volumes that were reset.
     const generation = state.storage?.get(task.service)?.generation;
     const { volumeOwner } = request;
     return {
@@ -93,12 +96,15 @@ function storageRefusal(cause: string): Error {
 
 function refuseIncomplete(own: OwnVolumes, name: string): void {
   if (!own.isIncomplete(name)) return;
-  const summary = `The volume ${name} on ${own.node} is incomplete: a copy or an import has not ended`;
-  const remedy = `Repeat that, or start empty after: skein volume rm ${name} --node ${own.node}`;
+  const summary = `The volume ${name} on ${own.node} is incomplete: a copy or import did not finish`;
+  const remedy = `Repeat it, or start empty after: skein volume rm ${name} --node ${own.node}`;
   throw refusal(`${summary}. ${remedy}`, { summary, remedy });
 }
 
-/** An engine mounts whatever has the name, and says nothing of the options that it passes over. */
+/**
+ * Compares the options here, because an engine mounts any volume of that name and silently ignores
+ * them.
+ */
 async function prepareVolume(
   { tell }: VolumeDesk,
   own: OwnVolumes,
@@ -121,43 +127,45 @@ async function prepareVolume(
     tell(
       "VolumeUnexpected",
       name,
-      `The external volume ${name} was not on ${own.node}: ${spec.name} starts with a new one.`,
+      `The external volume ${name} did not exist on ${own.node}: ${spec.name} starts with a new one.`,
     );
   }
   const isSameDriver = [driver.name, `${driver.name}:latest`].includes(volume.driver);
-  // Of a plugin's volume only the engine that made it knows the options.
+  // The options of a plugin's volume are known only to the engine that created it.
   const isUntold = driver.name !== "local" && (isExternal || sameValue(volume.options, {}));
   if (isSameDriver && (isUntold || sameValue(volume.options, driver.options))) return;
   const is = driverText({ name: volume.driver, options: volume.options });
   const asked = driverText(driver) === is ? "another password" : driverText(driver);
-  const difference = `It is ${is}, and ${spec.name} asks for ${asked}.`;
+  const difference = `It is ${is}, but ${spec.name} requires ${asked}.`;
   if (mount.driver !== undefined || (own.isOwn(volume) && !isExternal)) {
-    const summary = `The volume ${name} on ${own.node} was made with other options, which cannot be changed`;
+    const summary = `The volume ${name} on ${own.node} was created with other options, which cannot be changed`;
     const remedy = "give the volume another `name`, or remove the old one";
     throw refusal(`${summary}: ${remedy}. ${difference}`, { summary, remedy });
   }
-  // Made by hand for this service, as one had to before manifests could say so.
+  // Created manually for this service, as was necessary before manifests supported volume options.
   if (!isExternal) {
     tell(
       "VolumeUnexpected",
       name,
-      `The volume ${name} on ${own.node} is used as somebody has made it; write \`external: true\` if that is meant. ${difference}`,
+      `The volume ${name} on ${own.node} was created outside Skein and is used as it is; set \`external: true\` if that is intended. ${difference}`,
     );
   }
 }
 
-/** Compose makes a missing directory. Here an empty one must not stand in for another machine's. */
+/**
+ * Compose creates a missing directory, but here an empty one must not replace another node's data.
+ */
 async function mustCreatePath(
   desk: VolumeDesk,
   own: OwnVolumes,
   { source: path, mount, spec }: Use,
   wanted: Abortable,
 ): Promise<boolean> {
-  // Under older rules `requiredPaths` is not stored.
+  // Older cluster versions do not store `requiredPaths`.
   if (rulesOf(desk.state.get()) < namesRules) return false;
   if ((await own.store.probe(path, wanted)) !== undefined) return false;
   const { storage } = desk.state.get();
-  // There is nothing to wait for if it holds no data, or if the operator has given that up.
+  // There is nothing to wait for if it holds no data, or if the operator has reset it.
   const isExpendable =
     storage !== undefined &&
     (dataPaths([mount]).length === 0 || storage.get(path)?.hasOutdatedCopies);
@@ -165,7 +173,7 @@ async function mustCreatePath(
     const doubt = await whereElse(desk, { path, spec }, wanted);
     if (doubt !== undefined) {
       const summary = `The path ${path} does not exist on ${own.node}, and ${doubt}`;
-      const remedy = "To start empty here, make it.";
+      const remedy = "To start empty here, create it.";
       throw refusal(`${summary} ${remedy}`, { summary, remedy });
     }
   }

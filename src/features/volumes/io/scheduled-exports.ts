@@ -1,3 +1,5 @@
+// Backs up volumes to archives on their cron schedules, and rotates the archives.
+
 import { readdir, rm } from "node:fs/promises";
 import { join } from "node:path";
 import {
@@ -32,7 +34,7 @@ import { isAway } from "./volume-rpc.ts";
 type Plan = NonNullable<VolumeCare["export"]> & {
   readonly volume: string;
   readonly node: NodeId;
-  /** When its service was made; wall clock, ms. */
+  /** When its service was created; wall clock, ms. */
   readonly sinceMs: number;
 };
 
@@ -50,14 +52,14 @@ const busyWarningMs = 600_000;
 const maxCauseLength = 150;
 const stamp = /^(\d{4})(\d\d)(\d\d)T(\d\d)(\d\d)(\d\d)Z\.tar\.gz$/;
 
-/** Each machine exports the volumes that it has, one at a time. The archives are its only memory. */
+/** Each node exports its own volumes, one at a time. The archives are the only persistent state. */
 export class ScheduledExports {
   readonly #desk: VolumeDesk;
   readonly #own: OwnVolumes;
-  /** By plan: times up to this one are dealt with; wall clock, ms. */
+  /** By plan: the time up to which due exports have been handled; wall clock, ms. */
   #doneUntilMs = new Map<string, number>();
   readonly #pending = new Map<string, Pending>();
-  /** By plan, of those whose last export on this machine has failed. */
+  /** By plan: why the last export on this node failed. */
   readonly #failures = new Map<string, string>();
 
   constructor(desk: VolumeDesk, own: OwnVolumes) {
@@ -65,7 +67,7 @@ export class ScheduledExports {
     this.#own = own;
   }
 
-  /** For `skein status`: nobody looks at the events of a backup before he needs it. */
+  /** Shown in `skein status`, because backup events are rarely read until the backup is needed. */
   warnings(): readonly NodeWarning[] {
     if (this.#failures.size === 0) return [];
     return [...this.#plans()].flatMap(([key, { volume }]) => {
@@ -74,12 +76,12 @@ export class ScheduledExports {
       return why === undefined
         ? []
         : nodeWarning("export_failed", `${what} ${why}`, {
-            remedy: "Mend that before the next one is due.",
+            remedy: "Fix this before the next export is due.",
           });
     });
   }
 
-  /** However many times were missed, one export makes up for them. */
+  /** Runs the exports that are due. One export covers any number of missed times. */
   async runDue(wanted: Abortable): Promise<void> {
     const { clock, isSettled } = this.#desk;
     if (!isSettled.get()) return;
@@ -103,7 +105,7 @@ export class ScheduledExports {
     }
   }
 
-  /** Of all machines. A volume that they share is exported by one. */
+  /** Returns the plans of all nodes. A shared volume is exported by only one of them. */
   #plans(): ReadonlyMap<string, Plan> {
     const state = this.#desk.state.get();
     const plans = [...state.services].flatMap(([key, service]) =>
@@ -150,7 +152,7 @@ export class ScheduledExports {
     this.#pending.delete(key);
     this.#failures.delete(key);
     if (isLeader.get() && isAway(this.#desk, plan.node))
-      this.#reportFailure(key, plan, "The machine does not answer.");
+      this.#reportFailure(key, plan, "The node is not responding.");
   }
 
   async #attempt(key: string, plan: Plan, wanted: Abortable): Promise<void> {
@@ -170,7 +172,7 @@ export class ScheduledExports {
       const extra = (await this.#rotate(plan, path)) - plan.keep;
       const kept =
         extra > 0
-          ? ` Its data has started over or shrunk, so rotation spares ${counted(extra, "older archive")}.`
+          ? ` Its data was reset or has shrunk, so rotation keeps ${counted(extra, "older archive")}.`
           : "";
       this.#failures.delete(key);
       tell(
@@ -196,7 +198,7 @@ export class ScheduledExports {
     tell(
       "VolumeExportFailed",
       volume,
-      `${volume} on ${nodeName(state.get(), node)} was not exported; earlier archives stay. ${cause}`,
+      `${volume} on ${nodeName(state.get(), node)} was not exported; earlier archives are kept. ${cause}`,
     );
   }
 
@@ -213,7 +215,7 @@ export class ScheduledExports {
   async #export(plan: Plan, wanted: Abortable): Promise<string> {
     await this.#checkSource(plan, wanted);
     const { directory, prefix } = this.#placeOf(plan);
-    // One that is named may be where a disk should be mounted.
+    // A configured directory is not created, since it may be the mount point of a missing disk.
     if (plan.directory === undefined) createDirectorySync(directory);
     // Fails for a missing directory before any task is stopped.
     await this.#archives(plan);
@@ -230,7 +232,7 @@ export class ScheduledExports {
     if (view.status === "incomplete") throw new Error("It is an incomplete copy.");
     if (isLeftCopy(view)) throw new Error("It is no longer the current copy.");
     if (stops && view.kind === "memory") {
-      throw new Error("It is in memory, and would be empty after a stop: leave `stop` out.");
+      throw new Error("It is in memory and would be empty after a stop: remove `stop`.");
     }
   }
 
@@ -259,7 +261,7 @@ export class ScheduledExports {
       [{ path: newest, atMs: Infinity }, ...earlier],
       async ({ path, atMs }) => {
         const archive = await inspectArchiveFile(path);
-        // Version 0.2 recorded no lineage. What is older than the service may be other data.
+        // Version 0.2 recorded no lineage. An archive older than the service may hold other data.
         return {
           ...archive,
           path,
@@ -273,8 +275,9 @@ export class ScheduledExports {
   }
 
   /**
-   * When the newest archive was made; now, where there is none. Nothing was missed before the service
-   * was there: after a restore, its empty volume must not take the place of an archive at once.
+   * Returns the time of the newest archive, or now if there is none. It is never before the
+   * service's creation, so that after a restore the empty volume does not immediately replace an
+   * archive.
    */
   async #lastMs(plan: Plan): Promise<number> {
     const { self, clock } = this.#desk;
@@ -282,12 +285,12 @@ export class ScheduledExports {
     return Math.min(Math.max(newest?.atMs ?? Infinity, plan.sinceMs), clock.now());
   }
 
-  /** The newest first. Those that a wrong clock has dated in the future come last. */
+  /** Lists archives, newest first. Any that a wrong clock has dated in the future come last. */
   async #archives(plan: Plan) {
     const nowMs = this.#desk.clock.now();
     const { directory, prefix } = this.#placeOf(plan);
     const names = await readdir(directory).catch((error: unknown) => {
-      throw codeOf(error) === "ENOENT" ? new Error(`There is no directory ${directory}.`) : error;
+      throw codeOf(error) === "ENOENT" ? new Error(`The directory ${directory} does not exist.`) : error;
     });
     return names
       .filter((name) => name.startsWith(prefix))
@@ -304,7 +307,7 @@ export class ScheduledExports {
       );
   }
 
-  /** With the machine in the name, as several may write to one file server. */
+  /** The prefix includes the node's name, since several nodes may write to one file server. */
   #placeOf({ volume, directory = join(this.#desk.dataDirectory, "exports") }: Plan) {
     return {
       directory,

@@ -1,3 +1,5 @@
+// Starts volume management on a node: handlers, prestart hooks, locks and scheduled exports.
+
 import { bindHandlers } from "../../../api/server/handler.ts";
 import { type Abortable, filterChanges, startController } from "../../../lib/index.ts";
 import { nodeName, usesOfVolume } from "../../../model/state/index.ts";
@@ -14,7 +16,7 @@ import { VolumeLocks } from "./volume-locks.ts";
 import type { VolumeParts } from "./volume-parts.ts";
 import { serveVolumes } from "./volume-peers.ts";
 
-/** An export may begin this late. */
+/** An export may start up to this late. */
 const resyncMs = 30_000;
 
 export function startVolumes(
@@ -46,7 +48,7 @@ export function startVolumes(
   );
 }
 
-/** Serves this machine's volumes, releases abandoned locks, exports, and watches its storage. */
+/** Serves this node's volumes, releases abandoned locks, runs exports and monitors storage. */
 export function runVolumes(given: Omit<VolumeParts, "signal">) {
   const ending = new AbortController();
   const parts = { ...given, signal: ending.signal };
@@ -66,7 +68,7 @@ export function runVolumes(given: Omit<VolumeParts, "signal">) {
   const common = {
     resyncMs,
     retryMaxMs: 10_000,
-    failureMessage: "volumes not looked after",
+    failureMessage: "volume reconciliation failed",
     clock,
     logger,
     signal: ending.signal,

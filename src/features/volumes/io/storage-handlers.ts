@@ -1,3 +1,5 @@
+// API handlers that list storage records, reset lost storage and adopt existing data.
+
 import { ApiError } from "../../../api/contract/index.ts";
 import { rejectionError } from "../../../api/contract/problem.ts";
 import { auditEntry } from "../../../api/server/audit.ts";
@@ -61,7 +63,7 @@ function checkOwnStorage(
   scope: Scope,
 ) {
   if (name.startsWith("/"))
-    throw new Refusal(`${name} is a host path. That takes a token of the role admin.`);
+    throw new Refusal(`${name} is a host path, which requires a token with the admin role.`);
   if (name.includes("/")) scope.need(name.slice(0, name.indexOf("/")));
   else checkOwn(scope, { kind: "volume", name });
 }
@@ -151,7 +153,7 @@ type Choice = {
   readonly flag: string;
 };
 
-/** A location on the one node that is meant, a lost one first. */
+/** Selects a location on the intended node, preferring a lost one. */
 function choose(desk: VolumeDesk, { name, locations, given, otherwise, flag }: Choice) {
   const isGiven = (each: StorageLocation) =>
     each.nodeId === given || locationNodeName(desk.state.get(), each) === given;
@@ -167,7 +169,7 @@ function choose(desk: VolumeDesk, { name, locations, given, otherwise, flag }: C
   if (names.length <= 1) return candidates.find(({ lost }) => lost) ?? candidates[0];
   throw new ApiError(
     "invalid",
-    `Replicas had ${describeData(name)} on each of ${names.join(", ")}. Say which with ${flag}.`,
+    `Replicas had ${describeData(name)} on each of ${names.join(", ")}. Select a node with ${flag}.`,
   );
 }
 

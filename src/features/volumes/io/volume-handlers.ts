@@ -1,3 +1,5 @@
+// API handlers that list, remove, copy, export and import volumes.
+
 import { containerLabels } from "../../../agent/runtime/index.ts";
 import { anonymousLabel } from "../../../agent/runtime/volume-store.ts";
 import { ApiError, type VolumeStep, type VolumeView } from "../../../api/contract/index.ts";
@@ -211,7 +213,7 @@ async function* importVolume(
   if (!replace && there?.status === "used" && activeTasks(desk, where).length > 0) {
     throw new ApiError(
       "conflict",
-      `The volume ${volume} on ${node.name} is in use. To stop its tasks and delete its files for the new ones, add --replace.`,
+      `The volume ${volume} on ${node.name} is in use. To stop its tasks and replace its files, add --replace.`,
     );
   }
   const definition = definitionOf(desk.state.get(), volume);
@@ -237,16 +239,16 @@ async function* importVolume(
     desk.tell(
       "VolumeWorkFailed",
       volume,
-      `The import of ${volume} on ${node.name} broke off: ${messageOf(error)}`,
+      `The import of ${volume} on ${node.name} failed: ${messageOf(error)}`,
     );
     throw error;
   }
-  desk.tell("VolumeImported", volume, `${volume} on ${node.name} has the files of an archive.`);
+  desk.tell("VolumeImported", volume, `${volume} on ${node.name} was imported from an archive.`);
   const warning = whyImportUnused(facts(), volume, node);
   yield { step: "done", ...about, services: lock.services, ...(warning && { warning }) };
 }
 
-/** How to create a volume so that its services take it for their own. */
+/** Returns the driver and labels that the volume's services expect it to have. */
 function definitionOf(state: ClusterState, name: string) {
   const { driver, volumeLabels } = usesOfVolume(state, name)[0]?.mount ?? {};
   const storage = recordNameOf(state, name);

@@ -1,3 +1,5 @@
+// Cluster-wide volume locks, which stop a volume's tasks during a copy, export or import.
+
 import { randomUUID } from "node:crypto";
 import { ApiError } from "../../../api/contract/index.ts";
 import { rejectionError } from "../../../api/contract/problem.ts";
@@ -19,22 +21,22 @@ import {
 import type { VolumeParts } from "./volume-parts.ts";
 import { isAway } from "./volume-rpc.ts";
 
-/** Beyond what a task may take by its manifest. */
+/** Added to the stop timeout in a task's spec. */
 const stopPatienceMs = 120_000;
 const releaseTimeoutMs = 5_000;
 
-/** To dispose of it lets the tasks start again where they were. */
+/** A held lock. Disposing it lets the tasks restart where they were. */
 export type HeldLock = AsyncDisposable & {
-  /** Aborts also when the cluster has taken the lock away. */
+  /** Also aborts if the cluster revokes the lock. */
   readonly signal: AbortSignal;
-  /** Whose tasks stop. */
+  /** The services whose tasks are stopped. */
   readonly services: string[];
   untilStopped(): Promise<void>;
-  /** Lets the tasks start on this node instead. */
+  /** Releases the lock and records `node` as the volume's location, so the tasks start there. */
   settleOn(home: NodeId, standsInFor?: NodeId): Promise<void>;
 };
 
-/** Keeps tasks away from volumes for as long as this daemon works on them, and no longer. */
+/** Acquires volume locks for this daemon's operations, and releases abandoned ones. */
 export class VolumeLocks {
   /** Counts release attempts. A failed one leaves a lock for {@link releaseAbandoned}. */
   readonly releases = new Cell(0);
@@ -61,7 +63,7 @@ export class VolumeLocks {
     this.#held.add(id);
     undo.defer(async () => {
       const signal = timeoutSignal(releaseTimeoutMs);
-      // Where this fails, it is an abandoned one.
+      // If this fails, the lock is released later as abandoned.
       if (isLocked())
         await this.#submit({ kind: "unlock_volumes", id }, { signal }).catch(() => undefined);
       this.#held.delete(id);
@@ -72,7 +74,7 @@ export class VolumeLocks {
     whenCell(state, () => !isLocked(), { signal }).then(
       () =>
         over.abort(
-          new ApiError("conflict", "The cluster had lost this machine, and gave the work up."),
+          new ApiError("conflict", "The operation was aborted, because the cluster lost contact with this node and released its lock."),
         ),
       () => undefined,
     );
@@ -90,7 +92,9 @@ export class VolumeLocks {
     };
   }
 
-  /** Those of an earlier daemon of this node and, as the leader, those of nodes that are away. */
+  /**
+   * Releases the locks of an earlier daemon of this node and, on the leader, those of failed nodes.
+   */
   async releaseAbandoned(wanted: Abortable): Promise<void> {
     const { state, self, isLeader, isSettled, submit, tell } = this.#parts;
     if (!isSettled.get()) return;
@@ -107,7 +111,7 @@ export class VolumeLocks {
       tell(
         "VolumeWorkFailed",
         volume,
-        `${who} went away while ${volume} was being ${purpose}. Its tasks start again where they were.`,
+        `${who} went down while ${volume} was being ${purpose}. Its tasks restart where they were.`,
       );
     }
   }
@@ -131,7 +135,7 @@ export class VolumeLocks {
         const who = nodeName(state.get(), task.nodeId);
         throw new ApiError(
           "timed_out",
-          `${who} does not confirm that ${fullTaskName(state.get(), task)} has stopped.`,
+          `${who} did not confirm that ${fullTaskName(state.get(), task)} has stopped.`,
         );
       }
       changed.reset();
@@ -158,7 +162,7 @@ export class VolumeLocks {
   }
 }
 
-/** Those that should run now with one of some volumes. */
+/** Returns the tasks that should be running with any of these volumes. */
 export function activeTasks(
   parts: VolumeParts,
   { volumes, nodes }: Pick<VolumeLock, "volumes" | "nodes">,
@@ -182,7 +186,7 @@ export function nodesSharing(
 /** A lock stops no job, so it cannot be taken while one of these tasks belongs to a job. */
 export function jobRefusal(tasks: readonly Task[]): string | undefined {
   const job = tasks.find(({ run }) => run !== undefined);
-  return job && `The job ${job.service} is working on the volume. Wait until it has ended.`;
+  return job && `The job ${job.service} is using the volume. Wait until it has finished.`;
 }
 
 function withRecordNames({ state }: VolumeParts, volumes: readonly string[]): readonly string[] {

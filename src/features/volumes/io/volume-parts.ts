@@ -3,7 +3,7 @@ import type { Abortable } from "../../../lib/index.ts";
 import type { NodeContext } from "../../../node/context.ts";
 import type { EventDraft } from "../../events/index.ts";
 
-/** What the care of volumes needs of the daemon. */
+/** The dependencies of the volumes feature. */
 export type VolumeParts = Pick<
   NodeContext,
   | "network"
@@ -18,13 +18,13 @@ export type VolumeParts = Pick<
   | "logger"
 > & {
   readonly runtime: Pick<ContainerRuntime, "volumes" | "remove">;
-  /** Resolves once this node knows all that is agreed. */
+  /** Resolves once this node has applied everything committed so far. */
   readonly catchUp: (wanted: Abortable) => Promise<unknown>;
-  /** Records an event about a volume, or a directory. */
+  /** Records an event about a volume or directory. */
   readonly tell: (reason: EventDraft["reason"], volume: string, message: string) => void;
-  /** Before a volume gets the files of a copy or an import. */
+  /** Called before a copy or import replaces a volume's files. */
   readonly beforeFilling: (volume: string, wanted: Abortable) => Promise<void>;
   readonly dataDirectory: string;
-  /** Aborts when the daemon ends. */
+  /** Aborts when the daemon stops. */
   readonly signal: AbortSignal;
 };

@@ -1,3 +1,5 @@
+// The peer RPCs that list, remove, read and fill the volumes of another node.
+
 import { z } from "zod";
 import { fingerprintOf, whole } from "../../../agent/runtime/io/docker/volumes/tar-entries.ts";
 import { ApiError } from "../../../api/contract/index.ts";
@@ -10,7 +12,7 @@ import type { OwnVolumes } from "./own-volumes.ts";
 import type { VolumeParts } from "./volume-parts.ts";
 import { serveVolumeRpc } from "./volume-rpc.ts";
 
-/** One at a time lies on each disk, so that a copy needs no room beside the volume. */
+/** Only one blob is on each disk at a time, so a copy needs little space beyond the volume. */
 const pieceBytes = 16 * 2 ** 20;
 const viewsPerAnswer = 200;
 const progressMs = 500;
@@ -25,7 +27,9 @@ const fillSchema = z.object({
     isForeign: z.boolean(),
   }),
   from: z.string().transform(nodeId),
-  /** Absent: the volume of the same name on that node. */
+  /**
+   * The blobs of an uploaded archive. If absent, the volume of the same name on `from` is copied.
+   */
   pieces: z.array(pieceSchema).optional(),
   replace: z.boolean(),
   force: z.boolean().optional(),
@@ -51,7 +55,7 @@ export const volumeProtocols = {
 
 export type VolumePeers = ReturnType<typeof serveVolumes>;
 
-/** What every member does with its volumes for any other. */
+/** Serves this node's volumes, and returns the clients for those of any node. */
 export function serveVolumes(parts: VolumeParts, own: OwnVolumes) {
   return {
     list: serveVolumeRpc(parts, volumeProtocols.list, async function* ({ name, withSize }, wanted) {
@@ -91,7 +95,7 @@ function serveFiles(parts: VolumeParts, own: OwnVolumes) {
     },
   );
 
-  /** The archive of a volume of any node. */
+  /** Reads a volume on any node as an archive. */
   function read(node: NodeId, name: string, wanted: Abortable): AsyncIterable<Uint8Array> {
     if (node === self) return whole(own.store.read(name, wanted));
     return fetched(node, send(node, { name }, wanted), wanted);
@@ -116,7 +120,7 @@ function serveFiles(parts: VolumeParts, own: OwnVolumes) {
     return undo;
   }
 
-  /** Both are read anew, which shows a change of the original too. */
+  /** Both are read again, which also detects a change of the original. */
   async function compare(from: NodeId, name: string, wanted: Abortable): Promise<void> {
     const both = await Promise.all(
       [from, self].map((node) => Array.fromAsync(fingerprint(node, { name }, wanted))),
@@ -124,7 +128,7 @@ function serveFiles(parts: VolumeParts, own: OwnVolumes) {
     if (new Set(both.flat()).size === 1) return;
     throw new ApiError(
       "conflict",
-      `The copy of ${name} on ${own.node} differs from the original. Does something else write to it?`,
+      `The copy of ${name} on ${own.node} differs from the original. Check whether something else is writing to it.`,
     );
   }
 

@@ -57,7 +57,10 @@ export function isAway({ self, observations }: VolumeParts, node: NodeId): boole
   return node !== self && ["failed", "left"].includes(memberStatus(observations.get(), node));
 }
 
-/** A line that is cut says nothing by itself. Aborts also when it is disposed of. */
+/**
+ * Aborts when the node is marked failed, or on disposal. A severed connection raises no error by
+ * itself.
+ */
 function whileAlive(parts: VolumeParts, node: NodeId, wanted: Abortable): Abortable & Disposable {
   const over = new AbortController();
   const signal = AbortSignal.any([wanted.signal, over.signal]);
@@ -66,7 +69,7 @@ function whileAlive(parts: VolumeParts, node: NodeId, wanted: Abortable): Aborta
       over.abort(
         new ApiError(
           "unreachable",
-          `${nodeName(parts.state.get(), node)} does not answer, and its volumes are out of reach until it is back. See: skein status`,
+          `${nodeName(parts.state.get(), node)} is not responding, so its volumes are unavailable until it returns. See: skein status`,
         ),
       ),
     () => undefined,
