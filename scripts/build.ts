@@ -6,8 +6,8 @@ import { programs } from "./package.ts";
 import { root } from "./run.ts";
 
 /**
- * `npm run build`: the publishable form in `dist/`. Node strips no types inside node_modules,
- * and a bundle starts in less than half the time.
+ * `npm run build`: writes the publishable bundle to `dist/`. Node.js does not strip types inside
+ * node_modules, and a bundle starts in less than half the time.
  */
 const directory = join(root, "dist");
 await rm(directory, { recursive: true, force: true });

@@ -1,3 +1,5 @@
+// Builds the Debian package of Skein, with its own Node.js.
+
 import { execFileSync } from "node:child_process";
 import { hash } from "node:crypto";
 import {

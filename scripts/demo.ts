@@ -6,23 +6,23 @@ import { demoPrefix, demosOnThisMachine, endDemo } from "./demo/end.ts";
 import { root } from "./run.ts";
 
 /**
- * `npm run demo`: a tour of the main job. A process of its own makes it; this one ends whatever
- * that has started, however and whenever the tour ends: well, with a failure, or by a signal.
- * `-- --keep` leaves the cluster running, `-- --stop` ends one that was left.
+ * `npm run demo`: a tour of the main features. The tour runs in a child process, and this one
+ * cleans up after it, whether it succeeds, fails or is interrupted. `-- --keep` leaves the cluster
+ * running, and `-- --stop` stops it later.
  */
 const flags = process.argv.slice(2);
 const unknown = flags.find((flag) => flag !== "--keep" && flag !== "--stop");
 if (unknown !== undefined) {
-  console.error(`The demo takes --keep or --stop, and not ${unknown}.`);
+  console.error(`Unknown option ${unknown}. The demo accepts --keep or --stop.`);
   process.exit(2);
 }
 
 const { running, left } = demosOnThisMachine();
 if (running !== undefined) {
-  console.error(`A demo is under way in another terminal (process ${running}): end it first.`);
+  console.error(`A demo is running in another terminal (process ${running}). Stop it first.`);
   process.exit(1);
 }
-/** What ended the tour early; whatever comes after the first signal changes nothing. */
+/** The signal that interrupted the tour. Later signals are ignored. */
 let signalled: NodeJS.Signals | undefined;
 let endTour = (): void => undefined;
 for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const) {
@@ -32,11 +32,11 @@ for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const) {
     endTour();
   });
 }
-// The terminal may be gone, and what runs has to end all the same.
+// Cleanup must continue even if the terminal is gone.
 for (const stream of [process.stdout, process.stderr]) stream.on("error", () => undefined);
 
 for (const directory of left) {
-  console.log(`Ending what an earlier demo left running (${directory}) …`);
+  console.log(`Stopping an earlier demo (${directory}) …`);
   await endDemo(directory, { keepsLogs: false });
 }
 if (flags.includes("--stop")) {
@@ -46,13 +46,13 @@ if (flags.includes("--stop")) {
 if (signalled === undefined) {
   const directory = mkdtempSync(join(tmpdir(), demoPrefix));
   const isDone = await takeTour(directory);
-  if (signalled !== undefined) console.log(`\n${signalled}: ending what the demo has started …`);
+  if (signalled !== undefined) console.log(`\n${signalled}: stopping the demo …`);
   const hasFailed = !isDone && signalled === undefined;
   if (isDone && flags.includes("--keep")) {
-    console.log(`\nLeft running. Look around with:
+    console.log(`\nThe cluster is still running. Explore it with:
   export SKEIN_HOST=${join(directory, "n2", "skein.sock")}
   bin/skein node ls; bin/skein ps; bin/skein logs web
-End it with: npm run demo -- --stop`);
+Stop it with: npm run demo -- --stop`);
   } else await endDemo(directory, { keepsLogs: hasFailed });
   if (hasFailed) console.error(`Logs are in ${directory}`);
   if (signalled === undefined) process.exit(isDone ? 0 : 1);
@@ -60,12 +60,12 @@ End it with: npm run demo -- --stop`);
 process.removeAllListeners(signalled);
 process.kill(process.pid, signalled);
 
-/** Resolves with whether it came to its end. */
+/** Returns whether the tour completed. */
 async function takeTour(directory: string): Promise<boolean> {
   const tour = spawn(process.execPath, [join(root, "scripts", "demo", "tour.ts"), directory], {
-    // The channel tells the tour when this process is gone and nobody would clean up.
+    // The IPC channel lets the tour detect that this process, which cleans up, is gone.
     stdio: ["ignore", "inherit", "inherit", "ipc"],
-    // A group of its own, which a terminal's Ctrl-C misses: it ends at once and as a whole.
+    // In its own process group, it misses the terminal's Ctrl-C and can be killed as a whole.
     detached: true,
   });
   endTour = () => {

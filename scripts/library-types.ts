@@ -3,8 +3,9 @@ import type { Schema } from "../src/api/server/io/openapi/components.ts";
 import { describeRoutes, type RouteShape } from "../src/api/server/io/openapi/document.ts";
 
 /**
- * The declarations of the client: its `types.ts`, with the routes spelt out from their JSON Schemas.
- * Those that the compiler makes would name zod's types, and every file that has a schema.
+ * Generates the client library's declarations: its `types.ts`, plus route types derived from the
+ * JSON Schemas. Compiler-generated declarations would reference zod and every file that has a
+ * schema.
  */
 export async function libraryTypes(typesPath: string): Promise<string> {
   const { shapes, schemas } = await describeRoutes();
@@ -17,7 +18,7 @@ export async function libraryTypes(typesPath: string): Promise<string> {
     "export type SkeinError = InstanceType<SkeinErrorClass>;\n",
     `export interface Routes {\n${routes.join("")}}\n`,
     ...writer.declarations.values(),
-    // Else what is not marked so would be exported too.
+    // Otherwise declarations without `export` would be exported too.
     "export {};\n",
   ].join("\n");
 }
@@ -42,11 +43,11 @@ function routeOf(
   }`;
 }
 
-/** In what is sent, that which has a default may be missing; in an answer the client has filled it in. */
+/** A field with a default is optional in a request. In a response the client has filled it in. */
 type Manner = { readonly isInput: boolean; readonly indent: string };
 
 class TypeWriter {
-  /** Of the named schemas that were referred to. */
+  /** The declarations of the named schemas referenced so far. */
   readonly declarations = new Map<string, string>();
   readonly #schemas: Readonly<Record<string, Schema>>;
 

@@ -5,7 +5,9 @@ import { inlineRouteIndex } from "../src/api/contract/io/inline-route-index.ts";
 import { libraryTypes } from "./library-types.ts";
 import { root } from "./run.ts";
 
-/** `import { connect } from "skein"`: one file that needs no other, and its declarations. */
+/**
+ * Builds the client library (`import { connect } from "skein"`): one standalone file and its types.
+ */
 export async function buildLibrary(directory: string): Promise<void> {
   const source = join(root, "src", "cli", "library");
   const olderNode = join(source, "older-node.ts");

@@ -6,9 +6,9 @@ import { sampleMutants } from "./mutants/sample.ts";
 import { runsIn } from "./test-plan.ts";
 
 /**
- * `npm run mutants -- FOLDER`: would the tests notice? Makes a seeded sample of small changes to
- * the pure code in `src/FOLDER`, runs its fast tests and some simulation seeds on each, and lists
- * those that nothing found. `--again` leaves out what the last run with that seed has found.
+ * `npm run mutants -- FOLDER`: mutation testing. Applies a seeded sample of small changes to the
+ * pure code in `src/FOLDER`, runs its fast tests and some simulation seeds on each, and lists the
+ * survivors. `--again` skips the mutants that the last run with that seed killed.
  */
 const seedsByFolder = new Map<string, Readonly<Record<string, number>>>([
   ["raft", { raft: 40, runner: 15 }],
@@ -30,7 +30,7 @@ function refuse(why: string): never {
 function wholeNumber(flag: string, text: string): number {
   return /^[1-9]\d*$/.test(text)
     ? Number(text)
-    : refuse(`${flag} takes a whole number from 1, not "${text}".`);
+    : refuse(`${flag} must be a positive integer, not "${text}".`);
 }
 
 function inShort(code: string): string {
@@ -48,13 +48,13 @@ const { values, positionals } = parseArgs({
   },
 });
 const folder = positionals.join(" ");
-const seeds = seedsByFolder.get(folder) ?? refuse(`"${folder}" is none of the folders.`);
+const seeds = seedsByFolder.get(folder) ?? refuse(`Unknown folder "${folder}".`);
 const [count, seed] = [wholeNumber("--count", values.count), wholeNumber("--seed", values.seed)];
 const pattern = `src/${folder}/**/${values.file.replace(/\.ts$/, "")}.ts`;
 const sample = await sampleMutants(pattern, { count, seed });
-if (sample.length === 0) refuse(`There is nothing to change in ${pattern}.`);
+if (sample.length === 0) refuse(`There is nothing to mutate in ${pattern}.`);
 
-// By way of `exit`, at which the running tests are ended.
+// The `exit` handlers kill the running tests.
 for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"]) process.on(signal, () => process.exit(1));
 process.env["SKEIN_TIER"] = "fast";
 process.env["SKEIN_MUTANTS_SEEDS"] = JSON.stringify(seeds);
@@ -79,12 +79,12 @@ const survivors = sample
   .sort((a, b) => a.file.localeCompare(b.file) || a.start - b.start);
 for (const mutant of survivors) {
   const { file, line, original, replacement } = mutant;
-  const note = verdicts.get(mutant) === "unreached" ? "  (no test comes here)" : "";
+  const note = verdicts.get(mutant) === "unreached" ? "  (not covered)" : "";
   console.log(`${file}:${line}  ${inShort(original)}  ->  ${inShort(replacement)}${note}`);
 }
 const noticed = sample.length - survivors.length;
 const share = ((100 * noticed) / sample.length).toFixed(1);
 const hung = [...verdicts.values()].filter((verdict) => verdict === "hung").length;
 console.log(
-  `${folder}, seed ${seed}: ${noticed} of ${sample.length} found (${share} %), ${hung} by a time-out`,
+  `${folder}, seed ${seed}: ${noticed} of ${sample.length} killed (${share} %), ${hung} by a timeout`,
 );

@@ -1,15 +1,17 @@
+// Paths and child process helpers for the npm scripts.
+
 import { type ChildProcess, spawn } from "node:child_process";
 import { dirname, join } from "node:path";
 import { createInterface } from "node:readline";
 import { fileURLToPath } from "node:url";
 
-/** The top of the checkout. */
+/** The root of the checkout. */
 export const root: string = dirname(dirname(fileURLToPath(import.meta.url)));
 
-/** For the environment of tests: most of a start goes into stripping types and compiling. */
+/** Environment for tests, whose startup time is mostly type stripping and compilation. */
 export const compileCache = { NODE_COMPILE_CACHE: join(root, ".tap", "compiled") };
 
-/** The program of the sources, unless the runner of the tests has bundled one. */
+/** The `skein` program: the test runner's bundle if there is one, else the sources. */
 export const skein = process.env["SKEIN_BUNDLED"] ?? join(root, "bin", "skein");
 
 /** Runs a command with its output shown; resolves with its exit status (128 for a signal). */
@@ -26,7 +28,7 @@ export async function run(
   return await statusOf(child, command);
 }
 
-/** Runs a command and hands each line of its output to `onLine`; resolves with its exit status. */
+/** Runs a command and passes each output line to `onLine`; resolves with its exit status. */
 export async function runLines(
   command: string,
   args: readonly string[],

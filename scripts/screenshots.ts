@@ -10,15 +10,15 @@ import { type Scene, scenes } from "./page/scenes.ts";
 import { Shop } from "./page/shop.ts";
 
 /**
- * `npm run screenshots -- DIRECTORY`: the page of five real daemons while things go well and
- * wrong, as `SCENE-VIEW-desktop|phone-light|dark.png`.
+ * `npm run screenshots -- DIRECTORY`: captures the dashboard of five real daemons in healthy and
+ * failing scenes, as `SCENE-VIEW-desktop|phone-light|dark.png`.
  */
 const { values, positionals } = parseArgs({
   allowPositionals: true,
   strict: false,
   options: { only: { type: "string" }, views: { type: "string" } },
 });
-const names = [...scenes.map(({ name }) => name), "doors"];
+const names = [...scenes.map(({ name }) => name), "sign-in"];
 const wanted = typeof values.only === "string" ? values.only.split(",") : names;
 const viewNames = [...new Set(scenes.flatMap(({ views }) => Object.keys(views)))];
 const wantedViews = typeof values.views === "string" ? values.views.split(",") : undefined;
@@ -43,16 +43,16 @@ const stop = new AbortController();
 for (const signal of ["SIGINT", "SIGTERM"]) process.once(signal, () => stop.abort());
 const { signal } = stop;
 
-// The daemons leave the firewall of this host alone.
+// Keeps the daemons from changing this host's firewall.
 process.env["SKEIN_NAMES"] = "off";
 await mkdir(output, { recursive: true });
 await using directory = await mkdtempDisposable(join(tmpdir(), "skein-shots-"));
 await using browser = await launchBrowser();
 const played = scenes.filter(({ name }) => wanted.includes(name));
 if (played.length > 0) await play(played);
-if (wanted.includes("doors")) {
+if (wanted.includes("sign-in")) {
   const place = { directory: directory.path, address: "127.0.221.9" };
-  await shootDoors(browser, place, join(output, "doors"));
+  await shootDoors(browser, place, join(output, "sign-in"));
 }
 
 async function play(all: readonly Scene[]): Promise<void> {
@@ -79,11 +79,11 @@ async function shoot(camera: Camera, { name, views }: Scene): Promise<void> {
     const [address = "", ...keys] = steps.replace("NOW", new Date().toISOString()).split(" ");
     await visit(page, `#/${address}`);
     for (const key of keys) await page.keyboard.press(key, { delay: 100 });
-    // Logs and figures have no last answer to wait for.
+    // Logs and metrics stream continuously, so there is no final response to wait for.
     await sleep(700, undefined, { signal });
     await page.locator("body:not(:has([aria-busy=true]))").waitFor();
     await camera.take(join(output, `${name}-${view}`));
-    // Not by the mouse, which would stay over some row of the next view.
+    // Not with the mouse, which would then hover over a row of the next view.
     if (view === "shell")
       await page.evaluate(`document.querySelector(".shell .act + .act")?.click()`);
     else if (keys.length > 0) await page.keyboard.press("Escape");

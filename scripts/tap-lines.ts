@@ -1,4 +1,6 @@
-/** What a TAP stream tells, while it is read line by line. */
+// Parses a TAP stream line by line, to print progress and count results.
+
+/** The results read so far. */
 export interface TapTotals {
   readonly passed: number;
   readonly failures: readonly string[];
@@ -9,15 +11,16 @@ export interface TapTotals {
 const diagnosticsLimit = 40;
 
 /**
- * Reads TAP version 14 with indented subtests, the output of `tap --reporter=tap`: calls
- * `say` with a line for every test file and with every failed assertion's path and
- * diagnostics, and counts assertions.
+ * Reads TAP version 14 with indented subtests, as written by `tap --reporter=tap`. Prints a line
+ * for every test file, and the path and diagnostics of every failed assertion.
  */
 export class TapLines {
   readonly #say: (line: string) => void;
-  /** The names of the subtests that enclose the line that is read. */
+  /** The subtests that enclose the current line. */
   #path: { readonly indent: number; readonly name: string }[] = [];
-  /** Indentation of the last line that ended a subtest: the result that follows only sums it up. */
+  /**
+   * Indentation of the last line that ended a subtest. The result that follows is only its summary.
+   */
   #closed = -1;
   #diagnostics: { readonly end: string; lines: number } | undefined;
   #hasFailed = false;
@@ -72,7 +75,7 @@ export class TapLines {
     }
   }
 
-  /** The YAML block below a result; that of a failed assertion is shown. */
+  /** Consumes the YAML block below a result, and prints that of a failed assertion. */
   #isDiagnostics(line: string, text: string, indent: number): boolean {
     const block = this.#diagnostics;
     if (block === undefined) {

@@ -7,7 +7,7 @@ import { isInstalled } from "./test-tools.ts";
 const startTimeoutMs = 60_000;
 
 /**
- * Starts `dockerd` if no engine answers and this user can start one. Disposal stops it; an engine
+ * Starts `dockerd` if no engine responds and this user can start one. Disposal stops it; an engine
  * that was already running is left alone.
  */
 export async function ensureEngine(

@@ -1,3 +1,5 @@
+// Runs test files in parallel processes and merges their TAP output.
+
 import { spawn } from "node:child_process";
 import { createInterface } from "node:readline";
 import { root } from "./run.ts";
@@ -7,20 +9,20 @@ export interface TestJob {
   readonly name: string;
   readonly argv: readonly string[];
   readonly timeoutSeconds: number;
-  /** It takes only what others leave of the processors. */
+  /** Runs at the lowest CPU priority. */
   readonly isModest?: boolean;
 }
 
 /** How long a file took, ms. */
 export type FileTime = readonly [file: string, ms: number];
 
-/** A test that hangs says so itself; one that cannot is ended after this many seconds more. */
+/** A hanging test reports its own timeout. If it cannot, it is killed this many seconds later. */
 const graceSeconds = 15;
 
 /**
- * Runs jobs, some at a time, and hands on the lines of one TAP stream in which each is a subtest.
- * Not by tap's own runner: it has Node load modules into every process, also into those that tests
- * start, which for a hundred small files and for each command takes longer than all else.
+ * Runs jobs with bounded concurrency, and emits one TAP stream in which each is a subtest. tap's
+ * own runner is not used: it preloads modules into every process, including those that tests spawn,
+ * which dominates the run time of small files and CLI commands.
  */
 export async function runJobs(
   jobs: readonly TestJob[],
@@ -76,13 +78,13 @@ async function runJob(
     timeout: (timeoutSeconds + graceSeconds) * 1_000,
     killSignal: "SIGKILL",
   });
-  child.once("error", () => undefined); // An abort, which also ends it.
+  child.once("error", () => undefined); // Raised by an abort, which also kills the child.
   const lines: string[] = [];
   const reader = createInterface({ input: child.stdout }).on("line", (line) => lines.push(line));
   const read = new Promise((resolve) => reader.once("close", resolve));
   const problem = await new Promise<string | undefined>((resolve) => {
     child.once("exit", (code, by) => {
-      resolve(code === 0 ? undefined : `ended: ${by ?? `status ${code}`}`);
+      resolve(code === 0 ? undefined : `exited: ${by ?? `status ${code}`}`);
     });
   });
   await read;

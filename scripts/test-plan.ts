@@ -11,13 +11,13 @@ export type Tier = (typeof tiers)[number];
 const modes = ["isolated", "alone", "shared"] as const;
 const knownTags: readonly string[] = [...tiers, ...modes];
 
-/** Limits for a job that hangs, far above what any takes on a busy machine. */
+/** Timeouts for a hanging job, far above what any takes on a busy host. */
 const timeoutSeconds = { fast: 600, ci: 900, full: 2_400, long: 2_400 } as const;
 
 /** The tier that `--tier` and `--long` ask for. */
 export function chooseTier(flags: { readonly tier: string; readonly long: boolean }): Tier {
   const tier = tiers.find((each) => each === flags.tier);
-  if (tier === undefined) throw new Error(`There is no tier "${flags.tier}".`);
+  if (tier === undefined) throw new Error(`Unknown tier "${flags.tier}".`);
   return flags.long ? "long" : tier;
 }
 

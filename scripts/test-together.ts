@@ -1,20 +1,20 @@
 import { pathToFileURL } from "node:url";
 
 /**
- * `test-together.ts FILE…`: test files one after the other in one process, for
- * those that share nothing but code. The start of a process takes longer than most of them.
+ * `test-together.ts FILE…`: runs independent test files sequentially in one process, because
+ * starting a process takes longer than most of them.
  */
 const files = process.argv.slice(2);
-// tap names the directories of tests after the arguments, and all are too long for that.
+// tap names test directories after the arguments, and the full list would be too long.
 process.argv.length = 3;
 const { default: t } = await import("tap");
-// A file that cleans up after itself would have all end when its last test has.
+// Otherwise a file with a teardown would end the whole run after its last test.
 t.removeAllListeners("idle");
 for (const file of files) {
   const from = performance.now();
   await import(pathToFileURL(file).href);
   if (!t.idle) await new Promise<void>((done) => t.once("idle", done));
-  // A file may have chosen to run its own cases side by side.
+  // A file may have enabled parallel execution for its own cases.
   t.jobs = 1;
   t.comment(`${file} took ${Math.round(performance.now() - from)} ms`);
 }

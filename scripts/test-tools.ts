@@ -52,7 +52,7 @@ export function isInstalled(file: string): boolean {
   return (process.env["PATH"] ?? "").split(":").some((folder) => existsSync(resolve(folder, file)));
 }
 
-/** The missing packages of a tier and those below it. Any engine that answers stands for Debian's. */
+/** The missing packages of a tier and those below it. Any running engine satisfies `docker.io`. */
 export function findMissingPackages(tier: Tier): readonly string[] {
   return tiers
     .slice(0, tiers.indexOf(tier) + 1)

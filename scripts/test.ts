@@ -38,7 +38,7 @@ const usage = `usage: npm test -- [--tier ${tiers.join("|")}] [--long] [--shard 
 /** A folder's files of this tier. A file that is named runs whatever its tier. */
 function findFiles(argument: string, tier: Tier): readonly string[] {
   const path = resolve(root, argument);
-  if (!existsSync(path)) throw new Error(`There is no ${path}.`);
+  if (!existsSync(path)) throw new Error(`${path} does not exist.`);
   if (!statSync(path).isDirectory()) return [relative(root, path)];
   const files = globSync("test/**/*.test.ts", { cwd: root }).filter(
     (file) => join(root, file).startsWith(`${path}/`) && runsIn(file, tier),
@@ -61,7 +61,7 @@ function readArguments() {
     const paths = positionals.length === 0 ? ["test"] : positionals;
     const files = paths.flatMap((path) => findFiles(path, tier));
     const jobs = selectShard(planJobs(files, tier), values.shard);
-    if (jobs === undefined) throw new Error(`There is no shard "${values.shard}".`);
+    if (jobs === undefined) throw new Error(`Invalid shard "${values.shard}".`);
     return { tier, jobs };
   } catch (error) {
     console.error(`${messageOf(error)}\n${usage}`);
@@ -77,7 +77,7 @@ const times: FileTime[] = [];
 const failedJobs: string[] = [];
 const env: Record<string, string> = {
   ...compileCache,
-  // Daemons on this host itself leave its firewall and routes alone.
+  // Daemons that run directly on this host must not change its firewall and routes.
   SKEIN_NAMES: "off",
   SKEIN_ISSUER: "local",
   SKEIN_TIER: tier,
@@ -118,16 +118,16 @@ async function runAll(): Promise<void> {
   mkdirSync(reports, { recursive: true });
   if (tier === "fast") useScratchDirectory(cleanup);
   else cleanup.use(await ensureEngine(join(reports, "dockerd.log"), stopping.signal));
-  // Their time is virtual, so they can run whenever the others wait.
+  // Simulations use virtual time, so they can run whenever other tests are idle.
   const simulating = runPhase("sim", 1);
   await runPhase("unit", Math.max(2, Math.floor(availableParallelism() / 2)));
   if (jobs.some(({ phase }) => phase === "e2e" || phase === "alone")) {
-    // It is what people install, and a daemon of it starts with half the work.
+    // The bundle is what users install, and its daemon starts in half the time.
     const directory = join(reports, "package");
     rmSync(directory, { recursive: true, force: true });
     env["SKEIN_BUNDLED"] = await buildPackage(directory);
   }
-  // One plays up to five machines. With less than a core for it, daemons miss each other's heartbeats.
+  // Each job runs up to five nodes. With less than one core per job, daemons miss heartbeats.
   await runPhase("e2e", Math.min(3, availableParallelism()));
   await simulating;
   await runPhase("alone", 1);

@@ -1,3 +1,5 @@
+// Runs Skein daemons on loopback addresses, for the demo, screenshots and tests.
+
 import { type ChildProcess, spawn } from "node:child_process";
 import { createWriteStream, existsSync, readFileSync } from "node:fs";
 import http from "node:http";
@@ -9,7 +11,7 @@ export { skein };
 
 type Result = { readonly status: number; readonly stdout: string; readonly stderr: string };
 
-/** One of the demo's daemons, at a loopback address of its own. */
+/** One daemon, with its own loopback address and data directory. */
 export class DemoNode {
   readonly name: string;
   readonly address: string;
@@ -23,9 +25,9 @@ export class DemoNode {
     readonly address: string;
     readonly directory: string;
     readonly runtime: string;
-    /** More of the daemon's flags. */
+    /** Extra daemon flags. */
     readonly flags?: readonly string[];
-    /** What starts Skein; absent: this checkout. */
+    /** The command that starts Skein. Defaults to this checkout. */
     readonly program?: readonly string[];
   }) {
     this.#program = options.program ?? [skein];
@@ -48,12 +50,12 @@ export class DemoNode {
     return join(this.dataDirectory, "skein.sock");
   }
 
-  /** Of the daemon; undefined while it does not run. */
+  /** The daemon's pid, or undefined if it is not running. */
   get pid(): number | undefined {
     return this.#process?.exitCode === null ? this.#process.pid : undefined;
   }
 
-  /** Starts the daemon and waits until its API answers. */
+  /** Starts the daemon and waits until its API responds. */
   async start(join: { readonly seed: string; readonly token: string } | undefined): Promise<void> {
     const args = [...this.#args, ...(join === undefined ? [] : [`--join=${join.seed}`])];
     const log = createWriteStream(`${this.dataDirectory}.log`, { flags: "a" });
@@ -75,13 +77,13 @@ export class DemoNode {
     while (!existsSync(this.socketPath) || (await this.get("/v1/status")) === undefined) {
       if (child.exitCode !== null || Date.now() > deadline) {
         const last = readFileSync(`${this.dataDirectory}.log`, "utf8").trimEnd().split("\n").at(-1);
-        throw new Error(`${this.name} does not start; see ${this.dataDirectory}.log: ${last}`);
+        throw new Error(`${this.name} failed to start; see ${this.dataDirectory}.log: ${last}`);
       }
       await sleep(100);
     }
   }
 
-  /** What the API answers to a path; undefined while it does not. Cheaper than a process each. */
+  /** Sends a GET to the API, which is cheaper than running the CLI. Undefined on any failure. */
   get<T>(path: string): Promise<T | undefined> {
     const { promise, resolve } = Promise.withResolvers<T | undefined>();
     const options = { socketPath: this.socketPath, path, agent: false, timeout: 5_000 };
@@ -95,12 +97,12 @@ export class DemoNode {
         resolve(response.statusCode === 200 ? (JSON.parse(body) as T) : undefined),
       );
     });
-    outgoing.on("timeout", () => outgoing.destroy(new Error("no answer within 5 s")));
+    outgoing.on("timeout", () => outgoing.destroy(new Error("no response within 5 s")));
     outgoing.on("error", () => resolve(undefined));
     return promise;
   }
 
-  /** Ends the daemon with a signal and waits for it. */
+  /** Signals the daemon and waits for it to exit. */
   async stop(signal: NodeJS.Signals): Promise<void> {
     const child = this.#process;
     if (child === undefined || child.exitCode !== null || child.signalCode !== null) return;
@@ -109,26 +111,26 @@ export class DemoNode {
     await ended;
   }
 
-  /** Resolves with the exit status of the daemon that runs. */
+  /** Resolves with the daemon's exit status. */
   async ended(): Promise<number | null> {
     const child = this.#process;
     if (child === undefined || child.exitCode !== null) return child?.exitCode ?? null;
     return await new Promise((resolve) => child.once("exit", resolve));
   }
 
-  /** Ends the daemon if it runs, and its proxy, which would outlive a daemon that was killed. */
+  /** Stops the daemon, and its proxy, which would outlive a killed daemon. */
   async remove(): Promise<void> {
     await this.stop("SIGINT");
     await capture(skein, ["proxy", "--stop", "--socket", join(this.dataDirectory, "proxy.sock")]);
   }
 
-  /** Runs the command line against this node. */
+  /** Runs the CLI against this node. */
   async skein(...args: readonly string[]): Promise<Result> {
     const [program = skein, ...before] = this.#program;
     return await capture(program, [...before, ...args], { env: { SKEIN_HOST: this.socketPath } });
   }
 
-  /** The same, as data. */
+  /** Runs the CLI with `--json` and parses its output. */
   async json<T>(...args: readonly string[]): Promise<T> {
     const { status, stdout, stderr } = await this.skein(...args, "--json");
     if (status !== 0) throw new Error(`skein ${args.join(" ")}: ${stderr}`);
@@ -141,7 +143,7 @@ export async function capture(
   args: readonly string[],
   options: {
     readonly env?: Readonly<Record<string, string>>;
-    /** Whether a terminal's Ctrl-C misses it. */
+    /** Shields the process from a terminal's Ctrl-C. */
     readonly isDetached?: boolean;
   } = {},
 ): Promise<Result> {
@@ -164,7 +166,7 @@ export async function capture(
   return { status: await promise, stdout, stderr };
 }
 
-/** One request over a connection of its own; the body, or an error. */
+/** Sends a GET on a new connection and returns the body. Rejects unless the status is 200. */
 export async function request(options: {
   readonly host: string;
   readonly port: number;
@@ -194,7 +196,7 @@ export async function request(options: {
       });
     },
   );
-  outgoing.on("timeout", () => outgoing.destroy(new Error("no answer within 5 s")));
+  outgoing.on("timeout", () => outgoing.destroy(new Error("no response within 5 s")));
   outgoing.on("error", reject);
   return await promise;
 }

@@ -1,3 +1,5 @@
+// Stops a demo's processes and removes its containers, images, firewall rules and files.
+
 import { readdirSync, readFileSync, readlinkSync, realpathSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
@@ -6,16 +8,16 @@ import { capture } from "./cluster.ts";
 import { demoLabel, demoRepository, hasEngine } from "./image.ts";
 import { removeFromNetwork } from "./network.ts";
 
-/** How the names of demos' directories begin; everything that a demo runs names its own. */
+/** The prefix of demo directories. Every demo process has its directory in its arguments. */
 export const demoPrefix = "skein-demo-";
 
-/** A daemon gives up on an orderly end after 4.5 s. */
+/** A daemon abandons its graceful shutdown after 4.5 s. */
 const orderlyEndMs = 6_000;
 const pollMs = 50;
 
 type Program = { readonly pid: number; readonly argv: readonly string[] };
 
-/** The demo that is under way on this machine, and the directories of those that left something. */
+/** Returns the pid of a running demo, and the directories of demos that left something behind. */
 export function demosOnThisMachine(): {
   readonly running: number | undefined;
   readonly left: readonly string[];
@@ -31,8 +33,8 @@ export function demosOnThisMachine(): {
 }
 
 /**
- * Ends all that a demo runs and removes what it made. It goes by what is there, so it does not
- * matter how far the demo had come, nor who started it.
+ * Removes everything of a demo. It discovers what exists, so it works however far the demo got and
+ * whichever process started it.
  */
 export async function endDemo(
   directory: string,
@@ -47,9 +49,9 @@ export async function endDemo(
   if (!keepsLogs) rmSync(directory, { recursive: true, force: true });
 }
 
-/** Ends the daemons, proxies and replicas that were started with a path in a directory. */
+/** Stops the daemons, proxies and replicas that were started with a path in `directory`. */
 export async function endPrograms(directory: string): Promise<void> {
-  // In good order first: a daemon finishes what it has asked the engine for.
+  // Gracefully first, so that a daemon completes its requests to the engine.
   const deadline = performance.now() + orderlyEndMs;
   const daemons = () => programsOf(directory).filter(({ argv }) => argv.includes("daemon"));
   for (const { pid } of daemons()) signal(pid, "SIGINT");
@@ -61,13 +63,13 @@ export async function endPrograms(directory: string): Promise<void> {
 }
 
 async function removeFromEngine(directory: string): Promise<void> {
-  // Out of reach of a Ctrl-C, which would end them half-way.
+  // Detached, so that a Ctrl-C does not interrupt the cleanup.
   const docker = (...args: readonly string[]) => capture("docker", args, { isDetached: true });
   const label = `label=${demoLabel}=${basename(directory)}`;
   const { stdout } = await docker("ps", "-aq", "--filter", label);
   const containers = stdout.split("\n").filter((id) => id !== "");
   if (containers.length > 0) await docker("rm", "-f", "-v", ...containers);
-  // With the tags that daemons have given them.
+  // Includes the tags that daemons have added.
   const named = await docker("images", "--format={{.Repository}}:{{.Tag}}", demoRepository);
   await docker("rmi", ...named.stdout.split("\n").filter((tag) => tag !== ""));
 }
@@ -77,8 +79,8 @@ function isLog(name: string): boolean {
 }
 
 /**
- * The processes that were started with a path in a directory: daemons, proxies, commands, and
- * replicas without an engine. A person's own look at it, say with `less`, is none of them.
+ * Finds the daemons, proxies, commands and process-runtime replicas that have a path in `directory`
+ * among their arguments. Other programs, such as a user's `less`, are excluded.
  */
 function programsOf(directory: string): readonly Program[] {
   const ours = ["node", basename(realpathSync("/bin/sh"))];
@@ -88,11 +90,11 @@ function programsOf(directory: string): readonly Program[] {
     try {
       const argv = readFileSync(`/proc/${name}/cmdline`, "utf8").split("\0");
       if (!argv.some((each) => each.includes(directory))) return [];
-      // A package that was installed anew leaves the running file without its name.
+      // Reinstalling the package unlinks the running executable.
       const program = basename(readlinkSync(`/proc/${name}/exe`).replace(/ \(deleted\)$/, ""));
       return ours.includes(program) ? [{ pid, argv }] : [];
     } catch {
-      // It has ended meanwhile, or is another user's.
+      // The process has exited, or belongs to another user.
       return [];
     }
   });
@@ -102,6 +104,6 @@ function signal(pid: number, name: NodeJS.Signals): void {
   try {
     process.kill(pid, name);
   } catch {
-    // It has ended meanwhile.
+    // The process has already exited.
   }
 }

@@ -1,3 +1,5 @@
+// Builds the two versions of the demo's service, as images or for the process runtime.
+
 import { execFileSync, spawnSync } from "node:child_process";
 import { chmodSync, copyFileSync, cpSync, mkdirSync, realpathSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
@@ -5,21 +7,20 @@ import { fileURLToPath } from "node:url";
 
 const app = join(dirname(fileURLToPath(import.meta.url)), "app.js");
 
-/** The demo's service in its two versions. */
 export const demoRepository = "skein-demo/hello";
 const demoImages = [`${demoRepository}:1`, `${demoRepository}:2`] as const;
 
-/** Of the demo's containers: the name of its directory. */
+/** The label of the demo's containers. Its value is the name of the demo's directory. */
 export const demoLabel = "skein-demo";
 
-/** Whether a container engine answers here. */
+/** Whether a container engine responds on this host. */
 export function hasEngine(): boolean {
   return spawnSync("docker", ["version"], { stdio: "ignore", timeout: 10_000 }).status === 0;
 }
 
 /**
- * The demo's service as two "images" for the process runtime: directories with a `run`
- * file. Resolves with their names.
+ * Creates two "images" for the process runtime, directories with a `run` file, and returns their
+ * paths.
  */
 export function makeDirectories(directory: string): readonly [string, string] {
   return ["1", "2"].map((version) => {
@@ -39,8 +40,7 @@ export function makeDirectories(directory: string): readonly [string, string] {
 }
 
 /**
- * The demo's service as two images, made from this machine's own files (the Node that runs
- * this, and the libraries it is linked to): no registry is needed.
+ * Builds two images from this host's Node.js and its shared libraries, so no registry is needed.
  */
 export function makeImages(directory: string): readonly [string, string] {
   const rootfs = join(directory, "rootfs");

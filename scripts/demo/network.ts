@@ -1,13 +1,17 @@
+// Removes the firewall rules and the route that the demo's service discovery has set up.
+
 import { addressText, isInRange, rangeOf } from "../../src/model/state/index.ts";
 import { unrouteRange } from "../../src/proxy/discovery/io/local-range.ts";
 import { permitInput } from "../../src/proxy/discovery/io/netfilter/input-permit.ts";
 import { openIptables } from "../../src/proxy/discovery/io/netfilter/iptables.ts";
 import { openNftables } from "../../src/proxy/discovery/io/netfilter/nftables.ts";
 
-/** Its own, so that what the demo has set up can be told from what another daemon has. */
+/** A dedicated range, which distinguishes the demo's rules from those of another daemon. */
 export const demoRange = "198.19.240.0/20";
 
-/** A proxy that is killed leaves its rules and the route. Who has no rights finds none. */
+/**
+ * A killed proxy leaves its rules and route behind. Without privileges there are none to remove.
+ */
 export async function removeFromNetwork(): Promise<void> {
   const range = rangeOf(demoRange);
   const removals = [openNftables, openIptables].map(async (open) => {

@@ -7,8 +7,8 @@ import { demoLabel, hasEngine, makeDirectories, makeImages } from "./image.ts";
 import { demoRange } from "./network.ts";
 
 /**
- * `tour.ts DIRECTORY`: the main job on three daemons on this machine's loopback, each step with
- * what it shows and how long it took. `scripts/demo.ts` starts it, and ends what it leaves running.
+ * `tour.ts DIRECTORY`: demonstrates the main features on three loopback daemons, printing each
+ * step's result and duration. `scripts/demo.ts` starts it and cleans up afterwards.
  */
 const [, , directory = ""] = process.argv;
 process.once("disconnect", () => process.exit(1));
@@ -33,11 +33,11 @@ function say(text: string): void {
 }
 
 const runtime = hasEngine() ? "docker" : "process";
-console.log("Skein demo: three daemons on this machine, one cluster.");
+console.log("Skein demo: a cluster of three daemons on this host.");
 console.log(
   runtime === "docker"
-    ? "A Docker engine answers here: replicas are containers."
-    : "No Docker engine answers here: replicas are plain processes (no isolation).",
+    ? "Docker is available: replicas are containers."
+    : "Docker is not available: replicas are plain processes (no isolation).",
 );
 
 const flags = ["--names=nftables", `--address-range=${demoRange}`];
@@ -87,7 +87,7 @@ async function runningTasks(name = "web"): Promise<readonly TaskView[]> {
 async function until(what: string, test: () => Promise<boolean>, limitMs = 60_000): Promise<void> {
   const deadline = Date.now() + limitMs;
   while (!(await test())) {
-    if (Date.now() > deadline) throw new Error(`after ${limitMs / 1_000} s still not: ${what}`);
+    if (Date.now() > deadline) throw new Error(`timed out after ${limitMs / 1_000} s waiting for: ${what}`);
     await sleep(100);
   }
 }
@@ -98,7 +98,7 @@ function spreadOf(tasks: readonly TaskView[]): string {
     .join(", ");
 }
 
-/** Asks again and again until told to stop; resolves with what was answered. */
+/** Sends requests continuously. `stop` returns their counts and the versions that responded. */
 function startLoad(): {
   stop(): Promise<{ total: number; failed: number; versions: Set<string> }>;
 } {
@@ -131,7 +131,7 @@ function startLoad(): {
 async function callByName(): Promise<void> {
   const [front] = await runningTasks("front");
   if (front?.hasNames !== true)
-    return say(`Left out, as names are off here: ${await whyNoNames()}`);
+    return say(`Skipped, because service discovery is off: ${await whyNoNames()}`);
   const elsewhere = (await runningTasks()).filter(({ node }) => node !== front.node);
   const call = (name: string) =>
     request({ host: second.address, port: frontPort, path: `/${name}` });
@@ -144,8 +144,8 @@ async function callByName(): Promise<void> {
 async function whyNoNames(): Promise<string> {
   const doctor = JSON.parse((await second.skein("doctor", "--json")).stdout) as DoctorView;
   const names = doctor.nodes.find(({ name }) => name === second.name)?.names;
-  if (names?.way !== "off") return "a program gets no mount namespace. Run the demo with Docker.";
-  return names.remedy ? `${names.reason}. To have them: ${names.remedy}` : `${names.reason}.`;
+  if (names?.way !== "off") return "a process gets no mount namespace. Run the demo with Docker.";
+  return names.remedy ? `${names.reason}. To enable it: ${names.remedy}` : `${names.reason}.`;
 }
 
 async function killOneReplica(): Promise<void> {
@@ -162,7 +162,7 @@ async function killOneReplica(): Promise<void> {
   });
 }
 
-/** The first process that runs this script itself, not the shell that watches over it. */
+/** Kills the first Node.js process that runs this script, not its supervising shell. */
 async function killOneProcess(script: string): Promise<void> {
   const { stdout } = await capture("pgrep", ["-f", script]);
   const pids = stdout.split("\n").filter((pid) => pid !== "");
@@ -176,7 +176,7 @@ async function main(): Promise<void> {
     runtime === "docker" ? makeImages(directory) : makeDirectories(directory),
   );
 
-  await step("Start a daemon: a new cluster. Start two more and join them by address", async () => {
+  await step("Start a daemon to create a cluster, then join two more by address", async () => {
     await first.start(undefined);
     const token = (await first.skein("token", "create")).stdout.trim();
     const seed = `${first.address}:7946`;
@@ -192,14 +192,14 @@ async function main(): Promise<void> {
   });
 
   writeCompose(imageOne, 3, imageTwo);
-  await step("Submit a Compose file to n2: three replicas of web, and one of front", async () => {
+  await step("Deploy a Compose file through n2: three replicas of web, and one of front", async () => {
     const { status, stdout, stderr } = await second.skein("up", "-f", composeFile);
     say(stderr + stdout);
-    if (status !== 0) throw new Error(`skein up ended with ${status}`);
+    if (status !== 0) throw new Error(`skein up exited with ${status}`);
     say(`spread: ${spreadOf(await runningTasks())}`);
   });
 
-  await step("Ask every node at its published port, and at the host name", async () => {
+  await step("Send requests to every node, by published port and by host name", async () => {
     for (const node of nodes) {
       say(
         `${node.name} port ${publishedPort}: ${await request({ host: node.address, port: publishedPort })}`,
@@ -215,9 +215,9 @@ async function main(): Promise<void> {
     say(`30 requests through n3: ${[...counts.values()].join(" + ")}`);
   });
 
-  await step("One service calls another by name: front, on n2, asks web", callByName);
+  await step("Service discovery: front, on n2, connects to web by name", callByName);
 
-  await step("Scale from 3 to 5: the three stay, two are added", async () => {
+  await step("Scale from 3 to 5: three replicas are kept, two are added", async () => {
     const before = (await runningTasks()).map((task) => task.containerId);
     const { stderr } = await third.skein("scale", "web=5");
     say(stderr);
@@ -227,9 +227,9 @@ async function main(): Promise<void> {
     if (kept !== 3 || after.length !== 5) throw new Error("expected 3 kept and 2 new");
   });
 
-  await step("Kill a replica behind the cluster's back: it is started again", killOneReplica);
+  await step("Self-healing: a killed replica is restarted", killOneReplica);
 
-  await step("Update to version 2, one at a time, while a client asks all the time", async () => {
+  await step("Rolling update to version 2, under continuous load", async () => {
     writeCompose(imageTwo, 5, imageTwo);
     const load = startLoad();
     const { status, stderr } = await second.skein("up", "-f", composeFile);
@@ -239,21 +239,21 @@ async function main(): Promise<void> {
     say(
       `${total} requests during the update, ${failed} failed; versions seen: ${[...versions].sort().join(", ")}`,
     );
-    if (status !== 0 || failed > 0) throw new Error("the update was not clean");
+    if (status !== 0 || failed > 0) throw new Error("the update failed or dropped requests");
   });
 
-  await step("Kill a whole node (kill -9 of n1's daemon): its replicas run elsewhere", async () => {
+  await step("Kill a node (kill -9 of n1's daemon): its replicas are rescheduled", async () => {
     await first.stop("SIGKILL");
-    await until("n1 given up and five replicas on the others", async () => {
+    await until("n1 marked failed and five replicas on the others", async () => {
       const tasks = await runningTasks();
       return tasks.length === 5 && tasks.every((task) => task.node !== "n1");
     });
     say((await second.skein("node", "ls")).stdout);
     say(`spread: ${spreadOf(await runningTasks())}`);
-    say(`n3 answers: ${await request({ host: third.address, port: publishedPort })}`);
+    say(`n3 responds: ${await request({ host: third.address, port: publishedPort })}`);
   });
 
-  await step("Start n1 again: it comes back, and there are still exactly five", async () => {
+  await step("Restart n1: it rejoins, and there are still exactly five replicas", async () => {
     await first.start(undefined);
     await until("n1 ready, exactly five replicas", async () => {
       const list = await second.json<NodeView[]>("node", "ls");
@@ -266,7 +266,7 @@ async function main(): Promise<void> {
 
 try {
   await main();
-  console.log(`\nAll of it took ${((performance.now() - startedAt) / 1_000).toFixed(0)} s.`);
+  console.log(`\nThe demo took ${((performance.now() - startedAt) / 1_000).toFixed(0)} s.`);
   process.exit(0);
 } catch (error) {
   console.error(`\nThe demo failed: ${error instanceof Error ? error.message : error}`);

@@ -1,3 +1,5 @@
+// Runs test files against mutants to find out which ones they kill.
+
 import { availableParallelism } from "node:os";
 import { basename } from "node:path";
 import { compileCache } from "../run.ts";
@@ -7,14 +9,14 @@ import { type Outcome, runTrial } from "./trial.ts";
 
 export type Verdict = Outcome | "unreached";
 
-/** A file is slow where it takes this many times as long as the quickest, which does little but start. */
+/** A file is slow if it takes this many times as long as the fastest, which is mostly startup. */
 const slowFactor = 2.5;
 const groupSize = 8;
 
 /**
- * What the test files say of each mutant. The quick files get one at a time, and find most. Of the
- * rest a slow file finds few, so it gets several at once, and halves of them where it fails: a
- * mutant counts as found only by a run in which it was alone.
+ * Fast files get one mutant at a time, and kill most. Slow files kill few of the rest, so they get
+ * groups, which are bisected on failure. A mutant counts as killed only by a run in which it was
+ * alone.
  */
 export async function hunt(
   mutants: readonly Mutant[],
@@ -39,9 +41,9 @@ export async function hunt(
 
   const quick = tests.filter(({ tookMs }) => tookMs <= slowMs);
   if ((await tryOn([], quick)) !== "passed") {
-    throw new Error("The quick files do not pass in one process: every mutant would seem found.");
+    throw new Error("The fast files fail in one process without any mutant, so every mutant would seem killed.");
   }
-  onProgress(`${mutants.length} mutants, ${quick.length} quick files`);
+  onProgress(`${mutants.length} mutants, ${quick.length} fast files`);
   await inParallel(mutants, async (mutant) => {
     const isItsOwn = ({ file }: Reach): number =>
       Number(basename(file, ".test.ts") === basename(mutant.file, ".ts"));
@@ -72,7 +74,7 @@ export function isFound(verdict: Verdict | undefined): boolean {
   return verdict === "failed" || verdict === "hung";
 }
 
-/** No two of a group change the same text. */
+/** Groups mutants so that no two in a group overlap. */
 function groupsOf(mutants: readonly Mutant[]): readonly (readonly Mutant[])[] {
   const groups: Mutant[][] = [];
   for (const mutant of mutants) {

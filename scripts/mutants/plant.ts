@@ -1,7 +1,9 @@
 import { registerHooks } from "node:module";
 import type { Mutant } from "./sample.ts";
 
-/** Loaded before the tests: the mutants in `SKEIN_MUTANTS` are in the source as it is read. */
+/**
+ * A preload hook that applies the mutants in `SKEIN_MUTANTS` to source files as they are loaded.
+ */
 const mutants: readonly Mutant[] = JSON.parse(process.env["SKEIN_MUTANTS"] ?? "[]");
 const lastFirst = mutants.toSorted((a, b) => b.start - a.start);
 

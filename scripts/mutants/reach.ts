@@ -5,7 +5,7 @@ import { join } from "node:path";
 import type { Mutant } from "./sample.ts";
 import { runTrial } from "./trial.ts";
 
-/** A test file, how long it takes without a mutant, and the mutants whose places it comes to. */
+/** A test file, its run time without mutants, and the mutants whose code it covers. */
 export type Reach = {
   readonly file: string;
   readonly tookMs: number;
@@ -15,15 +15,15 @@ export type Reach = {
 const limitMs = 300_000;
 
 /**
- * Goes by V8's own counts: Node puts spaces where it strips types, so offsets are the source's.
- * @throws when the file fails as it is: it would seem to find every mutant.
+ * Uses V8's coverage. Node.js replaces types with spaces, so its offsets match the source.
+ * @throws if the file fails unmutated, since it would seem to kill every mutant.
  */
 export async function measureReach(file: string, mutants: readonly Mutant[]): Promise<Reach> {
   using directory = mkdtempDisposableSync(join(tmpdir(), "skein-reach-"));
   const from = performance.now();
   const outcome = await runTrial([file], { env: { NODE_V8_COVERAGE: directory.path }, limitMs });
   const tookMs = performance.now() - from;
-  if (outcome !== "passed") throw new Error(`${file} ${outcome} without any mutant; mend it first`);
+  if (outcome !== "passed") throw new Error(`${file} ${outcome} without any mutant; fix it first`);
   const scripts = globSync(join(directory.path, "*.json")).flatMap(
     (report): Profiler.ScriptCoverage[] => JSON.parse(readFileSync(report, "utf8")).result,
   );

@@ -1,10 +1,14 @@
+// Draws a seeded sample of mutants from source files.
+
 import { hash } from "node:crypto";
 import { globSync, readFileSync } from "node:fs";
 import { Instrumenter } from "@stryker-mutator/instrumenter";
 
-/** A small mistake: the characters of a file from `start` to `end`, and what stands there instead. */
+/** A small injected bug: a range of a file, and its replacement. */
 export type Mutant = {
-  /** Follows from the seed and the text of its line: changes elsewhere leave a sample as it is. */
+  /**
+   * Derived from the seed and the line's text, so that changes elsewhere keep the sample stable.
+   */
   readonly id: string;
   readonly file: string;
   readonly line: number;
@@ -14,15 +18,15 @@ export type Mutant = {
   readonly replacement: string;
 };
 
-/** What these change is seen by the type checker, or is text for people. */
+/** These are caught by the type checker, or only change display text. */
 const excludedMutations = ["StringLiteral", "ObjectLiteral"];
-/** What these put in may bind less tightly than what was there. */
+/** Their replacements may have lower precedence than the original. */
 const loose = new Set(["LogicalOperator", "BooleanLiteral", "MethodExpression"]);
 
 type Logger = ConstructorParameters<typeof Instrumenter>[0];
 const silent = new Proxy({} as Logger, { get: () => () => false });
 
-/** `count` of all the mistakes that Stryker knows to make in the files of `pattern`. */
+/** Samples `count` of the mutants that Stryker generates for the files matching `pattern`. */
 export async function sampleMutants(
   pattern: string,
   { count, seed }: { readonly count: number; readonly seed: number },

@@ -2,8 +2,8 @@ import t from "tap";
 import { named, simulations } from "../../sim/simulations.ts";
 
 /**
- * Some seeds of simulations as a test, in this thread: no mutant is planted in workers. Which and
- * how many stands in `SKEIN_MUTANTS_SEEDS`, as in `{"raft":40}`.
+ * Runs simulation seeds as a test in this thread, since mutants are not applied in workers.
+ * `SKEIN_MUTANTS_SEEDS` gives the count per simulation, as in `{"raft":40}`.
  */
 const counts: Record<string, number> = JSON.parse(process.env["SKEIN_MUTANTS_SEEDS"] ?? "{}");
 for (const [name, count] of Object.entries(counts)) {

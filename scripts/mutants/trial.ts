@@ -13,14 +13,14 @@ export async function runTrial(
   const child = spawn(process.execPath, [...flags, "scripts/test-together.ts", ...files], {
     stdio: ["ignore", "pipe", "ignore"],
     env: { ...process.env, ...env, TAP_TIMEOUT: "0", TAP_DIAG: "0" },
-    // A group of its own: tests that are cut short do not end what they have started.
+    // In its own process group, because aborted tests do not stop their children.
     detached: true,
   });
   const endGroup = (): void => {
     try {
       if (child.pid !== undefined) process.kill(-child.pid, "SIGKILL");
     } catch {
-      // All of it has ended by itself.
+      // The whole group has already exited.
     }
   };
   process.once("exit", endGroup);

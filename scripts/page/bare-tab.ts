@@ -11,8 +11,8 @@ type Evaluated = {
 };
 
 /**
- * A tab in which nothing is recorded but what is asked for. Playwright has the page's own thread
- * report each piece of each answer, which adds most of a millisecond to a change.
+ * A browser tab driven directly over the DevTools protocol, for benchmarks. Playwright makes the
+ * main thread report every chunk of every response, which adds almost a millisecond per update.
  */
 export class BareTab implements AsyncDisposable {
   readonly #socket: WebSocket;
@@ -29,11 +29,11 @@ export class BareTab implements AsyncDisposable {
       this.#open.delete(id);
     });
     socket.addEventListener("close", () => {
-      for (const { reject } of this.#open.values()) reject(new Error("The browser has ended."));
+      for (const { reject } of this.#open.values()) reject(new Error("The browser has exited."));
     });
   }
 
-  /** In a browser of its own. */
+  /** Opens the address in a new browser. */
   static async open(address: string, size: object): Promise<BareTab> {
     await using held = new AsyncDisposableStack();
     const profile = held.use(await mkdtempDisposable(join(tmpdir(), "skein-profile-")));
@@ -51,9 +51,9 @@ export class BareTab implements AsyncDisposable {
     return tab;
   }
 
-  /** A method of the DevTools protocol. */
+  /** Calls a DevTools protocol method. */
   async send<Result>(method: string, params: object = {}): Promise<Result> {
-    if (this.#socket.readyState !== WebSocket.OPEN) throw new Error("The browser has ended.");
+    if (this.#socket.readyState !== WebSocket.OPEN) throw new Error("The browser has exited.");
     const answer = Promise.withResolvers<unknown>();
     this.#sent += 1;
     this.#open.set(this.#sent, answer);
@@ -68,7 +68,7 @@ export class BareTab implements AsyncDisposable {
     return result.value;
   }
 
-  /** Goes to `#/…` within the page, and waits until all of that view has been answered. */
+  /** Navigates to `#/…` in the dashboard, and waits until the view has loaded. */
   async visit(address: string): Promise<void> {
     await this.evaluate(`location.hash = ${JSON.stringify(address)}`);
     await this.#until(settledView);
@@ -77,7 +77,7 @@ export class BareTab implements AsyncDisposable {
   async #until(selector: string): Promise<void> {
     await this.evaluate(`(async () => {
       for (let frames = 0; frames < 2 || !document.querySelector("${selector}"); frames += 1) {
-        if (frames > 3600) throw new Error("The view does not come.");
+        if (frames > 3600) throw new Error("The view did not load.");
         await new Promise(requestAnimationFrame);
       }
     })()`);

@@ -1,3 +1,5 @@
+// Launches Chromium and `skein ui --web`, for dashboard tests and screenshots.
+
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { existsSync } from "node:fs";
@@ -7,7 +9,7 @@ import { skein } from "../run.ts";
 
 const executablePath = "/usr/bin/chromium";
 
-/** Why the page cannot be looked at here; false where it can. */
+/** Why browser tests cannot run here, or false if they can. */
 export const whyNoBrowser = !existsSync(executablePath) && "needs Debian's chromium";
 
 const args = [
@@ -16,14 +18,14 @@ const args = [
   "--disable-gpu",
 ];
 
-/** Debian's, which reaches loopback and nothing else. */
+/** Launches Debian's Chromium, restricted to loopback. */
 export function launchBrowser(): Promise<Browser> {
-  // Else Playwright would end this process at a signal, before it has ended its daemons.
+  // Otherwise Playwright would exit on a signal before this process has stopped its daemons.
   const signals = { handleSIGINT: false, handleSIGTERM: false };
   return chromium.launch({ executablePath, args, ...signals });
 }
 
-/** As a person starts it: with the address on its command line. */
+/** Starts the browser as a user would, with the address on its command line. */
 export function openInBrowser(address: string, profile: string) {
   const own = ["--headless", "--no-sandbox", "--no-first-run", "--window-size=1440,900"];
   const flags = [...args, ...own, `--user-data-dir=${profile}`, "--remote-debugging-port=0"];
@@ -35,7 +37,7 @@ export function openInBrowser(address: string, profile: string) {
       const [url] = /ws:\S+/.exec(line) ?? [];
       if (url !== undefined) return url;
     }
-    throw new Error("The browser has ended.");
+    throw new Error("The browser has exited.");
   };
   return {
     endpoint,
@@ -48,11 +50,11 @@ export function openInBrowser(address: string, profile: string) {
 }
 
 export type Relay = AsyncDisposable & {
-  /** The next that it prints: each lets one browser in. */
+  /** Returns the next sign-in URL that it prints. Each is valid for one browser. */
   readonly address: () => Promise<string>;
 };
 
-/** `skein ui --web` against a daemon's socket. */
+/** Runs `skein ui --web` against a daemon's socket. */
 export function startRelay(socketPath: string, ...flags: readonly string[]): Relay {
   const child = spawn(skein, ["ui", "--web", "--host", socketPath, ...flags]);
   const closed = once(child, "close");
@@ -61,7 +63,7 @@ export function startRelay(socketPath: string, ...flags: readonly string[]): Rel
   return {
     address: async () => {
       const { value } = await lines.next();
-      if (value === undefined) throw new Error(`The relay has ended: ${(await said).join("")}`);
+      if (value === undefined) throw new Error(`The relay has exited: ${(await said).join("")}`);
       return value;
     },
     [Symbol.asyncDispose]: async () => {
@@ -73,7 +75,7 @@ export function startRelay(socketPath: string, ...flags: readonly string[]): Rel
 
 export const settledView = "body:has(main:not(.connecting)):not(:has([aria-busy=true]))";
 
-/** Goes to `#/…` within the page, and waits until all of that view has been answered. */
+/** Navigates to `#/…` in the dashboard, and waits until the view has loaded. */
 export async function visit(page: Page, address: string): Promise<void> {
   await page.evaluate(`(async () => {
     location.hash = ${JSON.stringify(address)};

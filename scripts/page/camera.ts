@@ -1,13 +1,14 @@
+// Takes screenshots of the dashboard at desktop and phone size, in light and dark mode.
+
 import { writeFile } from "node:fs/promises";
 import type { CDPSession, Page } from "playwright-core";
 
-/** Of a long view, no more than `mostPx` is shown. */
+/** A long view is cut off at `maxHeight`. */
 const sizes = {
-  desktop: { width: 1_440, height: 900, mostPx: 1_200 },
-  phone: { width: 390, height: 844, mostPx: 2_200 },
+  desktop: { width: 1_440, height: 900, maxHeight: 1_200 },
+  phone: { width: 390, height: 844, maxHeight: 2_200 },
 };
 
-/** Takes a loaded page in both sizes and both colours. */
 export class Camera {
   readonly page: Page;
   readonly #inside: CDPSession;
@@ -26,15 +27,15 @@ export class Camera {
     return new Camera(page, await page.context().newCDPSession(page));
   }
 
-  /** As `PATH-desktop|phone-light|dark.png`. Says so where the page is wider than the screen. */
+  /** Writes `PATH-desktop|phone-light|dark.png`, and warns of horizontal overflow. */
   async take(path: string): Promise<void> {
     const { page } = this;
     const schemes: ("light" | "dark")[] = ["light", "dark"];
-    for (const [form, { width, height, mostPx }] of Object.entries(sizes)) {
+    for (const [form, { width, height, maxHeight }] of Object.entries(sizes)) {
       const whole = await this.#resize(width, height);
       if (whole.width > width) console.error(`${path}-${form} is ${whole.width} wide`);
       if (whole.height > height && !whole.isCovered) {
-        await this.#resize(width, Math.min(whole.height, mostPx));
+        await this.#resize(width, Math.min(whole.height, maxHeight));
       }
       for (const colorScheme of schemes) {
         await page.emulateMedia({ colorScheme });
@@ -43,7 +44,7 @@ export class Camera {
         });
         await writeFile(`${path}-${form}-${colorScheme}.png`, data, "base64");
       }
-      // The next size begins with the colours that the page has.
+      // The next size starts with the current color scheme, which saves a switch.
       schemes.reverse();
     }
   }

@@ -7,8 +7,8 @@ import { startRelay, visit } from "./browser.ts";
 import { Camera } from "./camera.ts";
 
 /**
- * What no scene of the shop has: the ways to sign in, which know nothing of the cluster, and a
- * shell that opens, which takes a container. The files' names begin with `path`.
+ * Captures the screens that the shop's scenes lack: sign-in, which does not depend on the cluster,
+ * and an open shell, which needs a container. File names start with `path`.
  */
 export async function shootDoors(
   browser: Browser,
@@ -16,7 +16,7 @@ export async function shootDoors(
   path: string,
 ): Promise<void> {
   const whyNot = await whyNoDocker();
-  if (whyNot !== undefined) throw new Error(`The doors cannot be shown: ${whyNot}`);
+  if (whyNot !== undefined) throw new Error(`Cannot capture the sign-in scene: ${whyNot}`);
   await using stack = new AsyncDisposableStack();
   const node = new DemoNode({ ...place, name: "lab", runtime: "docker", flags: ["--timing=wan"] });
   stack.defer(() => node.remove());

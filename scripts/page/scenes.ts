@@ -1,20 +1,22 @@
 import type { Attention } from "../../src/api/contract/index.ts";
 import type { Shop } from "./shop.ts";
 
-/** Something that happens to the shop, and the views that show it. */
+/** A screenshot scenario: an incident in the sample shop, and the views that show it. */
 export type Scene = {
   readonly name: string;
   readonly begin?: (shop: Shop) => Promise<unknown>;
-  /** By name: the address after `#/` with `NOW` for the time, then the keys that are pressed there. */
+  /**
+   * By name: the URL after `#/`, with `NOW` for the current time, followed by the keys to press.
+   */
   readonly views: Readonly<Record<string, string>>;
-  /** Makes all well again. */
+  /** Restores the healthy state. */
   readonly end?: (shop: Shop) => Promise<unknown>;
 };
 
 const about = (object: string) => (all: readonly Attention[]) =>
   all.some((each) => each.object === object);
 
-/** Every view there is, with this service and this machine where it is of one. */
+/** Lists all views, using this service and node for those that need one. */
 function viewsOf(service: string, machine: string): Scene["views"] {
   const task = `task/${service}?name=${service.split("/")[1]}.1`;
   return {
@@ -22,18 +24,18 @@ function viewsOf(service: string, machine: string): Scene["views"] {
     ...{ service: `service/${service}`, details: `service/${service} d` },
     ...{ why: `why/${service}`, "why-then": `why/${service}?at=NOW` },
     ...{ history: `history/${service}`, task, shell: `service/${service} s` },
-    ...{ machines: "machines", machine: `machine/${machine}`, doctor: "doctor" },
+    ...{ nodes: "machines", node: `machine/${machine}`, doctor: "doctor" },
     ...{ events: "events", logs: "logs", waiting: "waiting" },
     ...{ "go-to": " : s h o p", keys: " ?" },
   };
 }
 
-/** In the order in which they are played. */
+/** In the order in which they run. */
 export const scenes: readonly Scene[] = [
   { name: "empty", views: { overview: "" } },
   {
-    name: "well",
-    // Charts need a past.
+    name: "healthy",
+    // Charts need some history.
     begin: (shop) => shop.trade(60),
     views: { ...viewsOf("shop/web", "n2"), drain: "machine/n3 r" },
   },
@@ -53,7 +55,7 @@ export const scenes: readonly Scene[] = [
     end: (shop) => shop.change("shop/checkout", {}, "-d"),
   },
   {
-    name: "no-place",
+    name: "pending",
     begin: async (shop) => {
       await shop.change(
         "shop/search",
@@ -81,7 +83,7 @@ export const scenes: readonly Scene[] = [
     end: (shop) => shop.change("shop/mailer", {}, "-d"),
   },
   {
-    name: "lost-machine",
+    name: "lost-node",
     begin: async (shop) => {
       await shop.untilAttention((all) => !about("service/shop/mailer")(all));
       await shop.lose(4);

@@ -1,4 +1,5 @@
-// What every service of the shop runs: a web server that takes its time, and says what it does.
+// The program of every service in the sample shop: a web server with random latency and a request
+// log.
 import { createServer } from "node:http";
 
 const { NAME, PORT, SKEIN_ADDRESS, DELAY_MS = "8", FAILS = "0", NEEDS } = process.env;
@@ -14,7 +15,7 @@ const server = createServer((request, response) => {
   const ms = Math.round(Number(DELAY_MS) * (0.5 - Math.log(1 - Math.random())));
   setTimeout(() => {
     const hasFailed = Math.random() < Number(FAILS);
-    if (hasFailed) console.error(`Error: the payment provider did not answer within ${ms}ms`);
+    if (hasFailed) console.error(`Error: the payment provider did not respond within ${ms}ms`);
     const status = hasFailed ? 502 : 200;
     console.log(`${request.method} ${request.url} ${status} ${ms}ms`);
     response.writeHead(status).end();

@@ -1,3 +1,5 @@
+// A sample cluster with a shop application and simulated traffic, for dashboard screenshots.
+
 import { existsSync, globSync, mkdirSync, writeFileSync } from "node:fs";
 import http from "node:http";
 import { join } from "node:path";
@@ -10,10 +12,10 @@ type Service = {
   readonly replicas?: number;
   readonly cpus?: number;
   readonly memory?: string;
-  /** With it, the service has a host name and gets so many requests a second. */
+  /** Requests per second. If set, the service also gets an ingress host. */
   readonly rate?: number;
   readonly environment?: Readonly<Record<string, string>>;
-  /** More keys of its `deploy`, and of itself. */
+  /** Extra keys of the `deploy` section; `more` has those of the service itself. */
   readonly deploy?: object;
   readonly more?: object;
 };
@@ -36,7 +38,7 @@ const usual: Readonly<Record<string, Service>> = {
   "ops/backup": { version: "1.1.0", more: nightly },
 };
 
-/** Five real daemons on loopback, and a small shop of plain processes that has customers. */
+/** Five real daemons on loopback that run the shop as plain processes. */
 export class Shop implements AsyncDisposable {
   readonly nodes: readonly [DemoNode, DemoNode, DemoNode, DemoNode, DemoNode];
   readonly #directory: string;
@@ -45,7 +47,7 @@ export class Shop implements AsyncDisposable {
   readonly #signal: AbortSignal;
   #isOpen = false;
 
-  /** `network` is `127.0.N`. `signal` ends every wait. */
+  /** `network` is `127.0.N`. `signal` aborts every wait. */
   constructor(directory: string, network: string, signal: AbortSignal) {
     this.#signal = signal;
     this.#directory = directory;
@@ -68,7 +70,7 @@ export class Shop implements AsyncDisposable {
     for (const node of others) await node.start({ seed: `${first.address}:7946`, token });
   }
 
-  /** Deploys it and lets customers in, unless that has been done. */
+  /** Deploys the shop and starts its traffic. Idempotent. */
   async open(): Promise<void> {
     if (this.#isOpen) return;
     this.#isOpen = true;
@@ -76,7 +78,7 @@ export class Shop implements AsyncDisposable {
     void this.#beCustomers().catch(() => undefined);
   }
 
-  /** Deploys a service with these differences from how it is as a rule. */
+  /** Deploys a service with these overrides of its defaults. */
   async change(id: string, differences: Partial<Service>, ...flags: string[]): Promise<void> {
     this.#services.set(id, { ...(usual[id] as Service), ...differences });
     await this.#up(id.split("/")[0] ?? "", ...flags);
@@ -86,7 +88,7 @@ export class Shop implements AsyncDisposable {
     await sleep(1_000 * seconds, undefined, { signal: this.#signal });
   }
 
-  /** Its daemon and its proxy end without a word. */
+  /** Kills a node's daemon and stops its proxy. */
   async lose(index: number): Promise<void> {
     await this.nodes[index]?.stop("SIGKILL");
     await this.nodes[index]?.remove();
@@ -97,7 +99,7 @@ export class Shop implements AsyncDisposable {
     for (;;) {
       const all = await this.nodes[0].get<Attention[]>("/v1/attention");
       if (all !== undefined && test(all)) return;
-      if (signal.aborted) throw new Error(`Attention stays at ${JSON.stringify(all)}`);
+      if (signal.aborted) throw new Error(`Timed out waiting for alerts; current: ${JSON.stringify(all)}`);
       await this.trade(0.5);
     }
   }
@@ -121,7 +123,7 @@ export class Shop implements AsyncDisposable {
     const program = join(import.meta.dirname, "shop-program.mjs");
     const script = `#!/bin/sh\nNAME=${image} exec '${process.execPath}' '${program}'\n`;
     const file = join(this.#directory, "bin", image);
-    // One that is written anew would be another image.
+    // Rewriting the file would make it a new image.
     if (!existsSync(file)) writeFileSync(file, script, { mode: 0o755 });
     return {
       ...{ image, environment, stop_grace_period: "2s" },
@@ -137,7 +139,7 @@ export class Shop implements AsyncDisposable {
     };
   }
 
-  /** More and fewer in turns, as people come. */
+  /** Sends requests at a slowly varying rate. */
   async #beCustomers(): Promise<void> {
     const agent = new http.Agent({ keepAlive: true, maxSockets: 32 });
     const { signal } = this.#over;
@@ -160,16 +162,16 @@ export class Shop implements AsyncDisposable {
 
   async [Symbol.asyncDispose](): Promise<void> {
     this.#over.abort();
-    // Tasks outlive their daemons, and only a quorum can end them.
+    // Tasks outlive their daemons, and stopping them needs a quorum.
     await Promise.allSettled(
       this.nodes.map(async (node) => (await node.get("/v1/status")) ?? node.start(undefined)),
     );
     const isEmpty = await this.#empty();
     await Promise.all(this.nodes.map((node) => node.remove()));
-    if (!isEmpty) throw new Error(`Tasks are left, in the folders of ${this.#directory}.`);
+    if (!isEmpty) throw new Error(`Some tasks are still running; see ${this.#directory}.`);
   }
 
-  /** Machines that have just come back take a while to agree, and to end what they had. */
+  /** Retries, because restarted nodes need time to form a quorum and stop their tasks. */
   async #empty(): Promise<boolean> {
     const hasTasks = ({ dataDirectory }: DemoNode) =>
       globSync("**/containers/*", { cwd: dataDirectory }).length > 0;

@@ -13,10 +13,10 @@ const locked = {
   "": { name: "it", version: "1.0.0" },
   "node_modules/a": { version: "1.2.3" },
   [pinned]: { version: "26.0.0", optional: true },
-  "node_modules/for-another-machine": { version: "1.0.0", optional: true },
+  "node_modules/for-another-platform": { version: "1.0.0", optional: true },
 };
 
-/** A checkout whose only task says that it runs, and an npm that notes its arguments. */
+/** A checkout whose only script prints its argument, with a fake npm that logs its own. */
 function checkout(
   t: Test,
   packages: Readonly<Record<string, string>>,
@@ -51,15 +51,15 @@ async function run(directory: string) {
   const closed = new Promise<number | null>((resolve) => child.once("close", resolve));
   const output = (await child.stdout?.setEncoding("utf8").toArray())?.join("") ?? "";
   const log = join(directory, "bin", "npm.log");
-  const asked = existsSync(log) ? readFileSync(log, "utf8") : "";
-  return { status: await closed, output, asked };
+  const npmArgs = existsSync(log) ? readFileSync(log, "utf8") : "";
+  return { status: await closed, output, npmArgs };
 }
 
 t.test("packages that npm ci has installed are not installed again", async (t) => {
   t.strictSame(await run(checkout(t, installed)), {
     status: 0,
     output: "runs with this\n",
-    asked: "",
+    npmArgs: "",
   });
 });
 
@@ -70,13 +70,13 @@ for (const [what, packages] of Object.entries({
   "lack the pinned Node": anyPackage,
 })) {
   t.test(`packages that ${what} are installed as locked, without install scripts`, async (t) => {
-    const { status, output, asked } = await run(checkout(t, packages));
-    t.match(asked, /^ci .*--ignore-scripts .*\n$/);
+    const { status, output, npmArgs } = await run(checkout(t, packages));
+    t.match(npmArgs, /^ci .*--ignore-scripts .*\n$/);
     t.strictSame({ status, output }, { status: 0, output: "runs with this\n" });
   });
 }
 
-t.test("a signal while packages are installed ends npm, and the task is not begun", async (t) => {
+t.test("a signal during installation stops npm, and the script does not start", async (t) => {
   const child = start(checkout(t, {}, { npm: "echo npm runs >&2; exec sleep 60" }));
   const output = child.stdout?.setEncoding("utf8").toArray();
   const ended = new Promise((resolve) =>

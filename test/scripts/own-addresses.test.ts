@@ -3,9 +3,9 @@ import { join } from "node:path";
 import t from "tap";
 import { root } from "../../scripts/run.ts";
 
-/** Files run side by side: two daemons at one address fail only on the day on which they meet. */
+/** Test files run in parallel, so two that use the same address would fail only intermittently. */
 
-/** The host's own, and that of the resolver's fixtures. */
+/** The host's own range, and that of the resolver's fixtures. */
 const common = ["127.0.0.", "127.0.53."];
 
 t.test("each range 127.0.N.x is used by one file", async (t) => {

@@ -113,7 +113,7 @@ t.test("setup:test only lists packages without --yes", async (t) => {
   t.match(setUp(t, 1), { status: 0, stdout: /docker\.io .*nftables/, apt: "not run" });
 });
 
-t.test("setup:test accepts any engine that answers, and fails when apt fails", async (t) => {
+t.test("setup:test accepts any running engine, and fails when apt fails", async (t) => {
   const result = setUp(t, 0, "--yes");
   t.match(result, { status: 1, stderr: /apt-get update failed/, apt: /update/ });
   t.notMatch(result.stdout, "docker.io");
