@@ -3,7 +3,7 @@ import type { ServiceSpec, TaskTemplate } from "../src/model/spec/index.ts";
 import type { ClusterNode, ClusterState, Task } from "../src/model/state/index.ts";
 import { apply, type Command, emptyClusterState } from "../src/model/state/index.ts";
 
-/** Test data with good defaults: a case shows only what it is about. */
+/** Builders for test data with defaults, so that a test states only what matters to it. */
 
 export function template(overrides: Partial<TaskTemplate> = {}): TaskTemplate {
   return {
@@ -73,7 +73,7 @@ export function task(overrides: Partial<Task> = {}): Task {
   };
 }
 
-/** A plan of the scheduler that changes nothing but what is given. */
+/** A scheduler command that contains only the given changes. */
 export function updateTasks(
   changes: Partial<Extract<Command, { readonly kind: "update_tasks" }>> = {},
 ): Command {
@@ -88,7 +88,7 @@ export function updateTasks(
   };
 }
 
-/** Applies commands one after the other, from index `from.index + 1` on. */
+/** Applies commands in order, starting at index `from.index + 1`. */
 export function applyAll(
   commands: readonly Command[],
   from: ClusterState = emptyClusterState,

@@ -1,15 +1,15 @@
 import type { Test } from "tap";
 
 /**
- * Like `t.match`, but a list has as many items as its pattern: `t.match` takes a longer one, too,
- * and any list for `[]`.
+ * Like `t.match`, but arrays must have the pattern's length. `t.match` accepts longer ones, and any
+ * array for `[]`.
  */
 export function matchWhole(t: Test, found: unknown, pattern: unknown, message = "matches"): void {
   t.equal(otherLength(found, pattern, ""), undefined, message);
   t.match(found, pattern, message);
 }
 
-/** The first list in the pattern that is shorter or longer than what was found there. */
+/** Describes the first array whose length differs from the pattern's. */
 function otherLength(found: unknown, pattern: unknown, path: string): string | undefined {
   if (typeof pattern !== "object" || pattern === null || pattern instanceof RegExp)
     return undefined;

@@ -1,7 +1,7 @@
 import { randomInt } from "node:crypto";
 import { deferTo } from "../scripts/test-plan.ts";
 
-/** Set by the runner. A file that is run by hand behaves as in the full suite. */
+/** Set by the runner. A file that is run directly behaves as in the full suite. */
 const tier = process.env["SKEIN_TIER"] ?? "full";
 
 export const isLong: boolean = tier === "long";
@@ -18,8 +18,8 @@ export function perTier(counts: { gate: number; full: number; long?: number }): 
 }
 
 /**
- * A random seed in the full suite, and a fixed one in the gate: what a random seed finds is mostly
- * older than the change under test. `SIM_FROM` repeats a seed.
+ * A random seed in the full suite, and a fixed one in the gate, because a bug that a random seed
+ * finds usually predates the change under test. `SIM_FROM` repeats a seed.
  */
 export function freshSeed(): number {
   const asked = Number(process.env["SIM_FROM"]);

@@ -1,3 +1,5 @@
+// Debian test hosts: containers that boot systemd and run their own Docker engine.
+
 import { execFile } from "node:child_process";
 import { randomUUID } from "node:crypto";
 import { mkdtempDisposable } from "node:fs/promises";
@@ -13,7 +15,7 @@ const variants = {
   npm: { image: "skein-test/debian:1", packages: `${basePackages},nodejs,npm` },
   server: { image: "skein-test/debian-server:1", packages: `${basePackages},openssh-server` },
 };
-/** They would set up the kernel and the consoles, which are this host's. */
+/** These units would configure the kernel and terminals, which belong to the real host. */
 const masked =
   "systemd-sysctl systemd-binfmt systemd-modules-load systemd-remount-fs systemd-pstore systemd-random-seed getty.target fstrim.timer proc-sys-fs-binfmt_misc.automount";
 
@@ -41,7 +43,7 @@ async function run(program: string, ...args: readonly string[]): Promise<string>
   return (await promisify(execFile)(program, args, { maxBuffer: 64 << 20 })).stdout.trim();
 }
 
-/** Makes clean Debian machines on a network without a way out, and removes them with it. */
+/** Creates clean Debian hosts on an internal network, and removes both on disposal. */
 export class DebianMachines implements AsyncDisposable {
   readonly #network = `skein-debian-${randomUUID().slice(0, 8)}`;
   readonly #made = new AsyncDisposableStack();
@@ -54,8 +56,8 @@ export class DebianMachines implements AsyncDisposable {
   }
 
   /**
-   * With Docker, Debian's Node, the image `hello:1` (port 80), and the users ann, who has sudo,
-   * and bob. In place of a registry, root's npm has the pinned Node in its cache.
+   * Adds a host with Docker, Debian's Node.js, the image `hello:1` (port 80), and the users ann
+   * (with sudo) and bob. There is no registry; root's npm cache has the pinned Node.js.
    */
   async add(hostname: string): Promise<DebianMachine> {
     this.#ready ??= this.#prepare();
@@ -78,8 +80,9 @@ export class DebianMachines implements AsyncDisposable {
   }
 
   /**
-   * Types a command in a fresh copy of this checkout, as a user with Debian's Node and npm, and
-   * copies the `file` that it makes. Only this has a way out: this host's, to its registry.
+   * Runs a command in a fresh copy of this checkout, as a user with Debian's Node.js and npm, and
+   * copies out the `file` that it creates. Only this container uses the host's network, to reach
+   * its registry.
    */
   async makeInCheckout(command: string, file: string, to: string): Promise<void> {
     this.#ready ??= this.#prepare();
@@ -153,7 +156,7 @@ export class DebianMachine {
     return stdout.trim();
   }
 
-  /** Repeats a command until it succeeds, for two minutes at the most. */
+  /** Repeats a command until it succeeds, for at most two minutes. */
   async eventually(command: string): Promise<string> {
     return await this.must(`until ${command}; do [ $SECONDS -lt 120 ]; sleep 0.5; done`);
   }
@@ -162,7 +165,7 @@ export class DebianMachine {
     await run("docker", "cp", from, `${this.container}:${to}`);
   }
 
-  /** systemd shuts down and starts anew: no process, rule, route or file in /run is left. */
+  /** Restarts systemd. No process, firewall rule, route or file in /run survives. */
   async reboot(): Promise<void> {
     await run("docker", "restart", "-t", "120", this.container);
     await this.eventually("systemctl is-active --quiet multi-user.target");

@@ -17,7 +17,10 @@ export type OpenApi = {
   readonly components: { readonly responses: Readonly<Record<string, Response>> };
 };
 
-/** Holds requests and answers to an OpenAPI document, with a validator that is not the product's. */
+/**
+ * Validates requests and responses against an OpenAPI document, independently of the product's
+ * schemas.
+ */
 export class Documented {
   readonly #document: OpenApi;
   readonly #ajv: Ajv2020;
@@ -29,7 +32,7 @@ export class Documented {
     this.#ajv.addSchema({ components: document.components }, "api");
   }
 
-  /** A path that is spelt out goes before one with parameters. */
+  /** A literal path takes precedence over one with parameters. */
   operationOf({ method, url }: Exchange): Operation | undefined {
     return Object.entries(this.#document.paths)
       .filter(([path]) => new RegExp(`^${path.replace(/\{\w+\}/g, "[^/]+")}$`).test(url.pathname))
@@ -37,7 +40,7 @@ export class Documented {
       .flatMap(([, operations]) => operations[method.toLowerCase()] ?? [])[0];
   }
 
-  /** All in which an exchange differs from the document. */
+  /** Lists every way in which an exchange violates the document. */
   problemsOf(exchange: Exchange): readonly string[] {
     const operation = this.operationOf(exchange);
     const problems =
@@ -67,14 +70,14 @@ export class Documented {
     { responses }: Operation,
     { status, type = "", answered }: Exchange,
   ): Generator<string, void> {
-    // Its client left before there was one.
+    // The client disconnected before the response.
     if (status === undefined) return;
     const found = responses[status] ?? (status >= 400 ? responses["default"] : undefined);
-    if (found === undefined) return yield `does not answer with ${status}`;
+    if (found === undefined) return yield `has no documented status ${status}`;
     const shared = this.#document.components.responses[found.$ref?.split("/").at(-1) ?? ""];
     const { content } = shared ?? found;
     if (content === undefined) return;
-    if (content[type] === undefined) return yield `does not answer with ${type}`;
+    if (content[type] === undefined) return yield `has no documented content type ${type}`;
     const { schema } = content[type];
     if (schema === undefined) return;
     const documents = type.endsWith("ndjson") ? answered.split("\n").slice(0, -1) : [answered];

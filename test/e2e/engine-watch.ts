@@ -1,8 +1,10 @@
+// Tracks the task containers of several test hosts through their engines' event streams.
+
 import http from "node:http";
 import { createInterface } from "node:readline";
 import { containerLabels } from "../../src/agent/runtime/index.ts";
 
-/** A task's container that an engine runs. */
+/** A running task container. */
 export type RunningContainer = {
   readonly id: string;
   readonly machine: number;
@@ -16,10 +18,7 @@ type EngineEvent = {
   readonly Actor: { readonly ID: string; readonly Attributes: Labels };
 };
 
-/**
- * What the engines of several machines run, by their own events: every start and every end is
- * seen in its order, so no moment with too many goes by unnoticed.
- */
+/** Sees every start and exit in order, so even a momentary excess of replicas is detected. */
 export class EngineWatch implements Disposable {
   readonly #running = new Map<string, RunningContainer>();
   readonly #most = new Map<string, number>();
@@ -33,25 +32,27 @@ export class EngineWatch implements Disposable {
     this.#sockets = sockets;
   }
 
-  /** @param sockets Of the engines, by the number of their machine; they run no task yet. */
+  /** @param sockets The engine sockets by host number. No task may be running yet. */
   static async start(sockets: ReadonlyMap<number, string>): Promise<EngineWatch> {
     const watch = new EngineWatch(sockets);
     await Promise.all([...sockets].map(([machine, path]) => watch.#follow(machine, path)));
     return watch;
   }
 
-  /** In an order that does not depend on the ids. */
+  /** Sorted independently of the container ids. */
   get running(): readonly RunningContainer[] {
     const keyOf = ({ service, machine, slot }: RunningContainer) => `${service} ${machine} ${slot}`;
     return [...this.#running.values()].toSorted((a, b) => (keyOf(a) < keyOf(b) ? -1 : 1));
   }
 
-  /** The most that ever ran of a service at a time. */
+  /** The peak number of a service's containers running at once. */
   mostOf(service: string): number {
     return this.#most.get(service) ?? 0;
   }
 
-  /** Resolves at the first event after which the test holds, or now; with how long it took, ms. */
+  /**
+   * Waits until `test` holds, checking now and after each event. Returns the elapsed time in ms.
+   */
   async until(
     what: string,
     limitMs: number,
@@ -63,7 +64,7 @@ export class EngineWatch implements Disposable {
       if (this.#broken !== undefined) throw this.#broken;
       if (test(this.running)) return performance.now() - from;
       if (limit.aborted) {
-        throw new Error(`after ${limitMs} ms still not: ${what}; ${this.#describe()}`);
+        throw new Error(`timed out after ${limitMs} ms waiting for: ${what}; ${this.#describe()}`);
       }
       const { promise, resolve } = Promise.withResolvers<void>();
       this.#waiting.add(resolve);
@@ -103,7 +104,7 @@ export class EngineWatch implements Disposable {
     response.on("error", () => undefined);
     response.on("close", () => {
       if (this.#isClosed) return;
-      this.#broken = new Error(`the events of machine ${machine} broke off`);
+      this.#broken = new Error(`the event stream of host ${machine} closed`);
       this.#wake();
     });
     createInterface({ input: response })

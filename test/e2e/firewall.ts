@@ -1,8 +1,8 @@
 import type { Machines } from "./machines.ts";
 
 /**
- * Denies everything that comes into a machine from outside, but for answers and these TCP
- * ports. Its containers and it talk as before.
+ * Drops all inbound traffic to a test host, except replies, these TCP ports, and traffic from its
+ * own containers.
  */
 export function denyAllBut(machines: Machines, number: number, ports: readonly number[]): void {
   const accept = ports.map((port) => `tcp dport ${port} accept;`).join(" ");
@@ -16,7 +16,7 @@ export function denyAllBut(machines: Machines, number: number, ports: readonly n
   apply(machines, number, rules);
 }
 
-/** Breaks the link between a machine and one address. Returns what mends it. */
+/** Drops all traffic from an address. Returns a function that restores the link. */
 export function dropAllFrom(machines: Machines, number: number, address: string): () => void {
   const rules = `table inet apart {
   chain input { type filter hook input priority 0; ip saddr ${address} drop; }
@@ -26,7 +26,7 @@ export function dropAllFrom(machines: Machines, number: number, address: string)
   return () => apply(machines, number, "delete table inet apart\n");
 }
 
-/** As a firewall that has forgotten them: what is open to an address stays silent for good. */
+/** Blackholes the open connections with an address, like a firewall that has lost their state. */
 export function forgetConnections(machines: Machines, number: number, address: string): void {
   const { stdout } = machines.exec(number, ["ss", "-Htn", "state", "established"]);
   const drops = stdout
@@ -36,7 +36,7 @@ export function forgetConnections(machines: Machines, number: number, address: s
       const [own, theirs] = line.match(/(?<=:)\d+(?= |$)/g) ?? [];
       return `ip saddr ${address} tcp sport ${theirs} tcp dport ${own} drop;`;
     });
-  if (drops.length === 0) throw new Error(`nothing is open to ${address}: ${stdout}`);
+  if (drops.length === 0) throw new Error(`no open connection to ${address}: ${stdout}`);
   const rules = `table inet forgetful {
   chain input { type filter hook input priority 0; ${drops.join(" ")} }
 }
@@ -46,7 +46,7 @@ export function forgetConnections(machines: Machines, number: number, address: s
 
 function apply(machines: Machines, number: number, rules: string): void {
   const { status, stderr } = machines.exec(number, ["nft", "-f", "-"], { input: rules });
-  if (status !== 0) throw new Error(`no firewall on machine ${number}: ${stderr}`);
+  if (status !== 0) throw new Error(`nft failed on host ${number}: ${stderr}`);
 }
 
 /** Why no firewall can be tested here; undefined when it can. */

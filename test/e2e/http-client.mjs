@@ -1,7 +1,7 @@
-// A client outside the cluster. Reads one JSON job from argv, prints one JSON result:
-//   { targets: [{ host, port, hostHeader? }], intervalMs, count?, keepAlive?, isMixed? }
-// Without `count` it asks until its standard input ends. Targets take turns. Each request
-// may take `timeoutMs` (default 5000). Of a mixed load, half is POST and half is not kept alive.
+// An HTTP load client outside the cluster. Reads one JSON job from argv and prints one JSON result:
+// `{ targets: [{ host, port, hostHeader? }], intervalMs, count?, keepAlive?, isMixed? }`
+// Without `count` it runs until stdin closes. Targets are used round-robin. Each request may take
+// `timeoutMs` (default 5000). In a mixed load, half are POSTs and half use no keep-alive.
 import http from "node:http";
 import { setTimeout as sleep } from "node:timers/promises";
 
@@ -17,7 +17,7 @@ if (job.count === undefined) {
   });
 }
 
-function ask({ host, port, hostHeader }, { method, isKept }) {
+function send({ host, port, hostHeader }, { method, isKept }) {
   const from = performance.now();
   const atMs = Date.now() - startedAt;
   const { promise, resolve } = Promise.withResolvers();
@@ -31,7 +31,7 @@ function ask({ host, port, hostHeader }, { method, isKept }) {
       ...result,
     });
   const headers = hostHeader === undefined ? {} : { host: hostHeader };
-  // Of the whole request: a socket's own timeout would begin only when it is connected.
+  // Covers the whole request. A socket's own timeout would start only once it is connected.
   const signal = AbortSignal.timeout(job.timeoutMs ?? 5_000);
   const failed = (error) =>
     done({ error: signal.aborted ? "timed out" : (error.code ?? error.message) });
@@ -56,15 +56,15 @@ for (let i = 0; !isOver && (job.count === undefined || i < job.count); i += 1) {
     method: round % 2 === 0 ? "GET" : "POST",
     isKept: agent !== false && round % 4 < 2,
   };
-  const one = ask(target, kind).then((sample) => {
-    // A sign of life for whoever waits for the load to flow; JSON may begin with a line's end.
+  const one = send(target, kind).then((sample) => {
+    // Signals to the parent that the load has started. JSON may begin with a newline.
     if (samples.length === 0) process.stdout.write("\n");
     samples.push(sample);
     pending.delete(one);
   });
   pending.add(one);
-  // Asked at the interval whether or not the last one is answered, as real clients do.
-  // A mixed load keeps its rate: it makes up for timers that were late.
+  // Open loop, like real clients: the next request does not wait for the last response. A mixed
+  // load also catches up after late timers.
   const waitMs = job.isMixed ? startedAt + (i + 1) * job.intervalMs - Date.now() : job.intervalMs;
   if (job.intervalMs === 0) await one;
   else if (waitMs > 0 || i % 10 === 0) await sleep(Math.max(0, waitMs));

@@ -3,7 +3,7 @@ import { createServer, type IncomingMessage, request } from "node:http";
 import { connect, type Socket } from "node:net";
 import { buffer } from "node:stream/consumers";
 
-/** A request and what was answered to it, as far as the client listened. */
+/** A request and as much of its response as the client received. */
 export type Exchange = {
   readonly method: string;
   readonly url: URL;
@@ -13,7 +13,7 @@ export type Exchange = {
   answered: string;
 };
 
-/** Stands between a daemon's socket and its clients, and notes all that passes. */
+/** Proxies a daemon's socket and records every exchange. */
 export async function startLoggingRelay(path: string, socketPath: string) {
   const exchanges: Exchange[] = [];
   const note = ({ method = "", url = "" }: IncomingMessage) => {
@@ -40,7 +40,7 @@ export async function startLoggingRelay(path: string, socketPath: string) {
         .pipe(reply.writeHead(answer.statusCode ?? 0, answer.headers));
     });
     outgoing.on("error", () => reply.destroy());
-    // In one write: a daemon that has all it needs answers and closes, and a later one would fail.
+    // Sent in one write: the daemon may respond and close early, which would fail a second one.
     buffer(incoming).then(
       (body) => {
         exchange.sent = String(body);

@@ -27,29 +27,28 @@ import { fileURLToPath } from "node:url";
 import { skein as ownSkein } from "../../scripts/run.ts";
 
 /**
- * N "machines" on this host for end-to-end tests: each with its own network namespace on a
- * shared switch (addresses 10.98.0.1, .2, …), process, mount and host name namespaces, a
- * private /run and /var/lib/skein, and its own Docker engine. They can be unplugged, and
- * lose power.
+ * Simulated hosts for end-to-end tests. Each has its own network, PID, mount and UTS namespaces, a
+ * private /run and /var/lib/skein, and its own Docker engine. They share a switch (10.98.0.1, .2,
+ * …), and can be partitioned or powered off.
  */
 
 const here = dirname(fileURLToPath(import.meta.url));
 const subnet = "10.98.0";
 
-/** The machines' router, a neighbour that is in no cluster. Commands run there as on a machine. */
+/** The hosts' router, which is in no cluster. Commands run there as on a test host. */
 export const neighbour = { number: 254, address: `${subnet}.254` } as const;
 
 const tools = ["dockerd", "docker", "ip", "unshare", "nsenter", "setpriv", "busybox", "tar"];
 
-/** Why no machines can be made here; undefined when they can. */
+/** Returns why test hosts cannot be created here, or undefined if they can. */
 export function machinesUnavailable(): string | undefined {
   if (process.platform !== "linux") return "needs Linux";
-  if (process.getuid?.() !== 0) return "needs root, to make network namespaces";
+  if (process.getuid?.() !== 0) return "needs root, to create network namespaces";
   for (const tool of tools) {
     if (spawnSync("which", [tool]).status !== 0) return `needs ${tool}`;
   }
   const probe = spawnSync("unshare", ["--net", "--mount", "--uts", "--pid", "--fork", "true"]);
-  return probe.status === 0 ? undefined : "may not make namespaces here";
+  return probe.status === 0 ? undefined : "cannot create namespaces here";
 }
 
 export type CommandResult = {
@@ -58,7 +57,7 @@ export type CommandResult = {
   readonly stderr: string;
 };
 
-/** One request of the outside client. */
+/** The result of one request from the external client. */
 export type Sample = {
   readonly atMs: number;
   readonly tookMs: number;
@@ -71,19 +70,19 @@ export type Sample = {
 };
 
 type MachinesOptions = {
-  /** The program that they run; by default that of this checkout. */
+  /** The `skein` program that they run. Defaults to this checkout's. */
   readonly skein?: string;
-  /** Their /etc/resolv.conf; by default that of this host. */
+  /** Their /etc/resolv.conf. Defaults to the real host's. */
   readonly resolvConf?: string;
-  /** Those whose engines keep images in containerd; it takes Docker 25 or newer. */
+  /** The hosts whose engines use the containerd image store, which needs Docker 25 or newer. */
   readonly containerdStore?: readonly number[];
 };
 
 type Target = { readonly host: string; readonly port: number; readonly hostHeader?: string };
 
 /**
- * Images that every machine has: `skein-test/web:1` and `:2` answer "HOSTNAME VERSION" on port
- * 80 and end at once on SIGTERM; `:bad` does the same and is never healthy.
+ * The images on every host. `skein-test/web:1` and `:2` respond with "HOSTNAME VERSION" on port 80
+ * and exit at once on SIGTERM. `:bad` does the same, but never becomes healthy.
  */
 const images: readonly { readonly version: string; readonly changes: readonly string[] }[] = [
   { version: "1", changes: [] },
@@ -93,7 +92,7 @@ const images: readonly { readonly version: string; readonly changes: readonly st
     changes: ["HEALTHCHECK --interval=1s --timeout=1s --retries=1 CMD exit 1"],
   },
 ];
-// The shell is PID 1: it takes SIGTERM, which httpd there would ignore.
+// The shell is PID 1 and handles SIGTERM, which httpd would ignore as PID 1.
 const imageCommand =
   'echo "$(hostname) $VERSION" > /www/index.html; trap "exit 0" TERM; httpd -f -p 80 -h /www & wait';
 
@@ -115,7 +114,7 @@ export class Machines implements AsyncDisposable {
     this.#directory = mkdtempSync(join(tmpdir(), `${this.#prefix}-`));
   }
 
-  /** Boots machines 1 to `count`, with the test images loaded. */
+  /** Boots hosts 1 to `count`, with the test images loaded. */
   static async start(count: number, options: MachinesOptions = {}): Promise<Machines> {
     removeLeftovers();
     const machines = new Machines(options);
@@ -137,7 +136,7 @@ export class Machines implements AsyncDisposable {
     return `${subnet}.${number}`;
   }
 
-  /** Runs a command on a machine and waits for its end. */
+  /** Runs a command on a host synchronously. */
   exec(
     number: number,
     argv: readonly string[],
@@ -153,41 +152,42 @@ export class Machines implements AsyncDisposable {
     return { status: status ?? 128, stdout, stderr };
   }
 
-  /** The same without blocking this process, for what runs while something else happens. */
+  /** Like {@link exec}, without blocking this process. */
   async execAsync(number: number, argv: readonly string[]): Promise<CommandResult> {
     return await collect(this.open(number, argv));
   }
 
-  /** Starts a program to talk to. One of the neighbour is the caller's to end. */
+  /** Spawns a program with piped stdio. On the neighbour, the caller must stop it. */
   open(number: number, argv: readonly string[]): ChildProcessWithoutNullStreams {
     return spawn("nsenter", this.#enter(number, argv));
   }
 
-  /** The command line on a machine, through its local socket. */
+  /** Runs the CLI on a host, through its local socket. */
   async skein(number: number, ...args: readonly string[]): Promise<CommandResult> {
     return await this.execAsync(number, [this.#skein, ...args]);
   }
 
-  /** The same as data; throws when it fails. */
+  /** Runs the CLI with `--json` and parses its output. Throws if it fails. */
   async skeinJson<T>(number: number, ...args: readonly string[]): Promise<T> {
     const result = await this.skein(number, ...args, "--json");
     if (result.status !== 0) throw new Error(`skein ${args.join(" ")}: ${result.stderr}`);
     return JSON.parse(result.stdout) as T;
   }
 
-  /** Docker's command line against a machine's engine. */
+  /** Runs the Docker CLI against a host's engine. */
   docker(number: number, ...args: readonly string[]): CommandResult {
     return this.exec(number, ["docker", ...args]);
   }
 
-  /** Starts a program on a machine that goes on by itself; its output is appended to a file. */
+  /** Starts a background program on a host, and appends its output to a file. */
   spawn(
     number: number,
     argv: readonly string[],
     { logFile }: { readonly logFile: string },
   ): ChildProcess {
     const log = openSync(logFile, "a");
-    // Names are off for the sake of this host's firewall; a machine has its own.
+    // The runner disables service discovery to protect the real firewall, but a test host has its
+    // own.
     const env = { ...process.env, SKEIN_NAMES: undefined, SKEIN_ISSUER: "local" };
     const child = spawn("nsenter", this.#enter(number, argv), { stdio: ["ignore", log, log], env });
     closeSync(log);
@@ -207,30 +207,30 @@ export class Machines implements AsyncDisposable {
     return existsSync(file) ? readFileSync(file, "utf8") : "";
   }
 
-  /** Where a machine's /var/lib/skein is on this host. */
+  /** The real path of a host's /var/lib/skein. */
   dataPath(number: number): string {
     return join(this.#home(number), "skein");
   }
 
-  /** The socket of a machine's engine, as this host reaches it: cheaper than a process a question. */
+  /** The real path of a host's engine socket, which is cheaper than a process per request. */
   engineSocket(number: number): string {
     return this.pathOf(number, "/run/docker.sock");
   }
 
-  /** Where this host sees a file of a machine, sockets too; elsewhere after each boot. */
+  /** The real path of a file or socket on a test host. It changes with each boot. */
   pathOf(number: number, path: string): string {
     return `/proc/${this.#initPid(number)}/root${path}`;
   }
 
-  /** Freezes a machine's daemon, or lets it go on. */
+  /** Freezes or resumes a host's daemon. */
   freezeDaemon(number: number, signal: "SIGSTOP" | "SIGCONT"): void {
     const { child, pid } = this.#daemonOf(number);
     process.kill(pid, signal);
-    // nsenter stops itself with its child, and has to be woken by itself.
+    // nsenter stops itself when its child stops, and needs its own SIGCONT.
     if (signal === "SIGCONT" && child.pid !== undefined) process.kill(child.pid, signal);
   }
 
-  /** Signals a machine's daemon (not its proxy) and waits for its end. */
+  /** Signals a host's daemon (not its proxy) and waits for it to exit. */
   async signalDaemon(number: number, signal: NodeJS.Signals): Promise<number | null> {
     const { child, pid } = this.#daemonOf(number);
     const ended = new Promise<number | null>((resolve) => {
@@ -240,7 +240,7 @@ export class Machines implements AsyncDisposable {
     return await ended;
   }
 
-  /** Stops a machine's engine, which ends its containers, and waits until the next one answers. */
+  /** Restarts a host's engine, which stops its containers, and waits until it responds. */
   async restartEngine(number: number): Promise<void> {
     const stop =
       'pid=$(cat /run/docker.pid); kill "$pid"; while kill -0 "$pid"; do sleep 0.05; done';
@@ -249,7 +249,7 @@ export class Machines implements AsyncDisposable {
     await this.#engineReady(number);
   }
 
-  /** Unplugs a machine: it keeps running and sees no link go down. */
+  /** Partitions a host. It keeps running, and its link stays up. */
   cut(number: number): void {
     ip("-n", this.#namespace(0), "link", "set", `m${number}`, "nomaster");
   }
@@ -258,20 +258,20 @@ export class Machines implements AsyncDisposable {
     ip("-n", this.#namespace(0), "link", "set", `m${number}`, "master", "lan");
   }
 
-  /** Power loss: silence on the wire, then everything in the machine dies at once. */
+  /** Simulates power loss: the network goes silent, then all processes die at once. */
   async kill(number: number): Promise<void> {
     ip("-n", this.#namespace(0), "link", "del", `m${number}`);
     await this.#destroyInit(number);
     ip("netns", "del", this.#namespace(number));
   }
 
-  /** Boots a machine again, its disk as it was. Its daemon is the caller's to start. */
+  /** Boots a host again with its disk intact. The caller starts its daemon. */
   async start(number: number): Promise<void> {
     this.#boot(number);
     await this.#engineReady(number);
   }
 
-  /** A fixed number of requests from outside the cluster, one after the other. */
+  /** Sends `count` sequential requests from outside the cluster. */
   async request(
     targets: readonly Target[],
     count: number,
@@ -283,7 +283,7 @@ export class Machines implements AsyncDisposable {
     return JSON.parse(stdout);
   }
 
-  /** Requests at an interval until stopped; `started` resolves when the first is answered. */
+  /** Sends requests at an interval until stopped. `started` resolves with the first response. */
   startLoad(options: {
     readonly targets: readonly Target[];
     readonly intervalMs: number;
@@ -318,7 +318,7 @@ export class Machines implements AsyncDisposable {
     const pid = child?.exitCode === null ? childOf(child) : undefined;
     if (child === undefined || pid === undefined) {
       const log = this.daemonLog(number).slice(-2_000);
-      throw new Error(`machine ${number} runs no daemon; the end of its log:\n${log}`);
+      throw new Error(`host ${number} runs no daemon; the end of its log:\n${log}`);
     }
     return { child, pid };
   }
@@ -373,8 +373,7 @@ export class Machines implements AsyncDisposable {
     const namespace = this.#namespace(number);
     const [lan, link] = [this.#namespace(0), `m${number}`];
     ip("netns", "add", namespace);
-    // One hardware address for life: with a new one after a power loss, the others would go on
-    // sending to the old one until they ask again.
+    // The MAC address is fixed: after a power loss, peers would otherwise use a stale ARP entry.
     const hardware = `02:00:0a:62:00:${number.toString(16).padStart(2, "0")}`;
     const peer = ["peer", "name", "eth0", "netns", namespace, "address", hardware];
     ip("-n", lan, "link", "add", link, "type", "veth", ...peer);
@@ -386,7 +385,7 @@ export class Machines implements AsyncDisposable {
     const log = openSync(join(home, "boot.log"), "a");
     const isolate = ["--mount", "--uts", "--pid", "--fork", "--kill-child"];
     const init = [join(here, "machine-boot.sh"), link, home];
-    // The machine dies with this process, also when that is killed and cannot clean up.
+    // The host dies with this process, even if that is killed and cannot clean up.
     const child = spawn(
       "setpriv",
       [
@@ -399,10 +398,10 @@ export class Machines implements AsyncDisposable {
     this.#inits.set(number, child);
   }
 
-  /** Process id, on this host, of a machine's PID 1. */
+  /** The real pid of a host's PID 1. */
   #initPid(number: number): number | undefined {
     const child = this.#inits.get(number);
-    if (child === undefined) throw new Error(`machine ${number} is off`);
+    if (child === undefined) throw new Error(`host ${number} is off`);
     return childOf(child);
   }
 
@@ -418,13 +417,13 @@ export class Machines implements AsyncDisposable {
     const deadline = Date.now() + 60_000;
     for (;;) {
       if (this.#initPid(number) !== undefined) {
-        // Until the machine has its own /run, the engine that answers is that of this host.
+        // Until the host has its own /run, the real host's engine would respond.
         const argv = ["sh", "-c", "mountpoint -q /var/lib/skein && docker version"];
         if (this.exec(number, argv).status === 0) return;
       }
       if (Date.now() > deadline) {
         throw new Error(
-          `the engine of machine ${number} does not start; see ${this.#home(number)}`,
+          `the engine of host ${number} did not start; see ${this.#home(number)}`,
         );
       }
       await sleep(100);
@@ -439,7 +438,7 @@ export class Machines implements AsyncDisposable {
       ].flatMap((change) => ["--change", change]);
       const argv = ["docker", "import", ...settings, archive, `skein-test/web:${version}`];
       const { status, stderr } = await this.execAsync(number, argv);
-      if (status !== 0) throw new Error(`docker import on machine ${number}: ${stderr}`);
+      if (status !== 0) throw new Error(`docker import on host ${number}: ${stderr}`);
     }
   }
 
@@ -455,13 +454,13 @@ export class Machines implements AsyncDisposable {
   }
 }
 
-/** Process id, on this host, of the one process that `unshare` or `nsenter` forked. */
+/** The real pid of the process that `unshare` or `nsenter` forked. */
 function childOf({ pid }: ChildProcess): number | undefined {
   try {
     const [child = ""] = readFileSync(`/proc/${pid}/task/${pid}/children`, "utf8").split(" ");
     return child === "" ? undefined : Number(child);
   } catch {
-    return undefined; // It has ended.
+    return undefined; // It has exited.
   }
 }
 
@@ -473,7 +472,7 @@ function namespaces(): readonly string[] {
   return existsSync("/run/netns") ? readdirSync("/run/netns") : [];
 }
 
-/** What is left of runs that were killed before they could clean up. Their machines are dead. */
+/** Cleans up after runs that were killed. Their hosts are already dead. */
 function removeLeftovers(): void {
   const controlGroups = readdirSync("/sys/fs/cgroup").flatMap((name) => {
     const folder = join("/sys/fs/cgroup", name);
@@ -488,7 +487,7 @@ function removeLeftovers(): void {
   }
 }
 
-/** Removes the control groups that the engines of a run made; those in use stay. */
+/** Removes the cgroups that a run's engines created, except those in use. */
 function removeControlGroups(prefix: string): void {
   const mount = "/sys/fs/cgroup";
   const isUnified = existsSync(join(mount, "cgroup.controllers"));
@@ -499,7 +498,7 @@ function removeControlGroups(prefix: string): void {
   }
 }
 
-/** What the test images are made from: busybox and room for a page. */
+/** Builds the root file system of the test images: busybox and an empty /www. */
 function makeImageArchive(directory: string): string {
   const content = join(directory, "image");
   const bin = join(content, "bin");

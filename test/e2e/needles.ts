@@ -6,7 +6,7 @@ import { codeOf } from "../../src/lib/index.ts";
 import { openFileLogStorage } from "../../src/raft/io/file-log-storage.ts";
 import { shortDirectory } from "./directory.ts";
 
-/** As it is, in hexadecimal, anywhere within base64, or as its SHA-256. */
+/** Whether data contains a secret or its SHA-256: raw, in hex, or at any offset in base64. */
 export function holds(haystack: Uint8Array | string, secret: string): boolean {
   const plain = Buffer.from(secret);
   const forms = [plain, hash("sha256", plain, "buffer")].flatMap((bytes) => [
@@ -26,13 +26,16 @@ export function filesHolding(directory: string, secret: string): readonly string
       try {
         return holds(readFileSync(path), secret);
       } catch (error) {
-        if (codeOf(error) === "ENOENT") return false; // Its daemon runs.
+        if (codeOf(error) === "ENOENT") return false; // Deleted by the running daemon.
         throw error;
       }
     });
 }
 
-/** The log's files are masked, so a search of them finds nothing anyway: this reads a copy. */
+/**
+ * Reads the entries from a copy of the Raft log. Its files are masked, so searching them proves
+ * nothing.
+ */
 export async function logEntries(t: Test, dataDirectory: string): Promise<readonly Uint8Array[]> {
   const directory = shortDirectory(t);
   cpSync(join(dataDirectory, "raft"), directory, { recursive: true });

@@ -4,15 +4,15 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { DemoNode } from "../../scripts/demo/cluster.ts";
 import { testImage, whyNoDocker } from "../agent/runtime/docker-fixture.ts";
 
-/** Why nothing can be run on a real engine here; false where it can. */
+/** Why tests cannot use a real engine here, or false if they can. */
 export async function whyNoNode(): Promise<string | false> {
   return (await whyNoDocker()) ?? false;
 }
 
-/** For services whose start and stop are not what is tested. */
+/** Short timeouts, for services whose start and stop are not under test. */
 export const brief = { stop_grace_period: "1s", deploy: { update_config: { monitor: "1s" } } };
 
-/** A daemon on loopback with the real container engine, to be used by its command line. */
+/** A loopback daemon with the real container engine, driven through the CLI. */
 export class OneNode implements AsyncDisposable {
   readonly node: DemoNode;
   readonly #directory: string;
@@ -34,7 +34,7 @@ export class OneNode implements AsyncDisposable {
     return one;
   }
 
-  /** `skein up` of services that run lines of shell, in the namespace `kinds`. */
+  /** Runs `skein up` for services of the test image, in the namespace `kinds`. */
   async up(services: Readonly<Record<string, object>>, ...flags: readonly string[]) {
     const withImage = Object.entries(services).map(([name, service]) => [
       name,
@@ -51,7 +51,7 @@ export class OneNode implements AsyncDisposable {
   async until(what: string, limitMs: number, test: () => Promise<boolean>): Promise<void> {
     const deadline = performance.now() + limitMs;
     while (!(await test())) {
-      if (performance.now() > deadline) throw new Error(`after ${limitMs} ms still not: ${what}`);
+      if (performance.now() > deadline) throw new Error(`timed out after ${limitMs} ms waiting for: ${what}`);
       await sleep(100);
     }
   }
@@ -64,6 +64,6 @@ export class OneNode implements AsyncDisposable {
 
 /** A command of the test image's shell. */
 export function shell(line: string): { readonly command: readonly string[] } {
-  // A `$` of the shell's own is doubled, or it would be a variable of the manifest.
+  // `$` is doubled to escape Compose interpolation.
   return { command: ["/bin/sh", "-c", line.replaceAll("$", "$$$$")] };
 }

@@ -15,7 +15,7 @@ export function clusterDirectory(t: Test): string {
 export async function until(what: string, test: () => Promise<boolean>): Promise<void> {
   const deadline = performance.now() + 100_000;
   while (!(await test())) {
-    if (performance.now() > deadline) throw new Error(`still not: ${what}`);
+    if (performance.now() > deadline) throw new Error(`timed out waiting for: ${what}`);
     await sleep(100);
   }
 }

@@ -12,15 +12,15 @@ const answerMs = 5_000;
 export const defaultSocket = "/run/skein/skein.sock";
 
 /**
- * What was promised for machines of their own, on this one that plays all of them: longer while
- * more wants to run than it has cores.
+ * Scales a time limit for dedicated hosts by the CPU overload of this host, which simulates them
+ * all.
  */
 export function allowedMs(promisedMs: number): number {
   const [load = 0] = loadavg();
   return promisedMs * Math.max(1, load / availableParallelism());
 }
 
-/** Looks at a cluster on test machines from outside, as a person with a command line does. */
+/** Observes a cluster on test hosts from outside, as an operator would. */
 export class Watch {
   readonly #t: Test;
   readonly #machines: Machines;
@@ -28,7 +28,7 @@ export class Watch {
   readonly #hostFlags: readonly string[];
   readonly #socketPath: string;
 
-  /** `socketPath` where the daemons do not have the system's data directory. */
+  /** `socketPath` is needed if the daemons use a non-default data directory. */
   constructor(
     t: Test,
     machines: Machines,
@@ -43,8 +43,8 @@ export class Watch {
   }
 
   /**
-   * Resolves with how long it took, ms. Past the limit, which a busy machine puts off, it shows the
-   * daemons' logs and throws.
+   * Polls until `test` holds, and returns the elapsed ms. After the load-scaled timeout, it prints
+   * the daemons' logs and throws.
    */
   async until(
     what: string,
@@ -62,37 +62,37 @@ export class Watch {
         for (const number of this.#numbers) {
           this.#t.comment(`m${number}: ${this.#machines.daemonLog(number).slice(-3_000)}`);
         }
-        throw new Error(`after ${limitMs} ms still not: ${what}`);
+        throw new Error(`timed out after ${limitMs} ms waiting for: ${what}`);
       }
       await sleep(pollMs);
     }
   }
 
-  /** The command line on a machine. */
+  /** Runs the CLI on a host. */
   async skein(from: number, ...args: readonly string[]): Promise<CommandResult> {
-    // Behind the name of a service, flags are those of the command that runs in its container.
+    // Flags after the service name would go to the command in the container.
     const at = args[0] === "exec" ? 1 : args.length;
     return await this.#machines.skein(from, ...args.toSpliced(at, 0, ...this.#hostFlags));
   }
 
-  /** None while its daemon does not answer. */
+  /** Empty while the daemon does not respond. */
   async nodes(from: number): Promise<readonly NodeView[]> {
     return await this.#ask(from, (api, signal) => api.call("listNodes", { signal }));
   }
 
-  /** Every machine is seen ready from this one; a daemon that does not answer sees nothing. */
+  /** Whether this host's daemon responds and sees every node as ready. */
   async seesAllReady(from: number): Promise<boolean> {
     const list = await this.nodes(from);
     return list.length === this.#numbers.length && list.every(({ status }) => status === "ready");
   }
 
-  /** How many can vote, the leader included. */
+  /** The number of voters, including the leader. */
   async voters(from: number): Promise<number> {
     const list = await this.nodes(from);
     return list.filter(({ role }) => role === "leader" || role === "voter").length;
   }
 
-  /** The machine that leads; 0 when none is known. */
+  /** The leader's host number, or 0 if none is known. */
   async leader(from: number): Promise<number> {
     const list = await this.nodes(from);
     return Number(list.find(({ role }) => role === "leader")?.name.slice(1) ?? 0);
@@ -104,7 +104,7 @@ export class Watch {
     return list.filter(({ desired }) => desired === "running");
   }
 
-  /** What the engines run, by machine: the truth that the cluster has to match. */
+  /** The running task containers by host, according to the engines: the ground truth. */
   containers(on: readonly number[] = this.#numbers): ReadonlyMap<number, readonly string[]> {
     const filter = ["--no-trunc", "--filter", "label=skein.task"];
     return new Map(
@@ -119,7 +119,7 @@ export class Watch {
     return [...this.containers(on).values()].flat();
   }
 
-  /** Over a daemon's own socket, which takes no process per question as the command line does. */
+  /** Queries the daemon's socket directly, which avoids a CLI process per request. */
   async #ask<T>(
     from: number,
     question: (api: ApiClient, signal: AbortSignal) => Promise<readonly T[]>,

@@ -62,7 +62,7 @@ async function start(t: Test) {
 }
 
 t.test(
-  "[I1] [I2] replicas follow 2, 200 and 2 clients on three machines",
+  "[I1] [I2] replicas follow a load of 2, 200 and 2 clients on three nodes",
   { skip, timeout },
   async (t) => {
     const { cluster, until, steps, clients } = await start(t);
@@ -96,7 +96,7 @@ t.test(
         cluster.machines.startDaemon(leader);
         await cluster.untilWhole();
       }
-      // More than a cooldown in which nothing may be taken back.
+      // Longer than a cooldown, during which it must not scale down.
       await sleep(12_000);
       const fallsAtMs = Date.now();
       input.write("2\n");
@@ -120,7 +120,7 @@ t.test(
   },
 );
 
-t.test("[I2] to zero and back on three machines", { skip, timeout }, async (t) => {
+t.test("[I2] a service scales to zero and wakes on three nodes", { skip, timeout }, async (t) => {
   const { cluster, until, steps, clients } = await start(t);
   const sleeps = { min: 0, max: 1, idle: "2s" };
   const untilAsleep = (name: string) =>
@@ -140,7 +140,7 @@ t.test("[I2] to zero and back on three machines", { skip, timeout }, async (t) =
     await cluster.inside("zero/caller", 2),
   ];
 
-  await t.test("requests are held on any machine", { timeout }, async (t) => {
+  await t.test("any node holds requests while the service wakes", { timeout }, async (t) => {
     for (const [count, on] of [
       [1, 1],
       [1, 2],
@@ -153,7 +153,7 @@ t.test("[I2] to zero and back on three machines", { skip, timeout }, async (t) =
     }
   });
 
-  await t.test("it does not fall asleep under its callers", { timeout }, async (t) => {
+  await t.test("a service with open connections does not scale to zero", { timeout }, async (t) => {
     using older = near.hold("db:7000", "tcp");
     await older.say("before");
     await up({ db: { ...db, "x-autoscale": sleeps } });
@@ -167,7 +167,7 @@ t.test("[I2] to zero and back on three machines", { skip, timeout }, async (t) =
     t.strictSame(await steps("db"), []);
   });
 
-  await t.test("calls and published ports wake it, strangers do not", { timeout }, async (t) => {
+  await t.test("service connections and published ports wake it, but a task on another network does not", { timeout }, async (t) => {
     await untilAsleep("db");
     const stranger = await cluster.inside("zero/stranger");
     t.ok((await stranger.call(`${await far.address("db")}:7000`)).error);

@@ -14,7 +14,7 @@ const example = readFileSync(
   "utf8",
 );
 
-t.test("scaling on the real engine", { skip, timeout: 600_000 }, async (t) => {
+t.test("autoscaling on the real engine", { skip, timeout: 600_000 }, async (t) => {
   const directory = shortDirectory(t);
   await using one = await OneNode.start(directory, address);
   const { node } = one;
@@ -42,13 +42,13 @@ t.test("scaling on the real engine", { skip, timeout: 600_000 }, async (t) => {
   };
   await Promise.all([said("up", "-d", "-f", file), one.up({ busy }, "--detach")]);
 
-  await t.test("a busy service grows", { timeout: 600_000 }, async (t) => {
+  await t.test("a CPU-bound service scales up", { timeout: 600_000 }, async (t) => {
     await until("busy", ({ running }) => running === 2);
     t.match(await told("ServiceScaled"), /^1 -> 2 replicas. Over 1s: .* \(0.005 CPUs for each/);
   });
 
   await t.test(
-    "the example falls asleep, and that is no fault",
+    "the example scales to zero, which is not reported as a failure",
     { timeout: 600_000 },
     async (t) => {
       await until("web", ({ isAsleep, stopping }) => isAsleep && stopping === 0);
@@ -61,7 +61,7 @@ t.test("scaling on the real engine", { skip, timeout: 600_000 }, async (t) => {
     },
   );
 
-  await t.test("requests wake it, and all are answered", { timeout: 600_000 }, async (t) => {
+  await t.test("requests wake it, and all get a response", { timeout: 600_000 }, async (t) => {
     const ask = async () => {
       const answer = await fetch(`http://${address}:8165/`);
       return `${answer.status} ${await answer.text()}`;

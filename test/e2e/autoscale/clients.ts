@@ -5,14 +5,14 @@ import { createInterface } from "node:readline";
 import { text } from "node:stream/consumers";
 
 /**
- * `clients.ts COUNT URL…`: so many clients ask once each. With a count of 0, each line of the input
- * says how many ask again and again from then on, until it ends.
+ * `clients.ts COUNT URL…`: runs COUNT HTTP clients that send one request each. With a count of 0,
+ * each line of stdin sets the number of continuously requesting clients, until stdin closes.
  */
 
 export type Tally = {
   answered: number;
   readonly failures: string[];
-  /** By the wall clock. */
+  /** Wall-clock times of the first request. */
   first?: {
     readonly askedAtMs: number;
     readonly listensAtMs: number;
@@ -47,7 +47,7 @@ async function client(number: number): Promise<void> {
   } while (number < wanted);
 }
 
-/** The first request of a process loads and compiles its client, which is no time of the server's. */
+/** The first request loads and compiles the HTTP client, which must not count as server latency. */
 async function warmUp(): Promise<void> {
   await using own = createServer((_, answer) => answer.end("0")).listen(0, "127.0.0.1");
   await once(own, "listening");

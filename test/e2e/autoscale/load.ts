@@ -3,7 +3,7 @@ import type { ApiClient } from "../../../src/api/client/client.ts";
 import { collect, type Machines, neighbour } from "../machines.ts";
 import type { Tally } from "./clients.ts";
 
-/** Runs `clients.ts` beside the machines; `place` is a port and a path. */
+/** Runs `clients.ts` outside the cluster against the given hosts. */
 export function startClients(
   machines: Machines,
   count: number,
@@ -19,7 +19,7 @@ export function startClients(
   };
 }
 
-/** The changes of a service's replicas so far. */
+/** Lists a service's scaling events so far. */
 export async function stepsOf(api: ApiClient, name: string, signal: AbortSignal) {
   const query = { object: "", reason: "", limit: 1_000 };
   const { events } = await api.call("listEvents", { query, signal });

@@ -4,28 +4,28 @@ import { cpSync, globSync, mkdirSync, readdirSync, readFileSync, rmSync } from "
 import { join } from "node:path";
 
 /**
- * Each folder here makes `skein-test/FOLDER:1`, which is used as the published image of that
- * program is. Its Dockerfile names Debian's packages in a label and finds them unpacked in
- * `packages/`. They are not installed: none of their scripts runs, and this host gets no service.
+ * Builds `skein-test/FOLDER:1` from each folder here, as a substitute for that program's published
+ * image. Its Dockerfile lists Debian packages in a label and finds them unpacked in `packages/`.
+ * They are not installed, so none of their scripts runs and this host gets no service.
  */
 
-/** Others depend on these for their installation, or for what no stack uses. */
+/** Dependencies that are needed only for installation, or for features that no stack uses. */
 const needless =
   /perl|^(adduser|debconf|dpkg|galera-4|git-man|iproute2|libc-l10n|libllvm\d+|libz3-4|locales|usrmerge)$/;
 
 type Recipe = {
   readonly parent: string | undefined;
-  /** With those of its parents. */
+  /** Includes the packages of its parents. */
   readonly packages: readonly string[];
   readonly digest: string;
 };
 
-/** The names of those images that a Compose file or a Dockerfile mentions. */
+/** Returns the test images that a Compose file or Dockerfile mentions. */
 export function imagesIn(text: string): readonly string[] {
   return [...new Set(text.match(/skein-test\/[\w-]+:1/g))];
 }
 
-/** Makes an image on this host's engine, where it stays until its folder changes. */
+/** Builds an image in this host's engine. It is cached until its folder changes. */
 export function buildImage(image: string, scratch: string): void {
   const { parent, packages, digest } = recipeOf(image);
   const label = spawnSync("docker", ["inspect", "--format={{.Config.Labels.recipe}}", image]);
@@ -75,7 +75,7 @@ function withDependencies(packages: readonly string[], scratch: string): Readonl
   return new Set(names?.filter((name) => !needless.test(name)));
 }
 
-/** As on a machine where nothing is installed. */
+/** Resolves dependencies as if no package were installed. */
 function aptOptions(scratch: string): readonly string[] {
   return ["-oDir::State::status=/dev/null", `-oDir::Cache::pkgcache=${join(scratch, "apt.bin")}`];
 }

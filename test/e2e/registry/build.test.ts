@@ -37,7 +37,7 @@ t.test(
     };
 
     await t.test(
-      "[M9] what is missing is built, and only another result is a new revision",
+      "[M9] up builds a missing image, and only a different result creates a revision",
       async (t) => {
         t.match(await up(), { status: 1, stderr: /page.*The build of app\w+ has failed/s });
         write("page", `first ${name}`);
@@ -53,7 +53,7 @@ t.test(
     );
 
     await t.test(
-      "[J7] a rollback and a promotion run the very build, whatever its tag is by now",
+      "[J7] a rollback and a promotion run the pinned build, even after its tag has moved",
       async (t) => {
         t.match(await node.skein("image", "prune"), { status: 0, stdout: "nothing to remove" });
         t.match(await node.skein("rollback", "--detach", `kinds/${name}`), { status: 0 });
@@ -69,7 +69,7 @@ t.test(
       },
     );
 
-    await t.test("old builds go with the last service that could go back to them", async (t) => {
+    await t.test("prune removes old builds once no service can roll back to them", async (t) => {
       await Promise.all(["kinds", "prod"].map((namespace) => node.skein("down", "-n", namespace)));
       t.match(await node.skein("image", "prune"), {
         status: 0,
@@ -78,7 +78,7 @@ t.test(
       t.strictSame(await tags(), [`kinds-${name}:latest`]);
     });
 
-    await t.test("a service that is named is built whatever its profile", async (t) => {
+    await t.test("build builds a named service regardless of its profile", async (t) => {
       const services = { [name]: { build: ".", profiles: ["ci"] } };
       write("ci.yaml", JSON.stringify({ name: "kinds", services }));
       const built = await node.skein("build", "-f", join(directory, "app/ci.yaml"), name);

@@ -11,18 +11,18 @@ import { Watch } from "../watch.ts";
 const skip = notLong ?? machinesUnavailable() ?? false;
 const megabyte = 2 ** 20;
 const members = [1, 2, 3];
-/** It has an engine and no daemon. */
+/** A host with an engine and no daemon. */
 const laptop = 4;
-/** Only the first machine has a registry there, and only in the end. */
+/** Only the first host runs a registry there, and only in the later cases. */
 const registry = "127.0.0.1:5000";
 
-t.test("images on three machines", { skip, timeout: 900_000 }, async (t) => {
+t.test("image distribution on three nodes", { skip, timeout: 900_000 }, async (t) => {
   const version = Number(/\d+/.exec(execFileSync("dockerd", ["--version"], { encoding: "utf8" })));
   await using machines = await Machines.start(4, { containerdStore: version >= 25 ? [1, 3] : [] });
   const directory = shortDirectory(t);
   const watch = new Watch(t, machines, members);
   machines.startDaemon(1);
-  await watch.until("a daemon answers", 60_000, async () => (await watch.nodes(1)).length === 1);
+  await watch.until("a daemon responds", 60_000, async () => (await watch.nodes(1)).length === 1);
   const token = async (...flags: string[]) =>
     (await machines.skein(1, "token", "create", ...flags)).stdout.trim();
   const joining = ["--join", "10.98.0.1:7946", "--token", await token()];
@@ -61,27 +61,27 @@ t.test("images on three machines", { skip, timeout: 900_000 }, async (t) => {
       must(number, "sh", "-c", "docker exec $(docker ps -q) cat /page");
     return (await Promise.all(members.map(read))).join(" ");
   };
-  /** Megabytes that reach a machine from now on. */
+  /** Returns a meter of the megabytes that a host receives from now on. */
   const meter = (number: number) => {
     const read = () =>
       Number(/eth0: *(\d+)/.exec(machines.exec(number, ["cat", "/proc/net/dev"]).stdout)?.[1]);
     const before = read();
     return () => (read() - before) / megabyte;
   };
-  // BuildKit may ask the registry of a base image although it has it.
+  // BuildKit may query the registry of a base image even if it has the image.
   for (const number of [...members, laptop])
     await must(number, "docker", "tag", "skein-test/web:1", `${registry}/base`);
   write("Dockerfile", `FROM ${registry}/base\nCOPY large /large\nCOPY page /page\n`);
   write("large", randomBytes(16 * megabyte));
   const image = `${registry}/app`;
 
-  await t.test("[M9] what one machine has runs on all, whichever is asked", async (t) => {
+  await t.test("[M9] an image on one node runs on all, whichever node gets the deploy", async (t) => {
     await build(1, image, "a");
     t.match(await up(2, { image }), { status: 0, stdout: /app@content:/ });
     t.equal(await pages(), "a a a");
   });
 
-  await t.test("of a second version only the layer that differs moves", async (t) => {
+  await t.test("a second version transfers only the changed layer", async (t) => {
     await build(1, image, "b");
     const meters = [2, 3].map(meter);
     t.match(await up(1, { image }), { status: 0 });
@@ -90,7 +90,7 @@ t.test("images on three machines", { skip, timeout: 900_000 }, async (t) => {
   });
 
   await t.test(
-    "a transfer shows how far it is, and goes on from where its line was cut",
+    "a transfer reports progress and resumes after a partition",
     async (t) => {
       write("large", randomBytes(16 * megabyte));
       await build(1, `${image}:cut`, "c");
@@ -100,11 +100,11 @@ t.test("images on three machines", { skip, timeout: 900_000 }, async (t) => {
       );
       const come = meter(2);
       const pushing = machines.skein(1, "image", "push", `${image}:cut`, "--to=m2");
-      await watch.until("half of it has come", 60_000, () => come() > 9);
+      await watch.until("half has been received", 60_000, () => come() > 9);
       machines.cut(2);
       t.ok(come() < 16, "it is cut before the end");
-      await watch.until("the others miss it", 60_000, async () => !(await watch.seesAllReady(1)));
-      // Nothing is left of the stream, nor of what the daemon knew.
+      await watch.until("the others notice the partition", 60_000, async () => !(await watch.seesAllReady(1)));
+      // Discards the stream and the daemon's in-memory state.
       await machines.signalDaemon(2, "SIGKILL");
       await must(1, ..."tc qdisc del dev eth0 root".split(" "));
       machines.heal(2);
@@ -119,7 +119,7 @@ t.test("images on three machines", { skip, timeout: 900_000 }, async (t) => {
     },
   );
 
-  await t.test("[M9] a machine that is no member sends the layers that are missing", async (t) => {
+  await t.test("[M9] a remote client uploads only the missing layers", async (t) => {
     const remote = [
       "--host=10.98.0.1",
       `--token-file=${write("token", await token("--role=admin"))}`,
@@ -137,7 +137,7 @@ t.test("images on three machines", { skip, timeout: 900_000 }, async (t) => {
     t.equal(await pages(), "d d d");
   });
 
-  await t.test("what cannot run is refused", async (t) => {
+  await t.test("an image for another platform, or one that exists nowhere, is rejected", async (t) => {
     const foreign = {
       dockerfile_inline: "FROM scratch\nCOPY page /\n",
       platforms: ["linux/s390x"],
@@ -151,7 +151,7 @@ t.test("images on three machines", { skip, timeout: 900_000 }, async (t) => {
   });
 
   await t.test(
-    "[J7] a digest is a registry's, and comes from a member where that is out of reach",
+    "[J7] an image is pinned by registry digest, and comes from a node if the registry is unreachable",
     async (t) => {
       const storage = { filesystem: { rootdirectory: "/run/registry" } };
       const settings = write(
@@ -185,7 +185,7 @@ t.test("images on three machines", { skip, timeout: 900_000 }, async (t) => {
     },
   );
 
-  await t.test("a build that runs on its own machine only is copied to a second one", async (t) => {
+  await t.test("a build that runs on one node is replicated to a second", async (t) => {
     write("page", "g");
     t.match(
       await up(3, { image: "lone-app", build: ".", pull_policy: "build", "x-machines": ["m3"] }),
@@ -199,7 +199,7 @@ t.test("images on three machines", { skip, timeout: 900_000 }, async (t) => {
     t.equal(await must(2, "docker", "images", "-q", "lone-app"), "", "two copies are enough");
   });
 
-  await t.test("clean-up takes what Skein brought, and leaves what people made", async (t) => {
+  await t.test("prune removes the images that Skein fetched and keeps the user's", async (t) => {
     await machines.skein(1, "down", "-n", "shop");
     t.match(await machines.skein(3, "image", "prune"), {
       status: 0,

@@ -32,7 +32,7 @@ const reasonsInStatus = [
 ];
 
 t.test(
-  "[M5] up, status, ps and inspect tell what each service waits for",
+  "[M5] up, status, ps and inspect show why each service is not ready",
   { skip: await whyNoNode(), timeout: 3 * patienceMs },
   async (t) => {
     using registry = await startSlowRegistry();
@@ -51,7 +51,7 @@ t.test(
     };
     writeFileSync(file, JSON.stringify({ name: "progress", services }));
 
-    /** What a command says, until it ends or has given all reasons. */
+    /** Collects a command's output until it ends or has printed all reasons. */
     const said = async (command: (session: Session) => Promise<void>) => {
       let text = "";
       const enough = new AbortController();
@@ -75,15 +75,15 @@ t.test(
       return (await capture("python3", [...person, skein, "--host", host, ...args])).stdout;
     };
 
-    // Its clock stands still: it gives nothing up, however slow this machine is, and a reason that
-    // it would tell only when its patience is over never comes.
+    // With a frozen clock, `up` never times out on a slow host, and reasons that it prints only on
+    // a timeout never appear.
     const startedAt = Date.now();
     const followed = await said((session) =>
       up({ ...session, now: () => startedAt }, { file: [file], registryAuth: false }),
     );
     for (const reason of reasons) t.match(followed, reason);
     for (const reason of reasonsInStatus) {
-      // A task that has just taken the place of a failed one has nothing to tell yet.
+      // A task that has just replaced a failed one has no failure yet.
       await one.until(`status says ${reason}`, patienceMs, async () =>
         reason.test(await said(status)),
       );

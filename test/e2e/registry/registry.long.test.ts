@@ -9,7 +9,7 @@ import { shortDirectory } from "../directory.ts";
 import { Machines, machinesUnavailable } from "../machines.ts";
 import { Watch } from "../watch.ts";
 
-/** A registry with TLS and a password on the first of four machines, of which three vote. */
+/** A registry with TLS and a password on the first of four nodes, three of which are voters. */
 
 const skip = notLong ?? machinesUnavailable() ?? whyNoRegistry();
 const numbers = [1, 2, 3, 4];
@@ -17,7 +17,7 @@ const host = "10.98.0.1";
 const registry = `${host}:5000`;
 const password = "pull:me-7c41f0b2d9";
 const bcrypt = "$2b$04$BAbvjVlN.9hYW2tDCmj/g.TY0NL019iE7snyswVGqvvpKuAyVDFZS";
-/** As it is, and in base64 wherever in a text it stands. */
+/** The password in plain text, and in base64 at every alignment. */
 const needles = [password, ...[0, 1, 2].map((from) => btoa(password.slice(from, from + 15)))];
 
 function startRegistry(machines: Machines, at: (name: string) => string): void {
@@ -44,20 +44,20 @@ function startRegistry(machines: Machines, at: (name: string) => string): void {
   });
 }
 
-t.test("a private registry serves every machine", { skip, timeout: 600_000 }, async (t) => {
+t.test("every node pulls from a private registry", { skip, timeout: 600_000 }, async (t) => {
   await using machines = await Machines.start(numbers.length);
   const watch = new Watch(t, machines, numbers);
   const directory = shortDirectory(t);
   const at = (name: string) => join(directory, name);
-  /** The command of a user whose Docker configuration nobody else has. */
+  /** Runs a command as a user with a private Docker configuration. */
   const user = (number: number, line: string, input = "") => {
     const argv = line.split(" ").map((word) => (word === "skein" ? skein : word));
     const { status, stdout, stderr } = machines.exec(number, argv, {
       input,
       env: { DOCKER_CONFIG: at("docker") },
     });
-    writeFileSync(at("said"), stdout + stderr, { flag: "a" });
-    return { status, said: stdout + stderr };
+    writeFileSync(at("output"), stdout + stderr, { flag: "a" });
+    return { status, output: stdout + stderr };
   };
   const dockerLogin = (name: string) =>
     user(1, `docker login ${registry} -u ${name} --password-stdin`, password).status === 0;
@@ -85,14 +85,14 @@ t.test("a private registry serves every machine", { skip, timeout: 600_000 }, as
     if (number === 3)
       await watch.until("three vote", 60_000, async () => (await watch.voters(1)) === 3);
   }
-  await watch.until("the registry answers", 20_000, () => dockerLogin("ann"));
+  await watch.until("the registry responds", 20_000, () => dockerLogin("ann"));
   for (const tag of [1, 2]) {
     for (const step of [`tag skein-test/web:${tag}`, "push", "rmi"])
       t.match(user(1, `docker ${step} ${registry}/web:${tag}`), { status: 0 });
   }
 
-  await t.test("after one up, also on a machine that does not vote", async (t) => {
-    t.match(up(4, 1), { status: 0, said: `Your login to ${registry} is kept` });
+  await t.test("one up suffices, also for a non-voter", async (t) => {
+    t.match(up(4, 1), { status: 0, output: `Your login to ${registry} is kept` });
     t.equal(watch.allContainers().length, 4);
     t.match((await watch.tasks(1))[0]?.image, "@sha256:");
     const log = readFileSync(at("registry.log"), "utf8");
@@ -103,18 +103,18 @@ t.test("a private registry serves every machine", { skip, timeout: 600_000 }, as
       );
   });
 
-  await t.test("another login restarts nothing, and goes with the services", async (t) => {
+  await t.test("new credentials restart nothing, and are removed with the services", async (t) => {
     const before = watch.allContainers();
     t.ok(dockerLogin("bob"));
-    t.match(up(2, 1, "--with-registry-auth"), { status: 0, said: "Your login" });
+    t.match(up(2, 1, "--with-registry-auth"), { status: 0, output: "Your login" });
     t.strictSame(watch.allContainers(), before);
-    t.match(user(2, "skein registry ls").said, /5000 +shop +while used +shop\/web/);
+    t.match(user(2, "skein registry ls").output, /5000 +shop +while used +shop\/web/);
     for (const line of ["export -n shop", "events", "inspect web --json", "down -n shop"])
       t.match(user(2, `skein ${line}`), { status: 0 });
-    t.equal(user(2, "skein registry ls --json").said, "[]\n");
+    t.equal(user(2, "skein registry ls --json").output, "[]\n");
   });
 
-  await t.test("without one the way is named, and a stored login mends it", async (t) => {
+  await t.test("without credentials the task names the fix, and registry login resolves it", async (t) => {
     up(1, 2, "--no-registry-auth --detach");
     const login = `skein registry login ${registry}`;
     await watch.until("a pull has failed", 60_000, async () =>
@@ -122,25 +122,25 @@ t.test("a private registry serves every machine", { skip, timeout: 600_000 }, as
     );
     t.match(user(4, `${login} -u ann --password-stdin`, "wrong"), {
       status: 1,
-      said: "refuses this login",
+      output: "refuses this login",
     });
     t.match(user(4, `${login} -u ann --password-stdin`, `${password}\n`), {
       status: 0,
-      said: /^The login/,
+      output: /^The login/,
     });
     await watch.until("all run", 90_000, () => watch.allContainers().length === 4);
     t.match(user(3, `skein registry logout ${registry}`), { status: 0 });
-    t.equal(user(3, "skein registry ls --json").said, "[]\n");
+    t.equal(user(3, "skein registry ls --json").output, "[]\n");
   });
 
-  await t.test("pull fails where the registry refuses, unless told not to", async (t) => {
+  await t.test("pull fails if the registry denies access, unless --ignore-pull-failures is set", async (t) => {
     const pull = `skein pull -f ${at("compose.yaml")}`;
-    t.match(user(3, pull), { status: 1, said: "not every image could be looked up" });
+    t.match(user(3, pull), { status: 1, output: "not every image could be looked up" });
     t.match(user(3, `${pull} --ignore-pull-failures`), { status: 0 });
   });
 
   await t.test(
-    "the password is in the user's own file, and on no other disk or wire",
+    "the password is only in the user's config.json, not on any node's disk or the network",
     async (t) => {
       const homes = numbers.map((number) => dirname(machines.dataPath(number)));
       for (const number of numbers) {

@@ -5,14 +5,14 @@ import type { AddressInfo } from "node:net";
 
 const media = "application/vnd.docker";
 
-/** A registry on loopback whose only image, `slow`, has 8 MiB, of which half never comes. */
+/** A loopback registry whose only image, `slow`, has an 8 MiB layer that stalls halfway. */
 export async function startSlowRegistry(): Promise<Disposable & { readonly host: string }> {
   const describe = (type: string, data: Buffer | string) => ({
     mediaType: `${media}.${type}`,
     size: data.length,
     digest: `sha256:${hash("sha256", data)}`,
   });
-  // No engine has this layer already.
+  // Random, so that no engine has the layer cached.
   const files = randomBytes(8 * 2 ** 20);
   const layer = describe("image.rootfs.diff.tar.gzip", files);
   const config = JSON.stringify({

@@ -13,11 +13,11 @@ import { shortDirectory } from "../directory.ts";
 import { brief, shell, whyNoNode } from "../one-node.ts";
 import { sharedAddress as address, useSharedNode } from "../shared-node.ts";
 
-/** What a person does on any day, on one machine with the real engine. */
+/** Everyday commands on one node with the real engine. */
 
 const skip = await whyNoNode();
 
-/** A web server that answers with its variable. */
+/** A web server that responds with its variable. */
 const web = (message: string) => ({
   image: testImage,
   ...brief,
@@ -26,7 +26,7 @@ const web = (message: string) => ({
   "x-healthcheck": { http: ":8080/", interval: "1s", timeout: "1s" },
 });
 
-t.test("an everyday cluster of one machine", { skip, timeout: 240_000 }, async (t) => {
+t.test("everyday commands on a single node", { skip, timeout: 240_000 }, async (t) => {
   const directory = shortDirectory(t);
   await using one = await useSharedNode();
   const { node } = one;
@@ -46,7 +46,7 @@ t.test("an everyday cluster of one machine", { skip, timeout: 240_000 }, async (
   const pushed = `127.0.0.1:${registry?.port}/seen:1`;
   t.teardown(async () => (registry === undefined ? undefined : await docker("rmi", "-f", pushed)));
 
-  await t.test("[A9] [B7] what ps shows of each container is what the engine says", async (t) => {
+  await t.test("[A9] [B7] ps shows the same containers, images and ports as the engine", async (t) => {
     if (registry === undefined) t.comment(`no digest is compared: ${noRegistry}`);
     else {
       await docker("tag", testImage, pushed);
@@ -60,7 +60,7 @@ t.test("an everyday cluster of one machine", { skip, timeout: 240_000 }, async (
     if (task?.containerId == null) throw new Error("no task with a container runs");
     const own = ["--filter", `label=skein.node=${task.nodeId}`];
     const ids = (await docker("ps", "-q", "--no-trunc", ...own)).split("\n");
-    t.strictSame(ids, [task.containerId], "all that it runs and nothing else");
+    t.strictSame(ids, [task.containerId], "ps lists exactly the running containers");
     if (registry !== undefined) {
       t.equal(await docker("inspect", "-f", "{{.Config.Image}}", task.containerId), task.image);
       const digests = await docker("image", "inspect", "-f", "{{.RepoDigests}}", image);
@@ -73,11 +73,11 @@ t.test("an everyday cluster of one machine", { skip, timeout: 240_000 }, async (
     t.equal(
       await ask({ host: address, port }),
       "seen",
-      "the port that it shows is where it answers",
+      "the task responds on the port shown",
     );
   });
 
-  await t.test("restart makes new containers, stop keeps only the description", async (t) => {
+  await t.test("restart replaces the containers, and stop keeps only the spec", async (t) => {
     const ids = async () => (await running("kinds")).map(({ containerId }) => containerId);
     const before = await ids();
     const restarted = await node.skein("restart", "kinds/web");
@@ -93,7 +93,7 @@ t.test("an everyday cluster of one machine", { skip, timeout: 240_000 }, async (
     t.equal((await ids()).length, before.length);
   });
 
-  await t.test("[B8] what was exported, removed and submitted means the same", async (t) => {
+  await t.test("[B8] a service that is exported, removed and deployed again is unchanged", async (t) => {
     const exported = (await node.skein("export", "-n", "kinds")).stdout;
     t.equal((await node.skein("rm", "kinds/web")).status, 0);
     const file = join(directory, "exported.yaml");
@@ -105,7 +105,7 @@ t.test("an everyday cluster of one machine", { skip, timeout: 240_000 }, async (
 
   const three = ["tiny", "tiny-two", "tiny-three"];
   await t.test(
-    "[B10] [C5] one app three times, each with its own name, value and host",
+    "[B10] [C5] one app runs three times, each with its own name, variable and host",
     async (t) => {
       const services = Object.fromEntries(
         three.map((name) => [
@@ -129,32 +129,32 @@ t.test("an everyday cluster of one machine", { skip, timeout: 240_000 }, async (
       for (const { containerId, service } of await running("kinds")) {
         if (!three.includes(service)) continue;
         const limit = await docker("inspect", "-f", "{{.HostConfig.Memory}}", containerId ?? "");
-        t.equal(limit, String(32 * 2 ** 20), "within a limit of its own");
+        t.equal(limit, String(32 * 2 ** 20), "each has its memory limit");
       }
       const down = await node.skein("down", "-f", file);
       t.strictSame(
         down.stdout.trim().split("\n"),
         three.map((name) => `removed kinds/${name}`).sort(),
       );
-      t.equal((await running("kinds")).length, 1, "what is not in the file stays");
+      t.equal((await running("kinds")).length, 1, "a service that is not in the file remains");
       t.equal((await node.skein("ns", "rm", "kinds")).status, 0);
       t.equal((await tasks("kinds")).length, 0);
     },
   );
 
-  await t.test("[L1] [L4] the same name lives in two namespaces, made by being used", async (t) => {
+  await t.test("[L1] [L4] namespaces are created implicitly and can hold the same service name", async (t) => {
     for (const namespace of ["kinds", "kinds2"]) {
       const manifest = { name: namespace, services: { web: web(namespace) } };
       await up(namespace, manifest);
       await up(namespace, manifest);
-      t.equal((await running(namespace)).length, 1, "also when it is made twice");
+      t.equal((await running(namespace)).length, 1, "a second up changes nothing");
     }
     t.equal((await node.skein("ns", "rm", "kinds2")).status, 0);
-    t.equal((await running("kinds")).length, 1, "removing the one leaves the other");
+    t.equal((await running("kinds")).length, 1, "removing one namespace leaves the other");
   });
 });
 
-/** The body of an answer, without the end of its line. */
+/** Returns a response's trimmed body. */
 function ask(of: { readonly host: string; readonly port: number; readonly name?: string }) {
   const { host, port, name = host } = of;
   const { promise, resolve, reject } = Promise.withResolvers<string>();

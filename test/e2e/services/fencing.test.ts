@@ -102,7 +102,7 @@ t.test(
     await using machines = await Machines.start(1);
     const watch = new Watch(t, machines, [1]);
     machines.startDaemon(1);
-    await watch.until("the daemon answers", 60_000, () => watch.seesAllReady(1));
+    await watch.until("the daemon responds", 60_000, () => watch.seesAllReady(1));
     const directory = shortDirectory(t);
     const web = { image: "skein-test/web:1" };
     const other = join(directory, "other.yaml");

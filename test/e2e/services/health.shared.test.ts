@@ -8,16 +8,16 @@ import { shell, whyNoNode } from "../one-node.ts";
 import { sharedAddress as address, useSharedNode } from "../shared-node.ts";
 import { allowedMs } from "../watch.ts";
 
-/** What checks do to a service that people use, on the real engine. */
+/** The effect of health checks on routing and restarts, on the real engine. */
 
 const skip = await whyNoNode();
 const port = 8090;
-const early = "nobody has asked whether I am healthy";
+const early = "no health check has passed yet";
 
 /**
- * A web server that listens at once and is healthy once `/ready` is there, until `/sick` is.
- * Its page is {@link early} up to the first check that passes, then its host name. It serves on
- * when it is asked to end, so that who still sends requests to it is seen.
+ * A web server that listens at once, and is healthy while `/ready` exists and `/sick` does not. It
+ * serves {@link early} until the first check passes, then its host name. It ignores SIGTERM, which
+ * exposes requests that are still routed to it.
  */
 const script = `mkdir -p /www/cgi-bin
 echo '${early}' > /www/index.html
@@ -38,13 +38,13 @@ const check = { interval: "1s", timeout: "5s", retries: 2, start_period: "300s" 
 
 type Answer = { readonly atMs: number; readonly body: string };
 
-/** Asks through the published port, one request after the other, and keeps what came back. */
+/** Sends sequential requests to the published port, and records the responses. */
 class Asking implements AsyncDisposable {
   readonly answers: Answer[] = [];
   readonly #stopping = new AbortController();
   readonly #done = this.#run();
 
-  /** What was answered since then. */
+  /** The distinct bodies since `atMs`. */
   since(atMs: number): ReadonlySet<string> {
     return new Set(this.answers.filter((each) => each.atMs >= atMs).map(({ body }) => body));
   }
@@ -64,18 +64,18 @@ class Asking implements AsyncDisposable {
   }
 }
 
-t.test("health on the real engine", { skip, timeout: 380_000 }, async (t) => {
+t.test("health checks on the real engine", { skip, timeout: 380_000 }, async (t) => {
   const bare = await buildBareImage();
   await using one = await useSharedNode();
   const { node } = one;
-  /** Without a process for each look. */
+  /** Uses the API, to avoid a CLI process per poll. */
   const running = async (name: string) =>
     ((await node.get<TaskView[]>("/v1/tasks?namespace=kinds")) ?? []).filter(
       ({ service, desired }) => service === name && desired === "running",
     );
 
   await t.test(
-    "[G1] a command, HTTP and TCP each tell who is healthy; the last two need nothing in the image",
+    "[G1] command, HTTP and TCP checks report health; the last two need nothing in the image",
     async (t) => {
       const http = { image: bare, expose: ["8080", "8081"] };
       const once = { interval: "1s", timeout: "5s", retries: 1 };
@@ -125,7 +125,7 @@ t.test("health on the real engine", { skip, timeout: 380_000 }, async (t) => {
     ports: [`${port}:8080`],
     "x-healthcheck": { http: ":8080/cgi-bin/healthz", ...check },
   };
-  /** Its container, by the name that it answers with. */
+  /** The host name that a slot's container responds with. */
   const nameOf = async (slot: number) => {
     const task = (await running("web")).find((each) => each.slot === slot);
     return task?.status === "running" ? (task.containerId ?? "").slice(0, 12) : "";
@@ -135,9 +135,9 @@ t.test("health on the real engine", { skip, timeout: 380_000 }, async (t) => {
     return await request({ host: await docker("inspect", "-f", format, container), port: 8080 });
   };
   const answersBy = (...names: readonly string[]) =>
-    one.until(`${names.join(" and ")} answer`, 30_000, async () => {
+    one.until(`${names.join(" and ")} respond`, 30_000, async () => {
       const from = performance.now();
-      await one.until("some requests more", 10_000, async () => {
+      await one.until("ten more requests", 10_000, async () => {
         return asking.answers.filter(({ atMs }) => atMs >= from).length >= 10;
       });
       return [...asking.since(from)].toSorted().join() === names.toSorted().join();
@@ -154,20 +154,20 @@ t.test("health on the real engine", { skip, timeout: 380_000 }, async (t) => {
     });
     const [first, second] = [await nameOf(1), await nameOf(2)];
     const from = performance.now();
-    await one.until("asked while nobody is ready", 10_000, async () => {
+    await one.until("requests while no replica is ready", 10_000, async () => {
       return asking.answers.filter(({ atMs }) => atMs >= from).length >= 20;
     });
-    t.match([...asking.since(from)], [/^status 503/], "there is nobody to send it to");
+    t.match([...asking.since(from)], [/^status 503/], "there is no ready replica");
     await docker("exec", first, "touch", "/ready");
     await answersBy(first);
-    t.equal(await directly(second), early, "the other one listens all the time");
+    t.equal(await directly(second), early, "the other replica has been listening all along");
     await docker("exec", second, "touch", "/ready");
     await answersBy(first, second);
     t.notOk(asking.since(0).has(early));
   });
 
   await t.test(
-    "[G2] a check that fails takes out of the routing, then restarts, then routes again",
+    "[G2] a failing replica is removed from routing, restarted, and routed to again",
     async (t) => {
       const [sick, well] = [await nameOf(1), await nameOf(2)];
       const ended = docker("wait", sick).then(() => performance.now());
@@ -176,15 +176,15 @@ t.test("health on the real engine", { skip, timeout: 380_000 }, async (t) => {
       const endedMs = await ended;
       const lastMs = asking.answers.findLast(({ body }) => body === sick)?.atMs ?? 0;
       t.comment(
-        `asked for ${Math.round(lastMs - fromMs)} ms more, ended ${endedMs - lastMs} later`,
+        `got requests for ${Math.round(lastMs - fromMs)} ms more, exited ${endedMs - lastMs} ms later`,
       );
       const checksMs = check.retries * 1_000;
-      t.ok(lastMs - fromMs < allowedMs(checksMs + 2_000), "out after as many checks as asked for");
+      t.ok(lastMs - fromMs < allowedMs(checksMs + 2_000), "removed after the configured number of failed checks");
       const meanwhile = asking.answers.filter(({ atMs }) => atMs > lastMs && atMs < endedMs);
-      t.ok(meanwhile.length >= 10, "it was not asked any more while it still ran");
+      t.ok(meanwhile.length >= 10, "it got no requests while it was still running");
 
       let again = "";
-      await one.until("it is started again", 30_000, async () => {
+      await one.until("it is restarted", 30_000, async () => {
         again = await nameOf(1);
         return again !== "" && again !== sick;
       });
@@ -203,9 +203,9 @@ t.test("health on the real engine", { skip, timeout: 380_000 }, async (t) => {
     },
   );
 
-  await t.test("[B5] of two replicas the one that is not healthy goes first", async (t) => {
+  await t.test("[B5] scaling down stops the unhealthy replica first", async (t) => {
     const [old, well] = [await nameOf(1), await nameOf(2)];
-    await docker("exec", old, "rm", "/ready"); // It would start again with it.
+    await docker("exec", old, "rm", "/ready"); // The file would survive the restart.
     await docker("kill", old);
     await answersBy(well);
     t.equal((await node.skein("scale", "web=1")).status, 0);

@@ -6,7 +6,7 @@ import { matchWhole } from "../../match-whole.ts";
 import { shortDirectory } from "../directory.ts";
 import { OneNode, shell, whyNoNode } from "../one-node.ts";
 
-/** Jobs as a person uses them, on the real engine. */
+/** Jobs and schedules through the CLI, on the real engine. */
 
 const skip = await whyNoNode();
 const job = { mode: "replicated-job" };
@@ -27,7 +27,7 @@ t.test("jobs on the real engine", { skip, timeout: 380_000 }, async (t) => {
   };
 
   await t.test(
-    "[D2] [D6] exit 0 has Succeeded, is not started again, and its output is kept",
+    "[D2] [D6] a job that exits with 0 succeeds, is not restarted, and keeps its output",
     async (t) => {
       const up = await one.up({ migrate: { ...shell("echo migrated"), deploy: job } });
       t.equal(up.status, 0, up.stderr);
@@ -43,7 +43,7 @@ t.test("jobs on the real engine", { skip, timeout: 380_000 }, async (t) => {
   );
 
   await t.test(
-    "[D2] [D6] exit 1 is tried again as often as asked, then it has Failed",
+    "[D2] [D6] a failing job is retried up to max_attempts, then fails",
     async (t) => {
       const up = await one.up({
         broken: {
@@ -51,7 +51,7 @@ t.test("jobs on the real engine", { skip, timeout: 380_000 }, async (t) => {
           deploy: { ...job, restart_policy: { max_attempts: 1 } },
         },
       });
-      t.equal(up.status, 1, "the command says that the run failed");
+      t.equal(up.status, 1, "up reports the failed run");
       t.match(up.stderr, /Run 1 of broken failed: task 1 failed 2 times: .*exit code 3/);
       const attempts = await tasks("broken");
       t.equal(attempts.length, 2);
@@ -61,7 +61,7 @@ t.test("jobs on the real engine", { skip, timeout: 380_000 }, async (t) => {
     },
   );
 
-  await t.test("[D2] what has no room is Pending, what runs is Running", async (t) => {
+  await t.test("[D2] an unschedulable task is Pending, and a started one is Running", async (t) => {
     const large = {
       ...shell("sleep 600"),
       deploy: { resources: { reservations: { cpus: "64" } } },
@@ -74,7 +74,7 @@ t.test("jobs on the real engine", { skip, timeout: 380_000 }, async (t) => {
     t.equal((await node.skein("rm", "large", "small")).status, 0);
   });
 
-  await t.test("a finished job survives the daemon, and stays finished", async (t) => {
+  await t.test("a finished job stays finished across a daemon restart", async (t) => {
     await node.stop("SIGKILL");
     await node.start(undefined);
     await one.until("the tasks are known again", 20_000, async () => {
@@ -87,7 +87,7 @@ t.test("jobs on the real engine", { skip, timeout: 380_000 }, async (t) => {
     t.equal(running, "");
   });
 
-  await t.test("job run starts it once more and passes on how it ended", async (t) => {
+  await t.test("job run starts another run and exits with its result", async (t) => {
     const good = await node.skein("job", "run", "migrate");
     t.equal(good.status, 0, good.stderr);
     t.match(good.stdout, /run 2 of kinds\/migrate succeeded/);
@@ -109,7 +109,7 @@ t.test("jobs on the real engine", { skip, timeout: 380_000 }, async (t) => {
     t.match((await node.skein("ls")).stdout, /batch +replicated-job +0\/0 \(4\/4 completed\)/);
   });
 
-  await t.test("a service that ends well and is to be left so is as it should be", async () => {
+  await t.test("a service with restart \"no\" that exits with 0 counts as completed", async () => {
     const once = { ...shell("echo done"), restart: "no" };
     const up = await one.up({ once });
     t.equal(up.status, 0, up.stderr);
@@ -122,7 +122,7 @@ t.test("jobs on the real engine", { skip, timeout: 380_000 }, async (t) => {
     t.match(triggered.stderr, /kinds\/batch has no schedule.*skein job run kinds\/batch/);
   });
 
-  await t.test("[D7] a schedule is triggered by hand, suspended and resumed", async (t) => {
+  await t.test("[D7] a schedule can be triggered manually, suspended and resumed", async (t) => {
     const up = await one.up({ nightly: { ...shell("echo backup"), "x-schedule": "0 3 * * *" } });
     t.equal(up.status, 0, up.stderr);
     t.equal((await tasks("nightly")).length, 0, "nothing runs before it is due");
@@ -136,7 +136,7 @@ t.test("jobs on the real engine", { skip, timeout: 380_000 }, async (t) => {
   });
 
   await t.test(
-    "[D7] what is due runs once, though the leader is lost, and beside the run before as asked",
+    "[D7] a due run starts once despite a leader failure, and follows its overlap policy",
     async (t) => {
       const token = (await node.skein("token", "create")).stdout.trim();
       const seed = "127.0.71.1:7946";
@@ -169,13 +169,13 @@ t.test("jobs on the real engine", { skip, timeout: 380_000 }, async (t) => {
       t.strictSame(await states("allow"), ["manual active", "schedule active"]);
       t.strictSame(await states("replace"), ["manual replaced", "schedule active"]);
 
-      await one.until("it ran by itself", 20_000, async () => {
+      await one.until("it ran on schedule", 20_000, async () => {
         return (await runsOf("minutely")).some(({ state }) => state === "succeeded");
       });
       t.match((await node.skein("logs", "minutely")).stdout, /tick/);
       await node.stop("SIGKILL");
       const [survivor = node] = others;
-      await one.until("another leader starts what is asked for", 60_000, async () => {
+      await one.until("a new leader schedules tasks", 60_000, async () => {
         const ran = await survivor.skein("run", "--rm", "-n", "kinds", testImage, "true");
         return ran.status === 0;
       });
@@ -184,11 +184,11 @@ t.test("jobs on the real engine", { skip, timeout: 380_000 }, async (t) => {
       const runs = jobs.find(({ name }) => name === "minutely")?.job?.runs ?? [];
       const due = runs.map(({ dueAt }) => dueAt);
       t.ok(due.length > 0 && due.every((time) => time?.endsWith(":00.000Z")), `${due}`);
-      t.equal(new Set(due).size, due.length, "each time once");
+      t.equal(new Set(due).size, due.length, "one run per due time");
       const label = "label=skein.service=kinds/minutely";
       const containers = (await docker("ps", "-aq", "--filter", label)).split("\n");
-      // The next minute may just have begun, and its run have no container yet.
-      t.ok(containers.length <= due.length, "in the whole cluster");
+      // The next minute may have just begun, so its run may have no container yet.
+      t.ok(containers.length <= due.length, "at most one container per run in the whole cluster");
       await node.start(undefined);
     },
   );

@@ -7,7 +7,7 @@ import { isLong, notLong } from "../../tier.ts";
 import { shortDirectory } from "../directory.ts";
 import { OneNode, shell, whyNoNode } from "../one-node.ts";
 
-/** What limits and hooks do to containers of the real engine, and what people are told of it. */
+/** Resource limits and lifecycle hooks on the real engine, and how they are reported. */
 
 const skip = await whyNoNode();
 const address = "127.0.80.61";
@@ -17,7 +17,7 @@ const kills = isLong ? 50 : 3;
 const idle = shell("exec sleep 600");
 const busy = shell("while :; do :; done");
 const small = { mem_limit: "16m", memswap_limit: "16m" };
-/** It waits for the end of a line that has none. */
+/** Buffers an endless line until it runs out of memory. */
 const hog = "tail /dev/zero";
 
 const services = {
@@ -90,7 +90,7 @@ t.test("limits and hooks on the real engine", { skip, timeout: 600_000 }, async 
   t.equal(up.status, 0, up.stderr);
 
   await t.test(
-    "[H1] what is reserved decides, and nothing is placed where it is not",
+    "[H1] a task is not placed where its reservations cannot be met",
     async (t) => {
       await containerOf("greedy");
       const list = await said("ps");
@@ -100,7 +100,7 @@ t.test("limits and hooks on the real engine", { skip, timeout: 600_000 }, async 
   );
 
   await t.test(
-    "[H2] the process sees its limit, which is at most what the machine has",
+    "[H2] limits are applied to the container, capped at the node's capacity",
     async (t) => {
       t.match(
         await inside(
@@ -121,7 +121,7 @@ t.test("limits and hooks on the real engine", { skip, timeout: 600_000 }, async 
   );
 
   await t.test(
-    "[H4] each kill for memory is one event with the limit, and no other kill is",
+    "[H4] each OOM kill records one event with the limit, and other kills record none",
     async (t) => {
       await inside("parent", `for i in $(seq ${kills}); do ${hog}; done; true`);
       t.match((await told("parent", "OOMKilled", kills))[0], /lost a process .*kill 1 .* 16 MiB/);
@@ -155,12 +155,12 @@ t.test("limits and hooks on the real engine", { skip, timeout: 600_000 }, async 
     await docker("unpause", paused);
   });
 
-  await t.test("a long line of the log keeps its characters", async (t) => {
+  await t.test("a long log line keeps its multi-byte characters intact", async (t) => {
     await containerOf("hooked");
     t.match(await said("logs", "hooked"), / €{12000}\n.*next\n/);
   });
 
-  await t.test("[H3] a busy loop is throttled and lives; a check that fails says so", async (t) => {
+  await t.test("[H3] a busy loop is throttled but not killed, and a failing check mentions the throttling", async (t) => {
     t.match(await until("busy", ({ throttledPercent = 0 }) => throttledPercent >= 10), {
       restarts: 0,
     });
@@ -170,7 +170,7 @@ t.test("limits and hooks on the real engine", { skip, timeout: 600_000 }, async 
   });
 
   await t.test(
-    "the share is within a tenth of the kernel's own",
+    "the throttled share is within 10 % of the kernel's",
     { skip: notLong ?? false },
     async (t) => {
       const read = "cut -d' ' -f1 /proc/uptime; cat cpu.stat cpu/cpu.stat | grep ^throttled_";
@@ -182,7 +182,7 @@ t.test("limits and hooks on the real engine", { skip, timeout: 600_000 }, async 
     },
   );
 
-  await t.test("the next daemon tells no kill again", { skip: notLong ?? false }, async (t) => {
+  await t.test("a restarted daemon does not report earlier OOM kills again", { skip: notLong ?? false }, async (t) => {
     await node.stop("SIGTERM");
     await node.start(undefined);
     await inside("parent", `${hog}; true`);
@@ -191,7 +191,7 @@ t.test("limits and hooks on the real engine", { skip, timeout: 600_000 }, async 
   });
 
   await t.test(
-    "hooks run once, as they are told to, and one that fails holds up no stop",
+    "hooks run once with their user, directory and environment; a failing one does not block the stop",
     async (t) => {
       await said("down");
       matchWhole(t, await told("hooked", "HookFailed", 1), [

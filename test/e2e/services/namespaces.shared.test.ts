@@ -8,7 +8,7 @@ import { shortDirectory } from "../directory.ts";
 import { brief, shell, whyNoNode } from "../one-node.ts";
 import { sharedAddress as address, useSharedNode } from "../shared-node.ts";
 
-/** Namespaces, their removal and priorities as a person uses them, on the real engine. */
+/** Namespaces, removal, quotas and priorities through the CLI, on the real engine. */
 
 const skip = await whyNoNode();
 const volume = `data-${process.pid}`;
@@ -58,7 +58,7 @@ t.test("namespaces on the real engine", { skip, timeout: 380_000 }, async (t) =>
   });
 
   await t.test(
-    "[L2] a removed namespace leaves no container, no route, and of the volumes what is kept",
+    "[L2] removing a namespace deletes its containers and routes, and keeps its volumes",
     async (t) => {
       const serves = shell(
         "mkdir -p /www && echo here >/www/index.html && exec httpd -f -p 8080 -h /www",
@@ -74,7 +74,7 @@ t.test("namespaces on the real engine", { skip, timeout: 380_000 }, async (t) =>
       await up(file("whole", { web, migrate }, { name: "kinds3", volumes: { [volume]: {} } }));
       const own = ["--filter", "name=^kinds3-"];
       const ids = (await docker("ps", "-aq", ...own)).split("\n");
-      t.equal(ids.length, 3, "that of the job is still there");
+      t.equal(ids.length, 3, "the job's container still exists");
       const format = "{{range .Mounts}}{{.Name}} {{end}}";
       const mounts = new Set((await docker("inspect", "-f", format, ...ids)).split(/\s+/));
       t.equal(mounts.size, 3, "one for each replica and one for both");
@@ -96,7 +96,7 @@ t.test("namespaces on the real engine", { skip, timeout: 380_000 }, async (t) =>
     },
   );
 
-  await t.test("[L3] a quota refuses what is too much, with the numbers", async (t) => {
+  await t.test("[L3] a deploy above the quota is rejected with the numbers", async (t) => {
     const set = await node.skein("ns", "quota", "kinds", "--tasks", "2", "--memory", "64m");
     t.match(set.stdout, /kinds +0 +0\/2 +0 +0B\/64M/);
     const memory = { resources: { reservations: { memory: "16M" } } };
@@ -108,11 +108,11 @@ t.test("namespaces on the real engine", { skip, timeout: 380_000 }, async (t) =>
     await up(path(2));
     t.match((await node.skein("ns", "ls")).stdout, /kinds +1 +2\/2 +0 +32M\/64M/);
     t.equal((await node.skein("ns", "rm", "kinds")).status, 0);
-    t.match(await node.skein("ns", "ls"), { stdout: /NAMESPACE/ }, "the quota went along");
+    t.match(await node.skein("ns", "ls"), { stdout: /NAMESPACE/ }, "the quota is removed too");
     t.notMatch((await node.skein("ns", "ls")).stdout, /kinds/);
   });
 
-  await t.test("a higher priority displaces a lower one, which comes back", async (t) => {
+  await t.test("a higher priority preempts a lower one, which returns afterwards", async (t) => {
     const [machine] =
       (await node.get<readonly { cpu: { capacityMillis: number } }[]>("/v1/nodes")) ?? [];
     const cpus = String((0.6 * (machine?.cpu.capacityMillis ?? 0)) / 1_000);
@@ -120,7 +120,7 @@ t.test("namespaces on the real engine", { skip, timeout: 380_000 }, async (t) =>
     await up(file("low", { low: { deploy: most } }, { name: "kinds" }));
     const high = file("high", { high: { deploy: most, "x-priority": 100 } }, { name: "kinds" });
     const planned = await node.skein("plan", "-f", high);
-    t.match(planned.stdout, /kinds\/low: 1 -> 0 tasks/, "plan shows what has to go");
+    t.match(planned.stdout, /kinds\/low: 1 -> 0 tasks/, "plan shows the preemption");
     await up(high);
     const running = async (service: string) =>
       (await node.json<TaskView[]>("ps", `kinds/${service}`)).filter(

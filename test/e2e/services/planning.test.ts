@@ -4,11 +4,11 @@ import type { NodeView, TaskView } from "../../../src/api/contract/index.ts";
 import { shortDirectory } from "../directory.ts";
 import { OneNode, shell, whyNoNode } from "../one-node.ts";
 
-/** Why, what if, history and the way back, by the command line on the real engine. */
+/** `why`, `plan`, `history` and `rollback` through the CLI, on the real engine. */
 
 const skip = await whyNoNode();
 
-t.test("decisions explained", { skip, timeout: 380_000 }, async (t) => {
+t.test("explaining and predicting scheduling decisions", { skip, timeout: 380_000 }, async (t) => {
   const directory = shortDirectory(t);
   await using one = await OneNode.start(directory, "127.0.70.1");
   const { node } = one;
@@ -22,7 +22,7 @@ t.test("decisions explained", { skip, timeout: 380_000 }, async (t) => {
   });
   const large = { ...shell("sleep 1"), deploy: { resources: { reservations: { cpus: "1000" } } } };
 
-  await t.test("why tells where, from when on, and what each node says", async (t) => {
+  await t.test("why shows a task's node, its age and each node's eligibility", async (t) => {
     const up = await one.up({ web: web("red") });
     t.equal(up.status, 0, up.stderr);
     const { stdout } = await node.skein("why", "web.1");
@@ -34,15 +34,15 @@ t.test("decisions explained", { skip, timeout: 380_000 }, async (t) => {
       /^ {2}there {5}n1 had 0 of this service staying, .* No other node could take it/m,
     );
     t.match(stdout, /^ {2}n1 {2}yes {2}2 of this service, 2 tasks in all/m);
-    t.notMatch(stdout, /web\.2/, "only the asked task");
+    t.notMatch(stdout, /web\.2/, "only the requested task");
     t.equal((await node.skein("why", "web.9")).status, 6);
   });
 
   await t.test(
-    "[C4] why tells what a task waits for, with numbers, and what would help",
+    "[C4] why explains a pending task with numbers and a remedy",
     async (t) => {
       await one.up({ large }, "-d");
-      await one.until("it is known to wait", 10_000, async () => {
+      await one.until("it is pending", 10_000, async () => {
         return (await node.skein("why", "large")).stdout.includes("pending");
       });
       const { stdout } = await node.skein("why", "large");
@@ -54,7 +54,7 @@ t.test("decisions explained", { skip, timeout: 380_000 }, async (t) => {
     },
   );
 
-  await t.test("plan supposes machines, failures and replicas, and changes nothing", async (t) => {
+  await t.test("plan simulates added nodes, failures and scaling, and changes nothing", async (t) => {
     const before = await node.json<TaskView[]>("ps", "web");
     const more = await node.skein("plan", "--add-node", "1024cpu/8g");
     t.match(more.stdout, /kinds\/large: 0 -> 1 task\n {2}1 {2}new -> new-1/);
@@ -85,12 +85,12 @@ t.test("decisions explained", { skip, timeout: 380_000 }, async (t) => {
   });
 
   await t.test(
-    "[C1] [C4] what fits on no single node waits, with their numbers, until there is room; what fits is placed",
+    "[C1] [C4] a task that fits on no node stays pending until capacity is freed; smaller ones are placed",
     async (t) => {
       const token = (await node.skein("token", "create")).stdout.trim();
       await other.start({ seed: "127.0.70.1:7946", token });
       let cpus = 0;
-      await one.until("both have said what they have", 30_000, async () => {
+      await one.until("both have reported their capacity", 30_000, async () => {
         const nodes = (await node.get<NodeView[]>("/v1/nodes")) ?? [];
         cpus = Math.min(...nodes.map(({ cpu }) => cpu.capacityMillis)) / 1_000;
         return nodes.length === 2 && cpus > 0;
@@ -108,7 +108,7 @@ t.test("decisions explained", { skip, timeout: 380_000 }, async (t) => {
       t.equal(more.status, 0, more.stderr);
       const each = `no +${0.75 * cpus} CPUs needed, ${0.5 * cpus} of ${cpus} free`;
       const waits = new RegExp(`kinds/more\\.1 is pending:\n +n1 +${each}\n +n2 +${each}`);
-      await one.until("it waits for either", 20_000, async () => {
+      await one.until("it is pending on both nodes", 20_000, async () => {
         return waits.test((await node.skein("why", "more")).stdout);
       });
       const less = await one.up({ less: reserving(0.45) });
@@ -116,7 +116,7 @@ t.test("decisions explained", { skip, timeout: 380_000 }, async (t) => {
       t.ok(await runs("less"));
       t.notOk(await runs("more"), "it does not fit yet");
       t.equal((await node.skein("rm", "half")).status, 0);
-      await one.until("it starts by itself where there is room now", 20_000, () => runs("more"));
+      await one.until("it starts once there is capacity", 20_000, () => runs("more"));
     },
   );
 });

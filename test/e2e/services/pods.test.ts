@@ -5,7 +5,7 @@ import { matchWhole } from "../../match-whole.ts";
 import { shortDirectory } from "../directory.ts";
 import { OneNode, shell, whyNoNode } from "../one-node.ts";
 
-/** Pods and the order of starting as a person uses them, on the real engine. */
+/** Pods and start order through the CLI, on the real engine. */
 
 const skip = await whyNoNode();
 const http = "exec httpd -f -p 8080 -h /www";
@@ -17,7 +17,7 @@ t.test("pods on the real engine", { skip, timeout: 360_000 }, async (t) => {
   const taskOf = async (name: string) => {
     const found = (await tasks(name)).filter(({ desired }) => desired === "running");
     const [task] = found;
-    if (task === undefined || found.length > 1) throw new Error(`${name} has not one task`);
+    if (task === undefined || found.length > 1) throw new Error(`${name} does not have exactly one task`);
     return task;
   };
   const containerOf = (task: TaskView, name: string) =>
@@ -65,11 +65,11 @@ t.test("pods on the real engine", { skip, timeout: 360_000 }, async (t) => {
         ],
       });
       t.match((await node.skein("ps", "site")).stdout, /site\.1 +running 2\/2 +Running +healthy/);
-      await one.until("the sidecar has asked", 10_000, async () => {
+      await one.until("the sidecar has fetched the file", 10_000, async () => {
         const { stdout } = await node.skein("logs", "site", "-c", "sidecar");
         return /prepared/.test(stdout) && /beat/.test(stdout);
       });
-      t.match((await node.skein("logs", "site")).stdout, /prepared/, "of the main container");
+      t.match((await node.skein("logs", "site")).stdout, /prepared/, "logs defaults to the main container");
       t.match((await node.skein("logs", "site", "-c", "prepare")).stdout, /first/);
       const unknown = await node.skein("logs", "site", "-c", "nothing");
       t.match(unknown.stderr, /no container "nothing": prepare, web, sidecar/);
@@ -80,11 +80,11 @@ t.test("pods on the real engine", { skip, timeout: 360_000 }, async (t) => {
         `container:${web}`,
       );
 
-      await t.test("the end of either one starts both again", async (t) => {
+      await t.test("the exit of either container restarts both", async (t) => {
         await docker("kill", sidecar);
         await settled("site", 1);
         const after = await taskOf("site");
-        t.equal(containerOf(after, "web"), web, "with all that it has written");
+        t.equal(containerOf(after, "web"), web, "the same container is reused");
         await docker("kill", containerOf(after, "web"));
         await settled("site", 2);
         const last = await taskOf("site");
@@ -95,7 +95,7 @@ t.test("pods on the real engine", { skip, timeout: 360_000 }, async (t) => {
         );
       });
 
-      await t.test("a daemon that starts anew adopts it as it is", async (t) => {
+      await t.test("a restarted daemon adopts the pod unchanged", async (t) => {
         const ids = (await taskOf("site")).containers.map(({ containerId }) => containerId);
         await node.stop("SIGKILL");
         await node.start(undefined);
@@ -104,7 +104,7 @@ t.test("pods on the real engine", { skip, timeout: 360_000 }, async (t) => {
         t.strictSame(now, ids);
       });
 
-      await t.test("it stops as one", async (t) => {
+      await t.test("removing the service stops all its containers", async (t) => {
         t.equal((await node.skein("rm", "kinds/site")).status, 0);
         t.equal(await docker("ps", "-aq", "--filter", "label=skein.service=kinds/site"), "");
       });
@@ -175,7 +175,7 @@ t.test("pods on the real engine", { skip, timeout: 360_000 }, async (t) => {
     },
   );
 
-  await t.test("what waits says why, and starts when it may", async (t) => {
+  await t.test("a task waits for its dependency, reports why, and starts once it is healthy", async (t) => {
     const file = {
       web: { ...shell("exec sleep 1000"), depends_on: { db: { condition: "service_healthy" } } },
       db: {
@@ -188,7 +188,7 @@ t.test("pods on the real engine", { skip, timeout: 360_000 }, async (t) => {
     await one.until("the database runs", 20_000, async () =>
       (await tasks("db")).some(({ status }) => status === "running"),
     );
-    await one.until("it is said", 10_000, async () =>
+    await one.until("why reports the dependency", 10_000, async () =>
       /kinds\/web\.1 waits for db to be healthy/.test((await node.skein("why", "web")).stdout),
     );
     t.strictSame(await tasks("web"), []);
@@ -199,7 +199,7 @@ t.test("pods on the real engine", { skip, timeout: 360_000 }, async (t) => {
     await docker("exec", (await taskOf("db")).containerId ?? "", "rm", "/tmp/ready");
     const { containerId, restarts } = await taskOf("web");
     await docker("kill", containerId ?? "");
-    await one.until("web is started again though db is unhealthy", 20_000, async () => {
+    await one.until("web is restarted although db is unhealthy", 20_000, async () => {
       const task = await taskOf("web");
       return task.status === "running" && task.restarts > restarts;
     });

@@ -9,13 +9,13 @@ import { Watch } from "../watch.ts";
 const skip = notLong ?? machinesUnavailable() ?? false;
 
 t.test(
-  "the generic resources of a real engine are shared out",
+  "the generic resources of a real engine are allocated to tasks",
   { skip, timeout: 300_000 },
   async (t) => {
     await using machines = await Machines.start(1);
     const watch = new Watch(t, machines, [1]);
     const settings = machines.pathOf(1, "/etc/docker/daemon.json");
-    const counted = { "node-generic-resources": ["gpu=left", "gpu=right", "seat=9"] };
+    const counted = { "node-generic-resources": ["gpu=left", "gpu=right", "license=9"] };
     writeFileSync(
       settings,
       JSON.stringify({ ...JSON.parse(readFileSync(settings, "utf8")), ...counted }),
@@ -25,7 +25,7 @@ t.test(
     await watch.until("the daemon is ready", 60_000, () => watch.seesAllReady(1));
 
     const file = join(shortDirectory(t), "compose.yaml");
-    const wanted = ["gpu", "seat"].map((kind) => ({ discrete_resource_spec: { kind, value: 1 } }));
+    const wanted = ["gpu", "license"].map((kind) => ({ discrete_resource_spec: { kind, value: 1 } }));
     const deploy = { replicas: 3, resources: { reservations: { generic_resources: wanted } } };
     writeFileSync(
       file,
@@ -43,7 +43,7 @@ t.test(
             id,
             "sh",
             "-c",
-            "echo $DOCKER_RESOURCE_GPU $DOCKER_RESOURCE_SEAT",
+            "echo $DOCKER_RESOURCE_GPU $DOCKER_RESOURCE_LICENSE",
           ).stdout,
       );
     t.strictSame(given.sort(), ["left 1\n", "right 1\n"]);

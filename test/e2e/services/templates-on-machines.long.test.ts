@@ -6,7 +6,7 @@ import { probeImage } from "../names/probe.ts";
 const skip = notLong ?? clusterUnavailable() ?? false;
 
 t.test(
-  "templates and chosen addresses on three machines",
+  "templates and static addresses on three nodes",
   { skip, timeout: 230_000 },
   async (t) => {
     const cluster = await Cluster.start(t);
@@ -45,7 +45,7 @@ t.test(
       const volumes = await cluster.run(Number(node.slice(1)), "docker", "volume", "ls", "-q");
       t.strictSame(volumes.trim().split("\n").sort(), [`n-${node}`, `s-${i + 1}`]);
     }
-    // With the others gone, the emptiest machine is another one than at first.
+    // Without the other services, the least loaded node is a different one.
     t.match(await cluster.skein("down", "-n", "shop", "--json"), "s-3");
     const { services, ...rest } = stack;
     await cluster.up("shop", { ...rest, services: { store: services.store } });

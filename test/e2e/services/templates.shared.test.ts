@@ -32,7 +32,7 @@ const profile = {
   syscalls: [{ names: ["mkdir", "mkdirat"], action: "SCMP_ACT_ERRNO" }],
 };
 
-t.test("one file on the real engine", { skip: await whyNoNode(), timeout: 180_000 }, async (t) => {
+t.test("templates and variables on the real engine", { skip: await whyNoNode(), timeout: 180_000 }, async (t) => {
   const directory = shortDirectory(t);
   await using one = await useSharedNode();
   const write = (name: string, text: string) => {
@@ -56,7 +56,7 @@ t.test("one file on the real engine", { skip: await whyNoNode(), timeout: 180_00
   };
   await up("staging");
 
-  await t.test("each task has its own values of Swarm's templates, and its number", async (t) => {
+  await t.test("Swarm templates and container names are expanded per task", async (t) => {
     t.strictSame(await inPeers("echo $HOSTNAME $SERVICE $TAG /slot-*"), [
       "n1-1 kinds_peer {{.ID}} /slot-1",
       "n1-2 kinds_peer {{.ID}} /slot-2",
@@ -64,7 +64,7 @@ t.test("one file on the real engine", { skip: await whyNoNode(), timeout: 180_00
     t.match((await one.node.skein("ps", "peer")).stdout, "peer.2 (member-2)");
   });
 
-  await t.test("a guest sees the processes of its pod, under its seccomp profile", async (t) => {
+  await t.test("a sidecar sees the processes of its pod, under its seccomp profile", async (t) => {
     const [pod] = await one.node.json<TaskView[]>("ps", "main");
     const guest = `${pod?.containers.at(-1)?.containerId}`;
     t.match(await docker("exec", guest, "cat", "/proc/1/cmdline"), "601");

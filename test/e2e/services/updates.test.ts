@@ -7,19 +7,19 @@ import { shortDirectory } from "../directory.ts";
 import { Machines, machinesUnavailable, type Sample } from "../machines.ts";
 import { Watch } from "../watch.ts";
 
-/** Every way in which a new version comes, or does not, on three machines under load. */
+/** Update strategies and rollbacks on three nodes under load. */
 
 const skip = machinesUnavailable() ?? false;
 const numbers = [1, 2, 3];
 const publishedPort = 8080;
 const check = { "x-healthcheck": { http: ":80/", interval: "1s", retries: 1 } };
 
-t.test("updates on three machines", { skip, timeout: 600_000 }, async (t) => {
+t.test("updates on three nodes", { skip, timeout: 600_000 }, async (t) => {
   await using machines = await Machines.start(3);
   const directory = shortDirectory(t);
   const watch = new Watch(t, machines, numbers);
   machines.startDaemon(1);
-  await watch.until("the first daemon answers", 60_000, async () => {
+  await watch.until("the first daemon responds", 60_000, async () => {
     return (await watch.nodes(1)).length === 1;
   });
   const token = (await machines.skein(1, "token", "create")).stdout.trim();
@@ -30,7 +30,7 @@ t.test("updates on three machines", { skip, timeout: 600_000 }, async (t) => {
     return (await watch.seesAllReady(1)) && (await watch.voters(1)) === 3;
   });
 
-  /** `web` in this version, with what is said of it laid over. */
+  /** Writes a Compose file for this version of `web`, with overrides. */
   function file(version: string, more: Record<string, unknown> = {}, deploy: object = {}): string {
     const path = join(directory, "compose.yaml");
     const web = {
@@ -53,9 +53,9 @@ t.test("updates on three machines", { skip, timeout: 600_000 }, async (t) => {
     samples.filter(({ status }) => status !== 200).slice(0, 5);
   const versionOf = ({ body = "" }: Sample) => body.split(" ")[1];
 
-  /** Asks 500 times a second while something happens. */
+  /** Sends a request every 10 ms while `action` runs. */
   async function underLoad(what: () => Promise<unknown>): Promise<readonly Sample[]> {
-    // Each request is a process in a container: many more alone fill the cores that engines need.
+    // Each request forks a process in a container, so a higher rate would starve the engines.
     const load = machines.startLoad({ targets, intervalMs: 10 });
     await load.started;
     await sleep(300);
@@ -66,7 +66,7 @@ t.test("updates on three machines", { skip, timeout: 600_000 }, async (t) => {
     return samples;
   }
 
-  /** How many containers ran, at any look, while something happened. */
+  /** Samples the number of running containers while `action` runs. */
   async function counting<T>(what: () => Promise<T>) {
     const counts = new Set<number>();
     let isOver = false;
@@ -80,7 +80,7 @@ t.test("updates on three machines", { skip, timeout: 600_000 }, async (t) => {
     return { result: await happening, counts };
   }
 
-  /** When the first answer of the new version was asked for, and the last of the old one. */
+  /** The times of the first request served by the new version, and the last served by the old. */
   function move(samples: readonly Sample[], to: string) {
     const firstNew = samples.find((sample) => versionOf(sample) === to)?.atMs ?? Infinity;
     const lastOld = samples.findLast((sample) => versionOf(sample) !== to)?.atMs ?? 0;
@@ -100,7 +100,7 @@ t.test("updates on three machines", { skip, timeout: 600_000 }, async (t) => {
         seen = counts;
       });
       t.strictSame(failures(samples), []);
-      t.strictSame([...new Set(samples.map(versionOf))].sort(), ["1", "2"], "both answer");
+      t.strictSame([...new Set(samples.map(versionOf))].sort(), ["1", "2"], "both versions served requests");
       t.ok(Math.min(...seen) >= 3, `never fewer than three: ${[...seen].join(" ")}`);
       const after = watch.allContainers();
       t.equal(after.length, 3);
@@ -115,7 +115,7 @@ t.test("updates on three machines", { skip, timeout: 600_000 }, async (t) => {
   );
 
   await t.test(
-    "[E3] [E4] a variable rolls, stopping first if asked to; replicas and labels of the service do not",
+    "[E3] [E4] a changed variable causes a rollout, stop-first if configured; replicas and labels do not",
     async (t) => {
       const before = watch.allContainers();
       const same = await machines.skein(
@@ -151,7 +151,7 @@ t.test("updates on three machines", { skip, timeout: 600_000 }, async (t) => {
   );
 
   await t.test(
-    "[E7] what never becomes healthy stops at its first batch and goes back",
+    "[E7] a revision that never becomes healthy is rolled back after its first batch",
     async (t) => {
       const before = watch.allContainers();
       const bad = {
@@ -168,14 +168,14 @@ t.test("updates on three machines", { skip, timeout: 600_000 }, async (t) => {
           await sleep(50);
         }
         const { status, stderr } = await up;
-        t.equal(status, 1, "not what was asked for");
+        t.equal(status, 1, "up fails");
         t.match(stderr, /was rolled back: new tasks failed/);
-        t.match(stderr, /unhealthy|The health check fails.*status 404/, "and why");
+        t.match(stderr, /unhealthy|The health check fails.*status 404/, "up prints the cause");
       });
       t.strictSame(failures(samples), []);
       t.strictSame([...new Set(samples.map(versionOf))], ["2"], "the bad one got no request");
       await watch.until("only the old ones", 20_000, () => watch.allContainers().length === 3);
-      t.strictSame(watch.allContainers().toSorted(), before.toSorted(), "which were left alone");
+      t.strictSame(watch.allContainers().toSorted(), before.toSorted(), "the old containers are untouched");
       t.ok(seen.size <= 3 + 2, `of the bad ones ${seen.size - 3} ran, the first batch only`);
     },
   );
@@ -194,7 +194,7 @@ t.test("updates on three machines", { skip, timeout: 600_000 }, async (t) => {
     t.strictSame(failures(forth), []);
     const there = move(forth, "1");
     t.comment(`first new ${there.firstNew}, last old ${there.lastOld}`);
-    t.ok(there.lastOld - there.firstNew < 1_000, "in one step, as fast as the log travels");
+    t.ok(there.lastOld - there.firstNew < 1_000, "traffic switches at once, as fast as the Raft log replicates");
     const both = watch.allContainers();
     t.equal(both.length, 6, "the old ones stand by");
     const [web] = await machines.skeinJson<ServiceView[]>(3, "ls");
@@ -218,7 +218,7 @@ t.test("updates on three machines", { skip, timeout: 600_000 }, async (t) => {
     t.strictSame([...new Set((await machines.request(targets, 30)).map(versionOf))], ["2"]);
   });
 
-  await t.test("a fenced task never runs twice when its machine is cut off", async (t) => {
+  await t.test("a fenced task never runs twice when its node is partitioned", async (t) => {
     t.match(await machines.skein(1, "down", "-f", file("1")), { status: 0 });
     const path = join(directory, "ledger.yaml");
     const ledger = {

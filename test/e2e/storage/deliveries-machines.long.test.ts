@@ -26,7 +26,7 @@ const services = {
 };
 
 t.test(
-  "[K2] files beside the manifest on three machines",
+  "[K2] file sync on three nodes",
   { skip, timeout: 400_000 },
   async (t) => {
     await using machines = await Machines.start(3);
@@ -36,7 +36,7 @@ t.test(
     const token = async (role: string) =>
       (await watch.skein(1, "token", "create", "--role", role)).stdout.trim();
     machines.startDaemon(1, ...flags);
-    await watch.until("m1 answers", 60_000, async () => (await watch.nodes(1)).length === 1);
+    await watch.until("m1 responds", 60_000, async () => (await watch.nodes(1)).length === 1);
     for (const n of [2, 3])
       machines.startDaemon(n, ...flags, "--join", seed, "--token", await token("node"));
     await watch.until("all vote", 90_000, async () => (await watch.voters(1)) === 3);
@@ -73,7 +73,7 @@ t.test(
     t.strictSame(
       inAll("reader", "cat /files/theirs"),
       written,
-      "who shares a directory is together",
+      "services that share a directory run on one node",
     );
 
     const volume = /volume (shop_shared-\w+)/.exec(first.stderr)?.[1] ?? "";

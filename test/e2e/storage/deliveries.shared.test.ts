@@ -33,10 +33,10 @@ async function inApp(line: string): Promise<string> {
   return await docker("exec", id, "/bin/sh", "-c", line);
 }
 
-const skip = (await whyNoNode()) || (process.getuid?.() !== 0 && "gives files to others, as root");
+const skip = (await whyNoNode()) || (process.getuid?.() !== 0 && "needs root, to change file owners");
 
 await t.test(
-  "[K1] files beside the manifest reach a container, and its writes outlive it",
+  "[K1] local files are synced into a container, and its writes survive updates",
   { skip, timeout: 180_000 },
   async (t) => {
     const directory = shortDirectory(t);
@@ -81,7 +81,7 @@ await t.test(
     t.equal(
       await inApp("echo $(ls -A /etc)"),
       "hostname hosts resolv.conf",
-      "nothing of the image",
+      "the image's files are not copied in",
     );
     const [copy = ""] = await volumes("-flabel=skein.delivery");
     t.match(copy, /^skein-files-/);
@@ -91,11 +91,11 @@ await t.test(
     const homes = async () =>
       (await one.node.get<{ volumes: unknown[] }>(`/v1/namespaces/${namespace}/deliveries`))
         ?.volumes.length;
-    t.equal(await homes(), 1, "what is only read ties nobody to the node");
+    t.equal(await homes(), 1, "an unwritten volume does not pin its task");
     await inApp(
       "for f in /acme.json /site/theirs /site/both /site/css/new; do printf app >$f; done",
     );
-    await one.until("what was written has a home", 60_000, async () => (await homes()) === 3);
+    await one.until("the written volumes have a location", 60_000, async () => (await homes()) === 3);
 
     writeFiles(project, {
       "conf/run": "#!/bin/sh\necho two",
@@ -108,7 +108,7 @@ await t.test(
     t.not(refused.status, 0);
     writeFiles(directory, { "side.yaml": `services: {side: {image: "${testImage}"}}` });
     const beside = await up("-f", join(directory, "side.yaml"), "--dry-run", "side");
-    t.match(beside, { status: 0 }, "the files of a service that is not named are no obstacle");
+    t.match(beside, { status: 0 }, "conflicts of an unselected service do not block the deploy");
     t.notMatch(beside.stderr, "./site");
     const seen = () =>
       inApp("cd /site; echo $(/conf/run; grep . both o* theirs /css/new /acme.json)");

@@ -12,7 +12,7 @@ const socketPath = "/var/lib/skein/data/skein.sock";
 const path = "/var/lib/skein/files";
 
 t.test(
-  "lost data on two machines",
+  "lost data on two nodes",
   { skip: machinesUnavailable() ?? false, timeout: 600_000 },
   async (t) => {
     await using machines = await Machines.start(2);
@@ -41,7 +41,7 @@ t.test(
     const onM2 = (line: string) => assert.equal(machines.exec(2, ["sh", "-ec", line]).status, 0);
 
     start(1);
-    await until("the first daemon answers", async () => (await watch.nodes(1)).length === 1);
+    await until("the first daemon responds", async () => (await watch.nodes(1)).length === 1);
     start(
       2,
       "--join",
@@ -119,7 +119,7 @@ t.test(
     );
 
     await t.test(
-      "a deleted volume is not recreated, and one filled by hand is adopted",
+      "a deleted volume is not recreated, and a manually filled one can be adopted",
       async (t) => {
         await skein("rm", "shop/db");
         await until(

@@ -63,7 +63,7 @@ t.test(
     const sh = (script: string) => exec("app", "sh", "-c", script);
     const stages: string[] = [];
     const writeAndCheck = async (stage: string) => {
-      await watch.until("the application answers", 120_000, () =>
+      await watch.until("the application responds", 120_000, () =>
         Promise.all([
           sql("create table if not exists stages (id serial, name text)"),
           sh("true"),
@@ -101,7 +101,7 @@ t.test(
     t.comment(taken);
     t.match(taken, "./data is used in place");
     await writeAndCheck("skein");
-    await watch.until("the port that Compose had answers", 60_000, async () => {
+    await watch.until("the port that Compose had responds", 60_000, async () => {
       const [sample] = await machines.request([{ host: machines.address(origin), port: 8080 }], 1);
       return sample?.status === 200;
     });

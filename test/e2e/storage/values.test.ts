@@ -74,7 +74,7 @@ t.test("Configs and secrets on Docker", { skip, timeout: 240_000 }, async (t) =>
     t.match(await skein("up", "-d", "-f", file), "no changes");
   });
 
-  await t.test("[J5] one command rolls all users, and a rollback finds its value", async (t) => {
+  await t.test("[J5] secret set updates all users, and a rollback restores the old value", async (t) => {
     const text = await skein("secret", "set", "kinds_db", write("password", second));
     t.match(text, "~ kinds/web  secret /run/secrets/db kinds_db v1 -> kinds_db v2");
     t.equal(await inside("web", "/opt/bin/show"), `kinds_web.1 test ${second}`);
@@ -114,7 +114,7 @@ t.test("Configs and secrets on Docker", { skip, timeout: 240_000 }, async (t) =>
     }
   });
 
-  await t.test("[J3] what two services share is removed only when unused", async (t) => {
+  await t.test("[J3] a shared secret can be removed only when unused", async (t) => {
     const refused = await node.skein("secret", "rm", "kinds_db");
     t.match(refused.stderr, "is used by kinds/web, kinds/worker");
     await skein("down", "-n", "kinds");

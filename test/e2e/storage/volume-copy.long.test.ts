@@ -12,7 +12,7 @@ const skip = notLong ?? machinesUnavailable() ?? false;
 const socketPath = "/var/lib/skein/data/skein.sock";
 const megabytes = Number(process.env["SKEIN_VOLUME_MB"] ?? 2_048);
 
-t.test("volumes on three machines", { skip, timeout: 900_000 }, async (t) => {
+t.test("volumes on three nodes", { skip, timeout: 900_000 }, async (t) => {
   await using machines = await Machines.start(3);
   const watch = new Watch(t, machines, [1, 2, 3], { socketPath });
   const start = (number: number, ...args: readonly string[]) =>
@@ -50,7 +50,7 @@ t.test("volumes on three machines", { skip, timeout: 900_000 }, async (t) => {
   const copy = (asked: number) => watch.skein(asked, "volume", "copy", "big", "--to", "m3");
 
   start(1);
-  await until("the first daemon answers", async () => (await watch.nodes(1)).length === 1);
+  await until("the first daemon responds", async () => (await watch.nodes(1)).length === 1);
   const token = (await watch.skein(1, "token", "create")).stdout.trim();
   for (const number of [2, 3])
     start(number, "--join", `${machines.address(1)}:7946`, "--token", token);
@@ -71,7 +71,7 @@ t.test("volumes on three machines", { skip, timeout: 900_000 }, async (t) => {
   await skein("up", "-f", file);
 
   await t.test(
-    "[K2] tasks go to the machine that has their volume, or their directory",
+    "[K2] tasks are placed on the node that has their volume or directory",
     async (t) => {
       for (const service of Object.keys(services)) await runsOn("m2", service);
       t.strictSame(await copies(), ["m2 used"]);
@@ -82,7 +82,7 @@ t.test("volumes on three machines", { skip, timeout: 900_000 }, async (t) => {
   );
   const original = await content();
 
-  await t.test("a cut line leaves the service where it was, and says so", async (t) => {
+  await t.test("a partition during a copy leaves the service on its node, and is reported", async (t) => {
     const copying = copy(2);
     await underWay();
     machines.cut(3);
@@ -92,10 +92,10 @@ t.test("volumes on three machines", { skip, timeout: 900_000 }, async (t) => {
     await runsOn("m2");
     machines.heal(3);
     await allReady();
-    await until("the half copy is gone", async () => (await copies()).length === 1);
+    await until("the partial copy is removed", async () => (await copies()).length === 1);
   });
 
-  await t.test("so does the death of the daemon that was asked, and receives", async (t) => {
+  await t.test("a crash of the coordinating target daemon leaves the service on its node", async (t) => {
     const copying = copy(3);
     await underWay();
     await machines.signalDaemon(3, "SIGKILL");
@@ -107,7 +107,7 @@ t.test("volumes on three machines", { skip, timeout: 900_000 }, async (t) => {
     t.strictSame(await copies(), ["m2 used", "m3 incomplete"]);
   });
 
-  await t.test("[K2] after a copy the services go on with the same content", async (t) => {
+  await t.test("[K2] after a copy the services run on the target with the same data", async (t) => {
     const beganMs = performance.now();
     const { status, stderr } = await copy(1);
     t.equal(status, 0, stderr);
@@ -120,7 +120,7 @@ t.test("volumes on three machines", { skip, timeout: 900_000 }, async (t) => {
   });
 
   await t.test(
-    "[K1] which outlives a restart of their engine, and is exported on its schedule",
+    "[K1] the data survives an engine restart, and is exported on schedule",
     async (t) => {
       await machines.restartEngine(3);
       await until("db runs", () =>

@@ -8,7 +8,7 @@ import { shortDirectory } from "../directory.ts";
 import { brief, shell, whyNoNode } from "../one-node.ts";
 import { useSharedNode } from "../shared-node.ts";
 
-t.test("volumes on one machine", { skip: await whyNoNode(), timeout: 240_000 }, async (t) => {
+t.test("volumes on one node", { skip: await whyNoNode(), timeout: 240_000 }, async (t) => {
   const directory = shortDirectory(t);
   const at = (name: string) => join(directory, name);
   const prefix = `skein-test-${randomBytes(4).toString("hex")}`;
@@ -50,21 +50,21 @@ t.test("volumes on one machine", { skip: await whyNoNode(), timeout: 240_000 }, 
   mkdirSync(at("files"));
   await up("one");
 
-  await t.test("are what the manifest says", async (t) => {
+  await t.test("mounts are created as the manifest specifies", async (t) => {
     const seen = await inside(
       "touch /files/a /new/b; stat -c '%u:%g %a' /scratch; cat /proc/mounts",
     );
     t.match(seen, /^70:71 700$/m);
     t.match(seen, /^tmpfs \/scratch (?!.*noexec)/m);
     t.match(seen, /^tmpfs \/fast .*size=1024k/m);
-    t.ok(existsSync(at("files/a")), "a directory of the machine");
-    t.ok(existsSync(at("new/b")), "one that no machine had is made");
+    t.ok(existsSync(at("files/a")), "a bind volume uses the host directory");
+    t.ok(existsSync(at("new/b")), "a directory that no node had is created");
     t.match(await skein("volume", "inspect", data), /used by +kinds\/db\n.*team=shop/s);
     t.match(await skein("volume", "inspect", data, "--node", "n1"), /node +n1\n/);
   });
 
   await t.test(
-    "[K1] keep their data over an update, and get that of an archive back",
+    "[K1] data survives an update, and can be restored from an archive",
     async (t) => {
       await skein("volume", "export", data, at("one.tgz"));
       t.equal(execFileSync("tar", ["-xzOf", at("one.tgz"), "./log"]).toString(), "one\n");
@@ -89,12 +89,12 @@ t.test("volumes on one machine", { skip: await whyNoNode(), timeout: 240_000 }, 
       t.match(
         await skein("ps", "db", "-n", "kinds"),
         /db\.1 +running/,
-        "an export waits for it too",
+        "export --stop waits for the task to run again",
       );
     },
   );
 
-  await t.test("are deleted only when unused, this cluster's, and asked for", async (t) => {
+  await t.test("a volume is deleted only on request, if it is unused and the cluster created it", async (t) => {
     await t.rejects(skein("volume", "rm", data), /exit 7: .*used by kinds\/db/);
     await skein("down", "-n", "kinds");
     t.match(await skein("volume", "prune"), /-data +n1 +engine +unused/);

@@ -1,3 +1,5 @@
+// A five-node cluster under load, for rolling upgrade tests.
+
 import { spawn } from "node:child_process";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -12,8 +14,8 @@ export const numbers = [1, 2, 3, 4, 5] as const;
 const requestsPerSecond = 300;
 
 /**
- * It keeps connections open, as most servers do, and so the tunnels between machines are kept. An
- * answer takes so long that one is under way whenever a proxy is replaced.
+ * Uses keep-alive, like most servers, so the tunnels between nodes stay open. Responses are slow
+ * enough that one is always in flight when a proxy is replaced.
  */
 const server =
   'require("http").createServer((q, a) => q.resume().on("end", () => setTimeout(() => a.end("ok"), 20))).listen(80)';
@@ -33,7 +35,7 @@ const manifest = {
   },
 };
 
-/** Five machines, each with a copy of its own of one build, and a service on all of them. */
+/** Five hosts, each with its own copy of one build, and a service that runs on all of them. */
 export class Fleet {
   readonly machines: Machines;
   readonly watch: Watch;
@@ -54,7 +56,7 @@ export class Fleet {
     for (const number of numbers) install(built, join(machines.dataPath(number), "installed"));
     machines.startDaemon(1);
     await fleet.watch.until(
-      "the first daemon answers",
+      "the first daemon responds",
       60_000,
       async () => (await fleet.watch.nodes(1)).length === 1,
     );
@@ -73,13 +75,13 @@ export class Fleet {
   async untilWhole(): Promise<void> {
     const { watch } = this;
     await watch.until(
-      "all machines are ready, and vote",
+      "all nodes are ready voters",
       90_000,
       async () => (await watch.seesAllReady(1)) && (await watch.voters(1)) === numbers.length,
     );
   }
 
-  /** Runs `skein upgrade` of this state on this host, which asks the first machine. */
+  /** Runs this checkout's `skein upgrade` on the real host, against the first node. */
   upgrade(...args: readonly string[]) {
     const env = {
       ...process.env,
@@ -90,7 +92,7 @@ export class Fleet {
     return Object.assign(collect(child), { child });
   }
 
-  /** What takes the place of ssh. */
+  /** Writes a script that substitutes for ssh, and returns its path. */
   remoteShell(): string {
     const cases = numbers.map((number) => {
       const [, , pid] = this.machines.pathOf(number, "").split("/");
@@ -101,19 +103,22 @@ export class Fleet {
     return path;
   }
 
-  /** Without their digests. */
+  /** The nodes' versions, without build metadata. */
   async versions(): Promise<readonly string[]> {
     return (await this.watch.nodes(1)).map(({ version }) => version.replace(/\+\w+/, ""));
   }
 
-  /** The files with which the processes of Skein on a machine began, and what they are. */
+  /** The role and version directory of each Skein process on a host. */
   async processes(number: number): Promise<readonly string[]> {
     const { stdout } = await this.machines.execAsync(number, ["ps", "-eww", "-o", "args"]);
     const found = stdout.replaceAll(/\+\w+/g, "").matchAll(/([^/]+)\/dist\/\S+ (\w+)/g);
     return [...found].map(([, version, role]) => `${role} ${version}`).sort();
   }
 
-  /** Does something under load: half of it POST, half on new connections, none of it repeated. */
+  /**
+   * Runs `work` under mixed load without client retries, and asserts that no request fails and no
+   * container restarts.
+   */
   async unnoticed<T>(t: Test, work: () => Promise<T>): Promise<T> {
     const before = await this.#containers();
     const load = this.machines.startLoad({
@@ -130,7 +135,7 @@ export class Fleet {
     } finally {
       const due = ((performance.now() - fromMs) / 1_000) * requestsPerSecond;
       const samples = await load.stop();
-      t.ok(samples.length >= 0.98 * due, `the load has kept ${requestsPerSecond} a second`);
+      t.ok(samples.length >= 0.98 * due, `the load sustained ${requestsPerSecond} requests per second`);
       const times = samples.map(({ tookMs }) => tookMs).sort((a, b) => a - b);
       t.comment(
         `${samples.length} requests in ${samples.at(-1)?.atMs} ms, p99 ${times[Math.floor(times.length * 0.99)]} ms, at most ${times.at(-1)} ms`,
@@ -155,7 +160,7 @@ export class Fleet {
           list,
         ]);
         if (status !== 0 || !stdout.includes(" running"))
-          throw new Error(`no container is seen to run on m${number}: ${stdout}${stderr}`);
+          throw new Error(`no container is running on m${number}: ${stdout}${stderr}`);
         return stdout;
       }),
     );

@@ -1,3 +1,5 @@
+// Builds working and deliberately broken Skein packages for upgrade tests.
+
 import { execFileSync } from "node:child_process";
 import { cpSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
@@ -6,7 +8,7 @@ import { programs } from "../../../scripts/package.ts";
 import { root } from "../../../scripts/run.ts";
 import { checkOut } from "../../released/release.ts";
 
-/** The first state that was published after release 0.1. It knows nothing of upgrades. */
+/** The first commit published after release 0.1. It predates `skein upgrade`. */
 export const olderCommit = "d70e4b4";
 
 /** The version of this checkout. The tests pack its successors as 9.0.N. */
@@ -14,12 +16,12 @@ export const ownVersion: string = JSON.parse(
   readFileSync(join(root, "package.json"), "utf8"),
 ).version;
 
-/** Code with which a bad package begins. Each says its version as it should. */
+/** Code that is prepended to make a package faulty. Each still reports its version correctly. */
 export const faults = {
   crashes: 'if (process.argv[2] === "daemon") throw new Error("planted");',
   hangs:
     'if (process.argv[2] === "daemon") Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0);',
-  // When it is back in the cluster.
+  // Hangs after it has rejoined the cluster.
   hangsLater: `if (process.argv[2] === "daemon") {
     const send = process.send.bind(process);
     const hang = () => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0);
@@ -28,12 +30,12 @@ export const faults = {
   hasNoProxy: 'if (process.argv[2] === "proxy") process.exit(3);',
 };
 
-/** Builds this state into a new directory. */
+/** Builds this checkout into a new directory. */
 export function build(directory: string): Promise<string> {
   return buildFrom(root, programs, directory);
 }
 
-/** The same of {@link olderCommit}; undefined in a shallow clone. */
+/** Builds {@link olderCommit}. Returns undefined in a shallow clone. */
 export async function buildOlder(directory: string): Promise<string | undefined> {
   const program = checkOut(dirname(directory), olderCommit);
   if (program === undefined) return undefined;
@@ -53,13 +55,13 @@ async function buildFrom(sources: string, entries: Record<string, string>, direc
   return directory;
 }
 
-/** A copy of a build with its Node, as npm leaves it. */
+/** Copies a build with its Node.js, as npm would install it. */
 export function install(built: string, directory: string): void {
   cpSync(built, directory, { recursive: true });
   symlinkSync(join(root, "node_modules"), join(directory, "node_modules"));
 }
 
-/** The tarball of a build under another version. */
+/** Packs a build as a tarball with another version. */
 export function pack(built: string, version: string, { fault = "", manifest = {} } = {}): string {
   const directory = `${built}-${version}`;
   mkdirSync(directory);

@@ -28,7 +28,7 @@ async function untilOnly(fleet: Fleet, version: string): Promise<void> {
   }
 }
 
-t.test("five machines under load are upgraded, and taken back", { ...options }, async (t) => {
+t.test("five nodes are upgraded and rolled back under load", { ...options }, async (t) => {
   const built = await build(join(shortDirectory(t), "new"));
   const fleet = await Fleet.start(t, built);
   const good = pack(built, "9.0.0");
@@ -41,7 +41,7 @@ t.test("five machines under load are upgraded, and taken back", { ...options }, 
 
   await fleet.unnoticed(t, async () => {
     const first = fleet.upgrade(good);
-    await fleet.watch.until("one is on trial", 120_000, async () =>
+    await fleet.watch.until("one node is being verified", 120_000, async () =>
       (await fleet.versions()).includes("9.0.0,trial"),
     );
     t.match(await fleet.upgrade(good), { status: 7, stderr: /Another upgrade is under way/ });
@@ -52,7 +52,7 @@ t.test("five machines under load are upgraded, and taken back", { ...options }, 
     t.strictSame(await fleet.versions(), all("9.0.0"));
     await untilOnly(fleet, "9.0.0");
   });
-  t.match((await fleet.machines.skein(3, "--version")).stdout, /^9\.0\.0\+/, "the command follows");
+  t.match((await fleet.machines.skein(3, "--version")).stdout, /^9\.0\.0\+/, "the CLI is upgraded too");
 
   await fleet.unnoticed(t, async () => {
     const { status, stderr } = await fleet.upgrade("--rollback");
@@ -64,18 +64,18 @@ t.test("five machines under load are upgraded, and taken back", { ...options }, 
 });
 
 t.test(
-  "a bad package reaches one machine, which comes back by itself",
+  "a bad package reaches only one node, which reverts automatically",
   { ...options },
   async (t) => {
     const built = await build(join(shortDirectory(t), "new"));
     const fleet = await Fleet.start(t, built);
     const { machines, watch } = fleet;
     const hanging = pack(built, "9.0.3", { fault: faults.hangs });
-    /** Resolves with the machine on which it hangs. */
+    /** Returns the number of the host on which it hangs. */
     async function leaveHanging(signal: NodeJS.Signals): Promise<number> {
       const run = fleet.upgrade(hanging);
       let found = 0;
-      await watch.until("it is tried", 120_000, async () => {
+      await watch.until("it is being verified", 120_000, async () => {
         found = 1 + (await watch.nodes(1)).findIndex(({ status }) => status === "failed");
         return found > 0 && (await fleet.processes(found)).includes("daemon 9.0.3");
       });
@@ -136,7 +136,7 @@ t.test(
       t.strictSame(await fleet.versions(), all("9.0.0"));
       await untilOnly(fleet, "9.0.0");
     });
-    await fleet.watch.until("the new rules are in force", 30_000, async () =>
+    await fleet.watch.until("the cluster version is raised", 30_000, async () =>
       (await fleet.machines.skein(1, "ls")).stdout.includes("198.18."),
     );
     t.match(await fleet.upgrade("--rollback"), {
@@ -152,7 +152,7 @@ t.test(
 );
 
 t.test(
-  "names and calls between services go on",
+  "service discovery and service connections keep working during an upgrade",
   { ...options, skip: options.skip || (clusterUnavailable() ?? false) },
   async (t) => {
     const directory = shortDirectory(t);
@@ -174,7 +174,7 @@ t.test(
       "--watch=2s",
     ];
     const calls = await web.callsDuring("db:5432", () => cluster.run(1, ...upgrade));
-    t.strictSame(failures(calls), [], `none of ${calls.length} calls fails`);
+    t.strictSame(failures(calls), [], `none of ${calls.length} connections fails`);
     t.has(await held.say("after"), { by: "db" }, "an open connection stays open");
   },
 );
