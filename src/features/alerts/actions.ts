@@ -1,6 +1,9 @@
 import { quoted, type ServiceKey } from "../../lib/index.ts";
 
-/** Something that would help, or tell more. Its command names all, so it works in any folder. */
+/**
+ * A suggested next step for an alert. Its command uses qualified names, so it works in any
+ * directory.
+ */
 export type Action = {
   readonly kind:
     | "why"
@@ -32,7 +35,7 @@ export function rollBack(key: ServiceKey): Action {
   return { kind: "rollback", label: "Roll back", command: `skein rollback ${key}`, target: key };
 }
 
-export function resumeRollout(key: ServiceKey, label = "Go on"): Action {
+export function resumeRollout(key: ServiceKey, label = "Resume"): Action {
   const command = `skein rollout resume ${key}`;
   return { kind: "resume_rollout", label, command, target: key };
 }
@@ -64,22 +67,22 @@ export function labelNode(name: string, label: string): Action {
 }
 
 export function doctor(target = ""): Action {
-  return { kind: "doctor", label: "Examine", command: "skein doctor", target };
+  return { kind: "doctor", label: "Diagnose", command: "skein doctor", target };
 }
 
-/** What no view does by itself. */
+/** An action that the UIs only display. The user has to run its command. */
 export function typed(label: string, command: string, target = ""): Action {
   return { kind: "command", label, command, target };
 }
 
-/** What has to be typed on that very machine. */
+/** A command that must be run on the given node. */
 export function typedOn(node: string, label: string, command: string): Action {
   return typed(`${label} on ${node}`, command, node);
 }
 
-/** Names the process that has a port. */
+/** Finds the process that is using a port. */
 export function findHolder(node: string, port: number): Action {
-  return typedOn(node, "Find it", `sudo ss -tulnp sport = :${port}`);
+  return typedOn(node, "Find process", `sudo ss -tulnp sport = :${port}`);
 }
 
 export function startDaemon(node: string): Action {

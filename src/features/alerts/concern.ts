@@ -1,7 +1,7 @@
 import { type ServiceKey, splitServiceKey } from "../../lib/index.ts";
 import type { Action } from "./actions.ts";
 
-/** Why something may need a person, with what that means. */
+/** The reason codes of alerts, each with its description. */
 export const reasons = {
   no_quorum: "Too few voters respond, or there is no leader: changes cannot be committed.",
   node_lost: "A node does not respond, or its daemon was stopped.",
@@ -39,28 +39,30 @@ export const reasons = {
 
 export type Reason = keyof typeof reasons;
 
-/** One thing that needs a person. */
+/** A problem that needs an operator, with its cause and remedy. */
 export type Concern = {
-  /** The same for as long as the same thing is wrong. */
+  /** Stable for as long as the problem lasts. */
   readonly id: string;
   readonly severity: "broken" | "warning";
   readonly reason: Reason;
-  /** As in events. */
+  /** `service/shop/web`, `node/n2` or `cluster`, as in events. */
   readonly object: string;
   readonly namespace: string | null;
   readonly tasks: number;
-  /** Wall clock, ms. */
+  /** Wall-clock time at which the problem began. */
   readonly sinceMs: number;
   readonly cause: string;
   readonly remedy: string;
   readonly actions: readonly Action[];
 };
 
-/** What the facts of one moment say; the lookout makes a concern of it. */
+/**
+ * A problem detected in one evaluation. `AlertEvaluator` turns it into an alert after its delay.
+ */
 export type Finding = Omit<Concern, "sinceMs"> & {
-  /** Undefined where the facts hold no time. */
+  /** Undefined if the inputs do not record a start time. */
   readonly sinceMs: number | undefined;
-  /** For so long it may be ordinary, and nobody is told. */
+  /** How long the problem must last before it raises an alert. */
   readonly patienceMs?: number;
 };
 

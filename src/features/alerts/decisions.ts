@@ -1,3 +1,5 @@
+// Detects a lost quorum, a missing leader, and queued changes that were rejected.
+
 import { isWanted } from "../../api/views/rollout/replica-failures.ts";
 import { counted, type NodeId } from "../../lib/index.ts";
 import { compareText, memberStatus, nodeName } from "../../model/state/index.ts";
@@ -6,20 +8,22 @@ import { type Finding, ofCluster, ofNode } from "./concern.ts";
 import { type Scene, silentSinceMs } from "./scene.ts";
 import { byCount, clause, listed } from "./words.ts";
 
-/** An election is over sooner, and a daemon that starts has found its cluster. */
+/** Long enough for an election to finish, and for a starting daemon to find its cluster. */
 const electionMs = 10_000;
 
-/** That nothing can be decided, and what was decided against. */
 export function decisionFindings(scene: Scene): readonly Finding[] {
   return [...(scene.log.hasQuorum ? [] : [noQuorum(scene)]), ...refusedChanges(scene)];
 }
 
-/** Whether the quorum is lost, and not only an election under way. */
+/** Whether the quorum is lost, as opposed to an election being in progress. */
 export function isQuorumLost(scene: Scene): boolean {
   return !scene.log.hasQuorum && silentVoters(scene).length >= scene.log.voters.length / 2;
 }
 
-/** Whether that a machine is silent is what takes the quorum, or this one hears nobody at all. */
+/**
+ * Whether the quorum alert covers this unreachable node: it is a voter, or the local node is
+ * isolated.
+ */
 export function isToldOfByQuorum(scene: Scene, id: NodeId): boolean {
   const { log, observations, self } = scene;
   if (!isQuorumLost(scene)) return false;
@@ -33,33 +37,33 @@ function silentVoters({ log, observations, self }: Scene): readonly NodeId[] {
   return log.voters.filter((id) => id !== self && memberStatus(observations, id) !== "alive");
 }
 
-/** So lately that there was no time for an election. */
+/** Whether a voter came back too recently for an election to have finished. */
 function hasVoterReturned({ log, observations, self, nowMs }: Scene): boolean {
   return log.voters.some((id) => {
     const member = observations.members.get(id);
     if (id === self || member?.status !== "alive") return false;
-    // That time is still to come where the clock was set back since.
+    // `sinceMs` is in the future if the clock was set back.
     return Math.abs(nowMs - member.sinceMs) < electionMs;
   });
 }
 
-/** Though enough voters answer. */
+/** Explains why there is no leader although enough voters respond. */
 function whyLeaderless(scene: Scene, answering: number): readonly [cause: string, remedy: string] {
   const { state, log, self, warnings } = scene;
   const name = nodeName(state, self);
-  const examine = "Examine the links between the machines, and their disks.";
-  if (log.voters.length === 0) return [`${name} has not heard from its cluster yet`, examine];
-  const voters = `${answering} of ${log.voters.length} voters answer`;
+  const examine = "Check the network between the nodes, and their disks.";
+  if (log.voters.length === 0) return [`${name} has not reached its cluster yet`, examine];
+  const voters = `${answering} of ${log.voters.length} voters respond`;
   if (hasVoterReturned(scene)) {
-    return [`${voters} again, and their leader is not known here yet`, "Give them a few seconds."];
+    return [`${voters} again, but this node does not know the leader yet`, "Wait a few seconds."];
   }
   if (warnings.some(({ reason }) => reason === "link_broken")) {
     return [
-      `${name} has a broken link, and hears no leader`,
-      `Mend that link; until then, ask another machine than ${name}.`,
+      `${name} has a broken link and cannot reach a leader`,
+      `Fix the link; until then, use a node other than ${name}.`,
     ];
   }
-  return [`No leader is heard, though ${voters}`, examine];
+  return [`There is no leader, although ${voters}`, examine];
 }
 
 function noQuorum(scene: Scene): Finding {
@@ -69,7 +73,7 @@ function noQuorum(scene: Scene): Finding {
   const waiting = intents.filter(({ state: is }) => is === "waiting").length;
   const queued =
     waiting === 0 ? "" : ` (${counted(waiting, "change")} queued on ${nodeName(state, self)})`;
-  const effect = `containers run on where machines answer, but changes have to wait${queued}`;
+  const effect = `containers keep running on reachable nodes, but changes are blocked${queued}`;
   const common = {
     ...ofCluster("no_quorum"),
     severity: "broken",
@@ -82,7 +86,7 @@ function noQuorum(scene: Scene): Finding {
     return { ...common, patienceMs: electionMs, cause, remedy, actions: [doctor()] };
   }
   const names = listed(silent.map((id) => nodeName(state, id)).sort(compareText));
-  // A daemon that has just started has heard of nobody yet.
+  // A daemon that has just started has no membership information yet.
   const isSure = silent.every((id) => {
     const node = state.nodes.get(id);
     return observations.members.has(id) || (node && silentSinceMs(scene, node) !== undefined);
@@ -97,13 +101,13 @@ function noQuorum(scene: Scene): Finding {
   return {
     ...common,
     patienceMs: isSure ? 0 : electionMs,
-    cause: `There is no quorum, as ${names} ${byCount(silent.length, "does", "do")} not answer and only ${answering} of ${log.voters.length} voters ${byCount(answering, "is", "are")} left: ${effect}${fenced(scene)}${outOfReach(scene)}.`,
-    remedy: `Bring back ${names}; if ${byCount(silent.length, "it is", "they are")} gone for good, recover the cluster from the machines that are left.`,
+    cause: `There is no quorum, because ${names} ${byCount(silent.length, "is", "are")} unreachable and only ${answering} of ${log.voters.length} voters ${byCount(answering, "is", "are")} left: ${effect}${fenced(scene)}${outOfReach(scene)}.`,
+    remedy: `Bring back ${names}; if ${byCount(silent.length, "it is", "they are")} permanently lost, recover the cluster from the remaining nodes.`,
     actions: [doctor(), ...starts, typed("Recover", "skein recover")],
   };
 }
 
-/** The exception to what runs on. */
+/** Names the fenced services, which do not keep running without a quorum. */
 function fenced({ state, sightings }: Scene): string {
   const keys = [...sightings].flatMap(([key, all]) =>
     state.services.get(key)?.spec.failover?.isFenced && all.some(({ task }) => isWanted(task))
@@ -115,7 +119,9 @@ function fenced({ state, sightings }: Scene): string {
   return `, and ${names} ${byCount(keys.length, "is", "are")} fenced and ${byCount(keys.length, "stops", "stop")} here`;
 }
 
-/** Services that have all their tasks on silent machines: nobody can start them elsewhere now. */
+/**
+ * Names the services whose tasks are all on unreachable nodes. Rescheduling them needs a quorum.
+ */
 function outOfReach({ sightings, observations, self }: Scene): string {
   const answers = (id: NodeId) => id === self || memberStatus(observations, id) === "alive";
   const keys = [...sightings].flatMap(([key, all]) => {
@@ -123,9 +129,9 @@ function outOfReach({ sightings, observations, self }: Scene): string {
     return wanted.length === 0 || wanted.some(({ task }) => answers(task.nodeId)) ? [] : [key];
   });
   if (keys.length === 0) return "";
-  // With their namespaces, by which they are hidden from tokens that are kept to others.
+  // Names are qualified so that they can be masked for tokens of other namespaces.
   const names = listed(keys.sort(compareText));
-  return `, and ${names} ${byCount(keys.length, "has", "have")} no task on a machine that answers`;
+  return `, and ${names} ${byCount(keys.length, "has", "have")} no task on a reachable node`;
 }
 
 function refusedChanges({ state, self, intents }: Scene): readonly Finding[] {
@@ -134,11 +140,12 @@ function refusedChanges({ state, self, intents }: Scene): readonly Finding[] {
     .filter(({ state: is }) => is === "refused")
     .map(({ number, change, services, refusal = "" }) => {
       const [namespace = null, other] = new Set(services.map((key) => key.split("/")[0]));
-      // It is shown to who may see one of its namespaces, and says nothing of the others.
+      // A token for one of the change's namespaces sees this alert, and must not learn of the
+      // others.
       const what =
         other === undefined
-          ? `"${change}", queued on ${name}, was not made: ${clause(refusal)}`
-          : `A change of several namespaces, queued on ${name}, was not made`;
+          ? `"${change}", queued on ${name}, was rejected: ${clause(refusal)}`
+          : `A change to several namespaces, queued on ${name}, was rejected`;
       return {
         ...ofNode(name, "change_refused", String(number)),
         namespace,
@@ -146,10 +153,10 @@ function refusedChanges({ state, self, intents }: Scene): readonly Finding[] {
         tasks: 0,
         sinceMs: undefined,
         cause: `${what}.`,
-        remedy: `Ask ${name} to make it all the same, or to drop it.`,
+        remedy: `On ${name}, apply it anyway or cancel it.`,
         actions: [
-          typed("Make it", `skein queue apply ${number}`, name),
-          typed("Drop it", `skein queue cancel ${number}`, name),
+          typed("Apply", `skein queue apply ${number}`, name),
+          typed("Discard", `skein queue cancel ${number}`, name),
         ],
       };
     });

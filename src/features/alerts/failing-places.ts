@@ -1,3 +1,5 @@
+// Finds the slots of a service whose tasks are failing, and describes each failure.
+
 import {
   findReplicaFailures,
   isInterruption,
@@ -18,10 +20,9 @@ export type FailingPlace = Pick<ReplicaFailure, "sinceMs" | "isNew" | "isServed"
   readonly failure: Failure;
 };
 
-/** Most lists are the same object at the next evaluation, and need no second scan. */
+/** Most task lists keep their identity between evaluations, and need no second scan. */
 const areAllWell = new WeakMap<readonly Sighting[], boolean>();
 
-/** The failing slots of a service, with the wording of their alerts. */
 export function failingPlaces(
   scene: Scene,
   { service, sightings: tasks, places: slots }: Case,
@@ -50,25 +51,25 @@ function failedForGood(reported: TaskFailure, context: TaskContext): Failure {
   const { predicate } = describeFailure(reported, context);
   const what = (count: number) =>
     isInterruption(reported)
-      ? `ended with the container engine of ${context.node}`
+      ? `stopped with the container engine of ${context.node}`
       : predicate(count);
   return {
     reason: "task_failed",
     predicate: what,
-    remedy: "Its restart policy starts nothing again: mend the cause, then restart or deploy it.",
+    remedy: "Its restart policy does not restart it: fix the cause, then restart or redeploy the service.",
   };
 }
 
 function slowStart(status: TaskStatus | undefined, node: string): Failure {
   const step =
     status === undefined
-      ? `${node} has said nothing of it`
+      ? `${node} has reported no status`
       : status.phase === "preparing"
         ? `${node} is still fetching the image`
         : `${node} is still starting the container`;
   return {
     reason: "start_slow",
     predicate: (count) => `${byCount(count, "has", "have")} not started: ${step}`,
-    remedy: `A large image or a long init container may need more time; else look at the engine on ${node}.`,
+    remedy: `A large image or a slow init container may need more time; otherwise check the container engine on ${node}.`,
   };
 }

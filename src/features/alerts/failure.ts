@@ -9,12 +9,12 @@ import type { Reason } from "./concern.ts";
 import type { Scene } from "./scene.ts";
 import { byCount, clause, sentence } from "./words.ts";
 
-/** What is wrong with a task, in words that fit any number of them. */
+/** The alert text for a task failure, usable for any number of tasks. */
 export type Failure = {
   readonly reason: Reason;
-  /** What follows `2 of 3 tasks`. */
+  /** Completes a sentence whose subject is, for example, `2 of 3 tasks`. */
   readonly predicate: (count: number) => string;
-  /** What follows `a new task`, where that differs from `predicate(1)`. */
+  /** Completes `a new task` in the past tense. Defaults to `predicate(1)`. */
   readonly pastPredicate?: string;
   /** Why the container did not start, if that is the failure. */
   readonly startError?: string;
@@ -22,15 +22,14 @@ export type Failure = {
   readonly actions?: readonly Action[];
 };
 
-/** What is known of a task besides its failure. */
 export type TaskContext = Pick<Scene, "audience"> & {
   readonly template: TaskTemplate | undefined;
   readonly node: string;
-  /** Whether it has happened more than once. */
+  /** Whether the failure has occurred more than once. */
   readonly isRepeated: boolean;
 };
 
-/** The only way by which a task's text enters an alert, so it redacts for the audience. */
+/** Describes a task failure. All task text enters alerts here, so it is redacted here. */
 export function describeFailure(reported: TaskFailure, context: TaskContext): Failure {
   const failure = context.audience ? redactFailure(reported, context.audience) : reported;
   switch (failure.reason) {
@@ -64,15 +63,15 @@ function outOfMemory(
   const how =
     limit === undefined
       ? `because ${node} ran out of memory`
-      : `for using more memory than the limit of ${formatBytes(limit)}${within(name)}`;
+      : `for exceeding the memory limit of ${formatBytes(limit)}${within(name)}`;
   return {
     reason: "out_of_memory",
     predicate: (count) =>
       `${isRepeated ? byCount(count, "keeps being", "keep being") : byCount(count, "was", "were")} killed ${how}`,
     remedy:
       limit === undefined
-        ? "Say in deploy.resources how much memory each service there needs, and deploy again."
-        : "Raise deploy.resources.limits.memory and deploy again, or have the program use less.",
+        ? "Set the memory of each service on that node in deploy.resources, and redeploy."
+        : "Raise deploy.resources.limits.memory and redeploy, or reduce the program's memory use.",
   };
 }
 
@@ -87,7 +86,7 @@ function unhealthy(failure: TaskFailure): Failure {
     reason: "unhealthy",
     predicate: (count) => `${byCount(count, "fails", "fail")} ${rest}`,
     pastPredicate: `failed ${rest}`,
-    remedy: `Mend what ${what} finds, or change it in the service's file and deploy again.`,
+    remedy: `Fix the problem that ${what} reports, or change it in the Compose file and redeploy.`,
   };
 }
 
@@ -98,10 +97,10 @@ function exited({ isRepeated, template }: TaskContext, { details, output }: Task
   return {
     reason: "crash_loop",
     predicate: (count) =>
-      `${isRepeated ? byCount(count, "keeps ending", "keep ending") : "ended"} with exit code ${code}${within(name)}${printed}`,
+      `${isRepeated ? byCount(count, "keeps exiting", "keep exiting") : "exited"} with code ${code}${within(name)}${printed}`,
     remedy: runsOnce
-      ? 'What ends is started again: if it is meant to run once, write restart: "no" and deploy again.'
-      : `Mend what ${output === undefined ? "makes the program end" : "the program's output tells of"}, and deploy again.`,
+      ? 'A container that exits is restarted: to run it only once, set restart: "no" and redeploy.'
+      : `Fix ${output === undefined ? "the cause of the exit" : "the error in the program's output"}, and redeploy.`,
   };
 }
 
@@ -109,8 +108,8 @@ function killed({ isRepeated, node }: TaskContext): Failure {
   return {
     reason: "crash_loop",
     predicate: (count) =>
-      `${isRepeated ? byCount(count, "keeps being", "keep being") : byCount(count, "was", "were")} killed from outside`,
-    remedy: `Find what ends containers on ${node}, such as a person's script or another supervisor.`,
+      `${isRepeated ? byCount(count, "keeps being", "keep being") : byCount(count, "was", "were")} killed externally`,
+    remedy: `Find what kills containers on ${node}, such as a script or another supervisor.`,
   };
 }
 
@@ -118,8 +117,8 @@ function paused({ node }: TaskContext, { engineName: name }: FailureDetails): Fa
   return {
     reason: "task_paused",
     predicate: (count) =>
-      `${byCount(count, "was", "were")} paused by somebody on ${node}, and ${byCount(count, "gets", "get")} no requests`,
-    remedy: `Let the container go on with the engine's own tools, on ${node}.`,
+      `${byCount(count, "was", "were")} paused externally on ${node}, and ${byCount(count, "gets", "get")} no requests`,
+    remedy: `Unpause the container with the container engine on ${node}.`,
     actions: [typedOn(node, "Unpause", `sudo docker unpause ${name}`)],
   };
 }
@@ -134,8 +133,8 @@ function notListening(details: FailureDetails): Failure {
     pastPredicate: `did not listen on port ${ports}${instead}`,
     remedy:
       others === undefined
-        ? `Have the program listen on 0.0.0.0 at port ${ports}, or name its real port in the service's file.`
-        : `Name port ${others} in the service's file, and deploy again.`,
+        ? `Make the program listen on 0.0.0.0, port ${ports}, or set its actual port in the Compose file.`
+        : `Set port ${others} in the Compose file, and redeploy.`,
   };
 }
 
@@ -151,13 +150,13 @@ function noImage({
       return {
         reason,
         remedy:
-          "Correct the image's name, or, if it is private, give the cluster a login for its registry.",
+          "Correct the image name or, if the image is private, add credentials for its registry.",
         actions: registry ? [typed("Log in", `skein registry login ${registry}`)] : [],
       };
     case "not_pushed":
       return {
         reason,
-        remedy: "Push the image from the machine that has it, or build it anew and deploy again.",
+        remedy: "Push the image from the host that has it, or rebuild it and redeploy.",
         actions: image ? [typed("Push", `skein image push ${image}`)] : [],
       };
     case "unreachable":
@@ -165,12 +164,12 @@ function noImage({
       return {
         reason,
         remedy:
-          "Let the machines reach its registry, or correct the image's name and deploy again.",
+          "Make the registry reachable from the nodes, or correct the image name and redeploy.",
       };
     case undefined:
       return {
         reason,
-        remedy: sentence(remedy ?? "correct the image's name and deploy again"),
+        remedy: sentence(remedy ?? "correct the image name and redeploy"),
       };
   }
 }
@@ -179,19 +178,19 @@ function notStarted({ node }: TaskContext, { reason, message, details }: TaskFai
   const ports = reason === "port_in_use" ? (details.ports ?? []) : [];
   const startError =
     ports.length > 0
-      ? `the port ${ports.join(", ")} of ${node} is taken`
+      ? `port ${ports.join(", ")} is in use on ${node}`
       : clause(details.summary ?? message);
   const needsNode = reason === "port_in_use" ? ports.length === 0 : details.isNodeSpecific;
   const where = needsNode ? ` on ${node}` : "";
   const remedies: Partial<Record<FailureCode, string>> = {
     command_not_found:
-      "correct command or entrypoint in the service's file, or the image, and deploy again: the first item has to be a program that can be run",
-    no_space: `free space on ${node}`,
+      "correct command or entrypoint in the Compose file or the image, and redeploy: the first item must be an executable",
+    no_space: `free disk space on ${node}`,
   };
   const remedy =
     remedies[reason] ??
     details.remedy ??
-    `mend that in the service's file and deploy again; if the machine is at fault, mend ${node}`;
+    `fix the Compose file and redeploy; if the node is at fault, fix ${node}`;
   return {
     reason: "start_failed",
     startError,
@@ -203,5 +202,5 @@ function notStarted({ node }: TaskContext, { reason, message, details }: TaskFai
 }
 
 function within(name: string | undefined): string {
-  return name === undefined ? "" : ` in the container ${name}`;
+  return name === undefined ? "" : ` in container ${name}`;
 }

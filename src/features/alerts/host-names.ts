@@ -6,7 +6,10 @@ import { type Finding, ofCluster, ofService } from "./concern.ts";
 import type { Scene } from "./scene.ts";
 import { clause, sentence } from "./words.ts";
 
-/** Host names whose certificate is missing or ending, each under the first service that has it. */
+/**
+ * Detects missing or expiring certificates. Each is attributed to the first service that uses the
+ * host name.
+ */
 export function certificateFindings(scene: Scene): readonly Finding[] {
   const { state, nowMs } = scene;
   if (state.https === undefined) return [];
@@ -37,7 +40,7 @@ export function certificateFindings(scene: Scene): readonly Finding[] {
     const what =
       endsAt === undefined
         ? `${host} has no certificate`
-        : `The certificate of ${host} ${isOver ? "ended" : "ends"} on ${endsAt.slice(0, 10)}`;
+        : `The certificate of ${host} ${isOver ? "expired" : "expires"} on ${endsAt.slice(0, 10)}`;
     findings.push({
       ...ofService(key, "certificate", host),
       severity: standing === "valid" ? "warning" : "broken",

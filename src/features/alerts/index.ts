@@ -1,6 +1,6 @@
 /**
- * What needs a person: agreed and observed facts become things, each with its cause, its remedy
- * and the commands that help. `status`, the page and the terminal show these very words.
+ * Derives alerts from the replicated and observed state, each with a cause, a remedy and suggested
+ * commands. `skein status`, the dashboard and the terminal UI show the same text.
  */
 export { type Concern, type Reason, reasons } from "./concern.ts";
 export { Lookout, type Outlook } from "./lookout.ts";

@@ -1,3 +1,5 @@
+// Runs all alert detectors over a node's view of the cluster, and tracks when each alert began.
+
 import { elapsedMs, type NodeId, type ServiceKey } from "../../lib/index.ts";
 import { compareText, onsetKeys } from "../../model/state/index.ts";
 import { type Explanations, explainPending } from "../../scheduler/index.ts";
@@ -18,21 +20,26 @@ import { isExplainedBy, storageFindings } from "./storage.ts";
 import { type Sightings, Survey } from "./survey.ts";
 import { WaysBack } from "./ways-back.ts";
 
-/** The planner is asked again after this, or when something is agreed, or a machine comes or goes. */
+/**
+ * How long scheduler explanations are cached. A state or membership change also invalidates them.
+ */
 const replanMs = 5_000;
-/** Of what was wrong before a longer pause, nobody knows whether it was so all the time. */
+/**
+ * After a longer gap between evaluations, a problem cannot be assumed to have lasted throughout.
+ */
 const memoryMs = 60_000;
-/** A time that a report brings a moment after the thing was seen here is that thing's. */
+/**
+ * A reported start time up to this long after the local detection belongs to the same occurrence.
+ */
 const lagMs = 5_000;
-/** Membership and the log forget nothing: a later time is that of another outage, or update. */
+/** Reasons with an authoritative start time: a later one means another outage or update. */
 const dated: ReadonlySet<Finding["reason"]> = new Set(["node_lost", "update_rolled_back"]);
 
-/** What one look finds. */
 export type Outlook = {
-  /** The worst first. */
+  /** Sorted by severity, worst first. */
   readonly concerns: readonly Concern[];
   readonly sightings: Sightings;
-  /** Of services that have any: how many places have no task, and fit no machine. */
+  /** Per service, the number of slots that have no task and fit on no node. */
   readonly unplaced: ReadonlyMap<ServiceKey, number>;
 };
 
@@ -44,20 +51,23 @@ type Planned = {
 };
 
 /**
- * Finds what needs a person. What it says follows from the facts that it is given; it remembers
- * only what spares it work, what it has told, and when it first saw what the facts give no time for.
+ * Derives alerts from its inputs. It keeps only caches, the ids of the active alerts, and
+ * first-seen times for problems whose start the inputs do not record.
  */
 export class Lookout {
   #survey = new Survey();
   #waysBack = new WaysBack();
   #planned: Planned | undefined;
-  /** What may have been pending at the last look. */
+  /** Services that may have been pending at the last evaluation. */
   #doubted: ReadonlySet<ServiceKey> = new Set();
   #sinceMs: ReadonlyMap<string, number> = new Map();
   #told: ReadonlySet<string> = new Set();
   #lookedAtMs = Number.NEGATIVE_INFINITY;
 
-  /** @param options.looksAgain soon, so that a task which has just gone may be replaced first */
+  /**
+   * @param options.isPeriodic another evaluation follows soon, so a task that was just lost gets
+   * time to be replaced
+   */
   look(circumstances: Circumstances, { looksAgain = false } = {}): Outlook {
     const { state, observations, nowMs } = circumstances;
     const sightings = this.#survey.look(state, observations, nowMs);
@@ -108,14 +118,17 @@ export class Lookout {
     return { concerns, sightings, unplaced };
   }
 
-  /** Lets go of all that is as large as the cluster. */
+  /** Releases the caches that grow with the cluster. */
   rest(): void {
     this.#survey = new Survey();
     this.#waysBack = new WaysBack();
     this.#planned = undefined;
   }
 
-  /** To ask the planner costs as much as the cluster is large, and most gaps close by themselves. */
+  /**
+   * Selects the services to explain. Planning cost grows with the cluster, and most gaps close
+   * unaided.
+   */
   #worthAsking(scene: Scene, cases: readonly Case[], looksAgain: boolean): readonly Case[] {
     const unsure = cases.filter((each) => mayBePending(scene, each));
     const before = this.#doubted;
@@ -148,21 +161,27 @@ export class Lookout {
     return explanations;
   }
 
-  /** Those that have lasted for long enough, each once. What was told stays until it is over. */
+  /**
+   * Returns the distinct candidates whose delay has passed. An active alert stays until it is
+   * resolved.
+   */
   #concerns(findings: readonly Finding[], nowMs: number): Concern[] {
     const concerns = new Map<string, Concern>();
     for (const each of findings) {
-      const { patienceMs = 0, ...told } = each;
+      const { patienceMs = 0, ...fields } = each;
       const sinceMs = this.#sinceOf(each, nowMs);
       const wasTold = this.#told.has(each.id) && sinceMs <= this.#lookedAtMs;
       if (patienceMs === 0 || wasTold || nowMs - sinceMs >= patienceMs) {
-        concerns.getOrInsert(each.id, { ...told, sinceMs });
+        concerns.getOrInsert(each.id, { ...fields, sinceMs });
       }
     }
     return [...concerns.values()];
   }
 
-  /** Facts forget: a new leader, or a new task at a place, begins to count anew. */
+  /**
+   * Prefers the first-seen time, because a new leader or a replacement task resets the reported
+   * one.
+   */
   #sinceOf({ id, reason, sinceMs }: Finding, nowMs: number): number {
     const isRemembered = elapsedMs(this.#lookedAtMs, nowMs) <= memoryMs && !dated.has(reason);
     const seenMs = (isRemembered ? this.#sinceMs.get(id) : undefined) ?? nowMs;
@@ -170,7 +189,7 @@ export class Lookout {
   }
 }
 
-/** For how long each has not answered. The leader counts that by itself. */
+/** How long each container engine has been unresponsive. The leader measures this separately. */
 function silentEngines(scene: Scene): ReadonlyMap<NodeId, number> {
   const silent = [...scene.observations.reports].filter(([, report]) => report.isEngineSilent);
   return new Map(
@@ -178,7 +197,7 @@ function silentEngines(scene: Scene): ReadonlyMap<NodeId, number> {
   );
 }
 
-/** What concerns the whole cluster, then a machine, is often the cause of what follows. */
+/** Within a severity, ids sort as cluster, node, service, which puts likely causes first. */
 function worstFirst(a: Concern, b: Concern): number {
   return compareText(a.severity, b.severity) || compareText(a.id, b.id);
 }

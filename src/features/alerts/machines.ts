@@ -21,7 +21,10 @@ import { onsetOf, type Scene, silentSinceMs } from "./scene.ts";
 import { warningFinding } from "./warnings.ts";
 import { byCount, clause, sentence } from "./words.ts";
 
-/** What is wrong with a machine. What one said that is silent since may be true no more. */
+/**
+ * Detects the problems of one node. The report of an unreachable node is ignored, since it may be
+ * stale.
+ */
 export function machineFindings(scene: Scene, node: ClusterNode): readonly Finding[] {
   const sinceMs = silentSinceMs(scene, node);
   if (sinceMs !== undefined)
@@ -52,23 +55,23 @@ function lost(scene: Scene, node: ClusterNode, sinceMs: number): Finding {
   }).length;
   const hasStopped = member?.status === "left";
   const what = hasStopped
-    ? `The daemon of ${name} was stopped`
+    ? `The daemon on ${name} was stopped`
     : member?.isGone === true
-      ? `The daemon of ${name} has ended`
-      : `${name} does not answer`;
-  const rest = `, and ${counted(movable, "task")} of it ${byCount(movable, "is", "are")} not replaced yet`;
+      ? `The daemon on ${name} has exited`
+      : `${name} is unreachable`;
+  const rest = `, and ${counted(movable, "task")} on it ${byCount(movable, "is", "are")} not replaced yet`;
   const hasEnded = hasStopped || member?.isGone === true;
   const back = hasEnded
-    ? `Start the daemon on ${name}, or the machine if that is off`
-    : `See that ${name} is on, its daemon runs and ${node.address} can be reached`;
+    ? `Start the daemon on ${name}, or boot the host if it is off`
+    : `Check that ${name} is up, its daemon is running and ${node.address} is reachable`;
   const hasData =
     (storageLeftOn(state, [id], scene.observations) ?? neededVolumesOn(state, [id])).length > 0;
   const forGood = hasData
-    ? "only it has the data of some volumes"
-    : "if it is gone for good, remove it";
+    ? "it holds the only copy of some volumes"
+    : "if it is permanently lost, remove it";
   const removal =
     left.length === 0 ? removeNode(name) : typed("Remove", `skein node rm --force ${name}`, name);
-  // The service starts a daemon again that fails: where it stays away, its log says why.
+  // systemd restarts a daemon that fails. If it stays down, the journal has the cause.
   const there = [
     startDaemon(name),
     ...(hasStopped ? [] : [typedOn(name, "Journal", "sudo journalctl -u skein")]),
@@ -85,7 +88,7 @@ function lost(scene: Scene, node: ClusterNode, sinceMs: number): Finding {
   };
 }
 
-/** `isLong`: for longer than a restart takes, so that the cluster acts on it. */
+/** @param isSustained the outage is longer than an engine restart, so failover has begun */
 function silentEngine(
   scene: Scene,
   { id, name }: ClusterNode,
@@ -94,15 +97,15 @@ function silentEngine(
 ): Finding {
   const first = away && onsetOf(scene, id, onsetKeys.warning(away));
   const effect = isLong
-    ? "nothing new is placed there, and what ran there starts elsewhere if it can"
-    : "if that lasts, what ran there will start elsewhere";
+    ? "no new tasks are scheduled there, and its tasks are rescheduled where possible"
+    : "if this continues, its tasks will be rescheduled";
   return {
     ...ofNode(name, "engine_silent"),
     severity: isLong ? "broken" : "warning",
     tasks: 0,
     sinceMs: (first ?? onsetOf(scene, id, onsetKeys.engine))?.sinceMs,
-    cause: `The container engine of ${name} does not answer: ${effect}.`,
-    remedy: `Start the engine on ${name} anew${isLong ? "" : ", unless it is being restarted"}.`,
+    cause: `The container engine on ${name} is not responding: ${effect}.`,
+    remedy: `Restart the container engine on ${name}${isLong ? "" : ", unless it is already restarting"}.`,
     actions: [typedOn(name, "Restart", "sudo systemctl restart docker"), doctor(name)],
   };
 }
@@ -116,8 +119,8 @@ function fullDisk(scene: Scene, { id, name }: ClusterNode, report: NodeReport): 
       severity: "warning",
       tasks: 0,
       sinceMs: onsetOf(scene, id, onsetKeys.disk)?.sinceMs,
-      cause: `The disk of ${name} is ${percent} % full, and a daemon whose log cannot be written ends.`,
-      remedy: `Free space on ${name}, for example of images that no service needs any more.`,
+      cause: `The disk of ${name} is ${percent}% full, and the daemon exits if it cannot write the Raft log.`,
+      remedy: `Free disk space on ${name}, for example by pruning unused images.`,
       actions: [typed("Prune images", "skein image prune", name)],
     },
   ];
@@ -136,7 +139,7 @@ function closedPort(scene: Scene, { id, name }: ClusterNode, problem: PortProble
     tasks: 0,
     sinceMs: onsetOf(scene, id, key)?.sinceMs,
     cause: `On ${name}, ${clause(summary)}.`,
-    remedy: sentence(remedy ?? `free the port on ${name}, or publish another`),
+    remedy: sentence(remedy ?? `free the port on ${name}, or publish a different one`),
     actions: [...(reason === "port_taken" ? [holder] : []), doctor(name)],
   };
 }

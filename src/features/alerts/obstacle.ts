@@ -13,19 +13,21 @@ import { type Case, type Scene, silentSinceMs } from "./scene.ts";
 import { lostDataRemedy, startEmpty, useCopy } from "./storage.ts";
 import { byCount, listed } from "./words.ts";
 
-/** The one thing that keeps a task from all machines. */
+/** The main reason why a task fits on no node. */
 export type Obstacle = {
-  /** Parts of sentences. */
+  /** `cause` and `remedy` are sentence fragments. */
   readonly cause: string;
   readonly remedy: string;
   readonly actions?: readonly Action[];
-  /** Set if only drained nodes fit: the cause, for a sentence that says already that they drain. */
+  /**
+   * Set if only draining nodes fit. Replaces `cause` in a sentence that already mentions the drain.
+   */
   readonly causeOfDrain?: string;
-  /** It is likely to go by itself within seconds. */
+  /** Likely to clear within seconds. */
   readonly isPassing?: boolean;
 };
 
-/** In the order in which a machine is asked: one that fails a later test has passed the others. */
+/** The scheduler's filter order. A node rejected by one filter has passed all earlier ones. */
 const tests: readonly RefusalCode[] = [
   "volume_elsewhere",
   "constraint",
@@ -43,8 +45,7 @@ const tests: readonly RefusalCode[] = [
 type Refused = Refusal & { readonly node: ClusterNode };
 
 /**
- * Tells of the machines that came nearest to taking so many tasks: why the others did not is beside
- * the point.
+ * Describes the blocker on the nodes that passed the most filters. Other rejections are irrelevant.
  */
 export function obstacleOf(
   scene: Scene,
@@ -59,7 +60,7 @@ export function obstacleOf(
   const nearest = all.filter(({ code }) => code === tests[furthest]);
   const [first] = nearest;
   if (first === undefined) {
-    return { cause: "the cluster has no machine", remedy: "add one", isPassing: true };
+    return { cause: "the cluster has no nodes", remedy: "add one", isPassing: true };
   }
   const volume = all.find(
     (each) => each.volume !== undefined && each.decision === undefined,
@@ -73,7 +74,10 @@ export function obstacleOf(
   return { ...obstacle, remedy: `bring back ${namesOf(away)}, or ${obstacle.remedy}` };
 }
 
-/** A machine that is away and would be of no use anyway is not what is missing. */
+/**
+ * An unavailable node that also violates a constraint counts as the latter: restoring it would not
+ * help.
+ */
 function refusedBy({ state, observations }: Scene, { service }: Case, refusal: Refusal): Refused[] {
   const node = state.nodes.get(refusal.nodeId);
   if (node === undefined) return [];
@@ -87,9 +91,9 @@ type Refusals = {
   readonly first: Refused;
   readonly nearest: readonly Refused[];
   readonly all: readonly Refused[];
-  /** Whose data ties it to some machines. */
+  /** The volume that pins the task to certain nodes. */
   readonly volume: string | undefined;
-  /** How many the sentence speaks of. */
+  /** The number of tasks that the text refers to. */
   readonly tasks: number;
 };
 
@@ -100,9 +104,9 @@ function obstacleAt(scene: Scene, found: Case, refusals: Refusals): Obstacle {
   const them = byCount(tasks, "it", "them");
   const only = (state: string) =>
     volume === undefined
-      ? `only ${names}, which ${state}, could take ${them}`
+      ? `only ${names}, which ${state}, could run ${them}`
       : `${describeData(volume)} is on ${names}, which ${state}`;
-  const orAnother = volume === undefined ? ", or add a machine that fits" : "";
+  const orAnother = volume === undefined ? ", or add a suitable node" : "";
   switch (first.code) {
     case "volume_elsewhere":
       return storageObstacle(scene, refusals);
@@ -110,7 +114,7 @@ function obstacleAt(scene: Scene, found: Case, refusals: Refusals): Obstacle {
       return unmet(scene, found, refusals);
     case "not_alive":
       return {
-        cause: only(`${byCount(count, "does", "do")} not answer`),
+        cause: only(`${byCount(count, "is", "are")} unreachable`),
         remedy: `bring back ${names}${orAnother}`,
         actions: [doctor(first.nodeName), ...(volume === undefined ? [] : [startEmpty(volume)])],
       };
@@ -119,40 +123,40 @@ function obstacleAt(scene: Scene, found: Case, refusals: Refusals): Obstacle {
         cause: only(`${byCount(count, "is", "are")} drained`),
         causeOfDrain:
           volume === undefined
-            ? `only ${names} could take ${them}`
+            ? `only ${names} could run ${them}`
             : `${describeData(volume)} is on ${names}`,
-        remedy: `resume ${first.nodeName}${orAnother || ", or copy the volume to another machine, which may have to join first"}`,
+        remedy: `resume ${first.nodeName}${orAnother || ", or copy the volume to another node, adding one if needed"}`,
         actions: [resumeNode(first.nodeName)],
       };
     case "engine_silent":
       return {
-        cause: only(`${byCount(count, "has", "have")} no container engine that answers`),
-        remedy: `start the engine on ${names}`,
+        cause: only(`${byCount(count, "has", "have")} an unresponsive container engine`),
+        remedy: `start the container engine on ${names}`,
       };
     case "max_replicas_per_node": {
       const most = found.service.spec.placement.maxReplicasPerNode ?? 0;
       return {
-        cause: `every machine that is open to ${them} has the ${counted(most, "task")} that max_replicas_per_node allows`,
-        remedy: "raise max_replicas_per_node, run fewer replicas, or add a machine",
+        cause: `every node eligible for ${them} already has the ${counted(most, "task")} that max_replicas_per_node allows`,
+        remedy: "raise max_replicas_per_node, run fewer replicas, or add a node",
       };
     }
     case "equipment":
       return {
-        cause: `no machine has the devices that the service asks for (${first.nodeName}: ${first.message})`,
-        remedy: "add a machine that has them, or take them out of the service's file",
+        cause: `no node has the devices that the service requires (${first.nodeName}: ${first.message})`,
+        remedy: "add a node that has them, or remove them from the Compose file",
       };
     case "insufficient_cpu":
     case "insufficient_memory":
       return shortage(found, refusals);
     case "host_port_in_use":
       return {
-        cause: `no machine has the service's host port free (${first.nodeName}: ${first.message})`,
-        remedy: "publish the port in mode ingress, which all replicas share, or add a machine",
+        cause: `no node has the service's host port free (${first.nodeName}: ${first.message})`,
+        remedy: "publish the port in ingress mode, which all replicas share, or add a node",
       };
     case "no_report":
       return {
-        cause: `${names} ${byCount(count, "has", "have")} not said yet how much room there is`,
-        remedy: `look at the daemon on ${names}`,
+        cause: `${names} ${byCount(count, "has", "have")} not reported capacity yet`,
+        remedy: `check the daemon on ${names}`,
         actions: [doctor(first.nodeName)],
         isPassing: true,
       };
@@ -164,7 +168,7 @@ function storageObstacle({ observations }: Scene, { all }: Refusals): Obstacle {
   if (volume === undefined) {
     return {
       cause: listed([...new Set(all.map((each) => each.message))]),
-      remedy: "wait for that, or bring the volume to one machine that the service may use",
+      remedy: "wait, or move the volume to a single node that is eligible for the service",
       isPassing: true,
     };
   }
@@ -176,7 +180,7 @@ function storageObstacle({ observations }: Scene, { all }: Refusals): Obstacle {
   });
   return {
     cause: message,
-    remedy: "adopt the copy that the service is to use, or remove those that it is not to use",
+    remedy: "adopt the copy that the service should use, or remove the others",
     actions: holders.map(({ nodeName }) => useCopy(volume, nodeName)),
   };
 }
@@ -192,8 +196,8 @@ function unmet(scene: Scene, { service }: Case, refusals: Refusals): Obstacle {
   const { address } = first;
   if (address !== undefined) {
     return {
-      cause: `no machine that is open to the service has the address ${address} of its host port`,
-      remedy: "name an address that a machine has, and deploy again",
+      cause: `no eligible node has the host port's address ${address}`,
+      remedy: "use an address that a node has, and redeploy",
       isPassing: true,
     };
   }
@@ -206,7 +210,7 @@ function unmet(scene: Scene, { service }: Case, refusals: Refusals): Obstacle {
   const name = hopeless?.key.slice("node.labels.".length) ?? "";
   const label = isLabel ? `${name}=${hopeless.value}` : "";
   const others = constraints.filter((each) => each !== hopeless);
-  // Not one with another value of that label: other services may be there for it.
+  // Skip nodes with another value for the label: other services may depend on it.
   const fitting = nearest.find(
     ({ node }) =>
       node.eligibility === "active" &&
@@ -218,16 +222,16 @@ function unmet(scene: Scene, { service }: Case, refusals: Refusals): Obstacle {
     ...(isLabel && fitting && { actions: [labelNode(fitting.nodeName, label)] }),
     cause:
       volume === undefined
-        ? `no machine meets ${what}`
+        ? `no node meets ${what}`
         : `${describeData(volume)} is on ${namesOf(nearest)}, which does not meet ${what}`,
     remedy: isLabel
-      ? `give ${volume === undefined ? "a machine" : first.nodeName} the label ${label}, or change the constraint`
-      : "change the constraints in the service's file and deploy again, or add a machine that meets them",
+      ? `give ${volume === undefined ? "a node" : first.nodeName} the label ${label}, or change the constraint`
+      : "change the constraints in the Compose file and redeploy, or add a node that meets them",
   };
 }
 
 function shortage({ service }: Case, { first, nearest, all, volume, tasks }: Refusals): Obstacle {
-  // The machine that `skein why` names.
+  // The same node that `skein why` names.
   const best = leastShort(all);
   const { code } = best ?? first;
   const what = code === "insufficient_cpu" ? "cpuMillis" : "memoryBytes";
@@ -235,26 +239,26 @@ function shortage({ service }: Case, { first, nearest, all, volume, tasks }: Ref
   const needed = reservationOf(service.spec.template)[what] ?? 0;
   const needs = `${byCount(tasks, "it", "each")} reserves ${text(needed)}${what === "memoryBytes" ? " of memory" : ""}`;
   const less = "reserve less in deploy.resources.reservations";
-  const tied = volume === undefined ? "" : `, where ${describeData(volume)} is`;
+  const tied = volume === undefined ? "" : `, which holds ${describeData(volume)}`;
   if (best === undefined) {
     const most = Math.max(...nearest.map(({ tooSmall }) => tooSmall?.capacity[what] ?? 0));
-    const open = `open to ${byCount(tasks, "it", "them")}`;
-    const who = tied === "" ? `the largest machine that is ${open}` : `${namesOf(nearest)}${tied},`;
+    const open = `eligible for ${byCount(tasks, "it", "them")}`;
+    const who = tied === "" ? `the largest node ${open}` : `${namesOf(nearest)}${tied},`;
     return {
       cause:
         most < needed
           ? `${needs}, and ${who} has ${text(most)}`
-          : `no machine that is ${open} has both the CPUs and the memory that the service reserves`,
-      remedy: tied === "" ? `${less}, or add a larger machine` : less,
+          : `no node ${open} has both the CPUs and the memory that the service reserves`,
+      remedy: tied === "" ? `${less}, or add a larger node` : less,
     };
   }
   const missing = best.missing?.[what] ?? 0;
   const free = `${text(Math.max(0, needed - missing))} on ${best.nodeName}${tied}`;
-  // One that is short of the other may have more of this.
+  // A node that lacks the other resource may have more of this one.
   const isMost = all.every((each) => each.missing === undefined || each.code === code);
   return {
-    cause: `${needs}, and ${isMost ? "the most that is free" : "what is free"} is ${free}`,
-    remedy: `free ${text(missing)} on ${best.nodeName}, ${tied === "" ? `${less}, or add a machine` : `or ${less}`}`,
+    cause: `${needs}, and ${isMost ? "the most available" : "the available amount"} is ${free}`,
+    remedy: `free ${text(missing)} on ${best.nodeName}, ${tied === "" ? `${less}, or add a node` : `or ${less}`}`,
   };
 }
 

@@ -1,3 +1,6 @@
+// Detects tasks that cannot be scheduled, blocked drains, and dependencies that will not become
+// ready.
+
 import { isWanted } from "../../api/views/rollout/replica-failures.ts";
 import { counted, type ServiceKey, serviceKey } from "../../lib/index.ts";
 import { conditionTexts } from "../../model/reasons/codes.ts";
@@ -13,10 +16,10 @@ import type { Sighting } from "./survey.ts";
 import { rolloutName, wayBack } from "./ways-back.ts";
 import { byCount, sentence, tasksText } from "./words.ts";
 
-/** Room that stopping tasks still hold is free within their grace, which mostly is ten seconds. */
+/** Stopping tasks release their resources within their grace period, usually ten seconds. */
 const passingMs = 20_000;
 
-/** Whether the leader's report says so. It has room for the first ones only. */
+/** Whether the leader reports the service as pending. Its report lists only the first few. */
 export function isPendingAtLeader(
   { log: { leader }, observations }: Scene,
   key: ServiceKey,
@@ -25,7 +28,7 @@ export function isPendingAtLeader(
   return said?.some((each) => each.service === key) ?? false;
 }
 
-/** Whether the planner has to be asked about it: it may lack a task, or have one to replace. */
+/** Whether the service may lack a task or have one to replace, so that the planner must be run. */
 export function mayBePending(scene: Scene, { key, service, sightings, places }: Case): boolean {
   if (isPendingAtLeader(scene, key)) return true;
   if (isJobMode(service.spec.mode))
@@ -41,7 +44,7 @@ export function mayBePending(scene: Scene, { key, service, sightings, places }: 
   return settled < places;
 }
 
-/** Of the places that no machine takes, those without any task. */
+/** Returns the unschedulable slots that have no task at all. */
 export function vacancies(
   scene: Scene,
   found: Case,
@@ -52,13 +55,13 @@ export function vacancies(
   );
 }
 
-/** What the planner cannot place: for good, for an update, or away from a machine that drains. */
+/** Detects unschedulable tasks: for empty slots, for an update, and for leaving a draining node. */
 export function unplacedFindings(
   scene: Scene,
   found: Case,
   pending: readonly Pending[],
 ): readonly Finding[] {
-  // Without a quorum nothing is replaced, and the tasks of silent machines may well run.
+  // Without a quorum nothing is replaced, and tasks on unreachable nodes may still be running.
   const groups = Map.groupBy(
     isQuorumLost(scene)
       ? vacancies(scene, found, pending)
@@ -99,7 +102,7 @@ function noPlace(scene: Scene, found: Case, obstacle: Obstacle, count: number): 
     ...ofService(key, "no_place"),
     severity: "broken",
     cause: sentence(
-      `${tasksText(count, places)} ${byCount(count, "has", "have")} no place: ${obstacle.cause}`,
+      `${tasksText(count, places)} ${byCount(count, "is", "are")} pending: ${obstacle.cause}`,
     ),
     remedy: sentence(obstacle.remedy),
     actions: [
@@ -115,8 +118,8 @@ function noSuccessor(scene: Scene, found: Case, obstacle: Obstacle, count: numbe
   const { key, service } = found;
   const isUpdate = isUpdating(found);
   const what = isUpdate
-    ? `${rolloutName(service)} finds no place for a new task`
-    : `${counted(count, "task")} should move and ${byCount(count, "finds", "find")} no place`;
+    ? `${rolloutName(service)} cannot schedule a new task`
+    : `${counted(count, "task")} should move but cannot be scheduled`;
   return {
     ...ofService(key, "no_place", "successor"),
     severity: "warning",
@@ -133,13 +136,13 @@ function blockedDrain({ key }: Case, name: string, obstacle: Obstacle, count: nu
     ...ofNode(name, "drain_blocked", key),
     namespace: ofService(key, "drain_blocked").namespace,
     severity: "warning",
-    cause: `${name} does not empty, as ${counted(count, "task")} of ${key} ${byCount(count, "has", "have")} no other place: ${cause}.`,
-    remedy: sentence(isOnlyOne ? obstacle.remedy : `${obstacle.remedy}; else resume ${name}`),
+    cause: `The drain of ${name} is blocked, because ${counted(count, "task")} of ${key} cannot be rescheduled: ${cause}.`,
+    remedy: sentence(isOnlyOne ? obstacle.remedy : `${obstacle.remedy}; otherwise resume ${name}`),
     actions: [why(key), resumeNode(name)],
   };
 }
 
-/** A service that waits for another is as it should be, unless the other will not get there. */
+/** Detects a dependency that is missing, stopped or broken. Waiting for a healthy one is normal. */
 export function dependencyFindings(
   scene: Scene,
   found: Case,
@@ -160,7 +163,7 @@ export function dependencyFindings(
       severity: isUpdate ? "warning" : "broken",
       tasks: waiting.length,
       sinceMs: pendingSinceMs(scene, found),
-      cause: `${isUpdate ? "Its update" : "It"} waits for ${name} ${conditionTexts[condition]}, and ${hindrance.cause}.`,
+      cause: `${isUpdate ? "Its update" : "It"} is waiting for ${name} ${conditionTexts[condition]}, but ${hindrance.cause}.`,
       remedy: sentence(hindrance.remedy),
       actions: [why(key), ...(hindrance.actions ?? [])],
     },
@@ -174,17 +177,17 @@ function hindranceOf(
 ): Obstacle | undefined {
   const other = state.services.get(key);
   if (other === undefined) {
-    const remedy = `deploy ${key}, or take it out of depends_on`;
-    return { cause: "there is no such service", remedy };
+    const remedy = `deploy ${key}, or remove it from depends_on`;
+    return { cause: "that service does not exist", remedy };
   }
   if (other.spec.isStopped === true) {
-    return { cause: "that is stopped", remedy: `start ${key}`, actions: [start(key)] };
+    return { cause: "that service is stopped", remedy: `start ${key}`, actions: [start(key)] };
   }
   if (!broken.has(`service/${key}`)) return undefined;
-  return { cause: "that is broken", remedy: `mend ${key}; this one then starts by itself` };
+  return { cause: "that service is broken", remedy: `fix ${key}; this service then starts automatically` };
 }
 
-/** As the leader has noted. */
+/** Returns the start time that the leader recorded. */
 function pendingSinceMs(scene: Scene, { key }: Case): number | undefined {
   const { leader } = scene.log;
   return leader && onsetOf(scene, leader, onsetKeys.pending(key))?.sinceMs;
@@ -202,7 +205,7 @@ function tenantsOf(
   );
 }
 
-/** Whether a machine that is short of something has tasks that hold room and are on their way out. */
+/** Whether stopping tasks are about to release resources on a node that lacks them. */
 function isRoomComing({ state, sightings }: Scene, place: Pending | undefined): boolean {
   const short = new Set(
     place?.nodes

@@ -16,21 +16,24 @@ import {
 } from "../../model/state/index.ts";
 import type { Sighting, Sightings } from "./survey.ts";
 
-/** All that one machine knows at one moment. Times are of its wall clock, ms. */
+/**
+ * The inputs of alert evaluation: one node's current view of the cluster. Times are by its wall
+ * clock.
+ */
 export type Circumstances = {
   readonly self: NodeId;
   readonly state: ClusterState;
   readonly observations: Observations;
   readonly log: LogStatus;
   readonly nowMs: number;
-  /** Of its daemon: it knows nothing of before. */
+  /** When the daemon started. Nothing earlier is known. */
   readonly startedAtMs: number;
   readonly leaderlessSinceMs: number | undefined;
-  /** What it says of itself, which its report may not have yet. */
+  /** The node's own warnings, which may not be in its report yet. */
   readonly warnings: readonly NodeWarning[];
   /** Set if the alerts are to be redacted. */
   readonly audience?: Audience | undefined;
-  /** The changes that are queued on it. */
+  /** The changes queued on this node. */
   readonly intents: readonly {
     readonly number: number;
     readonly change: string;
@@ -38,7 +41,7 @@ export type Circumstances = {
     readonly state: "waiting" | "refused";
     readonly refusal?: string | undefined;
   }[];
-  /** What went wrong last with a task of a revision whose tasks may be forgotten by now. */
+  /** Looks up the last failure of a revision whose tasks may have been pruned. */
   readonly recall: (
     key: ServiceKey,
     of: { readonly revision: number; readonly atMs: number },
@@ -47,16 +50,16 @@ export type Circumstances = {
 
 export type Scene = Circumstances & {
   readonly sightings: Sightings;
-  /** The revision that a roll-back would bring back, where that would find a place. */
+  /** Returns the revision that a rollback would restore, if it could be scheduled. */
   readonly revisionBack: (found: Case) => number | undefined;
 };
 
-/** A service that is to be looked at. */
+/** A service under evaluation. */
 export type Case = {
   readonly key: ServiceKey;
   readonly service: Service;
   readonly sightings: readonly Sighting[];
-  /** How many tasks it should have. */
+  /** The desired number of tasks. */
   readonly places: number;
 };
 
@@ -79,7 +82,7 @@ function placesOf({ state, observations }: Scene, service: Service): number {
   return count;
 }
 
-/** Whether tasks that should run are still to be replaced by the newest revision. */
+/** Whether any desired task has yet to be replaced by the current revision. */
 export function isUpdating({ service, sightings }: Case): boolean {
   return sightings.some(
     ({ task }) => isWanted(task) && !isAlike(service, task.revision, service.revision),
@@ -90,10 +93,10 @@ export function onsetOf({ observations }: Scene, node: NodeId, key: string): Ons
   return observations.reports.get(node)?.onsets?.find((onset) => onset.key === key);
 }
 
-/** For a daemon that ends in an upgrade: it is back within this, in one version or the other. */
+/** A daemon that exits for an upgrade is back within this time, in either version. */
 const upgradeMs = 60_000;
 
-/** Since when a machine does not answer; undefined while it does, or is hardly missed yet. */
+/** Returns when a node became unreachable. Undefined if it is alive or within its grace period. */
 export function silentSinceMs(scene: Scene, { id, admittedAtMs }: ClusterNode): number | undefined {
   const member = scene.observations.members.get(id);
   if (member?.status === "alive" || id === scene.self) return undefined;

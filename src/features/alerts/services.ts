@@ -1,3 +1,5 @@
+// Detects failing tasks, paused or rolled-back rollouts, and failed job runs.
+
 import { isWanted } from "../../api/views/rollout/replica-failures.ts";
 import { counted, elapsedMs } from "../../lib/index.ts";
 import { decodeStoredFailure } from "../../model/reasons/legacy/state.ts";
@@ -15,7 +17,7 @@ import { byCount, clause, sentence, tasksText } from "./words.ts";
 
 const rolledBackMs = 86_400_000;
 
-/** These have printed something, or may have. */
+/** Failures after which the task may have logs. */
 const haveRun: ReadonlySet<Reason> = new Set([
   "crash_loop",
   "out_of_memory",
@@ -24,7 +26,6 @@ const haveRun: ReadonlySet<Reason> = new Set([
   "task_failed",
 ]);
 
-/** What is wrong with the tasks that a service has, and with its update. */
 export function serviceFindings(
   scene: Scene,
   found: Case,
@@ -47,7 +48,10 @@ export function serviceFindings(
   ];
 }
 
-/** A restart changes nothing: what its tasks have in common with the older ones is one fault. */
+/**
+ * Returns the slots that fail because of the rollout. A restart keeps the template, so old tasks
+ * that fail the same way count too.
+ */
 function placesOfUpdate(scene: Scene, found: Case, failing: readonly FailingPlace[]) {
   const { service } = found;
   const own = failing.filter(({ isNew }) => isNew);
@@ -103,7 +107,7 @@ function failedRollout(scene: Scene, found: Case, places: readonly FailingPlace[
 
 type Failed = {
   readonly what: string;
-  /** Else that is past. */
+  /** False if no task is failing now. */
   readonly isFailing: boolean;
   readonly back: readonly Action[];
 };
@@ -120,33 +124,33 @@ function failedUpdate({ key, service, sightings }: Case, { what, isFailing, back
       !isAlike(service, task.revision, service.revision),
   ).length;
   const meanwhile =
-    old === 0 ? "" : `${counted(old, "older task")} ${byCount(old, "serves", "serve")} meanwhile: `;
-  const ways = `mend the cause and deploy again${isFailing ? "" : " or let it go on"}`;
+    old === 0 ? "" : `${counted(old, "old task")} ${byCount(old, "is", "are")} still serving: `;
+  const ways = `fix the cause and redeploy${isFailing ? "" : ", or resume the rollout"}`;
   return {
     cause: `${rolloutName(service)} is paused: ${what}.`,
-    remedy: sentence(`${meanwhile}${ways}${back.length === 0 ? "" : "; else roll back"}`),
+    remedy: sentence(`${meanwhile}${ways}${back.length === 0 ? "" : "; otherwise roll back"}`),
     actions: [...back, ...(isFailing ? [] : [resumeRollout(key)])],
   };
 }
 
-/** What ran before fails as well: the change may not be to blame. */
+/** The restored revision fails too, so the change may not be the cause. */
 function failedRollBack({ key, service }: Case, { what, isFailing, back }: Failed): Told {
   const isAutomatic = service.revisions?.at(-1)?.cause === "failed";
   const failed = isAutomatic
-    ? `The update to revision ${service.revision - 1} failed, and so did the roll-back to revision ${sourceOf(service)}`
+    ? `The update to revision ${service.revision - 1} failed, and so did the rollback to revision ${sourceOf(service)}`
     : `${rolloutName(service)} failed`;
-  const outside = "look for a cause outside the service, such as its data or what it calls";
+  const outside = "look for a cause outside the service, such as its data or its dependencies";
   const cause = isAutomatic
-    ? `what ran before fails too: ${outside}`
+    ? `the previous revision fails too: ${outside}`
     : `if that revision has ever worked, ${outside}`;
   const ways = isFailing
     ? cause
-    : "no task fails now: finish the roll-back, or deploy a mended version";
-  const further = `; else roll back ${isAutomatic ? "further" : "from it"}`;
+    : "no task is failing now: finish the rollback, or deploy a fixed version";
+  const further = `; otherwise roll back ${isAutomatic ? "further" : "from it"}`;
   return {
     cause: `${failed}: ${what}.`,
     remedy: sentence(`${ways}${back.length === 0 ? "" : further}`),
-    actions: [...back, ...(isFailing ? [] : [resumeRollout(key, "Finish the roll-back")])],
+    actions: [...back, ...(isFailing ? [] : [resumeRollout(key, "Finish rollback")])],
   };
 }
 
@@ -158,8 +162,8 @@ function waitingUpdate(scene: Scene, found: Case): Finding {
     severity: "warning",
     tasks: 0,
     sinceMs: service.updatedAtMs,
-    cause: `${rolloutName(service)} ${isCanary ? "waits after its canary" : "was paused by hand"}.`,
-    remedy: "Let it go on if the new tasks do well, else roll back.",
+    cause: `${rolloutName(service)} ${isCanary ? "is waiting after its canary" : "was paused manually"}.`,
+    remedy: "Resume it if the new tasks are healthy; otherwise roll back.",
     actions: [logs(key), resumeRollout(key), ...wayBack(scene, found)],
   };
 }
@@ -172,7 +176,7 @@ function rolledBack(scene: Scene, found: Case): Finding[] {
   const revision = service.revision - 1;
   const failure = recalled(scene, found, revision);
   const isRestart = service.revisions?.at(-2)?.cause === "restart";
-  const before = source === undefined ? "What ran before" : `What revision ${source} ran`;
+  const before = source === undefined ? "The previous revision" : `Revision ${source}`;
   return [
     {
       ...ofService(key, "update_rolled_back"),
@@ -181,18 +185,18 @@ function rolledBack(scene: Scene, found: Case): Finding[] {
       sinceMs: atMs,
       cause: `The ${isRestart ? "restart" : `update to revision ${revision}`} was rolled back: ${pastFailure(failure)}.`,
       remedy: isRestart
-        ? "Mend what keeps a new task from running, and restart or deploy again."
-        : `${before} is in force again: mend the change or take it out, and deploy anew.`,
+        ? "Fix what prevents new tasks from running, then restart or redeploy."
+        : `${before} was restored: fix or revert the change, and redeploy.`,
       actions: [
         why(key),
         ...(failure?.actions ?? []),
-        ...(isRestart ? [] : [typed("What changed", `skein history ${key}`, key)]),
+        ...(isRestart ? [] : [typed("Show changes", `skein history ${key}`, key)]),
       ],
     },
   ];
 }
 
-/** A roll-back, unless it leads to a revision that does not serve either and failed the same way. */
+/** Suggests a rollback, unless the target revision is not serving and failed the same way. */
 function wayOutOf(scene: Scene, found: Case, failure: Failure | undefined): readonly Action[] {
   const revision = scene.revisionBack(found);
   if (revision === undefined) return [];
@@ -215,7 +219,7 @@ function describeOnce(
   { audience }: Scene,
   reported: TaskFailure,
   template: TaskTemplate | undefined,
-  node = "its machine",
+  node = "its node",
 ): Failure {
   return describeFailure(reported, { audience, template, node, isRepeated: false });
 }
@@ -225,7 +229,9 @@ function pastFailure(failure: Failure | undefined): string {
   return `a new task ${failure.pastPredicate ?? failure.predicate(1)}`;
 }
 
-/** An update that stops first has its image fetched before anything stops. */
+/**
+ * Detects a failed image prefetch. A stop-first update fetches its image before it stops any task.
+ */
 function imageAhead(scene: Scene, found: Case): Finding[] {
   const { state, observations } = scene;
   const { key, service } = found;
@@ -263,7 +269,7 @@ function imageAhead(scene: Scene, found: Case): Finding[] {
 
 function failedRun(scene: Scene, { key, service }: Case): Finding[] {
   const run = service.runs?.findLast(({ state }) => state === "succeeded" || state === "failed");
-  // Who runs a command once is told its end there and then.
+  // The client of a one-off command gets the result directly.
   if (run?.state !== "failed" || service.spec.removedAtEnd) return [];
   if (!isJobMode(service.spec.mode) || !isAlike(service, run.revision, service.revision)) return [];
   const reported = decodeStoredFailure(run.message);
@@ -276,8 +282,8 @@ function failedRun(scene: Scene, { key, service }: Case): Finding[] {
       severity: "broken",
       tasks: 0,
       sinceMs: run.endedAtMs,
-      cause: `Run ${run.number} of the job has failed: ${cause}.`,
-      remedy: "Mend the cause, and run the job again.",
+      cause: `Run ${run.number} of the job failed: ${cause}.`,
+      remedy: "Fix the cause, and run the job again.",
       actions: [
         hasNoOutput ? why(key) : logs(key),
         typed("Run again", `skein job run ${key}`, key),

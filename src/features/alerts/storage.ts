@@ -7,7 +7,7 @@ import type { Scene } from "./scene.ts";
 import { sentence } from "./words.ts";
 
 export const lostDataRemedy =
-  "import a backup, or put the data back and adopt it; or reset it to start empty";
+  "import a backup, restore the data and adopt it, or reset the volume to start empty";
 
 export function startEmpty(volume: string, node?: string): Action {
   const command = `skein volume reset ${quoted(volume)}`;
@@ -22,7 +22,7 @@ export function useCopy(volume: string, node: string): Action {
   );
 }
 
-/** Lost data of existing services, also of those that are stopped or still running. */
+/** Detects lost data of existing services, including stopped and still running ones. */
 export function storageFindings({ state }: Scene): readonly Finding[] {
   return [...(state.storage ?? [])].flatMap(([name, { kind, locations }]) =>
     locations.flatMap((location) => {

@@ -10,17 +10,17 @@ import {
   type TaskStatus,
 } from "../../model/state/index.ts";
 
-/** A task with what is known of it. The very same object for as long as none of that changes. */
+/** A task joined with its observed status. The object keeps its identity until either changes. */
 export type Sighting = ObservedTask & {
-  /** It should run, it serves, nothing went wrong with it, and it may stay where it is. */
+  /** The task is desired and serving, has had no failure, and is on an active node. */
   readonly isWell: boolean;
 };
 
-/** The tasks of each service that has some. A list stays the very same while its tasks do. */
+/** Tasks by service. A list keeps its identity until one of its tasks changes. */
 export type Sightings = ReadonlyMap<ServiceKey, readonly Sighting[]>;
 
 type Machine = {
-  /** All about it that shows in its tasks. */
+  /** Encodes the node properties that affect how its tasks are shown. */
   readonly standing: string;
   readonly isHeard: boolean;
   readonly isActive: boolean;
@@ -29,8 +29,8 @@ type Machine = {
 };
 
 /**
- * Joins the two truths, again and again. Most reports say nothing new of any task, and the others
- * of one or two: whoever keeps what was made of a sighting need not make it anew.
+ * Incrementally joins desired and observed task state. Most reports change few tasks or none, so
+ * unchanged objects are reused and callers can memoize on them.
  */
 export class Survey {
   #tasks: ClusterState["tasks"] | undefined;
@@ -98,7 +98,7 @@ export class Survey {
   }
 }
 
-/** Each is the very same as before where nothing of it has changed that concerns tasks. */
+/** Reuses a node's previous snapshot if nothing that affects its tasks has changed. */
 function machinesOf(
   { nodes }: ClusterState,
   observations: Observations,

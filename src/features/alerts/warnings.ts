@@ -1,3 +1,5 @@
+// Turns a warning that a node reports about itself into an alert.
+
 import { redactWarning } from "../../model/reasons/redact.ts";
 import type { NodeWarning } from "../../model/reasons/schemas.ts";
 import { nodePlaceholder } from "../../model/reasons/warning.ts";
@@ -23,16 +25,16 @@ export function warningFinding(
   reported: NodeWarning,
 ): Finding {
   const warning = scene.audience ? redactWarning(reported) : reported;
-  const { summary = warning.message, remedy = `have ${name} examined`, command } = warning.details;
+  const { summary = warning.message, remedy = `run diagnostics on ${name}`, command } = warning.details;
   const reason = alertReasons.find((each) => each === warning.reason) ?? "node_warning";
   return {
-    // The key is made of the message, so the id takes that of the redacted warning.
+    // The key derives from the message, so the id must use the redacted warning.
     ...ofNode(name, reason, onsetKeys.warning(warning)),
     severity: breaking.has(reason) ? "broken" : "warning",
     tasks: 0,
     sinceMs: onsetOf(scene, id, onsetKeys.warning(reported))?.sinceMs,
     cause: sentence(clause(summary)).replaceAll(nodePlaceholder, name),
     remedy: sentence(remedy).replaceAll(nodePlaceholder, name),
-    actions: [command ? typedOn(name, "Mend", command) : doctor(name)],
+    actions: [command ? typedOn(name, "Fix", command) : doctor(name)],
   };
 }

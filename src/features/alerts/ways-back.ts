@@ -1,19 +1,21 @@
+// Decides whether an alert should suggest a rollback, by simulating it.
+
 import { isWanted } from "../../api/views/rollout/replica-failures.ts";
 import { apply, isAlike, type Service } from "../../model/state/index.ts";
 import { wouldFindPlace } from "../../scheduler/index.ts";
 import { type Action, rollBack } from "./actions.ts";
 import type { Case, Circumstances, Scene } from "./scene.ts";
 
-/** The planner is asked again after this, or when the service changes, or a machine comes or goes. */
+/** How long a planner result is cached. A service or membership change also invalidates it. */
 const askAgainMs = 5_000;
 
 type Answer = { readonly from: readonly unknown[]; readonly atMs: number; readonly fits: boolean };
 
-/** Knows where a roll-back leads. It remembers only what the planner said, which takes its time. */
+/** Finds the target of a rollback. Caches planner results, which are expensive. */
 export class WaysBack {
   readonly #answers = new WeakMap<Service, Answer>();
 
-  /** Undefined where the cluster would refuse it, or where that revision would find no place. */
+  /** Undefined if the rollback would be rejected, or its revision could not be scheduled. */
   revisionOf({ state, observations, nowMs }: Circumstances, found: Case): number | undefined {
     const { key, service, sightings } = found;
     const command = { kind: "roll_back_service", service: key, nowMs } as const;
@@ -40,21 +42,21 @@ export function wayBack(scene: Scene, found: Case): readonly Action[] {
   return scene.revisionBack(found) === undefined ? [] : [rollBack(found.key)];
 }
 
-/** What rolls out, at the start of a sentence. */
+/** Names the current rollout, for the start of a sentence. */
 export function rolloutName(service: Service): string {
   if (isRestarted(service)) return "The restart";
   const source = sourceOf(service);
   return source === undefined
     ? `The update to revision ${service.revision}`
-    : `The roll-back to revision ${source}`;
+    : `The rollback to revision ${source}`;
 }
 
-/** The revision that the present one has brought back. */
+/** Returns the revision that the current one restored. */
 export function sourceOf({ revisions }: Service): number | undefined {
   return revisions?.at(-1)?.source;
 }
 
-/** Whether the present revision is the one before, started anew. */
+/** Whether the current revision is a restart of the previous one. */
 export function isRestarted({ revisions }: Service): boolean {
   return revisions?.at(-1)?.cause === "restart";
 }

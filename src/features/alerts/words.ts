@@ -1,3 +1,5 @@
+// Builds the sentences of alerts: lists, plurals and capitalization.
+
 import { splitSentences } from "../../model/reasons/sentences.ts";
 
 const maxListed = 3;
@@ -9,23 +11,22 @@ export function listed(names: readonly string[]): string {
   return parts.length < 2 ? parts.join("") : `${parts.slice(0, -1).join(", ")} and ${parts.at(-1)}`;
 }
 
-/** The form that goes with so many. */
 export function byCount(count: number, one: string, several: string): string {
   return count === 1 ? one : several;
 }
 
-/** `its task`, `all 3 tasks`, `2 of 3 tasks`: what a verb follows that goes with `count`. */
+/** `its task`, `all 3 tasks` or `2 of 3 tasks`. The verb that follows must agree with `count`. */
 export function tasksText(count: number, of: number): string {
   if (count < of) return `${count} of ${of} tasks`;
   return count === 1 ? "its task" : count === 2 ? "both tasks" : `all ${count} tasks`;
 }
 
-/** With a capital and a full stop. For what begins with a word of ours, not with a name. */
+/** Capitalizes the text and ends it with a period. It must not start with a name. */
 export function sentence(text: string): string {
   return `${text.charAt(0).toUpperCase()}${text.slice(1)}${text.endsWith(".") ? "" : "."}`;
 }
 
-/** A message as a part of another sentence. */
+/** Converts a message into a clause of another sentence. */
 export function clause(message: string): string {
   return splitSentences(message)
     .map((each) => each.replace(/^(?:[A-Z][a-z]+|A)\b(?![-_./]|:\S)/, (word) => word.toLowerCase()))

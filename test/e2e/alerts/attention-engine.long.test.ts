@@ -17,7 +17,7 @@ import { shortDirectory } from "../directory.ts";
 import { shell } from "../one-node.ts";
 import { rests, Scene } from "./scene.ts";
 
-/** Faults made on purpose that need a container engine; see `attention.test.ts`. */
+/** Injected faults that need a container engine. See `alerts.test.ts`. */
 
 const skip = notLong ?? (await whyNoDocker()) ?? false;
 
@@ -25,7 +25,7 @@ function container(line: string, rest: object = {}): object {
   return { image: testImage, ...shell(line), stop_grace_period: "1s", ...rest };
 }
 
-t.test("what needs a person, with a container engine", { skip, timeout: 900_000 }, async (t) => {
+t.test("alerts with a container engine", { skip, timeout: 900_000 }, async (t) => {
   const directory = shortDirectory(t);
   const socket = join(directory, "engine.sock");
   const engine = await proxySocket(socket);
@@ -33,7 +33,7 @@ t.test("what needs a person, with a container engine", { skip, timeout: 900_000 
   await using scene = new Scene(directory, "127.0.205");
   await scene.add({ runtime: "docker", variables: [`DOCKER_HOST=unix://${socket}`] });
 
-  await t.test("a limit of more CPUs than the machine has needs nobody", async (t) => {
+  await t.test("a CPU limit above the node's capacity raises no alert", async (t) => {
     const deploy = { resources: { limits: { cpus: "1000" } } };
     await scene.up("greedy", { web: container(rests, { deploy }) });
     await scene.serves("greedy/web");
@@ -44,7 +44,7 @@ t.test("what needs a person, with a container engine", { skip, timeout: 900_000 
     await scene.clear();
   });
 
-  await t.test("somebody pauses a container", async (t) => {
+  await t.test("an externally paused container raises task_paused", async (t) => {
     await scene.up("frozen", { web: container(rests) });
     await scene.serves("frozen/web");
     const [task] = scene.mirror.rows("tasks");
@@ -58,7 +58,7 @@ t.test("what needs a person, with a container engine", { skip, timeout: 900_000 
     await scene.isOver(t, item);
   });
 
-  await t.test("a program needs more memory than its limit", async (t) => {
+  await t.test("exceeding the memory limit raises out_of_memory", async (t) => {
     const line = `dd if=/dev/zero of=/dev/null bs=48M count=1 && ${rests}`;
     const limited = (memory: string) =>
       container(line, { deploy: { resources: { limits: { memory } } }, memswap_limit: memory });
@@ -73,7 +73,7 @@ t.test("what needs a person, with a container engine", { skip, timeout: 900_000 
     await scene.isOver(t, item);
   });
 
-  await t.test("another program has a host port", async (t) => {
+  await t.test("a host port in use raises start_failed", async (t) => {
     const other = createServer().listen(0, "127.0.0.1");
     t.teardown(() => void other.close());
     await once(other, "listening");
@@ -90,7 +90,7 @@ t.test("what needs a person, with a container engine", { skip, timeout: 900_000 
     await scene.isOver(t, item);
   });
 
-  await t.test("an image is private", { skip: whyNoRegistry() }, async (t) => {
+  await t.test("a private image raises image_unavailable", { skip: whyNoRegistry() }, async (t) => {
     await using registry = await startRegistry();
     const login = `Basic ${btoa("deploy:sesame")}`;
     const gate = createServer((asked, answer) => {
@@ -121,13 +121,13 @@ t.test("what needs a person, with a container engine", { skip, timeout: 900_000 
       remedy: /give the cluster a login/,
     });
     const command = item.actions.find(({ label }) => label === "Log in")?.command;
-    // At a terminal it asks for these.
+    // On a terminal, the command would prompt for these.
     await scene.type(`echo sesame | ${command} -u deploy --password-stdin`);
     await scene.isOver(t, item);
     await scene.clear();
   });
 
-  await t.test("the directory for a volume's exports is missing", async (t) => {
+  await t.test("a missing export directory raises node_warning", async (t) => {
     const exports = join(directory, "exports");
     const volumes = { data: { "x-export": { cron: "* * * * *", directory: exports } } };
     await scene.up("saved", { db: container(rests, { volumes: ["data:/data"] }) }, { volumes });
@@ -144,7 +144,7 @@ t.test("what needs a person, with a container engine", { skip, timeout: 900_000 
     await scene.type("skein volume rm --yes saved_data");
   });
 
-  await t.test("the engine does not answer", async (t) => {
+  await t.test("an unresponsive engine raises engine_silent", async (t) => {
     engine.cut();
     t.teardown(() => engine.mend());
     const item = await scene.tells(t, {
@@ -156,7 +156,7 @@ t.test("what needs a person, with a container engine", { skip, timeout: 900_000 
     t.match(
       scene.shown.find(({ id }) => id === item.id),
       { severity: "warning", cause: /if that lasts/, since: item.since },
-      "and before the cluster acts on it",
+      "a warning comes before failover",
     );
     await scene.examine(t, item, /^problem: The container engine of n1 does not answer/m);
     engine.mend();

@@ -8,11 +8,11 @@ import { type DebianMachine, DebianMachines } from "../debian-machine.ts";
 import { shortDirectory } from "../directory.ts";
 import { build, pack } from "../upgrade/packages.ts";
 
-/** Faults whose remedies need a whole machine, with systemd and an engine of its own. */
+/** Faults whose remedies need a full host, with systemd and its own container engine. */
 
 const skip = notLong ?? longPackagesMissing() ?? false;
 
-/** Engine and daemon have their data on one small disk. */
+/** Puts the data of the engine and the daemon on one small disk. */
 const install = `
   systemctl stop docker.socket docker
   mkdir /small /var/lib/skein && mount -t tmpfs -o size=500m tmpfs /small
@@ -20,7 +20,7 @@ const install = `
   systemctl start docker
   npx -y ./skein.tgz install`;
 
-/** A project has left an old, large build behind, and other files take the disk to 93 %. */
+/** Leaves a large unused image, and fills the disk to 93% with other files. */
 const fill = `
   cd hello && head -c 50M /dev/urandom >large
   printf 'FROM scratch\\nCOPY . /\\nCMD ["sh", "/serve"]\\n' >Dockerfile
@@ -50,23 +50,23 @@ async function mend(t: Test, machine: DebianMachine, item: Attention | undefined
   const { command = "false" } = item?.actions[0] ?? {};
   t.comment(`${command}: ${await machine.must(`script -qec '${command}' /dev/null <<<y`)}`);
   await machine.eventually(`skein status --json >status && ! grep -q '"${item?.reason}"' status`);
-  t.pass("and it goes when that is typed");
+  t.pass("the suggested command clears the alert");
 }
 
-t.test("what needs a person, on an installed machine", { skip, timeout: 1_500_000 }, async (t) => {
+t.test("alerts on an installed host", { skip, timeout: 1_500_000 }, async (t) => {
   await using machines = new DebianMachines();
   const machine = await machines.add("a");
   await machine.copy(await packed(), "/root/skein.tgz");
   await machine.must(install);
 
-  await t.test("images fill the disk", async (t) => {
+  await t.test("a disk filled by images raises disk_full", async (t) => {
     await machine.must(fill);
     const item = await toldOf(machine, "disk_full");
     t.match(item?.cause, /^The disk of a is 9\d % full/);
     await mend(t, machine, item);
   });
 
-  await t.test("Docker is stopped", async (t) => {
+  await t.test("stopping Docker raises engine_silent", async (t) => {
     await machine.must("systemctl stop docker.socket docker");
     const item = await toldOf(machine, "engine_silent");
     t.match(item?.cause, /^The container engine of a does not answer/);
@@ -74,7 +74,10 @@ t.test("what needs a person, on an installed machine", { skip, timeout: 1_500_00
   });
 });
 
-/** What Docker Compose takes, and once was refused, cut or left without an answer. */
+/**
+ * Unusual input that Docker Compose accepts, and that Skein once rejected, truncated or failed to
+ * resolve.
+ */
 const oddProject = `
 services:
   prepare:
@@ -98,7 +101,7 @@ volumes:
 
 const nothingListed = `skein status --json >status && grep -q '"attention": \\[\\]' status`;
 
-t.test("what mends itself, or is told at once", { skip, timeout: 1_500_000 }, async (t) => {
+t.test("faults that heal automatically or are reported immediately", { skip, timeout: 1_500_000 }, async (t) => {
   await using machines = new DebianMachines();
   const [a, b] = [await machines.add("a"), await machines.add("b")];
   const file = `skein-${manifest.version}.tgz`;
@@ -107,7 +110,7 @@ t.test("what mends itself, or is told at once", { skip, timeout: 1_500_000 }, as
   const told = await a.must("script -qec 'skein token create' /dev/null");
   await b.must(/sudo npx [^\r\n]+/.exec(told)?.[0] ?? "false");
 
-  await t.test("a file was copied from a web page", async (t) => {
+  await t.test("up explains the errors in a file pasted from a web page", async (t) => {
     const copied = `\`\`\`yaml${oddProject.replace("image: ", "image:\u00a0")}\n\`\`\``;
     await a.must(`mkdir odd; cat >odd/compose.yaml <<'END'\n${copied}\nEND`);
     t.match(await a.shell("cd odd; skein up"), {
@@ -120,13 +123,13 @@ t.test("what mends itself, or is told at once", { skip, timeout: 1_500_000 }, as
     t.match(await a.shell("cd odd; skein up"), { status: 0 });
   });
 
-  await t.test("odd keys, long lines and names in variables need nobody", async (t) => {
+  await t.test("unusual keys, long lines and service names in variables raise no alert", async (t) => {
     t.equal(await b.must("skein exec odd/app sh -c 'busybox wget -qO- $STORE_URL'"), "hello");
     t.equal(await b.must("skein logs --no-log-prefix odd/prepare"), "é".repeat(30_000));
     t.match(await b.shell(nothingListed), { status: 0 });
   });
 
-  await t.test("systemd restarts Docker under programs that end well", async (t) => {
+  await t.test("tasks that exit with 0 on a Docker restart are restarted", async (t) => {
     const ending = (afterSeconds: number) => ({
       image: "hello:1",
       command: [
@@ -143,10 +146,10 @@ t.test("what mends itself, or is told at once", { skip, timeout: 1_500_000 }, as
     await a.must(`skein up -f - <<'END'\n${project}\nEND\nsystemctl restart docker`);
     for (const name of ["soon", "late"]) await a.eventually(`skein exec cut/${name} busybox true`);
     await a.eventually(nothingListed);
-    t.pass("neither counts as done");
+    t.pass("neither task counts as completed");
   });
 
-  await t.test("a machine gets another address", async (t) => {
+  await t.test("a node recovers from an address change", async (t) => {
     const before = await b.must("ip -o -4 address show eth0 | awk '{ print $4 }'");
     const after = before.replace(/\d+(?=\/)/, "200");
     await b.must(`ip address del ${before} dev eth0 && ip address add ${after} dev eth0`);
@@ -155,7 +158,7 @@ t.test("what mends itself, or is told at once", { skip, timeout: 1_500_000 }, as
     t.match(await a.shell("skein doctor"), { status: 0 });
   });
 
-  await t.test("the disk of a machine comes late", async (t) => {
+  await t.test("a daemon recovers when its disk is mounted late", async (t) => {
     await b.must(`mount --bind -o ro /var/lib/skein /var/lib/skein
       systemctl kill --kill-whom=main -s KILL skein`);
     const item = await toldOf(a, "node_lost");
@@ -164,6 +167,6 @@ t.test("what mends itself, or is told at once", { skip, timeout: 1_500_000 }, as
     await b.eventually("[ $(systemctl show --value -p NRestarts skein) -gt 6 ]");
     await b.must("umount -l /var/lib/skein");
     await a.eventually(nothingListed);
-    t.pass("and it goes when the disk is there");
+    t.pass("the alert clears once the disk is available");
   });
 });

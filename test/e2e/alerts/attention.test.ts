@@ -11,8 +11,8 @@ import { program, rests, Scene } from "./scene.ts";
 import { serviceFaults } from "./service-faults.ts";
 
 /**
- * Faults made on purpose, on daemons that run plain processes. Of each: the sentence names the
- * cause, watch and `status` have the same words, the remedy works as typed, and then it goes.
+ * Injects faults into daemons with the process runtime. Each alert must name the cause, read the
+ * same in the watch and in `skein status`, suggest a command that works, and then clear.
  */
 
 function proxyPidIn(log: string): number {
@@ -22,25 +22,25 @@ function proxyPidIn(log: string): number {
 
 const long = { skip: notLong ?? false };
 
-t.test("what needs a person, on three machines", { timeout: 1_500_000 }, async (t) => {
+t.test("alerts on three nodes", { timeout: 1_500_000 }, async (t) => {
   await using scene = new Scene(shortDirectory(t), "127.0.202");
   const flags = ["--https-port=18443"];
   for (let i = 0; i < 3; i += 1) await scene.add({ flags });
   const [n1, n2, n3] = [scene.node(1), scene.node(2), scene.node(3)];
   const votersAre = (count: number) =>
-    scene.until(`${count} vote`, async () => {
+    scene.until(`${count} voters are alive`, async () => {
       const views = await Promise.all([n1, n2].map((node) => node.get<StatusView>("/v1/status")));
       return views.every((view) => view?.quorum.votersAlive === count && view.quorum.hasQuorum);
     });
 
   await t.test("services", async (t) => {
     t.jobs = 6;
-    void t.test("an ordinary start and a healthy update need nobody", async (t) => {
+    void t.test("a normal start and a healthy update raise no alert", async (t) => {
       const rest = { deploy: { replicas: 2, update_config: { monitor: "1s" } } };
       const healthcheck = { test: ["CMD", "true"], interval: "1s" };
       const depends_on = { db: { condition: "service_healthy" } };
       const db = program(rests, { healthcheck });
-      // It waits for longer than a timer can.
+      // Its next run is further away than the longest timer.
       const yearly = program("true", { "x-schedule": { cron: "0 0 29 2 *" } });
       await scene.up("calm", { db, yearly, web: program(rests, { ...rest, depends_on }) });
       await scene.serves("calm/web", 2);
@@ -55,7 +55,7 @@ t.test("what needs a person, on three machines", { timeout: 1_500_000 }, async (
     }
   });
 
-  await t.test("[M2] [N2] any machine lists the tasks of all, by namespace", async (t) => {
+  await t.test("[M2] [N2] any node lists all tasks, filtered by namespace", async (t) => {
     const tasks = await n3.json<TaskView[]>("ps", "-n", "many");
     t.strictSame(tasks.map(({ node, status }) => `${node} ${status}`).sort(), [
       "n1 running",
@@ -66,7 +66,7 @@ t.test("what needs a person, on three machines", { timeout: 1_500_000 }, async (
     t.match(table, /^\S*db\.1 +running .* calm .*^\S*web\.\d +running .* many /ms);
   });
 
-  await t.test("[N3] any machine tells what happened to a task, by reason and time", async (t) => {
+  await t.test("[N3] any node lists a task's events, filtered by reason and time", async (t) => {
     const ask = (...more: readonly string[]) =>
       n3.json<EventView[]>("events", "dies/web.1", "--reason", "Restarted", ...more);
     const events = await ask("--since", "1h");
@@ -80,7 +80,7 @@ t.test("what needs a person, on three machines", { timeout: 1_500_000 }, async (
 
   await scene.clear();
 
-  await t.test("a drain cannot end", long, async (t) => {
+  await t.test("a drain that cannot finish raises drain_blocked", long, async (t) => {
     const placement = { constraints: ["node.hostname == n2"] };
     await scene.up("tied", { db: program(rests, { deploy: { placement } }) });
     await scene.serves("tied/db");
@@ -99,7 +99,7 @@ t.test("what needs a person, on three machines", { timeout: 1_500_000 }, async (
 
   await votersAre(3);
 
-  await t.test("a proxy cannot be started", async (t) => {
+  await t.test("a proxy that cannot start raises proxy_down", async (t) => {
     const log = join(n3.dataDirectory, "proxy.log");
     const pid = proxyPidIn(log);
     rmSync(log);
@@ -115,10 +115,10 @@ t.test("what needs a person, on three machines", { timeout: 1_500_000 }, async (
     await scene.isOver(t, item);
   });
 
-  await t.test("a proxy hangs", long, async (t) => {
+  await t.test("a hung proxy raises proxy_down", long, async (t) => {
     const pid = proxyPidIn(join(n3.dataDirectory, "proxy.log"));
     process.kill(pid, "SIGSTOP");
-    // Where this fails, a stopped process could not be ended with its machine.
+    // If the test fails, a stopped process would survive the node's teardown.
     t.teardown(() => scene.type(`kill -CONT ${pid}`, { statuses: [0, 1] }));
     const item = {
       object: "node/n3",
@@ -130,14 +130,14 @@ t.test("what needs a person, on three machines", { timeout: 1_500_000 }, async (
     await n3.stop("SIGTERM");
     await n3.start(undefined);
     const again = await scene.tells(t, { ...item, hasOwnTime: true });
-    t.match(again.actions[0], remedy, "also by the next daemon");
+    t.match(again.actions[0], remedy, "a restarted daemon suggests the same remedy");
     await scene.type(`kill -9 ${pid}`);
     await scene.isOver(t, item);
   });
 
   await votersAre(3);
 
-  await t.test("the only machine that a service may use is lost", async (t) => {
+  await t.test("losing the only eligible node raises node_lost and no_place", async (t) => {
     const placement = { constraints: ["node.hostname == n3"] };
     await n3.stop("SIGKILL");
     const item = await scene.tells(t, {
@@ -161,7 +161,7 @@ t.test("what needs a person, on three machines", { timeout: 1_500_000 }, async (
     await scene.isOver(t, missing);
   });
 
-  await t.test("the quorum is lost", async (t) => {
+  await t.test("losing the quorum raises no_quorum", async (t) => {
     await votersAre(3);
     await Promise.all([n2.stop("SIGKILL"), n3.stop("SIGKILL")]);
     const item = await scene.tells(t, {
@@ -179,7 +179,7 @@ t.test("what needs a person, on three machines", { timeout: 1_500_000 }, async (
     }
     await Promise.all([n2.start(undefined), n3.start(undefined)]);
     if (isLong) {
-      await scene.until("two decide", async () => {
+      await scene.until("n2 and n3 have a quorum", async () => {
         return (await n2.get<StatusView>("/v1/status"))?.quorum.hasQuorum;
       });
       await scene.type("skein scale -d alone/db=2", { on: n2 });
@@ -188,7 +188,7 @@ t.test("what needs a person, on three machines", { timeout: 1_500_000 }, async (
     await scene.isOver(t, item);
   });
 
-  await t.test("a change that waited for the quorum is overtaken", long, async (t) => {
+  await t.test("a queued change that conflicts raises change_refused", long, async (t) => {
     const item = await scene.tells(t, {
       object: "node/n1",
       reason: "change_refused",
@@ -200,7 +200,7 @@ t.test("what needs a person, on three machines", { timeout: 1_500_000 }, async (
     await scene.isOver(t, item);
   });
 
-  await t.test("a machine joins whose HTTP port another program has", long, async (t) => {
+  await t.test("a node whose HTTP port is in use raises port_closed", long, async (t) => {
     const other = createServer().listen(8080, "127.0.202.4");
     t.teardown(() => void other.close());
     await once(other, "listening");
@@ -219,8 +219,8 @@ t.test("what needs a person, on three machines", { timeout: 1_500_000 }, async (
     await scene.isOver(t, item);
   });
 
-  await t.test("a daemon is told another issuer", long, async (t) => {
-    // Nobody asks there: the cluster keeps the one that it has.
+  await t.test("a daemon with a different issuer raises issuer_differs", long, async (t) => {
+    // This URL is never contacted, since the cluster keeps its issuer.
     await scene.restart(4, { flags: [...flags, "--issuer=https://127.0.202.4:14000/dir"] });
     const item = await scene.tells(t, {
       object: "cluster",
@@ -236,7 +236,7 @@ t.test("what needs a person, on three machines", { timeout: 1_500_000 }, async (
     await scene.isOver(t, item);
   });
 
-  await t.test("a clock is hours ahead when its machine starts", long, async (t) => {
+  await t.test("a clock that is hours ahead at startup raises clock_wrong", long, async (t) => {
     const file = join(scene.directory, "ahead");
     writeFileSync(file, String(3 * 3_600_000));
     const clock = import.meta.resolve("../../features/certificates/moved-clock.mjs");
@@ -251,13 +251,13 @@ t.test("what needs a person, on three machines", { timeout: 1_500_000 }, async (
       askedOn: n2,
       hasOwnTime: true,
     });
-    t.ok(Date.parse(item.since) <= Date.now(), "since a time that is past");
+    t.ok(Date.parse(item.since) <= Date.now(), "the start time is not in the future");
     await scene.examine(t, item, /The clock of n4 is 3 h ahead/);
     writeFileSync(file, "1");
     await scene.isOver(t, item);
   });
 
-  await t.test("a copy of a machine is started", long, async (t) => {
+  await t.test("starting a copy of a node raises node_copied", long, async (t) => {
     const copy = join(scene.directory, "copy");
     execFileSync("cp", ["--archive", scene.node(4).dataDirectory, copy]);
     const daemon = `skein daemon --data-dir ${copy} --listen 127.0.202.5:7946 --runtime process`;
@@ -276,7 +276,7 @@ t.test("what needs a person, on three machines", { timeout: 1_500_000 }, async (
     await scene.isOver(t, item);
   });
 
-  await t.test("a machine is gone for good", long, async (t) => {
+  await t.test("removing a permanently lost node clears node_lost", long, async (t) => {
     await scene.node(4).remove();
     const item = await scene.tells(t, {
       object: "node/n4",
@@ -289,7 +289,7 @@ t.test("what needs a person, on three machines", { timeout: 1_500_000 }, async (
     await scene.isOver(t, item);
   });
 
-  await t.test("most voters are gone for good", long, async (t) => {
+  await t.test("recovery after losing most voters clears no_quorum", long, async (t) => {
     await scene.clear();
     await votersAre(3);
     await Promise.all([n2.stop("SIGKILL"), n3.stop("SIGKILL")]);
@@ -310,7 +310,7 @@ t.test("what needs a person, on three machines", { timeout: 1_500_000 }, async (
 
 const noMount = process.getuid?.() === 0 ? long : { skip: "needs root, for a small disk" };
 
-t.test("a disk fills up", { ...noMount, timeout: 300_000 }, async (t) => {
+t.test("a full disk raises disk_full", { ...noMount, timeout: 300_000 }, async (t) => {
   const directory = shortDirectory(t);
   const disk = join(directory, "n1");
   mkdirSync(disk);

@@ -10,31 +10,33 @@ import { Mirror } from "../../features/watch/mirror.ts";
 
 const patienceMs = 150_000;
 
-/** A fault, as somebody is to be told of it. */
+/** The alert that a fault should raise. */
 export type Expected = {
   readonly object: string;
   readonly reason: string;
   readonly severity?: Attention["severity"];
   readonly cause: RegExp;
   readonly remedy?: RegExp;
-  /** Whose `skein status` is read; by default the last machine's, which is not the one watched. */
+  /**
+   * The node whose `skein status` is read. Defaults to the last one, which is not the watched one.
+   */
   readonly askedOn?: DemoNode;
-  /** The facts hold no time for it, so that each machine has its own. */
+  /** The start time is not replicated, so it differs between nodes. */
   readonly hasOwnTime?: true;
 };
 
 type Settings = {
   readonly runtime?: string;
   readonly flags?: readonly string[];
-  /** Of its daemon alone. */
+  /** Environment variables for the daemon only. */
   readonly variables?: readonly string[];
 };
 
-/** Real daemons on loopback, of which the first is watched all the time. */
+/** Real daemons on loopback, with a permanent watch on the first. */
 export class Scene implements AsyncDisposable {
   readonly directory: string;
   readonly nodes: DemoNode[] = [];
-  /** Every thing that the watch has ever shown. */
+  /** Every alert that the watch has sent. */
   readonly shown: Attention[] = [];
   readonly #mirror = new Mirror();
   readonly #ending = new AbortController();
@@ -67,7 +69,7 @@ export class Scene implements AsyncDisposable {
     return node;
   }
 
-  /** Stops a daemon, and starts it with other settings. */
+  /** Restarts a daemon with different settings. */
   async restart(number: number, settings: Settings): Promise<void> {
     await this.node(number).stop("SIGTERM");
     const node = this.#daemon(number, settings);
@@ -79,7 +81,7 @@ export class Scene implements AsyncDisposable {
     return this.#mirror;
   }
 
-  /** Deploys a project, and returns when that is accepted. */
+  /** Deploys a project without waiting for the rollout. */
   async up(name: string, services: object, rest: object = {}): Promise<void> {
     this.#namespaces.add(name);
     const file = join(this.directory, `${name}.yaml`);
@@ -87,7 +89,10 @@ export class Scene implements AsyncDisposable {
     await this.type(`skein up -d -f ${file}`);
   }
 
-  /** In a folder that has no project. @throws unless it ends with one of `statuses`. */
+  /**
+   * Runs a shell command outside any project directory. Throws unless it exits with one of
+   * `statuses`.
+   */
   async type(line: string, { on = this.node(1), statuses = [0] } = {}): Promise<string> {
     const folder = join(this.directory, "elsewhere");
     mkdirSync(folder, { recursive: true });
@@ -95,36 +100,36 @@ export class Scene implements AsyncDisposable {
     const env = { SKEIN_HOST: on.socketPath, PATH: `${dirname(skein)}:${process.env["PATH"]}` };
     const { status, stdout, stderr } = await capture("sh", ["-c", script], { env });
     if (statuses.includes(status)) return stdout;
-    throw new Error(`\`${line}\` ends with ${status}: ${stdout}${stderr}`);
+    throw new Error(`\`${line}\` exited with ${status}: ${stdout}${stderr}`);
   }
 
-  /** Types the command of one of its actions; with an answer, on a terminal. */
+  /** Runs the command of an alert action. With `input`, it runs on a terminal. */
   async act({ actions }: Attention, label: RegExp, answer?: string): Promise<void> {
     const action = actions.find((each) => label.test(each.label));
     if (action === undefined) throw new Error(`no ${label} among ${JSON.stringify(actions)}`);
-    // Who runs the tests may use the engine.
+    // The test user has access to the engine.
     const command = action.command.replace(/^sudo /, "");
     await this.type(answer ? `echo ${answer} | script -qec '${command}' /dev/null` : command);
   }
 
-  /** Types the examination that it offers, which has to find the same. */
+  /** Runs the alert's doctor action, which must report the same problem. */
   async examine(t: Test, { actions }: Attention, finding: RegExp): Promise<void> {
     const { command = "false" } = actions.find(({ kind }) => kind === "doctor") ?? {};
     t.match(await this.type(command, { statuses: [0, 1] }), finding);
   }
 
   async serves(id: string, count = 1): Promise<void> {
-    await this.until(`${count} of ${id} serve`, () =>
+    await this.until(`${count} tasks of ${id} are serving`, () =>
       this.#mirror
         .rows("services")
         .some((row) => row.id === id && row.updated === count && row.running === count),
     );
   }
 
-  /** The watch tells of it, and `skein status` in the same words; what only looks can be typed. */
+  /** Waits for the alert in the watch and in `skein status`, then runs its read-only actions. */
   async tells(t: Test, expected: Expected): Promise<Attention> {
     const { object, cause, remedy = /./, askedOn = this.node(this.nodes.length) } = expected;
-    const item = await this.until(`${object} is told of as ${cause}, also by status`, async () => {
+    const item = await this.until(`the watch and status have an alert for ${object} matching ${cause}`, async () => {
       const found = this.#find(expected).find((each) => cause.test(each.cause));
       if (found === undefined) return undefined;
       const other = (await askedOn.get<StatusView>("/v1/status"))?.attention ?? [];
@@ -133,7 +138,7 @@ export class Scene implements AsyncDisposable {
       );
       if (!isAlike) return undefined;
       const text = await this.type("skein status", { on: askedOn });
-      // The words may have changed meanwhile, as when a task is tried on the next machine.
+      // The text may have changed meanwhile, as when a task is retried on another node.
       return this.shown.slice(this.shown.lastIndexOf(found)).find((each) => {
         const lines = [each.cause, each.remedy, ...each.actions.map(({ command }) => command)];
         const isIt = each.id === found.id && cause.test(each.cause);
@@ -150,8 +155,8 @@ export class Scene implements AsyncDisposable {
   }
 
   async isOver(t: Test, item: Pick<Attention, "object" | "reason">): Promise<void> {
-    await this.until(`${item.object} is well`, () => this.#find(item).length === 0);
-    t.pass("and it goes when it is over");
+    await this.until(`the alert for ${item.object} clears`, () => this.#find(item).length === 0);
+    t.pass("the alert clears");
   }
 
   async until<Value>(
@@ -163,11 +168,11 @@ export class Scene implements AsyncDisposable {
       if (value !== false && value !== undefined) return value as Exclude<Value, false | undefined>;
       if (performance.now() < deadline) continue;
       const shown = this.#mirror.rows("attention").map(({ id, cause }) => `${id}: ${cause}`);
-      throw new Error(`Still not: ${what}. The watch shows:\n${shown.join("\n")}`);
+      throw new Error(`Timed out waiting until ${what}. The watch shows:\n${shown.join("\n")}`);
     }
   }
 
-  /** Removes what was deployed, and waits until it has ended. */
+  /** Removes the deployed projects, and waits for their tasks to stop. */
   async clear(): Promise<void> {
     const client = createApiClient(socketTransport(this.node(1).socketPath));
     const { signal } = this.#ending;
@@ -207,7 +212,7 @@ export class Scene implements AsyncDisposable {
       .filter((each) => each.object === object && each.reason === reason);
   }
 
-  /** Also across a restart of the daemon. */
+  /** Reconnects after a daemon restart. */
   async #watch({ socketPath }: DemoNode): Promise<void> {
     const client = createApiClient(socketTransport(socketPath));
     const { signal } = this.#ending;
@@ -225,7 +230,7 @@ export class Scene implements AsyncDisposable {
   }
 }
 
-/** A service of the process runtime that runs a line of shell. */
+/** A process-runtime service that runs a shell command. */
 export function program(line: string, rest: object = {}): object {
   const command = ["-c", line.replaceAll("$", "$$$$")];
   return { image: "/bin/sh", command, stop_grace_period: "1s", ...rest };

@@ -7,7 +7,7 @@ import type { Test } from "tap";
 import { mint } from "../../../src/features/certificates/io/mint.ts";
 import { program, rests, type Scene } from "./scene.ts";
 
-/** Each has a namespace of its own, so that they are made side by side on three machines. */
+/** Each fault has its own namespace, so that they can run concurrently on three nodes. */
 export type Fault = {
   readonly name: string;
   readonly isQuick?: true;
@@ -21,7 +21,7 @@ const updating = (action: string) => ({
 
 export const serviceFaults: readonly Fault[] = [
   {
-    name: "more CPUs are reserved than any machine has",
+    name: "reserving more CPUs than any node has raises no_place",
     isQuick: true,
     run: async (t, scene) => {
       const reserving = (cpus: string) =>
@@ -39,7 +39,7 @@ export const serviceFaults: readonly Fault[] = [
     },
   },
   {
-    name: "more replicas are wanted than the machines may take",
+    name: "exceeding max_replicas_per_node raises no_place",
     isQuick: true,
     run: async (t, scene) => {
       const placement = { max_replicas_per_node: 1 };
@@ -54,7 +54,7 @@ export const serviceFaults: readonly Fault[] = [
     },
   },
   {
-    name: "a constraint names a label that no machine has",
+    name: "a constraint on a missing label raises no_place",
     run: async (t, scene) => {
       const constraints = ["node.platform.os == linux", "node.labels.disk == ssd"];
       await scene.up("label", { db: deploying({ placement: { constraints } }) });
@@ -69,7 +69,7 @@ export const serviceFaults: readonly Fault[] = [
     },
   },
   {
-    name: "a constraint names another architecture",
+    name: "a constraint on another architecture raises no_place",
     run: async (t, scene) => {
       const on = (is: string) => deploying({ placement: { constraints: [`node.platform.${is}`] } });
       await scene.up("arch", { web: on("arch == s390x") });
@@ -84,7 +84,7 @@ export const serviceFaults: readonly Fault[] = [
     },
   },
   {
-    name: "a program dies after a second",
+    name: "a program that exits after a second raises crash_loop",
     isQuick: true,
     run: async (t, scene) => {
       const deploy = { replicas: 2 };
@@ -99,7 +99,7 @@ export const serviceFaults: readonly Fault[] = [
     },
   },
   {
-    name: "what is meant to run once is started again and again",
+    name: "a one-shot program that is restarted raises crash_loop",
     run: async (t, scene) => {
       await scene.up("once", { setup: program("true") });
       const item = await scene.tells(t, {
@@ -113,7 +113,7 @@ export const serviceFaults: readonly Fault[] = [
     },
   },
   {
-    name: "a task fails that is not to be started again",
+    name: "a failure without a restart policy raises task_failed",
     run: async (t, scene) => {
       const flag = join(scene.directory, "failed-flag");
       const line = `test -e ${flag} && ${rests}; exit 4`;
@@ -129,7 +129,7 @@ export const serviceFaults: readonly Fault[] = [
     },
   },
   {
-    name: "an image is misspelt",
+    name: "a misspelled image raises image_unavailable",
     run: async (t, scene) => {
       await scene.up("typo", { web: { ...program(rests), image: "/bin/shh" } });
       const item = await scene.tells(t, {
@@ -142,7 +142,7 @@ export const serviceFaults: readonly Fault[] = [
     },
   },
   {
-    name: "another program has a published port on one machine",
+    name: "a published port in use on one node raises port_closed",
     isQuick: true,
     run: async (t, scene) => {
       const other = createServer().listen(18_072, scene.node(2).address);
@@ -162,7 +162,7 @@ export const serviceFaults: readonly Fault[] = [
     },
   },
   {
-    name: "a program never listens on its published port",
+    name: "a program that ignores its published port raises not_listening",
     run: async (t, scene) => {
       const ports = ["18073:80"];
       await scene.up("deaf", { web: program(rests, { ports }) });
@@ -176,7 +176,7 @@ export const serviceFaults: readonly Fault[] = [
     },
   },
   {
-    name: "a health check fails",
+    name: "a failing health check raises unhealthy",
     run: async (t, scene) => {
       const flag = join(scene.directory, "healthy-flag");
       const test = ["CMD-SHELL", `test -e ${flag} || { echo no flag; exit 1; }`];
@@ -192,7 +192,7 @@ export const serviceFaults: readonly Fault[] = [
     },
   },
   {
-    name: "an update fails, and is paused",
+    name: "an update that fails and pauses raises update_failed",
     isQuick: true,
     run: async (t, scene) => {
       await scene.up("paused", { web: program(rests, updating("pause")) });
@@ -210,7 +210,7 @@ export const serviceFaults: readonly Fault[] = [
     },
   },
   {
-    name: "an update fails, and is rolled back",
+    name: "an update that fails and rolls back raises update_rolled_back",
     run: async (t, scene) => {
       await scene.up("back", { web: program(rests, updating("rollback")) });
       await scene.serves("back/web", 2);
@@ -227,7 +227,7 @@ export const serviceFaults: readonly Fault[] = [
     },
   },
   {
-    name: "an update fails, and so does its roll-back",
+    name: "an update whose rollback also fails raises update_failed",
     run: async (t, scene) => {
       const flag = join(scene.directory, "down-flag");
       const update_config = { monitor: "2s", failure_action: "rollback", order: "stop-first" };
@@ -256,7 +256,7 @@ export const serviceFaults: readonly Fault[] = [
     },
   },
   {
-    name: "an update is paused by hand, and forgotten",
+    name: "a manually paused update raises update_waits",
     run: async (t, scene) => {
       const deploy = { replicas: 2, update_config: { monitor: "1s", delay: "1h" } };
       await scene.up("held", { web: deploying(deploy) });
@@ -274,7 +274,7 @@ export const serviceFaults: readonly Fault[] = [
     },
   },
   {
-    name: "a job's program is not there",
+    name: "a job with a missing program raises job_failed",
     run: async (t, scene) => {
       const image = join(scene.directory, "no-program");
       const deploy = { mode: "replicated-job", restart_policy: { max_attempts: 1 } };
@@ -286,7 +286,7 @@ export const serviceFaults: readonly Fault[] = [
       });
       t.notOk(
         item.actions.some(({ kind }) => kind === "logs"),
-        "it has no logs to offer",
+        "no logs action is suggested",
       );
       const again = await scene.type("skein job run unstarted/migrate 2>&1", { statuses: [1] });
       t.match(again, "Run 2 of migrate failed");
@@ -297,7 +297,7 @@ export const serviceFaults: readonly Fault[] = [
     },
   },
   {
-    name: "a job fails, and a service waits for it",
+    name: "a failed job raises job_failed, and dependency on its dependent",
     isQuick: true,
     run: async (t, scene) => {
       const flag = join(scene.directory, "job-flag");
@@ -325,7 +325,7 @@ export const serviceFaults: readonly Fault[] = [
     },
   },
   {
-    name: "a service waits for one that is stopped",
+    name: "a stopped dependency raises dependency",
     run: async (t, scene) => {
       await scene.up("waits", { db: program(rests) });
       await scene.type("skein stop waits/db");
@@ -343,7 +343,7 @@ export const serviceFaults: readonly Fault[] = [
     },
   },
   {
-    name: "an own certificate has the key of another",
+    name: "a custom certificate with the wrong key raises certificate",
     run: async (t, scene) => {
       const authority = await mint.newAuthority("company");
       const sign = () => mint.sign(authority, "own.localhost", Date.now());
@@ -373,7 +373,7 @@ export const serviceFaults: readonly Fault[] = [
   },
 ];
 
-/** The process runtime tells a program where its first port is. */
+/** The process runtime passes the program its first port in PORT. */
 function serving(port: number, rest: object): object {
   const code = `require("net").createServer().listen(process.env.PORT ?? ${port}, "127.0.0.1")`;
   return program(`exec ${process.execPath} -e '${code}'`, rest);

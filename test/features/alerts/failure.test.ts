@@ -11,7 +11,7 @@ import { notStartedReason } from "../../../src/scheduler/reasons.ts";
 import { template } from "../../builders.ts";
 import { uncoded } from "../../model/reasons/uncoded.ts";
 
-/** In the agent's own words, so that a change of them shows here. */
+/** Uses the agent's real message, so that a change to it shows up here. */
 function ended(how: Partial<Parameters<typeof endOfExited>[2]>, name = ""): string {
   const state = { kind: "exited", exitCode: 1, isOomKilled: false, error: "" } as const;
   const end = { ...state, finishedAtMs: 0, lastOutput: "", ...how };
@@ -29,7 +29,7 @@ function told(message: string, audience?: Audience): readonly string[] {
   return [reason, predicate(2), remedy, ...actions.map(({ command }) => command)];
 }
 
-t.test("what a node says of a task becomes a cause and a remedy", async (t) => {
+t.test("a task's failure message becomes a cause and a remedy", async (t) => {
   const cases: readonly (readonly [message: string, ...start: string[]])[] = [
     [
       ended({ lastOutput: 'Cannot read "a". Giving up.' }, "cache"),
@@ -130,11 +130,11 @@ t.test("what a node says of a task becomes a cause and a remedy", async (t) => {
   }
   t.ok(
     isInterruption(parseLegacyFailure(ended({ isInterrupted: true }))),
-    "the engine's end is not the task's fault",
+    "an engine shutdown counts as an interruption",
   );
 });
 
-t.test("what is hidden from a viewer in a task's message is hidden in a cause", async (t) => {
+t.test("text that is redacted in a task's message is also redacted in its alert", async (t) => {
   for (const message of [
     "The container is unhealthy: The command ended with exit code 1. Bad login. Tried hunter2",
     "The container is unhealthy: The check of the image ended with exit code 1. Tried hunter2",
@@ -153,7 +153,7 @@ t.test("what is hidden from a viewer in a task's message is hidden in a cause", 
   }
 });
 
-t.test("a command is hidden from a viewer also where its sentence was cut off", async (t) => {
+t.test("a command is redacted for viewers even in a truncated message", async (t) => {
   const message = `The command run hunter2 ${"x".repeat(600)} is not an executable file.`;
   t.equal(
     redactStopReason(notStartedReason("n3", uncoded(message)), "viewer"),
@@ -161,7 +161,7 @@ t.test("a command is hidden from a viewer also where its sentence was cut off", 
   );
 });
 
-t.test("a plain process that has no program is told of without its arguments", async (t) => {
+t.test("the error for a missing program omits its arguments", async (t) => {
   const slipped = { ...template(), image: "/usr/bin", command: ["serve --password hunter2"] };
   await t.rejects(resolveArgv(slipped, {}), {
     message: "The command serve … is not an executable file of this machine.",

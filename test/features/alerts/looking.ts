@@ -15,9 +15,9 @@ export const leading: LogStatus = {
   hasQuorum: true,
 };
 
-/** A machine that looks at the scheduler's model of a cluster, whose reports get their onsets. */
+/** Evaluates alerts over the scheduler's cluster model, adding onsets to its reports. */
 export class Looking {
-  /** More that machines say of themselves. */
+  /** Extra report fields, by node. */
   readonly said = new Map<string, Partial<NodeReport>>();
   own: Partial<Circumstances> = {};
   readonly #world: World;
@@ -48,7 +48,7 @@ export class Looking {
     return this.#lookout.look(this.circumstances).concerns;
   }
 
-  /** Of each: cause, remedy and commands. */
+  /** Returns the cause, remedy and commands of each alert. */
   words(): readonly (readonly string[])[] {
     return this.concerns().map(({ cause, remedy, actions }) => [
       cause,
@@ -57,7 +57,7 @@ export class Looking {
     ]);
   }
 
-  /** Lets the world run, and returns the ids that were shown at each step. */
+  /** Advances the model, and returns each distinct set of alert ids in order. */
   run(ms: number): readonly string[] {
     const shown: string[] = [];
     const ids = () => this.concerns().map(({ id }) => id);
@@ -69,7 +69,7 @@ export class Looking {
     const { state, now: nowMs, observations, lastPlan } = this.#world;
     const pending = [...lastPlan.explanations.keys()].map((service) => ({ service, reasons: [] }));
     for (const [id, plain] of observations.reports) {
-      // The model reports sentences only, like a node of 0.2.
+      // The model reports messages without codes, like a 0.2 node.
       const coded = {
         tasks: plain.tasks.map(upgradeStatus),
         images: plain.images?.map(upgradeStatus) ?? [],

@@ -20,7 +20,7 @@ function running(spec: Partial<ServiceSpec> = {}, options: WorldOptions = {}) {
   const looking = new Looking(world);
   world.put(spec);
   looking.run(10_000);
-  /** The first task that should run changes so, now. */
+  /** Updates the status of the first desired task. */
   const set = (change: Partial<TaskStatus>) => {
     const [first] = world.running();
     if (first !== undefined) world.setStatus(first.id, { sinceMs: world.now, ...change });
@@ -34,13 +34,13 @@ const only = (name: string) => ({
   placement: { constraints: [{ key: "node.hostname", operator: "==", value: name } as const] },
 });
 
-t.test("starts, healthy updates, scaling and drains never need anybody", async (t) => {
+t.test("starts, healthy updates, scaling and drains raise no alert", async (t) => {
   for (let seed = 1; seed <= 12; seed += 1) {
     const random = seededRandom(seed);
     const world = new World(["n1", "n2", "n3"], { seed });
     const looking = new Looking(world);
     const order = seed % 2 === 0 ? "stop-first" : "start-first";
-    // Stopping first, it fills the machines: each new task waits for the room of an old one.
+    // With stop-first the nodes are full, so each new task waits for an old one's resources.
     const cpuMillis = order === "stop-first" ? 2_000 : 100;
     const version = (number: number): Partial<ServiceSpec> => ({
       ...(seed % 3 === 0 ? { mode: { kind: "global" } } : replicas(order === "stop-first" ? 6 : 4)),
@@ -57,7 +57,7 @@ t.test("starts, healthy updates, scaling and drains never need anybody", async (
   }
 });
 
-t.test("tasks without a place are one thing, with the one cause that counts", async (t) => {
+t.test("pending tasks raise one alert, with the decisive cause", async (t) => {
   const cases: readonly (readonly [Partial<ServiceSpec>, ...string[]])[] = [
     [
       { ...replicas(5), ...reserving({ cpuMillis: 2_500 }) },
@@ -82,7 +82,7 @@ t.test("tasks without a place are one thing, with the one cause that counts", as
   for (const [spec, ...words] of cases) t.strictSame(running(spec).looking.words(), [words]);
 });
 
-t.test("a missing label is offered for a machine that would then take the task", async (t) => {
+t.test("a missing label is suggested only for a node that would then fit", async (t) => {
   const constraints = [
     { key: "node.labels.disk", operator: "==", value: "fast ssd" },
     { key: "node.labels.zone", operator: "==", value: "b" },
@@ -100,10 +100,10 @@ t.test("a missing label is offered for a machine that would then take the task",
   t.strictSame(offered(), ["skein why shop/web", "skein node label n6 'disk=fast ssd'"]);
 });
 
-t.test("a lost machine is told first, and then what it alone could run", async (t) => {
+t.test("node_lost is raised before no_place for the tasks pinned to that node", async (t) => {
   const { world, looking } = running({ ...replicas(1), ...only("n3") });
   world.setMember("n3", "suspect");
-  t.strictSame(looking.run(3_000), [""], "a suspicion is none");
+  t.strictSame(looking.run(3_000), [""], "a suspect node raises no alert");
   world.setMember("n3", "failed");
   const lostAtMs = world.now;
   t.strictSame(looking.run(10_000), [
@@ -122,7 +122,7 @@ t.test("a lost machine is told first, and then what it alone could run", async (
   t.strictSame(looking.words(), []);
 });
 
-t.test("a machine that is upgraded is missed only when it stays away", async (t) => {
+t.test("an upgrading node raises node_lost only after a minute", async (t) => {
   const { world, looking } = running(replicas(0));
   looking.said.set("n2", { isUpgrading: true });
   world.setMember("n2", "left");
@@ -130,7 +130,7 @@ t.test("a machine that is upgraded is missed only when it stays away", async (t)
   t.strictSame(looking.run(2_000), ["", "node/n2:node_lost"]);
 });
 
-t.test("a drain that cannot end is the machine's, since it was asked for", async (t) => {
+t.test("drain_blocked belongs to the node, and dates from the drain request", async (t) => {
   const { world, looking } = running({ ...replicas(3), ...reserving({ cpuMillis: 3_000 }) });
   world.drain("n2");
   const askedAtMs = world.now;
@@ -140,7 +140,7 @@ t.test("a drain that cannot end is the machine's, since it was asked for", async
   t.ok(Math.abs((concern?.sinceMs ?? 0) - askedAtMs) <= 250);
 });
 
-t.test("one end is an accident; a loop is told without a pause until it is over", async (t) => {
+t.test("one crash raises no alert; a crash loop raises one continuously until it ends", async (t) => {
   const { world, looking, set } = running();
   set({ restarts: 1, message: crashed });
   const beganAtMs = world.now;
@@ -160,21 +160,21 @@ t.test("one end is an accident; a loop is told without a pause until it is over"
   t.equal(new Lookout().look(looking.circumstances).concerns[0]?.sinceMs, beganAtMs, "anywhere");
   const [first] = world.running();
   if (first !== undefined) world.fail(first.id, crashed);
-  t.strictSame(looking.run(8_000), ["service/shop/web:crash_loop"], "nor when it is replaced");
+  t.strictSame(looking.run(8_000), ["service/shop/web:crash_loop"], "the alert survives a task replacement");
   t.equal(new Lookout().look(looking.circumstances).concerns[0]?.sinceMs, beganAtMs);
   t.strictSame(looking.run(10_000), ["service/shop/web:crash_loop", ""]);
 });
 
-t.test("what failed at a place that was scaled away is told no more", async (t) => {
+t.test("a failure in a slot that was scaled away clears", async (t) => {
   const behaviourOf = (_: string, { slot }: Task) => (slot === 1 ? "serves" : "fails");
   const { world, looking } = running({}, { behaviourOf });
   t.equal(looking.concerns()[0]?.tasks, 2);
   world.scale(1);
   t.equal(looking.run(3_000).at(-1), "");
-  t.ok(world.tasks().length > 1, "though its tasks are remembered");
+  t.ok(world.tasks().length > 1, "its tasks are still in the state");
 });
 
-t.test("ends of long ago do not make a loop of one more, but a slow loop is one", async (t) => {
+t.test("crashes an hour apart are no crash loop, but two minutes apart they are", async (t) => {
   const { world, looking, set } = running();
   const endAfter = (ms: number, restarts: number) => {
     world.pass(ms);
@@ -185,10 +185,10 @@ t.test("ends of long ago do not make a loop of one more, but a slow loop is one"
   t.strictSame([endAfter(0, 1), endAfter(3_600_000, 2), endAfter(3_600_000, 3)], [[], [], []]);
   t.strictSame([endAfter(120_000, 4), endAfter(120_000, 5)], [[], ["crash_loop"]]);
   world.pass(119_000);
-  t.equal(looking.concerns().length, 1, "also between two ends");
+  t.equal(looking.concerns().length, 1, "the alert stays between crashes");
 });
 
-t.test("one kill for lack of memory is a warning for ten minutes", async (t) => {
+t.test("a single OOM kill is a warning for ten minutes", async (t) => {
   const { world, looking, set } = running({ template: template({ limits: { memoryBytes: GiB } }) });
   const message =
     "The container was killed because it used more memory than its limit (exit code 137).";
@@ -201,7 +201,7 @@ t.test("one kill for lack of memory is a warning for ten minutes", async (t) => 
   t.strictSame(looking.words(), []);
 });
 
-t.test("a start is slow only after five minutes", async (t) => {
+t.test("start_slow is raised only after five minutes", async (t) => {
   const { world, looking } = running(replicas(1), { startMs: { min: 400_000, max: 400_001 } });
   t.strictSame(looking.words(), []);
   world.pass(300_000);
@@ -213,7 +213,7 @@ t.test("a start is slow only after five minutes", async (t) => {
   t.strictSame(looking.words(), []);
 });
 
-t.test("a fenced task that waits for a quorum is no slow start", async (t) => {
+t.test("a fenced task that waits for a quorum does not raise start_slow", async (t) => {
   const { world, looking, set } = running({
     ...replicas(1),
     failover: { afterMs: 40_000, isFenced: true },
@@ -226,7 +226,7 @@ t.test("a fenced task that waits for a quorum is no slow start", async (t) => {
   t.notMatch(looking.words().join(), "fetching the image");
 });
 
-t.test("an update that waits for an image that cannot be had says so", async (t) => {
+t.test("an update whose image cannot be prefetched raises an alert", async (t) => {
   const message = "The image web:2 is not on this machine and cannot be pulled: manifest unknown.";
   const update = { ...serviceSpec().update, order: "stop-first" } as const;
   const imageOf = () => ({ isThere: false, failures: 1, message });
@@ -245,7 +245,7 @@ t.test("an update that waits for an image that cannot be had says so", async (t)
   t.strictSame(looking.words(), []);
 });
 
-t.test("no roll-back is offered to a revision that failed the same way", async (t) => {
+t.test("no rollback is suggested to a revision that failed the same way", async (t) => {
   const { world, looking, set } = running(replicas(1));
   world.put({ ...replicas(1), template: template({ image: "web:2" }) });
   looking.run(60_000);
@@ -257,7 +257,7 @@ t.test("no roll-back is offered to a revision that failed the same way", async (
   t.strictSame([offers(undefined), offers(parseLegacyFailure(crashed))], [true, false]);
 });
 
-t.test("without a quorum the silent voters are one thing; an election is none", async (t) => {
+t.test("a lost quorum raises one alert for all voters, and an election none", async (t) => {
   const { world, looking } = running(replicas(0));
   const log = { ...leading, leader: undefined, hasQuorum: false };
   looking.own = { log, leaderlessSinceMs: world.now };
@@ -273,18 +273,18 @@ t.test("without a quorum the silent voters are one thing; an election is none", 
   const offered = () => looking.concerns()[0]?.actions.map(({ label }) => label);
   t.strictSame(offered(), ["Examine", "Recover"]);
   for (const name of ["n2", "n3"]) world.setMember(name, "failed", { isGone: true });
-  t.strictSame(offered(), ["Examine", "Start on n2", "Recover"], "as many as a quorum lacks");
+  t.strictSame(offered(), ["Examine", "Start on n2", "Recover"], "only as many starts as the quorum needs");
   world.setMember("n2", "alive");
   t.match(looking.concerns()[0], { cause: /^2 of 3 voters answer again/, remedy: /few seconds/ });
   looking.run(10_000);
   t.match(looking.concerns()[0], { cause: /^No leader is heard/, remedy: /^Examine the links/ });
   looking.own = { log, nowMs: world.now - 3_600_000, leaderlessSinceMs: world.now - 3_700_000 };
-  t.match(looking.concerns()[0]?.cause, /^No leader is heard/, "also by a clock that was set back");
+  t.match(looking.concerns()[0]?.cause, /^No leader is heard/, "also after the clock was set back");
   looking.own = { ...looking.own, warnings: linkWarnings(world.state, [nodeId("n2")]) };
   t.match(looking.concerns()[0], { cause: /^n1 has a broken link/, remedy: /another machine/ });
 });
 
-t.test("a machine that was back between two looks is missed since it went again", async (t) => {
+t.test("node_lost gets a new start time if the node returned between evaluations", async (t) => {
   const { world, looking } = running(replicas(0));
   const since = () => looking.concerns().find(({ reason }) => reason === "node_lost")?.sinceMs ?? 0;
   world.setMember("n3", "failed");
@@ -295,7 +295,7 @@ t.test("a machine that was back between two looks is missed since it went again"
   t.equal(since() - first, 30_000);
 });
 
-t.test("an update that is rolled back like the one before has its own time", async (t) => {
+t.test("each rolled-back update gets its own start time", async (t) => {
   const behaviourOf = (image: string) => (image.startsWith("bad") ? "fails" : "serves");
   const { world, looking } = running(replicas(1), { behaviourOf });
   const update = { ...serviceSpec().update, failureAction: "rollback" } as const;
@@ -308,7 +308,7 @@ t.test("an update that is rolled back like the one before has its own time", asy
   }
 });
 
-t.test("a restart that is rolled back blames no change", async (t) => {
+t.test("a rolled-back restart is not blamed on a change", async (t) => {
   const update = { ...serviceSpec().update, failureAction: "rollback" } as const;
   const { world, looking } = running(
     { ...replicas(1), update },
@@ -321,7 +321,7 @@ t.test("a restart that is rolled back blames no change", async (t) => {
   ]);
 });
 
-t.test("a fault that a restart has not mended is told once", async (t) => {
+t.test("a fault that survives a restart raises one alert", async (t) => {
   const { world, looking } = running({}, { behaviourOf: () => "dies" });
   looking.run(60_000);
   world.submit({ kind: "steer_service", service: web, action: "restart", nowMs: world.now });
@@ -334,7 +334,7 @@ t.test("a fault that a restart has not mended is told once", async (t) => {
   ]);
 });
 
-t.test("without a quorum nobody is told to give up what runs on the silent ones", async (t) => {
+t.test("without a quorum, tasks on unreachable nodes are not reported as pending", async (t) => {
   const { world, looking } = running({ ...replicas(1), ...only("n3") });
   const log = { ...leading, leader: undefined, hasQuorum: false };
   looking.own = { log, leaderlessSinceMs: world.now };
@@ -342,7 +342,7 @@ t.test("without a quorum nobody is told to give up what runs on the silent ones"
   t.equal(looking.run(120_000).at(-1), "cluster:no_quorum");
 });
 
-t.test("without a quorum a service is named that has tasks on silent machines only", async (t) => {
+t.test("no_quorum names services that are fenced or only on unreachable nodes", async (t) => {
   const causeWith = (spec: Parameters<typeof running>[0]) => {
     const { world, looking } = running(spec);
     const log = { ...leading, leader: undefined, hasQuorum: false };
@@ -361,14 +361,14 @@ t.test("without a quorum a service is named that has tasks on silent machines on
   for (const count of [0, 3]) t.match(causeWith(replicas(count)), /changes have to wait\.$/);
 });
 
-t.test("a lost leader is still told of while the others elect the next", async (t) => {
+t.test("a lost leader raises node_lost during the election", async (t) => {
   const { world, looking } = running(replicas(0));
   world.setMember("n2", "failed");
   looking.own = { log: { ...leading, hasQuorum: false }, leaderlessSinceMs: world.now };
   t.strictSame(looking.run(1_000), ["node/n2:node_lost"]);
 });
 
-t.test("what only a machine without its engine could run has no place", async (t) => {
+t.test("a task pinned to a node with an unresponsive engine raises no_place", async (t) => {
   const { world, looking } = running({ ...replicas(1), ...only("n3") });
   world.silenceEngine("n3");
   t.strictSame(looking.run(15_000), [
@@ -378,7 +378,7 @@ t.test("what only a machine without its engine could run has no place", async (t
 });
 
 t.test(
-  "what a machine says of itself keeps its id and its time while figures change",
+  "a node warning keeps its id and start time when its numbers change",
   async (t) => {
     const { world, looking } = running(replicas(0));
     looking.said.set("n2", { warnings: clockWarnings(45_000) });
@@ -393,13 +393,13 @@ t.test(
       remedy: "Set it by NTP.",
     });
     looking.own = { self: nodeId("n2"), warnings: clockWarnings(3 * 3_600_000) };
-    t.strictSame(looking.concerns(), [later], "in the same words where it is asked itself");
+    t.strictSame(looking.concerns(), [later], "the node itself reports the same alert");
     looking.own = {};
     world.setMember("n2", "failed");
     t.strictSame(
       looking.concerns().map(({ reason }) => reason),
       ["node_lost"],
-      "and may be true no more once it is silent",
+      "the warning is dropped once the node is unreachable",
     );
   },
 );

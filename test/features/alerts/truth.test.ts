@@ -9,7 +9,7 @@ import { serviceSpec, template } from "../../builders.ts";
 import { World, type WorldOptions, web } from "../../scheduler/world.ts";
 import { Looking } from "./looking.ts";
 
-/** What is said is so, is said once, and what is offered leads somewhere. */
+/** Alerts must be accurate, free of duplicates, and suggest only actions that can work. */
 
 const GiB = 2 ** 30;
 
@@ -31,7 +31,7 @@ const only = (name: string) => ({
   placement: { constraints: [{ key: "node.hostname", operator: "==", value: name } as const] },
 });
 
-t.test("a place whose task failed, and that no machine takes now, counts once", async (t) => {
+t.test("a slot that has failed and is now unschedulable is counted once", async (t) => {
   const { world, looking, deploy } = cluster({ behaviourOf: () => "fails" });
   deploy(version("web:1", { cpuMillis: 3_000 }));
   world.drain("n3");
@@ -44,7 +44,7 @@ t.test("a place whose task failed, and that no machine takes now, counts once", 
   t.strictSame([...counts], ["3 of 3"]);
 });
 
-t.test("a roll-back is offered only to a revision that would find a place", async (t) => {
+t.test("a rollback is suggested only if its revision can be scheduled", async (t) => {
   const behaviourOf = (image: string) => (image === "web:bad" ? "fails" : "serves");
   const offered = (first: Partial<ServiceSpec>, second: Partial<ServiceSpec>) => {
     const { world, looking, deploy } = cluster({ behaviourOf });
@@ -57,14 +57,14 @@ t.test("a roll-back is offered only to a revision that would find a place", asyn
     return concerns.some(({ actions }) => actions.some(({ kind }) => kind === "rollback"));
   };
   const needing = (cpuMillis: number, image = "web:1") => version(image, { cpuMillis });
-  t.equal(offered(needing(9_000), needing(8_000)), false, "too large for any machine");
-  t.equal(offered(needing(3_000), needing(1_000, "web:bad")), false, "too large beside others");
-  t.equal(offered(needing(1), { ...needing(2), ...only("n9") }), false, "constraints stay");
+  t.equal(offered(needing(9_000), needing(8_000)), false, "too large for any node");
+  t.equal(offered(needing(3_000), needing(1_000, "web:bad")), false, "too large beside the other service");
+  t.equal(offered(needing(1), { ...needing(2), ...only("n9") }), false, "a rollback keeps the constraints");
   t.equal(offered(needing(2_000), needing(8_000)), true);
-  t.equal(offered(needing(2_000), needing(2_000, "web:bad")), true, "in the room of its own");
+  t.equal(offered(needing(2_000), needing(2_000, "web:bad")), true, "fits once its own tasks are replaced");
 });
 
-t.test("a roll-back that fails too is told as that, and can be finished", async (t) => {
+t.test("a rollback that also fails is reported as such, and can be resumed", async (t) => {
   let isBroken = false;
   const { world, looking, deploy } = cluster({
     behaviourOf: () => (isBroken ? "fails" : "serves"),
@@ -94,10 +94,10 @@ t.test("a roll-back that fails too is told as that, and can be finished", async 
   t.strictSame(looking.run(10_000), [""]);
 });
 
-t.test("status and why name the same machine on which to make room", async (t) => {
+t.test("alerts and skein why name the same node for freeing capacity", async (t) => {
   const named = (prepare: (world: World) => void) => {
     const { world, looking, deploy } = cluster();
-    // Ids are drawn by chance: their order is not that of the names.
+    // Real ids are random, so their order must differ from that of the names.
     const nodes = [...world.state.nodes].map(
       ([id, node], i) => [id, { ...node, name: `m${3 - i}` }] as const,
     );
@@ -119,11 +119,11 @@ t.test("status and why name the same machine on which to make room", async (t) =
   t.strictSame(
     named((world) => world.setCapacity("n3", { cpuMillis: 8_000, memoryBytes: 5 * GiB })),
     ["1 CPU on m2", "1 CPU on m2"],
-    "where one lacks memory, and others CPUs",
+    "when one node lacks memory and the others CPU",
   );
 });
 
-t.test("one task is spoken of as one, and several as several", async (t) => {
+t.test("causes use the singular for one task and the plural for several", async (t) => {
   const causeOf = (spec: Partial<ServiceSpec>) => {
     const { world, looking, deploy } = cluster();
     world.drain("n3");
@@ -142,7 +142,7 @@ t.test("one task is spoken of as one, and several as several", async (t) => {
   );
 });
 
-t.test("a copy of a machine is told of until none has been started for a while", async (t) => {
+t.test("node_copied clears ten minutes after the copy last started", async (t) => {
   const { looking } = cluster();
   const clock = new VirtualClock();
   const twins = new TwinWatch(clock, new Cell(looking.circumstances.state));
@@ -161,28 +161,28 @@ t.test("a copy of a machine is told of until none has been started for a while",
   t.strictSame(looking.words(), []);
 });
 
-t.test("daemons with different issuers are told of until all have the same", async (t) => {
+t.test("issuer_differs clears when all daemons have the same issuer", async (t) => {
   const { world, looking } = cluster();
   const https = { issuer: "local", hosts: new Map() };
-  const told = (issuer: string) => {
+  const alertsFor = (issuer: string) => {
     looking.said.set("n1", { httpsPort: 443, issuer: "local" });
     looking.said.set("n2", { httpsPort: 443, issuer });
     const state = { ...world.state, https };
     const { concerns } = new Lookout().look({ ...looking.circumstances, state });
     return concerns.map(({ id, cause, remedy }) => [id, cause, remedy]);
   };
-  t.strictSame(told("https://ca.test/directory"), [
+  t.strictSame(alertsFor("https://ca.test/directory"), [
     [
       "cluster:issuer_differs",
       "The cluster's issuer is local, not that of n2.",
       "Give all daemons the same --issuer.",
     ],
   ]);
-  t.strictSame(told("local"), []);
+  t.strictSame(alertsFor("local"), []);
 });
 
 t.test(
-  "who keeps looking is told of a missing place by the leader's word, or a look later",
+  "periodic evaluation raises no_place when the leader reports it, or one evaluation later",
   async (t) => {
     const toldAt = (isSaidByLeader: boolean) => {
       const { world, looking } = cluster();
@@ -202,7 +202,7 @@ t.test(
   },
 );
 
-t.test("a task without a place is told all the while that others come and go", async (t) => {
+t.test("no_place stays raised while unrelated tasks stop", async (t) => {
   const going = (reservations: object) => {
     const { world, looking, deploy } = cluster();
     const other = { name: "other", ...version("other:1", reservations) };
@@ -217,10 +217,10 @@ t.test("a task without a place is told all the while that others come and go", a
   before.placeBig();
   t.equal(before.looking.run(2_000).at(-1), told);
   before.stopOther();
-  t.strictSame(before.looking.run(10_000), [told], "what was told stays");
+  t.strictSame(before.looking.run(10_000), [told], "an active alert stays");
 
   const atOnce = going({});
   atOnce.stopOther();
   atOnce.placeBig();
-  t.strictSame(atOnce.looking.run(10_000), [told], "who holds no room frees none");
+  t.strictSame(atOnce.looking.run(10_000), [told], "stopping tasks without reservations do not delay it");
 });
