@@ -11,7 +11,7 @@ import {
 } from "../../model/state/index.ts";
 import { type AgreedStep, clusterObject, nodeObject, serviceObject } from "../events/index.ts";
 
-/** What somebody has done by one entry of the log: a deed for each object that it changed. */
+/** Describes a committed command for the audit log: one record per object that it changed. */
 export function deedsOf(step: AgreedStep): readonly Deed[] {
   const { command, before } = step;
   switch (command.kind) {
@@ -87,7 +87,8 @@ function ofCluster({ before, after }: AgreedStep, command: OfCluster): readonly 
       return command.changes.map(({ host, record }) =>
         deed(record?.isRenewalAsked ? "renew" : "set", { kind: "certificate", name: host }),
       );
-    // Steps of what is noted as a whole, and what daemons decide by themselves.
+    // Steps of operations that are audited as a whole, and commands that daemons issue on their
+    // own.
     case "lock_volumes":
     case "unlock_volumes":
     case "forget_volume":
@@ -139,12 +140,12 @@ function serviceChanges(before: Service | undefined, after: Service | undefined)
   if (after === undefined) return before ? [`image ${before.spec.template.image}`] : [];
   const { spec } = after;
   const reach = reachOf(spec).filter((each) => !before || !reachOf(before.spec).includes(each));
-  const powers = reach.length === 0 ? [] : [`reaches out by ${reach.join(", ")}`];
+  const powers = reach.length === 0 ? [] : [`privileged by ${reach.join(", ")}`];
   if (before === undefined) {
     const mode = "replicas" in spec.mode ? `replicas ${replicasOf(after)}` : spec.mode.kind;
     return ["new", `image ${spec.template.image}`, mode, ...powers];
   }
-  // Of a service that scales by itself, the number is not in its spec.
+  // The replica count of an autoscaled service is not in its spec.
   const isByHand = spec.autoscale !== undefined && before.spec.autoscale !== undefined;
   return [
     ...describeDifference(before.spec, spec),

@@ -1,4 +1,7 @@
-/** Who did what, when and from where: made of the log's entries, and kept like events. */
+/**
+ * The audit log: who did what, when and from where. Derived from Raft entries and stored like
+ * events.
+ */
 export { auditLimits } from "./limits.ts";
 export { fitted, recordOfNote, recordsOf } from "./records.ts";
 export { type AuditSelection, isSelectedRecord } from "./selection.ts";

@@ -10,11 +10,14 @@ import type { ClusterEvent } from "../events/index.ts";
 import { deedsOf } from "./deeds.ts";
 
 /**
- * A record of the audit has the form of an event, so that it is kept, selected and ordered like
- * one: its `reason` is the action, and it has an `asker` and `details`.
+ * Converts audit records to events, so that the event journal can store, filter and order them.
+ * `reason` holds the action, and `asker` the actor.
  */
 
-/** Those of one accepted entry, the same on every node. None where no person has asked for it. */
+/**
+ * Returns the audit events of an accepted entry, identical on every node. Entries without an actor
+ * have none.
+ */
 export function recordsOf(
   entry: AppliedEntry,
   { timeMs }: { readonly timeMs: number },
@@ -22,7 +25,7 @@ export function recordsOf(
   const { command, authority, before, after } = entry;
   const { index } = after;
   if (command.kind === "note_deed") return [recordOfNote(command, { by: "log", index })];
-  // A daemon from before the audit says only with which token it was asked.
+  // A daemon that predates the audit log sends only the token.
   const asker: Asker | undefined =
     entry.asker ?? (authority && { node: "", tokenId: authority.tokenId });
   if (asker === undefined) return [];
@@ -31,7 +34,10 @@ export function recordsOf(
   );
 }
 
-/** Kept by the machine that was asked, and by all once it is agreed: `key` makes them one. */
+/**
+ * Converts an action that has no Raft command of its own. The serving node stores it at once, and
+ * every node after the commit; `key` deduplicates the two.
+ */
 export function recordOfNote(
   { id, deed, by: asker, nowMs }: DeedCommand,
   place: Pick<ClusterEvent, "by" | "index">,
@@ -39,7 +45,7 @@ export function recordOfNote(
   return recordOf(deed, { ...place, sequence: 0, timeMs: nowMs, asker, key: id });
 }
 
-/** Within what the log and the journal take. */
+/** Truncates a record to the size limits of the Raft log and the journal. */
 export function fitted({ action, object, details }: Deed): Deed {
   const cut = (text: string) =>
     text.length > maxDetailLength ? `${text.slice(0, maxDetailLength - 1).toWellFormed()}…` : text;

@@ -1,8 +1,8 @@
 import { type ClusterEvent, type EventSelection, isSelected } from "../events/index.ts";
 
-/** `reasons` are actions here. Empty lists select all. */
+/** A filter for audit records. `reasons` holds actions. An empty list matches everything. */
 export type AuditSelection = EventSelection & {
-  /** Ids or names of tokens, addresses of clients, or `local`. */
+  /** Token ids or names, client addresses, or `local`. */
   readonly askers: readonly string[];
 };
 

@@ -1,7 +1,7 @@
-/** Entries of the log, both ends included. */
+/** An inclusive range of Raft log indexes. */
 export type Stretch = { readonly from: number; readonly to: number };
 
-/** What is still missing once somebody has given all but what he lacks himself. */
+/** Returns the ranges that are still missing after copying from a peer that lacks `lacked`. */
 export function narrowed(missing: readonly Stretch[], lacked: readonly Stretch[]): Stretch[] {
   return missing
     .flatMap((each) =>

@@ -18,7 +18,7 @@ import { clusterOf } from "../../builders.ts";
 const { signal } = new AbortController();
 const dayMs = 86_400_000;
 const startMs = Date.now() - 1_000;
-/** Files of a few records, so that there are many. */
+/** Small files, so that the journal rotates often. */
 const limits = { ...auditLimits, fileBytes: 1_000 };
 
 function records(from: number, to: number, timeMs = startMs): ClusterEvent[] {
@@ -44,7 +44,7 @@ async function viewOf(journal: EventJournal, limit = 1_000) {
 
 const indexes = (from: number, to: number) => records(from, to).map(({ index }) => index);
 
-/** n1 has entries 1 to 30, n2 those from 21 on, and n3 has come by a snapshot at 50. */
+/** n1 has entries 1 to 30, n2 those from 21, and n3 joined by a snapshot at 50. */
 async function cluster(t: Test) {
   const directory = t.testdir();
   const hub = createMemoryNetwork();
@@ -81,7 +81,7 @@ async function cluster(t: Test) {
   return { n3: await start("n3", 50, 60), open, setStatus };
 }
 
-t.test("[O2] a machine that comes later gets the audit from whoever has each part", async (t) => {
+t.test("[O2] a node that joins later backfills the audit log from several peers", async (t) => {
   const { n3, open } = await cluster(t);
   t.strictSame(await viewOf(n3.journal), { isWhole: false, indexes: indexes(51, 60) });
   await n3.gaps.fill();
@@ -91,12 +91,12 @@ t.test("[O2] a machine that comes later gets the audit from whoever has each par
   t.strictSame(
     (await viewOf(restarted, 3)).indexes,
     [58, 59, 60],
-    "though its youngest files hold the oldest",
+    "the newest records are found although the newest files hold the oldest",
   );
 });
 
 t.test(
-  "a gap stays while a machine that may have it is away, and nothing is kept twice",
+  "a gap stays open while a possible source is unreachable, and a retry adds no duplicates",
   async (t) => {
     const { n3, setStatus } = await cluster(t);
     setStatus("n1", "failed");
@@ -108,7 +108,7 @@ t.test(
   },
 );
 
-t.test("records are kept for a year, and within the stated size", async (t) => {
+t.test("records are kept for a year, within the size limit", async (t) => {
   t.equal(auditLimits.fileBytes * auditLimits.maxFiles, 64 * 2 ** 20);
   const directory = t.testdir();
   const small = { ...limits, maxFiles: 4 };

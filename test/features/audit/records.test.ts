@@ -13,7 +13,7 @@ import { put, web } from "../../model/state/states.ts";
 
 const asker = { node: "n1", tokenId: "a1", tokenName: "ci", from: "192.0.2.7" };
 
-/** The records of commands as they come out of a log. */
+/** Applies commands through a store, and returns their audit records. */
 function recordsAfter(commands: readonly Command[], by: typeof asker | null = asker) {
   const store = new ClusterStore();
   const entries: AppliedEntry[] = [];
@@ -32,7 +32,7 @@ function recordsAfter(commands: readonly Command[], by: typeof asker | null = as
 
 const nowMs = 5;
 
-t.test("[O2] every accepted change is told with its difference, and without a value", async (t) => {
+t.test("[O2] every accepted change is recorded with its diff, without secret values", async (t) => {
   const secret = { kind: "secret", name: "shop_key" } as const;
   const times = { createdAtMs: 0, expiresAtMs: 3_600_000 };
   const token = { id: "a2", role: "viewer", secretHash: "0".repeat(64), ...times } as const;
@@ -80,11 +80,11 @@ t.test("[O2] every accepted change is told with its difference, and without a va
   t.strictSame(records[0]?.asker, asker);
 });
 
-t.test("what a daemon proposes by itself is nobody's deed", async (t) => {
+t.test("commands without an actor are not audited", async (t) => {
   t.strictSame(recordsAfter([put()], null), []);
 });
 
-t.test("a difference of any size makes a record that can be read again", async (t) => {
+t.test("a huge diff is truncated to a record that can be parsed", async (t) => {
   const names = Array.from({ length: 500 }, (_, at) => [`${"é😀".repeat(200)}${at}`, ""]);
   const [, record] = recordsAfter([
     put(),
@@ -94,7 +94,7 @@ t.test("a difference of any size makes a record that can be read again", async (
   t.strictSame(readEvent(JSON.parse(JSON.stringify(record))), record);
 });
 
-t.test("of a gap, what the one who was asked lacks too is left", async (t) => {
+t.test("the ranges that a peer also lacks stay missing", async (t) => {
   const missing = [
     { from: 1, to: 10 },
     { from: 20, to: 30 },

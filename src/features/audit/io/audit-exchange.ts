@@ -1,3 +1,5 @@
+// The peer protocol by which a node fetches the audit records that it is missing.
+
 import { z } from "zod";
 import type { Abortable } from "../../../lib/async.ts";
 import { CodedError, type NodeId } from "../../../lib/index.ts";
@@ -6,9 +8,9 @@ import { type ClusterEvent, readEvent } from "../../events/index.ts";
 import type { EventJournal } from "../../events/io/event-journal.ts";
 import type { Stretch } from "../index.ts";
 
-/** Each may have 30 kB; a frame stays far below what a stream carries. */
+/** At up to 30 kB per record, a frame stays well below the stream's size limit. */
 const recordsPerFrame = 20;
-/** For a whole year of records. */
+/** Enough for a full year of records. */
 const answerMs = 300_000;
 
 const index = z.int().nonnegative();
@@ -19,7 +21,7 @@ const stretches = z
 
 const frameSchema = z.discriminatedUnion("kind", [
   z.object({ kind: z.literal("records"), records: z.array(z.unknown()).max(recordsPerFrame) }),
-  /** `lacked`: what the one who answers has no records of either. */
+  /** `lacked` lists the ranges that the responding node is missing too. */
   z.object({ kind: z.literal("end"), lacked: stretches }),
 ]);
 
@@ -33,7 +35,10 @@ export const auditProtocol = streamProtocol({
   maxConcurrent: 4,
 });
 
-/** Passes a node's records of the missing ranges to `take`. Returns the ranges that it lacks. */
+/**
+ * Passes a peer's records in the missing ranges to `onRecords`. Returns the ranges that the peer
+ * lacks.
+ */
 export type FetchAudit = (
   node: NodeId,
   missing: readonly Stretch[],
@@ -65,7 +70,7 @@ export function serveAudit(
       const records = frame.records.flatMap((value) => readEvent(value) ?? []);
       await take(records.filter((record) => isIn(missing, record)));
     }
-    throw new CodedError("incomplete", `The answer of ${node} was not complete.`);
+    throw new CodedError("incomplete", `The response from ${node} was incomplete.`);
   };
 }
 

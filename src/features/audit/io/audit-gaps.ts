@@ -1,3 +1,5 @@
+// Fills gaps in this node's audit log from its peers.
+
 import { messageOf, type NodeId } from "../../../lib/index.ts";
 import { memberStatus, nodeName } from "../../../model/state/index.ts";
 import type { NodeContext } from "../../../node/context.ts";
@@ -6,7 +8,7 @@ import type { EventJournal } from "../../events/io/event-journal.ts";
 import { narrowed, type Stretch } from "../index.ts";
 import { type FetchAudit, isIn, serveAudit } from "./audit-exchange.ts";
 
-/** Beside the voters, so many of those that are members longest are asked. */
+/** How many of the oldest members are queried, in addition to the voters. */
 const elders = 5;
 
 export type AuditGapsOptions = Pick<
@@ -15,13 +17,13 @@ export type AuditGapsOptions = Pick<
 > & {
   readonly journal: EventJournal;
   readonly voters: () => readonly NodeId[];
-  /** Ends a filling. */
+  /** Aborts a backfill. */
   readonly signal: AbortSignal;
 };
 
 /**
- * Copies the records that this node has missed by a snapshot, so that the audit outlives the
- * machines that saw it happen.
+ * Copies the records that this node skipped by installing a snapshot, so that the audit log
+ * outlives the nodes that first wrote it.
  */
 export class AuditGaps {
   readonly #options: AuditGapsOptions;
@@ -34,7 +36,9 @@ export class AuditGaps {
     this.#fetch = serveAudit(options, journal, () => state.get().index);
   }
 
-  /** One at a time, whoever asks. Rejects where somebody who may have the rest does not answer. */
+  /**
+   * Concurrent callers share one backfill. Rejects if a node that may have the rest is unreachable.
+   */
   fill(): Promise<void> {
     this.#filling ??= this.#fill().finally(() => {
       this.#filling = undefined;
@@ -52,22 +56,22 @@ export class AuditGaps {
     for (const node of this.#knowing()) {
       if (missing.length === 0) break;
       try {
-        if (memberStatus(observations.get(), node) !== "alive") throw new Error("It is not alive.");
+        if (memberStatus(observations.get(), node) !== "alive") throw new Error("The node is not alive.");
         missing = narrowed(missing, await this.#fetch(node, missing, take, { signal }));
       } catch (error) {
         signal.throwIfAborted();
-        logger.debug({ node, error: messageOf(error) }, "audit not to be had");
+        logger.debug({ node, error: messageOf(error) }, "cannot fetch audit records");
         silent.push(nodeName(state.get(), node));
       }
     }
     if (missing.length > 0 && silent.length > 0) {
-      throw new Error(`Part of the audit may be with ${silent.join(", ")}.`);
+      throw new Error(`Part of the audit log may be on unreachable nodes: ${silent.join(", ")}.`);
     }
-    // What none of them has is from before there was an audit, or lost with its machines.
+    // Records that no peer has predate the audit log, or were lost with their nodes.
     for (const gap of gaps) journal.close(gap);
   }
 
-  /** Keeps each record once, also after a filling that broke off. */
+  /** Returns a writer that skips duplicates, including those from an interrupted backfill. */
   async #taker(missing: readonly Stretch[]) {
     const { journal, signal } = this.#options;
     const placeOf = ({ index, sequence }: ClusterEvent) => `${index}.${sequence}`;

@@ -1,3 +1,5 @@
+// The API handler for `skein audit`.
+
 import type { RouteResponse } from "../../../api/contract/routes.ts";
 import type { Handlers } from "../../../api/server/handler.ts";
 import { checkQueryNamespace } from "../../../api/server/rbac/checks.ts";
@@ -8,7 +10,7 @@ import type { AuditGaps } from "./audit-gaps.ts";
 import { auditView } from "./audit-view.ts";
 import type { AuditWitness } from "./audit-witness.ts";
 
-/** How long a question waits for what is being copied; the copying goes on. */
+/** How long a request waits for the backfill, which continues afterwards. */
 const patienceMs = 10_000;
 
 type Deps = Pick<AuditWitness, "journal"> & { readonly gaps: AuditGaps; readonly clock: Clock };
@@ -18,7 +20,7 @@ export const auditHandlers: Handlers<"audit", Deps> = {
     permission: { role: "viewer", authorize: checkQueryNamespace, filter: filterAudit },
     handle: async (request, { journal, gaps, clock }) => {
       using limit = deadline(clock, { timeoutMs: patienceMs, signal: request.signal });
-      // The answer says whether it is whole.
+      // The response reports whether it is complete.
       await raceAbort(gaps.fill(), limit.signal).catch(() => undefined);
       return await auditView(journal, request);
     },

@@ -8,7 +8,7 @@ import type { EventJournal } from "../../events/io/event-journal.ts";
 import { askerView } from "../../events/io/events-backend.ts";
 import { type AuditSelection, isSelectedRecord } from "../index.ts";
 
-/** The newest records that are asked for, of those that this node has. */
+/** Returns the newest matching records in this node's audit log. */
 export async function auditView(
   journal: EventJournal,
   { query, within, mayRead, signal }: RouteRequest<"listAudit">,
@@ -26,7 +26,7 @@ export async function auditView(
   };
   const isWhole = journal.gaps.length === 0;
   const newest = new NewestEvents(selection.limit);
-  // What was copied from others is old, and in a young file.
+  // Backfilled records are old but stored in a recent file.
   const isEnough = (newestLeftMs: number) =>
     (newest.list()[0]?.timeMs ?? 0) > newestLeftMs && newest.stopsHere();
   for await (const record of journal.read(selection.sinceMs, { isEnough, signal })) {

@@ -3,7 +3,7 @@ import type { AppliedEntry, ClusterState, StoreWitness } from "../../../model/st
 import type { EventJournal } from "../../events/io/event-journal.ts";
 import { auditLimits, recordsOf } from "../index.ts";
 
-/** Writes down what people have asked for, as it is applied here. */
+/** Writes user commands to the audit journal as this node applies them. */
 export class AuditWitness implements StoreWitness {
   readonly journal: EventJournal;
   readonly #clock: Clock;
@@ -16,7 +16,7 @@ export class AuditWitness implements StoreWitness {
   }
 
   applied(entry: AppliedEntry): void {
-    // After a restart the log is gone through again from the last snapshot on.
+    // After a restart, the Raft log is replayed from the last snapshot.
     if (entry.after.index <= this.journal.lastIndex) return;
     const now = this.#clock.now();
     const timeMs = entry.atMs ?? now;

@@ -1,3 +1,5 @@
+// Records and replicates audited actions that change no cluster state, such as exec sessions.
+
 import { readFileSync } from "node:fs";
 import { z } from "zod";
 import {
@@ -23,9 +25,9 @@ import type { NodeContext } from "../../../node/context.ts";
 import type { EventJournal } from "../../events/io/event-journal.ts";
 import { fitted, recordOfNote } from "../index.ts";
 
-/** Of more, the oldest stay in this machine's audit alone. */
+/** Beyond this, the oldest records stay in the local audit log only. */
 const maxWaiting = 1_000;
-/** A forwarded port has a console for each connection: of so long, the first stands for all. */
+/** Port forwarding opens a stream per connection. Only the first in this window is recorded. */
 const forwardingMs = 60_000;
 const idLength = 24;
 const resyncMs = 3_600_000;
@@ -38,14 +40,14 @@ export type DeedNotesOptions = Pick<
   "self" | "state" | "submit" | "clock" | "random" | "logger"
 > & {
   readonly journal: EventJournal;
-  /** Keeps what the others do not have yet. */
+  /** Persists the records that are not replicated yet. */
   readonly file: string;
   readonly log: ReadableCell<{ readonly hasQuorum: boolean }>;
 };
 
 /**
- * Notes what was done beside the log: in this machine's audit at once, and in everybody's by an
- * entry of the log, as soon as there is a quorum that knows such entries. Nobody waits for that.
+ * Writes a record to the local audit log at once, and replicates it in the background when there is
+ * a quorum and the cluster version supports it.
  */
 export class DeedNotes implements AsyncDisposable {
   readonly #options: DeedNotesOptions;
@@ -62,7 +64,7 @@ export class DeedNotes implements AsyncDisposable {
       reconcile: (pass) => this.#propose(pass),
       resyncMs,
       retryMaxMs,
-      failureMessage: "notes for the audit wait on",
+      failureMessage: "cannot replicate audit records yet",
       failureLevel: "info",
       clock,
       logger,
@@ -97,7 +99,8 @@ export class DeedNotes implements AsyncDisposable {
     const done = new Set<DeedCommand>();
     try {
       for (const note of this.#waiting) {
-        // On nobody's authority: what was done stays done, whatever has become of the token.
+        // Submitted without a token: the record must be committed even if the token was revoked
+        // since.
         await submit(note, { id: note.id, signal });
         done.add(note);
       }
@@ -106,7 +109,7 @@ export class DeedNotes implements AsyncDisposable {
     }
   }
 
-  /** Where it cannot be written they are known for as long as this daemon runs. */
+  /** If the write fails, the records are kept in memory until the daemon exits. */
   #keep(notes: readonly DeedCommand[]): void {
     const { file, logger } = this.#options;
     this.#waiting = notes;
@@ -114,7 +117,7 @@ export class DeedNotes implements AsyncDisposable {
       if (notes.length === 0) removeFileSync(file);
       else writeFileAtomicSync(file, JSON.stringify({ version: 1, notes }));
     } catch (error) {
-      logger.warn({ file, error: messageOf(error) }, "notes for the audit cannot be written");
+      logger.warn({ file, error: messageOf(error) }, "cannot write pending audit records");
     }
   }
 
@@ -124,7 +127,7 @@ export class DeedNotes implements AsyncDisposable {
       return fileSchema.parse(JSON.parse(readFileSync(file, "utf8"))).notes;
     } catch (error) {
       if (codeOf(error) !== "ENOENT")
-        logger.warn({ file, error: messageOf(error) }, "notes for the audit cannot be read");
+        logger.warn({ file, error: messageOf(error) }, "cannot read pending audit records");
       return [];
     }
   }

@@ -1,3 +1,5 @@
+// Opens the audit journal, and starts its API handler, outbox and backfill.
+
 import { join } from "node:path";
 import type { NoteDeed } from "../../../api/server/audit.ts";
 import { bindHandlers, type Handlers } from "../../../api/server/handler.ts";
@@ -11,12 +13,12 @@ import { auditHandlers } from "./audit-handlers.ts";
 import { AuditWitness } from "./audit-witness.ts";
 import { DeedNotes } from "./deed-notes.ts";
 
-/** The folder is named after the format of what is in it. */
+/** The storage format version, used as the directory name. */
 const format = "1";
 const resyncMs = 3_600_000;
 const retryMaxMs = 300_000;
 
-/** Opens the audit, for the store to tell. Before the log starts. */
+/** Opens the audit journal and returns its store listener. Must be called before Raft starts. */
 export async function openAudit(context: LocalContext): Promise<AuditWitness> {
   const { self, paths, state, clock, logger, resources } = context;
   const journal = resources.use(
@@ -33,7 +35,7 @@ export async function openAudit(context: LocalContext): Promise<AuditWitness> {
   return new AuditWitness(journal, clock);
 }
 
-/** Answers questions about the audit, and notes in it what is done beside the log. */
+/** Serves audit queries, and records actions that do not go through the Raft log. */
 export function startAudit(
   context: NodeContext,
   audit: AuditWitness,
@@ -57,7 +59,7 @@ export function startAudit(
   };
 }
 
-/** Voters fill their gaps unasked; of a thousand others, each does when somebody asks it. */
+/** Voters backfill eagerly. The other nodes, which may be many, do so only when queried. */
 function startFilling(context: NodeContext, audit: AuditWitness): AuditGaps {
   const { self, raft, clock, logger, resources } = context;
   const { journal } = audit;
@@ -70,7 +72,7 @@ function startFilling(context: NodeContext, audit: AuditWitness): AuditGaps {
     },
     resyncMs,
     retryMaxMs,
-    failureMessage: "audit not whole yet",
+    failureMessage: "audit backfill incomplete",
     failureLevel: "debug",
     clock,
     logger,
