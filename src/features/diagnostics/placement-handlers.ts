@@ -1,3 +1,5 @@
+// The API handler for `skein why`, which explains a service's placement and scaling.
+
 import type { RouteResponse } from "../../api/contract/routes.ts";
 import type { WhyView } from "../../api/contract/workloads/placement.ts";
 import type { Handlers } from "../../api/server/handler.ts";

@@ -28,7 +28,7 @@ import {
 } from "../../scheduler/index.ts";
 import { type SupposedLoad, supposeLoad } from "../autoscale/index.ts";
 
-/** What the planner says when it is only asked: for `skein why` and `skein plan`. */
+/** Dry runs of the scheduler, for `skein why` and `skein plan`. */
 
 export function whyView(
   facts: Facts,
@@ -39,7 +39,7 @@ export function whyView(
   const service = state.services.get(key);
   const explained = explainService({ state, observations, now }, key);
   if (service === undefined || explained === undefined) {
-    throw new ApiError("not_found", `There is no service ${key}. See: skein ls`);
+    throw new ApiError("not_found", `Service ${key} not found. See: skein ls`);
   }
   const { namespace, name } = splitServiceKey(key);
   const tasks = taskViews(facts, { namespace, service: name }).map((task) => {
@@ -68,7 +68,7 @@ function delayText(untilMs: number | undefined, now: number): string {
   if (untilMs === undefined) return "";
   const seconds = Math.ceil((untilMs - now) / 1_000);
   const span = seconds < 120 ? `${seconds} s` : formatDuration(untilMs - now);
-  return `the update waits out its delay; the next task follows in ${span}`;
+  return `the rollout is waiting for its update delay; the next task follows in ${span}`;
 }
 
 type Supposed = {
@@ -77,7 +77,10 @@ type Supposed = {
   readonly addNodes: readonly { readonly cpuMillis: number; readonly memoryBytes: number }[];
 };
 
-/** With the steps that the supposed loads would bring, after all else that is supposed. */
+/**
+ * Simulates a scenario. Autoscaling steps for the assumed loads are applied after its other
+ * changes.
+ */
 export function whatIfView(
   facts: Facts,
   { load = [], ...wanted }: Supposed & { readonly load?: readonly SupposedLoad[] },
@@ -112,7 +115,7 @@ function outcomeView(
   const kill = wanted.kill.map((name) => {
     const node = [...state.nodes.values()].find((each) => each.name === name || each.id === name);
     if (node !== undefined) return node.id;
-    throw new ApiError("not_found", `There is no node "${name}". See: skein node ls`);
+    throw new ApiError("not_found", `Node "${name}" not found. See: skein node ls`);
   });
   const result = whatIf({ state, observations, now }, { ...wanted, kill });
   if (result.kind === "rejected") throw rejectionError(result);
@@ -132,7 +135,7 @@ function outcomeView(
   return { services, pending, isComplete: result.isComplete, undecided };
 }
 
-/** The planner knows of no voters: it would go on with any number of machines. */
+/** The planner ignores voters, so a loss of quorum is detected here. Empty if the quorum holds. */
 function whyUndecided({ observations, log }: Facts, killed: ReadonlySet<NodeId>): string {
   const { voters } = log;
   if (!voters.some((voter) => killed.has(voter))) return "";
@@ -141,10 +144,9 @@ function whyUndecided({ observations, log }: Facts, killed: ReadonlySet<NodeId>)
     return !killed.has(voter) && status !== "failed" && status !== "left";
   });
   if (left.length > voters.length / 2) return "";
-  return `Only ${left.length} of ${voters.length} voters would be left, too few to decide anything: tasks stay where they are, and containers on the other machines run on. The way out would be: skein recover`;
+  return `Only ${left.length} of ${voters.length} voters would be left, which is no quorum: tasks are not rescheduled, and containers on the other nodes keep running. To restore the quorum you would run: skein recover`;
 }
 
-/** The planner goes by ids, people by names. */
 function byName<Each extends { readonly nodeName: string }>(
   nodes: readonly Each[],
 ): readonly Each[] {

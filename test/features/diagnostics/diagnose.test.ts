@@ -37,17 +37,17 @@ function silent(name: string): ExaminedNode {
   return { node: clusterNode(name), error: "timed out" };
 }
 
-/** The same examination with one link changed. */
+/** A healthy result with one link changed. */
 function withLink(name: string, to: string, change: Partial<Link>): ExaminedNode {
   const each = healthy(name);
-  if (!("result" in each)) throw new Error("it answers");
+  if (!("result" in each)) throw new Error("expected a result");
   const links = each.result.links.map((link) => (link.to === to ? { ...link, ...change } : link));
   return healthy(name, { links });
 }
 
 const noAnswer = { roundTripMs: null, clockAheadMs: null } as const;
 
-t.test("where all is well, nothing is found", async (t) => {
+t.test("a healthy cluster has no findings", async (t) => {
   const view = diagnose(
     names.map((name) => healthy(name)),
     self,
@@ -63,12 +63,12 @@ const cases: readonly {
   readonly findings: readonly (readonly [severity: string, message: RegExp, remedy: RegExp])[];
 }[] = [
   {
-    title: "a link that is cut one way names both ends and the port",
+    title: "a link that is broken in one direction names both ends and the port",
     nodes: [healthy("n1"), withLink("n2", "n3", { ...noAnswer, port: "timed_out" }), healthy("n3")],
     findings: [["problem", /n2 does not reach n3: n3:7946 does not answer/, /firewall of n3/]],
   },
   {
-    title: "a node that is off is told of once, not by everybody",
+    title: "a node that is down gets one finding, not one per peer",
     nodes: [
       withLink("n1", "n3", { ...noAnswer, port: "unreachable" }),
       withLink("n2", "n3", { ...noAnswer, port: "timed_out" }),
@@ -77,7 +77,7 @@ const cases: readonly {
     findings: [["problem", /No node gets an answer from n3\./, /check that n3 is on/]],
   },
   {
-    title: "a daemon that is down behind an open port",
+    title: "an open port without a response points to the daemon",
     nodes: [
       withLink("n1", "n3", { ...noAnswer, port: "open" }),
       withLink("n2", "n3", { ...noAnswer, port: "open" }),
@@ -86,17 +86,17 @@ const cases: readonly {
     findings: [["problem", /No node gets an answer from n3's daemon/, /daemon's log on n3/]],
   },
   {
-    title: "the asking node alone is cut off from another",
+    title: "a node that only the local node cannot reach points to their link",
     nodes: [withLink("n1", "n3", { ...noAnswer, port: "timed_out" }), healthy("n2"), silent("n3")],
     findings: [["problem", /n1 gets no answer from n3, while n2 does/, /between n1 and n3/]],
   },
   {
-    title: "a node that only dials out is no problem",
+    title: "an outbound-only node is a warning, not a problem",
     nodes: [withLink("n1", "n3", { port: "timed_out" }), healthy("n2"), healthy("n3")],
     findings: [["warning", /n1 cannot open a connection to n3/, /can only dial out/]],
   },
   {
-    title: "a proxy that says nothing is no matter of clocks",
+    title: "a proxy timeout is not blamed on the clocks",
     nodes: [
       withLink("n1", "n3", {
         dataPathProblem: "No answer from 10.0.0.3:7946 within 5000 ms.",
@@ -108,7 +108,7 @@ const cases: readonly {
     findings: [["problem", /do not get to tasks on n3: No answer/, /^The proxy on n3 hangs/]],
   },
   {
-    title: "a node whose proxy others refuse is told of once for each reason",
+    title: "data path failures are grouped by target and cause",
     nodes: [
       withLink("n1", "n3", { dataPathProblem: "certificate has expired" }),
       withLink("n2", "n3", { dataPathProblem: "certificate has expired" }),
@@ -124,7 +124,7 @@ const cases: readonly {
     ],
   },
   {
-    title: "an engine that is down, a disk that is full, one that cannot be written",
+    title: "a stopped engine, a full disk and a read-only disk are problems",
     nodes: [
       healthy("n1", { engineError: "connect ENOENT", engine: "" }),
       healthy("n2", { diskFreeBytes: 2 }),
@@ -137,7 +137,7 @@ const cases: readonly {
     ],
   },
   {
-    title: "a slow disk and containers without a way out are warned of",
+    title: "a slow disk and disabled IP forwarding are warnings",
     nodes: [
       healthy("n1", { diskSyncMs: 450 }),
       healthy("n2", { forwardsPackets: false }),
@@ -149,7 +149,7 @@ const cases: readonly {
     ],
   },
   {
-    title: "a port that another process of the machine has",
+    title: "a port used by another process is a problem",
     nodes: [
       healthy("n1"),
       healthy("n2", { portProblems: ["Port 8080 is taken by another process."] }),
@@ -158,12 +158,12 @@ const cases: readonly {
     findings: [["problem", /n2 does not answer on a port: Port 8080 is taken/, /tried again/]],
   },
   {
-    title: "what a node warns of by itself",
+    title: "a node's own warnings are passed on",
     nodes: [healthy("n1"), healthy("n2", { warnings: ["a copy was started"] }), healthy("n3")],
     findings: [["problem", /^n2: a copy was started$/, /^$/]],
   },
   {
-    title: "clocks that differ, a little and a lot",
+    title: "a small clock skew is a warning, and a large one a problem",
     nodes: [
       healthy("n1", {
         links: [
@@ -180,7 +180,7 @@ const cases: readonly {
     ],
   },
   {
-    title: "versions that differ",
+    title: "mixed versions are a warning",
     nodes: [healthy("n1"), healthy("n2", { version: "0.2.0" }), healthy("n3")],
     findings: [["warning", /0\.1\.0 \(n1, n3\); 0\.2\.0 \(n2\)/, /one by one/]],
   },
@@ -196,7 +196,7 @@ for (const { title, nodes, findings } of cases) {
   });
 }
 
-t.test("a difference of clocks that the round trip explains is none", async (t) => {
+t.test("a clock offset within the round-trip error counts as zero", async (t) => {
   const shown = (clockAheadMs: number) =>
     diagnose([withLink("n1", "n2", { roundTripMs: 130, clockAheadMs }), healthy("n2")], self)
       .nodes[1]?.clockAheadMs;
@@ -204,7 +204,7 @@ t.test("a difference of clocks that the round trip explains is none", async (t) 
 });
 
 t.test(
-  "what a former identity of a machine still runs is named, with how to stop it",
+  "containers of a previous node identity are listed, with the command to stop them",
   async (t) => {
     const said = (engine: string, leftovers: readonly string[]) =>
       diagnose([healthy("n1", { engine, leftovers })], nodeId("n1")).findings;

@@ -8,10 +8,10 @@ import {
 } from "../../../src/model/state/index.ts";
 import { applyAll, clusterOf, serviceSpec, task } from "../../builders.ts";
 
-/** With what its one task reports; null: it has none. */
+/** A service spec, with the status of its task. Null means that it has no task. */
 export type Running = Partial<ServiceSpec> & { readonly status?: Partial<TaskStatus> | null };
 
-/** Services of one replica that listens on 80/tcp and 53/udp: `web` on n1, all others on n2. */
+/** Builds single-replica services on 80/tcp and 53/udp: `web` on n1, and all others on n2. */
 export function namedCluster(
   services: Readonly<Record<string, Running>>,
   n2: MemberStatus = "alive",

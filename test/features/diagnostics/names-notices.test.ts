@@ -21,7 +21,7 @@ import { namedCluster, namesOff, namesOn, type Running, withoutNames } from "./n
 
 const { signal } = new AbortController();
 
-t.test("containers without names are told of where they would miss them", async (t) => {
+t.test("containers without service discovery get a notice only if they need it", async (t) => {
   const told = async (services: Record<string, Running>, names: MachineNames) => {
     const inquiry = { ...namedCluster(services), visit: async () => ({ names }), signal };
     return (await namelessNotices(inquiry, "shop")).join("|");
@@ -36,7 +36,7 @@ t.test("containers without names are told of where they would miss them", async 
   t.equal(await told({ web: withoutNames }, namesOn), "");
 });
 
-t.test("replicas that have only each other are told of where a restart gives names", async (t) => {
+t.test("replicas of a lone service get a notice only if a restart would fix them", async (t) => {
   const cluster = namedCluster({ web: withoutNames });
   const { tasks } = cluster.state;
   const id = taskId("second");
@@ -47,7 +47,7 @@ t.test("replicas that have only each other are told of where a restart gives nam
   t.strictSame([await told(namesOff), await told(namesOn, "blog")], [[], []]);
 });
 
-t.test("who deploys hears of a machine that does not keep these services apart", async (t) => {
+t.test("a deployment gets a notice for a node that does not enforce its network policy", async (t) => {
   const cluster = namedCluster({ web: { network: { allow: [] } } });
   for (const report of cluster.observations.reports.values())
     Object.assign(report, { warnings: ["any"] });
@@ -60,7 +60,7 @@ t.test("who deploys hears of a machine that does not keep these services apart",
   t.strictSame([await told("blog", namesOff), await told("shop", namesOn)], [[], []]);
 });
 
-t.test("an external network on which nobody else is may be misspelt", async (t) => {
+t.test("an external network without other members gets a spelling suggestion", async (t) => {
   const on = (name: string) => ({
     network: { attachments: [{ key: name, name, isExternal: true as const }] },
   });
@@ -73,7 +73,7 @@ t.test("an external network on which nobody else is may be misspelt", async (t) 
 });
 
 t.test(
-  "a machine warns of separation that it does not enforce, and of a range in vain",
+  "a node warns of unenforced network policy, and of an ignored address range",
   async (t) => {
     const apart = { network: { allow: [] } };
     const usual = { ...namedCluster({ web: apart }), names: namesOn, runtime: "docker" };
@@ -88,8 +88,8 @@ t.test(
       /^taken\|.*without a firewall/,
     );
     const starting = (isChosen: boolean) => ({ names: { ...namesOff, isChosen }, unheardForMs: 0 });
-    t.equal(warned(starting(false)), "", "it is not known yet");
-    t.match(warned({ ...starting(false), unheardForMs: 30_000 }), /not enforced/, "not for ever");
+    t.equal(warned(starting(false)), "", "no warning before the proxy has reported");
+    t.match(warned({ ...starting(false), unheardForMs: 30_000 }), /not enforced/, "the wait for the proxy is limited");
     t.match(warned(starting(true)), /not enforced/);
     t.match(warned({ runtime: "process" }), /plain processes/);
     t.equal(warned({ ...namedCluster({ web: {}, db: apart }), names: namesOff }), "");
@@ -97,7 +97,7 @@ t.test(
   },
 );
 
-t.test("to the doctor a lesser way is a hint, and a firewall in the way a problem", async (t) => {
+t.test("doctor reports a fallback backend as a warning, and a blocking firewall as a problem", async (t) => {
   const found = (sight: Parameters<typeof namesFindings>[1]) =>
     namesFindings("n1", sight)
       .map(({ severity, remedy }) => `${severity} ${remedy}`)
@@ -107,7 +107,7 @@ t.test("to the doctor a lesser way is a hint, and a firewall in the way a proble
   t.equal(found({ names: namesOn, blocked: { rule: "ufw allow" } }), "problem On n1: ufw allow");
 });
 
-t.test("the way out is missed only where the rules can be read, and none gives it", async (t) => {
+t.test("masquerading counts as missing only if the rules are readable and none provides it", async (t) => {
   const lacks = (outputs: Record<string, string>) =>
     lacksWayOut(async (tool) => outputs[tool] ?? Promise.reject(new Error("not installed")));
   t.ok(await lacks({ iptables: "-P POSTROUTING ACCEPT", nft: "snat to ip saddr map @fixed" }));
@@ -116,7 +116,7 @@ t.test("the way out is missed only where the rules can be read, and none gives i
   t.notOk(await lacks({ nft: "" }));
 });
 
-t.test("the missing rule is one of the firewall that the machine has", async (t) => {
+t.test("the suggested rule is for the firewall that the host uses", async (t) => {
   const rule = (outputs: Record<string, string>) =>
     missingRule(
       { bridge: "br0", subnet: "S", range: "R" },
@@ -138,7 +138,7 @@ t.test("the missing rule is one of the firewall that the machine has", async (t)
 });
 
 t.test(
-  "refused calls are all counted, in one event a minute for a pair, and few in all",
+  "refused connections are all counted, with one event per pair and minute and a limit on pairs",
   async (t) => {
     const clock = new VirtualClock();
     const told: EventDraft[] = [];

@@ -9,7 +9,7 @@ import { World } from "../../scheduler/world.ts";
 
 const web = serviceKey("shop", "web");
 
-t.test("why says what holds a roll-out", async (t) => {
+t.test("why explains a paused rollout", async (t) => {
   const put = (image: string) => {
     const specs = [serviceSpec({ template: template({ image }) })];
     return { kind: "put_services", specs, nowMs: 0 } as const;
@@ -26,7 +26,7 @@ t.test("why says what holds a roll-out", async (t) => {
   t.match(answer(applyAll([pause], running)), /paused by hand.*skein rollout resume shop\/web$/);
 });
 
-t.test("why says when an update that waits out its delay goes on", async (t) => {
+t.test("why reports the remaining update delay", async (t) => {
   const answer = (servedMs: number, delayMs = 60_000) => {
     const { state, observations } = new Scene(
       { replicas: 2, revision: 2, update: { delayMs } },
@@ -42,7 +42,7 @@ t.test("why says when an update that waits out its delay goes on", async (t) => 
 });
 
 t.test(
-  "what if no majority of the voters is left: tasks stay, and nothing is decided",
+  "a what-if plan that loses the quorum reschedules nothing",
   async (t) => {
     const world = new World(["n1", "n2", "n3"]);
     world.put();
@@ -59,7 +59,7 @@ t.test(
   },
 );
 
-t.test("what would be refused is refused for the same reason", async (t) => {
+t.test("a what-if plan rejects a command for the same reason as the cluster", async (t) => {
   const mode = { kind: "replicated-job", completions: 1, parallelism: 1, retries: 0 } as const;
   const put = { kind: "put_services", specs: [serviceSpec({ mode })], nowMs: 0 } as const;
   const state = applyAll([put], clusterOf("n1"));

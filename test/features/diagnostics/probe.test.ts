@@ -17,7 +17,7 @@ async function listen(t: Test, onCall: (socket: Socket) => void, at = host): Pro
 }
 
 t.test(
-  "a try asks the resolver, calls, and tells a reset from a connection that lasts",
+  "a probe resolves, connects, and distinguishes a reset from a lasting connection",
   async (t) => {
     const names = createSocket("udp4", (message, { port }) => {
       if (message.length === 1) return names.send(message, port, host);
@@ -47,7 +47,7 @@ t.test(
 );
 
 const skip = process.platform !== "linux" && "needs /proc";
-t.test("who listens only on localhost is told from who listens for all", { skip }, async (t) => {
+t.test("listensOnLoopback distinguishes a loopback listener from a wildcard one", { skip }, async (t) => {
   const isFound = async (at: string) =>
     listensOnLoopback(process.pid, "tcp", await listen(t, () => undefined, at));
   t.ok(await isFound(host));

@@ -10,7 +10,7 @@ import { startInquiries } from "../network/io/start-inquiries.ts";
 import { networkHandlers } from "../network/network-handlers.ts";
 import { type PlacementDeps, placementHandlers } from "../placement-handlers.ts";
 
-/** Serves `skein doctor`, `skein reach` and `skein why`. */
+/** Serves `skein doctor` and `skein why`, including its connectivity checks. */
 export function startDiagnostics(
   context: NodeContext,
   sources: Omit<PlacementDeps, "clock"> & {

@@ -1,12 +1,14 @@
-/** Calls that a machine has to let in: from the bridge of its containers to the fixed addresses. */
+// Suggests the command that lets service traffic through the host's firewall.
+
+/** Traffic that the host must accept: from the container bridge to the service address range. */
 type Opening = { readonly bridge: string; readonly subnet: string; readonly range: string };
 
-/** Runs a tool of the machine. Rejects where it is not there, or fails. */
+/** Runs a host command. Rejects if it is missing or fails. */
 type Run = (tool: string, args: readonly string[]) => Promise<string>;
 
 /**
- * The command that lets them in, for the firewall that this machine has. Every firewall has its
- * own say on a packet, so that a rule in any other one would not help.
+ * Returns the command for the firewall in use. Any firewall can drop a packet, so an accept rule in
+ * a different one would not help.
  */
 export async function missingRule({ bridge, subnet, range }: Opening, run: Run): Promise<string> {
   const ask = (tool: string, ...args: readonly string[]) => run(tool, args).catch(() => "");
@@ -32,7 +34,10 @@ export async function missingRule({ bridge, subnet, range }: Opening, run: Run):
   return commands.join(" && ");
 }
 
-/** As `FAMILY TABLE CHAIN`; neither our own, nor the one that iptables keeps. */
+/**
+ * Lists input chains that may drop packets, as `FAMILY TABLE CHAIN`, except those of Skein and
+ * iptables.
+ */
 function denyingChains(ruleset: string): readonly string[] {
   const tables = ruleset.matchAll(/^table ((?:ip|inet) (?!skein)[\w.-]+) \{(.*?)^\}/gms);
   return [...tables]

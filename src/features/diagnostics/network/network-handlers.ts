@@ -1,3 +1,5 @@
+// API handlers that show a service's addresses and network policy, and test its connectivity.
+
 import type { NetworkView, ReachView, Target } from "../../../api/contract/network/connectivity.ts";
 import { ApiError } from "../../../api/contract/problem.ts";
 import type { RouteResponse } from "../../../api/contract/routes.ts";
@@ -23,7 +25,7 @@ import {
   serviceZone,
 } from "../../../proxy/discovery/index.ts";
 
-/** What only the machines that run the tasks can tell. */
+/** Checks that must run on the nodes of the tasks. */
 export interface NamesBackend {
   /** @throws ApiError `not_found`, `conflict` */
   reach(
@@ -66,26 +68,29 @@ function filterNetwork(
 
 type Listed = { readonly directory: Directory; readonly service: NamedService };
 
-/** A service as this node's proxy knows it. @throws ApiError `not_found`, `conflict` */
+/**
+ * Looks up a service in this node's discovery table.
+ * @throws ApiError `not_found`, `conflict`
+ */
 export function findInDirectory(
   facts: Pick<Facts, "state" | "observations" | "self">,
   key: ServiceKey,
 ): Listed {
   if (!facts.state.services.has(key)) {
-    throw new ApiError("not_found", `There is no service ${key}. See: skein ls`);
+    throw new ApiError("not_found", `Service ${key} not found. See: skein ls`);
   }
   const table = planNames(facts);
   if (table === undefined) {
     const old = membersWithout(namesRules, facts).map(({ name }) => name);
     const remedy =
-      old.length === 0 ? "All have just been: try again." : `Upgrade first: ${old.join(", ")}.`;
-    throw new ApiError("conflict", `Services get names once every machine is upgraded. ${remedy}`);
+      old.length === 0 ? "The last upgrade has just finished: try again." : `Upgrade first: ${old.join(", ")}.`;
+    throw new ApiError("conflict", `Service discovery is unavailable until every node is upgraded. ${remedy}`);
   }
   const service = table.services.find((each) => each.key === key);
   if (service !== undefined) return { directory: new Directory(table), service };
   throw new ApiError(
     "conflict",
-    `The range ${table.range} has no address left for ${key}. Remove services that nobody needs.`,
+    `The address range ${table.range} has no free address for ${key}. Remove unused services.`,
   );
 }
 
@@ -94,7 +99,7 @@ function networkView({ directory, service }: Listed): NetworkView {
   const { namespace, name } = splitServiceKey(key);
   const others = directory.table.services.filter((each) => each !== service && !each.isRemoved);
   const own = [name, `${name}.${namespace}`, `${name}.${namespace}.${serviceZone}`];
-  // An alias gives way to a service of that name.
+  // A service name takes precedence over an alias.
   const leadsHere = (each: string) => {
     const found = lookUp(directory, service, each);
     return found.kind === "addresses" && found.addresses.includes(address);

@@ -1,3 +1,5 @@
+// Collects the redacted API views and node logs that make up a debug bundle.
+
 import type { BundleFile } from "../../../../api/contract/index.ts";
 import type { RouteName, RouteResponse } from "../../../../api/contract/routes.ts";
 import {
@@ -14,7 +16,7 @@ import type { NodeContext } from "../../../../node/context.ts";
 import type { MachineDesk } from "./machine-desk.ts";
 
 const maxEvents = 5_000;
-/** The logs of so many machines are in memory at a time. */
+/** Limits how many nodes' logs are in memory at once. */
 const machinesAtOnce = 8;
 
 /** The handlers whose responses make up a bundle. */
@@ -27,7 +29,9 @@ type Parts = Pick<NodeContext, "state"> & {
 
 type Clean = ReturnType<typeof forStrangers>;
 
-/** The files of a bundle. Each passes `forStrangers`; one that cannot be had says why. */
+/**
+ * Yields the redacted files of a bundle. A file that cannot be collected holds the error instead.
+ */
 export async function* bundleFiles(
   { handlers, desk, state }: Parts,
   request: RouteRequest<"debugBundle">,
@@ -105,7 +109,7 @@ async function filesOf(
   }
 }
 
-/** Field by field, where it has any: escapes would hide what is looked for. */
+/** Redacts a JSON line field by field, because escaping would hide secrets from a text search. */
 function cleanLine(line: string, clean: Clean): string {
   try {
     return JSON.stringify(clean(redactLogRecord(JSON.parse(line))));

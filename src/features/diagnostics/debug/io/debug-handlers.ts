@@ -1,3 +1,5 @@
+// API handlers for log levels and debug bundles.
+
 import { auditEntry, auditedCluster } from "../../../../api/server/audit.ts";
 import type { Handlers } from "../../../../api/server/handler.ts";
 import type { NodeContext } from "../../../../node/context.ts";
@@ -20,7 +22,7 @@ export const debugHandlers: Handlers<"debug", Deps> = {
       auditEntry(
         "log-level",
         auditedCluster,
-        body.level ?? "as started",
+        body.level ?? "default",
         query.nodes !== "" && query.nodes,
       ),
     handle: async ({ query, body, signal }, { desk }) =>

@@ -2,7 +2,10 @@ import { z } from "zod";
 import { levelChangeSchema } from "../../../../api/contract/observability/debug.ts";
 import { unaryProtocol } from "../../../../transport/index.ts";
 
-/** The response depends on the kind; `machine-desk.ts`, which is loaded on demand, validates it. */
+/**
+ * Reads or sets a peer's log levels (`levels`), or fetches its debug information (`account`). The
+ * response depends on the kind, and is validated by the lazily loaded `DebugService`.
+ */
 export const debugProtocol = unaryProtocol({
   id: "/skein/debug/1",
   request: z.lazy(() =>

@@ -1,3 +1,5 @@
+// Both ends of the debug protocol: the log levels, settings and recent logs of a node.
+
 import { open } from "node:fs/promises";
 import { loadavg, release } from "node:os";
 import { z } from "zod";
@@ -18,7 +20,7 @@ type DebugParts = Pick<
   "version" | "settings" | "paths" | "state" | "proxy" | "ownLog" | "logger"
 > & { readonly call: UnaryClient<DebugRequest, unknown> };
 
-/** With the daemon's own lines it fits into one answer. */
+/** Fits in one response together with the daemon's log. */
 const proxyLogBytes = 128 * 1024;
 
 const accountSchema = z.object({
@@ -27,10 +29,10 @@ const accountSchema = z.object({
   proxyLog: z.array(z.string()),
 });
 
-/** What a machine tells of itself. */
+/** A node's versions, settings and recent logs. */
 export type Account = z.infer<typeof accountSchema>;
 
-/** Asks any machine about its daemon and its proxy, and answers for this one. */
+/** Queries the daemon and proxy of any node, and serves such queries for this node. */
 export class MachineDesk {
   readonly #parts: DebugParts;
 
@@ -38,13 +40,16 @@ export class MachineDesk {
     this.#parts = parts;
   }
 
-  /** By name. */
+  /** Sorted by name. */
   get nodes(): readonly ClusterNode[] {
     const { nodes } = this.#parts.state.get();
     return [...nodes.values()].sort((a, b) => compareText(a.name, b.name));
   }
 
-  /** Of the machines with these names, or of all. One that does not answer has its row, too. */
+  /**
+   * Reads or sets the log levels of the named nodes, or of all. An unreachable node gets an error
+   * row.
+   */
   async levels(
     names: string,
     { change, signal }: Abortable & { readonly change?: LevelChange },
@@ -52,7 +57,7 @@ export class MachineDesk {
     const asked = names.split(",").filter((name) => name !== "");
     const unknown = asked.find((name) => !this.nodes.some((node) => node.name === name));
     if (unknown !== undefined) {
-      throw new ApiError("not_found", `There is no node "${unknown}". See: skein node ls`);
+      throw new ApiError("not_found", `Node "${unknown}" not found. See: skein node ls`);
     }
     const rowOf = async (node: ClusterNode) => {
       try {
@@ -65,7 +70,6 @@ export class MachineDesk {
     return await Promise.all(chosen.map(rowOf));
   }
 
-  /** Rejects with why the machine gives none. */
   async account(node: ClusterNode, { signal }: Abortable): Promise<Account> {
     return accountSchema.parse(await this.#ask(node, { kind: "account" }, signal));
   }
@@ -98,7 +102,7 @@ export class MachineDesk {
   async #ownLevels(change: LevelChange | undefined, wanted: Abortable): Promise<LogLevelsView> {
     const { ownLog, settings, logger } = this.#parts;
     if (change !== undefined) {
-      // Before, so that a log that falls silent says why.
+      // Logged first, since the new level may suppress it.
       logger.warn({ to: change.level ?? "usual", forMs: change.forMs }, "log level changed");
       ownLog.levels.set(change);
     }
@@ -108,7 +112,7 @@ export class MachineDesk {
       return { ...own, proxy, problem: null };
     } catch (error) {
       const isOld = codeOf(error) === "proxy_refused";
-      const problem = isOld ? "Its proxy runs since before the upgrade." : messageOf(error);
+      const problem = isOld ? "Its proxy still runs the version from before the upgrade." : messageOf(error);
       return { ...own, proxy: null, problem };
     }
   }
@@ -118,7 +122,7 @@ function viewOf({ level, usual, untilMs }: LevelInForce): NonNullable<LogLevelsV
   return { level, usual, until: untilMs === undefined ? null : timeText(untilMs) };
 }
 
-/** Whole ones only. */
+/** Returns the last complete lines of a file. */
 async function lastLinesOf(path: string): Promise<string[]> {
   try {
     await using file = await open(path);

@@ -6,7 +6,9 @@ import { debugHandlers } from "./debug-handlers.ts";
 import { debugProtocol } from "./debug-protocol.ts";
 import type { MachineDesk } from "./machine-desk.ts";
 
-/** Bundles and log levels, for this machine and of it. Loads nothing until somebody asks. */
+/**
+ * Serves debug bundles and log levels to clients and peers. The implementation loads on first use.
+ */
 export function startDebugging(context: NodeContext, sources: BundleSources) {
   const desk = async (): Promise<MachineDesk> =>
     new (await import("./machine-desk.ts")).MachineDesk({ ...context, call });

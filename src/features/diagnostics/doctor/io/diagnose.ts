@@ -1,3 +1,5 @@
+// Turns the self-check results of all nodes into the findings of `skein doctor`.
+
 import type {
   DoctorLink,
   DoctorNode,
@@ -12,7 +14,7 @@ import { clockProblemMs } from "../../../../node/report/clock-warning.ts";
 import type { Sight } from "../../network/io/on-site.ts";
 import { namesFindings, namesOfNode } from "./names-findings.ts";
 
-/** What one node found out about itself and its links. */
+/** The result of a node's checks of itself and its links. */
 export type Examination = {
   readonly version: string;
   readonly engine: string;
@@ -21,21 +23,21 @@ export type Examination = {
   readonly diskFreeBytes: number | null;
   readonly diskCapacityBytes: number | null;
   readonly forwardsPackets: boolean | null;
-  /** Sentences about ports that it cannot serve. */
+  /** Messages about ports that the node cannot serve. */
   readonly portProblems: readonly string[];
-  /** Sentences that say themselves what to do. */
+  /** Messages that include their own remedy. */
   readonly warnings: readonly string[];
   readonly warningReasons?: readonly NodeWarning["reason"][] | undefined;
-  /** Containers that a former identity of the machine has left running. */
+  /** Containers left running by a previous node identity on the same host. */
   readonly leftovers: readonly string[];
   readonly names?: Sight | undefined;
   readonly links: readonly {
     readonly to: NodeId;
-    /** Null when no answer came. */
+    /** Null if the peer did not respond. */
     readonly roundTripMs: number | null;
     readonly clockAheadMs: number | null;
     readonly port: DoctorLink["port"];
-    /** Why requests that arrive here would not get to tasks there. */
+    /** Why requests cannot be proxied from this node to the peer's tasks. */
     readonly dataPathProblem?: string | undefined;
     readonly isDataPathTimeout?: boolean | undefined;
   }[];
@@ -45,18 +47,18 @@ export type ExaminedNode =
   | { readonly node: ClusterNode; readonly result: Examination }
   | { readonly node: ClusterNode; readonly error: string };
 
-/** Elections and acknowledged writes wait for the disk: slower ones make the cluster slow. */
+/** Elections and commits wait for fsync, so a slower disk slows the cluster. */
 const slowSyncMs = 100;
 const fullDiskShare = 0.95;
-/** Certificates and tokens are judged by each machine's own clock. */
+/** Each node validates certificates and tokens against its own clock. */
 const clockWarningMs = 1_000;
-/** Wall clocks tell whole milliseconds. */
+/** The resolution of wall clocks. */
 const clockStepMs = 1;
 const slowLinkMs = 500;
 
 type Judged = ExaminedNode & { readonly name: string };
 
-/** What is wrong, by what the nodes found out. Pure: the same facts give the same words. */
+/** Derives the findings from the nodes' results. Pure. */
 export function diagnose(examined: readonly ExaminedNode[], self: NodeId): DoctorView {
   const judged: readonly Judged[] = examined.map((each) => ({ ...each, name: each.node.name }));
   const links = linksOf(judged);
@@ -92,14 +94,14 @@ function linksOf(examined: readonly Judged[]): DoctorLink[] {
   });
 }
 
-/** How far each node's clock is ahead of the asking node's. */
+/** How far each node's clock is ahead of the local one. */
 function clocksOf(examined: readonly Judged[], self: NodeId): ReadonlyMap<NodeId, number> {
   const own = examined.find(({ node }) => node.id === self);
   const clocks = new Map<NodeId, number>([[self, 0]]);
   if (own === undefined || !("result" in own)) return clocks;
   for (const { to, clockAheadMs, roundTripMs } of own.result.links) {
     if (clockAheadMs === null) continue;
-    // The other clock was read at some time during the round trip: less than that shows nothing.
+    // The peer read its clock at some point in the round trip, so smaller offsets are noise.
     const isMeasurable = Math.abs(clockAheadMs) > (roundTripMs ?? 0) / 2 + clockStepMs;
     clocks.set(to, isMeasurable ? clockAheadMs : 0);
   }
@@ -139,29 +141,29 @@ function nodesWithoutAnswer(
       const names = reachedBy.map(({ from }) => from).join(", ");
       return [
         problem(
-          `${by} gets no answer from ${each.name}, while ${names} ${reachedBy.length === 1 ? "does" : "do"}: the way between ${by} and ${each.name} is cut.`,
-          `Look at the network between ${by} and ${each.name}.`,
+          `${by} cannot reach ${each.name}, but ${names} can: the link between ${by} and ${each.name} is broken.`,
+          `Check the network between ${by} and ${each.name}.`,
         ),
       ];
     }
     const ports = new Set(others.map(({ port }) => port));
     const silent = ports.has("refused") || ports.has("open") ? `${each.name}'s daemon` : each.name;
-    return [problem(`No node gets an answer from ${silent}.`, remedyOfSilence(each, ports))];
+    return [problem(`No node can reach ${silent}.`, remedyOfSilence(each, ports))];
   });
 }
 
 function remedyOfSilence({ name, node }: Judged, ports: ReadonlySet<DoctorLink["port"]>): string {
   const address = node.address;
   if (ports.has("refused")) {
-    return `The machine answers but nothing listens at ${address}: start the daemon on ${name}.`;
+    return `The host is up, but nothing listens at ${address}: start the daemon on ${name}.`;
   }
   if (ports.has("open")) {
-    return `Its port ${address} is open but its daemon does not answer: look at the daemon's log on ${name}.`;
+    return `Port ${address} is open, but the daemon does not respond: check the daemon's log on ${name}.`;
   }
-  return `Nothing answers at ${address}: check that ${name} is on, its network and its firewall. If it is gone for good, this removes it, or first names data that only it has: skein node rm ${name} (where it took the quorum with it: skein recover)`;
+  return `No response from ${address}: check that ${name} is up, and check its network and firewall. If it is permanently lost, remove it; data that only it holds is listed first: skein node rm ${name} (if the quorum was lost with it: skein recover)`;
 }
 
-/** Between nodes that both answered somebody. One that is silent altogether is told of once. */
+/** Checks the links to responding nodes. An unresponsive node gets a single finding instead. */
 function brokenLinks(examined: readonly Judged[], links: readonly DoctorLink[]): Finding[] {
   const silent = new Set(examined.filter((each) => !("result" in each)).map(({ name }) => name));
   const findings: Finding[] = [];
@@ -169,25 +171,25 @@ function brokenLinks(examined: readonly Judged[], links: readonly DoctorLink[]):
     const { from, to, isUp, port, address, roundTripMs } = link;
     if (silent.has(to)) continue;
     if (!isUp)
-      findings.push(problem(`${from} does not reach ${to}: ${wordsFor(link)}.`, remedyOf(link)));
+      findings.push(problem(`${from} cannot reach ${to}: ${wordsFor(link)}.`, remedyOf(link)));
     else if (port !== "open") {
       findings.push({
         severity: "warning",
         message: `${from} cannot open a connection to ${to} (${address}: ${port.replace("_", " ")}); it uses the one that ${to} opened.`,
-        remedy: `Where ${to} can only dial out, this is how it works. Else open port ${address} for ${from}.`,
+        remedy: `This is expected if ${to} can only make outbound connections. Otherwise open port ${address} for ${from}.`,
       });
     } else if (roundTripMs !== null && roundTripMs > slowLinkMs) {
       findings.push({
         severity: "warning",
-        message: `The way from ${from} to ${to} and back takes ${Math.round(roundTripMs)} ms.`,
-        remedy: "Look at the network between them, and at how busy the two machines are.",
+        message: `The round trip from ${from} to ${to} takes ${Math.round(roundTripMs)} ms.`,
+        remedy: "Check the network between the two nodes, and their load.",
       });
     }
   }
   return findings;
 }
 
-/** Grouped by the node that is not reached, and why: what is wrong with one concerns all others. */
+/** Groups by target and cause, since a fault on one node affects all its peers. */
 function brokenDataPaths(examined: readonly Judged[]): Finding[] {
   const broken = examined.flatMap((each) => {
     if (!("result" in each)) return [];
@@ -204,10 +206,10 @@ function brokenDataPaths(examined: readonly Judged[]): Finding[] {
     const from = group.map((each) => each.from).join(", ");
     return [
       problem(
-        `Requests that reach ${from} do not get to tasks on ${first.to}: ${first.why}`,
+        `Requests cannot be proxied from ${from} to tasks on ${first.to}: ${first.why}`,
         first.isDataPathTimeout
-          ? `The proxy on ${first.to} hangs or is overloaded, or the network loses large packets.`
-          : `Certificates are judged by each machine's clock: compare the clocks. If they agree, look at the log of the proxy on ${first.to}.`,
+          ? `The proxy on ${first.to} is hung or overloaded, or the network drops large packets.`
+          : `Compare the nodes' clocks, since certificates are validated against them. If they agree, check the proxy's log on ${first.to}.`,
       ),
     ];
   });
@@ -216,25 +218,25 @@ function brokenDataPaths(examined: readonly Judged[]): Finding[] {
 function wordsFor({ port, address }: DoctorLink): string {
   switch (port) {
     case "open":
-      return `port ${address} is open, but no answer comes from the daemon`;
+      return `port ${address} is open, but the daemon does not respond`;
     case "refused":
       return `nothing listens at ${address}`;
     case "timed_out":
-      return `${address} does not answer`;
+      return `the connection to ${address} timed out`;
     case "unreachable":
-      return `there is no way to ${address}`;
+      return `there is no route to ${address}`;
   }
 }
 
 function remedyOf({ from, to, port, address }: DoctorLink): string {
   switch (port) {
     case "open":
-      return `Look at the daemon's log and the load on ${to}: it may be too busy to answer, or another program or cluster listens at ${address}.`;
+      return `Check the daemon's log and the load on ${to}: it may be overloaded, or another program or cluster may be listening at ${address}.`;
     case "refused":
-      return `Is the daemon's --listen on ${to} what others reach at ${address}? See --advertise.`;
+      return `Check that ${address} leads to the daemon's --listen address on ${to}. See --advertise.`;
     case "timed_out":
     case "unreachable":
-      return `Check the firewall of ${to} and the network between ${from} and ${to}: one TCP port, ${address}, has to be open.`;
+      return `Check the firewall of ${to} and the network between ${from} and ${to}: the cluster port, ${address}, must be open for TCP.`;
   }
 }
 
@@ -244,7 +246,7 @@ function findingsOf(name: string, result: Examination): Finding[] {
   if (engineError !== null) {
     findings.push(
       problem(
-        `The container engine of ${name} does not answer: ${engineError}`,
+        `The container engine on ${name} is not responding: ${engineError}`,
         `Start the engine on ${name}, for example: sudo systemctl restart docker`,
       ),
     );
@@ -253,36 +255,36 @@ function findingsOf(name: string, result: Examination): Finding[] {
     const names = result.leftovers.join(" ");
     findings.push({
       severity: "warning",
-      message: `${name} was set up anew, and ${counted(result.leftovers.length, result.engine.startsWith("docker") ? "container" : "program")} of before still run: ${names}.`,
-      remedy: `Each stops when a task needs its volume, port or place. To stop them now, on ${name}: ${result.engine.startsWith("docker") ? "docker stop" : "kill"} ${names}`,
+      message: `${name} was reinitialized, and still runs ${counted(result.leftovers.length, result.engine.startsWith("docker") ? "container" : "program")} from before: ${names}.`,
+      remedy: `Each is stopped when a task needs its volume, port or slot. To stop them now, on ${name}: ${result.engine.startsWith("docker") ? "docker stop" : "kill"} ${names}`,
     });
   }
   for (const message of result.portProblems) {
-    const what = `${name} does not answer on a port: ${message}`;
-    findings.push(problem(what, "It is tried again every second and is served once it can be."));
+    const what = `${name} cannot serve a port: ${message}`;
+    findings.push(problem(what, "The node retries every second, and serves the port once it is available."));
   }
   for (const message of result.warnings) findings.push(problem(`${name}: ${message}`, ""));
   if (result.names !== undefined) findings.push(...namesFindings(name, result.names));
   if (result.forwardsPackets === false && result.engine.startsWith("docker")) {
     findings.push({
       severity: "warning",
-      message: `${name} does not forward packets: its containers reach nothing outside of it.`,
+      message: `IP forwarding is disabled on ${name}: its containers cannot reach other hosts.`,
       remedy: `On ${name}: sysctl -w net.ipv4.ip_forward=1`,
     });
   }
   if (diskSyncMs === null) {
     findings.push(
       problem(
-        `The data directory of ${name} cannot be written to.`,
-        "Look at the disk: is it full, or mounted read-only?",
+        `The data directory of ${name} is not writable.`,
+        "Check whether the disk is full or mounted read-only.",
       ),
     );
   } else if (diskSyncMs > slowSyncMs) {
     findings.push({
       severity: "warning",
-      message: `The disk of ${name} takes ${Math.round(diskSyncMs)} ms to write something for good.`,
+      message: `The disk of ${name} takes ${Math.round(diskSyncMs)} ms to sync a write.`,
       remedy:
-        "Every change waits for the disks of a majority. Use a faster one, or find what keeps it busy.",
+        "Every change waits for the disks of a quorum. Use a faster disk, or find what keeps it busy.",
     });
   }
   if (diskFreeBytes !== null && diskCapacityBytes !== null && diskCapacityBytes > 0) {
@@ -290,7 +292,7 @@ function findingsOf(name: string, result: Examination): Finding[] {
     if (share > fullDiskShare) {
       findings.push(
         problem(
-          `The disk of ${name} is ${Math.floor(share * 100)} % full.`,
+          `The disk of ${name} is ${Math.floor(share * 100)}% full.`,
           `Free space on ${name}, for example: docker image prune`,
         ),
       );
@@ -306,7 +308,7 @@ function clockFinding(name: string, aheadMs: number | undefined, by: string): Fi
     {
       severity: offMs < clockProblemMs ? "warning" : "problem",
       message: `The clock of ${name} is ${formatDuration(offMs)} ${aheadMs > 0 ? "ahead of" : "behind"} that of ${by}.`,
-      remedy: "Set the clocks by NTP: tokens and certificates are judged by them.",
+      remedy: "Synchronize the clocks with NTP: tokens and certificates are validated against them.",
     },
   ];
 }
@@ -314,7 +316,7 @@ function clockFinding(name: string, aheadMs: number | undefined, by: string): Fi
 function differentVersions(examined: readonly Judged[]): Finding[] {
   const byVersion = Map.groupBy(
     examined.flatMap((each) => ("result" in each ? [each] : [])),
-    // One that was installed has no digest behind its version, as one that an upgrade brought has.
+    // Ignore the digest suffix, which upgraded nodes have and freshly installed ones lack.
     ({ result }) => result.version.split("+")[0],
   );
   if (byVersion.size < 2) return [];
@@ -325,7 +327,7 @@ function differentVersions(examined: readonly Judged[]): Finding[] {
     {
       severity: "warning",
       message: `The nodes run different versions: ${text}.`,
-      remedy: "Fine while you upgrade them one by one; do not leave it so.",
+      remedy: "This is expected during a rolling upgrade. Otherwise, upgrade the older nodes.",
     },
   ];
 }

@@ -1,3 +1,5 @@
+// The API handler for `skein doctor`.
+
 import type { Handlers } from "../../../../api/server/handler.ts";
 import { checkClusterWide, unfiltered } from "../../../../api/server/rbac/checks.ts";
 import { keepMessages } from "../../../../api/views/redact.ts";

@@ -1,3 +1,5 @@
+// Runs the checks of `skein doctor` on this node, and collects the results of all nodes.
+
 import { z } from "zod";
 import type { DoctorView } from "../../../../api/contract/index.ts";
 import { deadline } from "../../../../lib/async.ts";
@@ -24,18 +26,17 @@ import type { Credentials } from "../../../../transport/io/pki/credentials.ts";
 import { type Sight, sightSchema } from "../../network/io/on-site.ts";
 import { diagnose, type Examination, type ExaminedNode } from "./diagnose.ts";
 
-/** One node examines no more links than this; more than so many nodes are sampled. */
+/** A node checks at most this many links, so larger clusters are sampled. */
 const maxLinks = 64;
-/** One node names no more of its ports that do not answer. */
 const maxPortProblems = 20;
 const maxWarnings = 20;
 const maxLeftovers = 20;
 const maxTextLength = 500;
 const pingMs = 4_000;
 const engineMs = 3_000;
-/** For all that one node tries, all at once. */
+/** Covers all of a node's checks, which run concurrently. */
 const examineMs = 8_000;
-/** Examinations that a node works on at a time: each writes to its disk. */
+/** Limits concurrent self-checks, since each writes to the disk. */
 const maxParallel = 4;
 
 const portState = z.enum(["open", "refused", "timed_out", "unreachable"]);
@@ -48,14 +49,14 @@ const examinationSchema = z.object({
   diskFreeBytes: z.number().nullable(),
   diskCapacityBytes: z.number().nullable(),
   forwardsPackets: z.boolean().nullable(),
-  /** Absent from a node of an earlier version. */
+  /** Not sent by older nodes. */
   portProblems: z.array(z.string().max(maxTextLength)).max(maxPortProblems).default([]),
-  /** Absent from a node of an earlier version. */
+  /** Not sent by older nodes. */
   warnings: z.array(z.string().max(maxTextLength)).max(maxWarnings).default([]),
-  /** One for each of `warnings`. Absent from a node of 0.2. */
+  /** Parallel to `warnings`. Not sent by 0.2. */
   warningReasons: z.array(nodeWarningSchema.shape.reason).max(maxWarnings).optional(),
   leftovers: z.array(z.string().max(256)).max(maxLeftovers).default([]),
-  /** Absent from a node of an earlier version. */
+  /** The service discovery check. Not sent by older nodes. */
   names: sightSchema.optional(),
   links: z
     .array(
@@ -64,9 +65,9 @@ const examinationSchema = z.object({
         roundTripMs: z.number().nullable(),
         clockAheadMs: z.number().nullable(),
         port: portState,
-        /** Absent from a node of an earlier version. */
+        /** Not sent by older nodes. */
         dataPathProblem: z.string().max(maxTextLength).optional(),
-        /** Absent from a node of 0.2. */
+        /** Not sent by 0.2. */
         isDataPathTimeout: z.boolean().optional(),
       }),
     )
@@ -90,16 +91,15 @@ export const pingProtocol = unaryProtocol({
 type DoctorOptions = Pick<NodeContext, "self" | "state" | "network" | "clock" | "runtime"> & {
   readonly version: string;
   readonly dataDirectory: string;
-  /** Why ports of this node do not answer. */
+  /** Messages about ports that this node cannot serve. */
   readonly portProblems: () => readonly string[];
-  /** What else a person has to look at on this node. */
   readonly warnings: () => readonly NodeWarning[];
   readonly examineNames: (signal: AbortSignal) => Promise<Sight>;
-  /** What this node's proxy shows to the others'. */
+  /** The credentials that this node's proxy presents to its peers. */
   readonly credentials: () => Credentials;
 };
 
-/** Tests the links between nodes, and the nodes themselves; every node can be asked. */
+/** Checks nodes and the links between them. Any node can coordinate a run. */
 export class Doctor {
   readonly #options: DoctorOptions;
   readonly #callExamine: UnaryClient<object, Examination>;
@@ -115,7 +115,7 @@ export class Doctor {
     );
   }
 
-  /** Asks every node to test itself and its links, and says what is wrong. */
+  /** Has every node check itself and its links, and returns the findings. */
   async view({
     signal,
     audience,
@@ -143,7 +143,7 @@ export class Doctor {
   }
 
   async #examine(signal: AbortSignal): Promise<Examination> {
-    if (this.#underWay >= maxParallel) throw new Error("It is being examined by others already.");
+    if (this.#underWay >= maxParallel) throw new Error("Too many checks are already running on this node. Try again.");
     this.#underWay += 1;
     try {
       const { self, state, version, dataDirectory, portProblems, warnings } = this.#options;
@@ -193,7 +193,7 @@ export class Doctor {
 
   async #leftovers(signal: AbortSignal): Promise<readonly string[]> {
     using limit = deadline(this.#options.clock, { timeoutMs: engineMs, signal });
-    // That the engine does not answer is a finding of its own.
+    // An unresponsive engine is reported separately.
     const names = await this.#options.runtime.leftovers?.(limit).catch(() => []);
     return (names ?? []).slice(0, maxLeftovers).map((name) => name.slice(0, 256));
   }
@@ -225,7 +225,7 @@ export class Doctor {
     };
   }
 
-  /** The second of two: the first may have had to connect. */
+  /** Pings twice and measures the second, since the first may include connection setup. */
   async #ping(
     to: NodeId,
     signal: AbortSignal,

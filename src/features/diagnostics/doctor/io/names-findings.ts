@@ -1,3 +1,5 @@
+// Turns a node's service discovery check into findings for `skein doctor`.
+
 import type { DoctorNode, Finding } from "../../../../api/contract/index.ts";
 import { blockedWords, type Sight } from "../../network/io/on-site.ts";
 import { hasFirewall, wayWords } from "../../network/io/own-names.ts";
@@ -7,7 +9,7 @@ export function namesOfNode({ names, untried }: Sight): DoctorNode["names"] {
   return { way, reason, remedy, untried: untried ?? null };
 }
 
-/** A lesser way is no failure: a laptop without root runs all but calls between services. */
+/** A fallback backend is only a warning: without root, everything but service connections works. */
 export function namesFindings(
   node: string,
   { names, blocked, lacksWayOut }: Sight,
@@ -15,18 +17,18 @@ export function namesFindings(
   const problems = names.problems.map((text) => ({ message: `${node}: ${text}`, remedy: "" }));
   if (blocked !== undefined) problems.push(blockedWords(node, blocked));
   const findings = problems.map((words): Finding => ({ severity: "problem", ...words }));
-  // Only a warning: a network may have routes to the containers themselves.
+  // Only a warning, since the network may route to the containers directly.
   if (lacksWayOut) {
     findings.push({
       severity: "warning",
-      message: `${node} has no rule that lets its containers reach hosts outside the cluster, as after a flush of its firewall.`,
-      remedy: `Restart Docker on ${node}: it makes that rule at its start.`,
+      message: `${node} has no masquerade rule, as after a firewall flush: its containers cannot reach hosts outside the cluster.`,
+      remedy: `Restart Docker on ${node}, which recreates the rule.`,
     });
   }
   if (names.way === "nftables") return findings;
   const { message, remedy } = wayWords(node, names);
   const lost = hasFirewall(names)
     ? ""
-    : " Its containers are not kept from each other, nor internal ones from the outside.";
+    : " Its containers are not isolated from each other, nor internal ones from external hosts.";
   return [...findings, { severity: "warning", message: message + lost, remedy }];
 }

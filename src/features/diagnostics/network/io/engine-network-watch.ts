@@ -1,3 +1,5 @@
+// Warns when the container engine's bridge, masquerade rule or IP forwarding disappears.
+
 import { selectChanges, startController } from "../../../../lib/index.ts";
 import { runTool } from "../../../../lib/io/run-tool.ts";
 import { nodeWarning } from "../../../../model/reasons/warning.ts";
@@ -10,19 +12,23 @@ import { lacksWayOut } from "./way-out.ts";
 
 const checkEveryMs = 60_000;
 
-/** What the engine sets up at its start and never repairs, and what is wrong without it. */
+/**
+ * Network setup that the engine creates at startup and never repairs, with the effect of losing it.
+ */
 const parts = [
-  ["bridge", "is gone or down: its containers cannot be reached"],
-  ["IP forwarding", "was switched off: its containers reach no other host"],
+  ["bridge", "is missing or down: its containers are unreachable"],
+  ["IP forwarding", "was disabled: its containers cannot reach other hosts"],
   [
     "masquerade rule",
-    "is gone, as after a firewall flush: its containers reach no host outside the cluster",
+    "is missing, as after a firewall flush: its containers cannot reach hosts outside the cluster",
   ],
 ] as const;
 
 type Part = (typeof parts)[number][0];
 
-/** Warns when a part of the engine's network disappears. One that never existed may be unwanted. */
+/**
+ * Warns only about parts that were seen before. One that never existed may be disabled on purpose.
+ */
 export function watchEngineNetwork(
   {
     self,
@@ -41,7 +47,7 @@ export function watchEngineNetwork(
       .reports.get(self)
       ?.tasks.flatMap(({ network }) => network?.address ?? []) ?? [];
   const reconcile = async () => {
-    // The tasks may have failed because of it, so a warning stays without them.
+    // The fault may have killed the tasks, so keep checking while there is a warning.
     if (addresses().length === 0 && warnings.length === 0) return;
     const present = await inspect(addresses());
     for (const [part] of parts) if (present[part]) seen.add(part);
@@ -63,7 +69,7 @@ export function watchEngineNetwork(
       reconcile,
       resyncMs: checkEveryMs,
       retryMaxMs: checkEveryMs,
-      failureMessage: "engine network not checked",
+      failureMessage: "cannot check the engine network",
       clock,
       logger,
     }),

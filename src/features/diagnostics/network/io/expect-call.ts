@@ -1,3 +1,5 @@
+// Predicts from the discovery table whether a service can connect to a target, and if not, why.
+
 import { firstClientPort } from "../../../../agent/index.ts";
 import type { Target } from "../../../../api/contract/index.ts";
 import { portTexts } from "../../../../api/views/task-network.ts";
@@ -27,7 +29,7 @@ import {
 } from "../../../../proxy/discovery/index.ts";
 import { someOf } from "./own-names.ts";
 
-/** They are a part of the JSON output: none is ever renamed. */
+/** Part of the JSON output: never rename these codes. */
 type Cause =
   | "unknown_name"
   | "no_network"
@@ -47,19 +49,22 @@ type Cause =
   | "not_known";
 
 export type Verdict = {
-  /** Null: nothing stands in the way. */
+  /** Null if nothing blocks the connection. */
   readonly cause: Cause | null;
   readonly message: string;
   readonly remedy: string;
 };
 
-/** What should come of a call, by what is agreed and reported. */
+/** The expected result of a connection, from the replicated and observed state. */
 export type Expectation = Verdict & {
-  /** The port to try: where none was asked for, one on which somebody listens. */
+  /** The port to probe. If none was requested, one on which a task listens. */
   readonly port?: number | undefined;
-  /** It is called by a name or an address that is none of the cluster's. */
+  /** The target name or address is outside the cluster. */
   readonly isOutside?: boolean;
-  /** Who takes the call, or would if it listened. Absent for what is no service. */
+  /**
+   * The tasks that accept the connection, or would if they listened. Absent unless the target is a
+   * service.
+   */
   readonly tasks?: readonly NamedTask[];
 };
 
@@ -71,7 +76,7 @@ export type Question = {
   readonly target: Target;
 };
 
-/** Follows a call by the very functions that the proxy goes by, up to the first thing in its way. */
+/** Traces a connection to its first obstacle, with the same functions that the proxy uses. */
 export function expectCall(question: Question): Expectation {
   const {
     directory,
@@ -81,8 +86,8 @@ export function expectCall(question: Question): Expectation {
   if (from.networks.length === 0) {
     return {
       cause: "no_network",
-      message: `${from.key} has no network at all.`,
-      remedy: "Take `network_mode: none` out of its file.",
+      message: `${from.key} has no network.`,
+      remedy: "Remove `network_mode: none` from its Compose file.",
     };
   }
   if (isAddress(host)) return toAddress(question, host);
@@ -94,7 +99,7 @@ export function expectCall(question: Question): Expectation {
     const remedy = `See: skein why ${from.key} --to ${host.slice("tasks.".length)}`;
     return {
       cause: "not_healthy",
-      message: `${host} lists the healthy replicas, and there is none.`,
+      message: `${host} resolves to the healthy replicas, and there are none.`,
       remedy,
     };
   }
@@ -110,7 +115,7 @@ export function isAddress(host: string): boolean {
   return !Number.isNaN(addressNumber(host));
 }
 
-/** The service of another namespace that may be meant, of which the resolver tells nothing. */
+/** Finds a matching service in another namespace, which the resolver hides from the client. */
 function elsewhere({ directory, from, target: { host } }: Question): NamedService | undefined {
   const found = lookUp(directory, undefined, host);
   const meant =
@@ -139,10 +144,10 @@ export function unknownName({ directory, from, target: { host } }: Question): Ve
   );
   return {
     cause: "unknown_name",
-    message: `Nothing that ${from.key} sees is called "${host}".`,
+    message: `${from.key} cannot resolve the name "${host}".`,
     remedy:
       meant === undefined
-        ? `See whom it may call: skein inspect ${from.key}`
+        ? `List the services that it can reach: skein inspect ${from.key}`
         : `Did you mean "${meant}"?`,
   };
 }
@@ -153,19 +158,19 @@ function apart(from: NamedService, to: NamedService): Verdict {
   const isBeside = splitServiceKey(from.key).namespace === splitServiceKey(to.key).namespace;
   return {
     cause: "no_common_network",
-    message: `They have no common network: ${on(from)}; ${on(to)}.`,
-    remedy: `Name the same network under \`networks\` of both${isBeside ? "" : ", with `external: true` in both files"}.`,
+    message: `The services share no network: ${on(from)}; ${on(to)}.`,
+    remedy: `Add the same network to \`networks\` of both${isBeside ? "" : ", with `external: true` in both files"}.`,
   };
 }
 
 function toOutside({ from, target: { host } }: Question, outside: string): Expectation {
-  const what = `${outside === host ? host : `${host} stands for ${outside}, which`} is outside the cluster`;
+  const what = `${outside === host ? host : `${host} is an alias of ${outside}, which`} is outside the cluster`;
   if (!from.isInternal)
     return { cause: null, message: `${what}.`, remedy: "", isOutside: outside === host };
   return {
     cause: "internal",
     message: `${what}, and all networks of ${from.key} are internal.`,
-    remedy: "Put it on one more network, without `internal: true`.",
+    remedy: "Add it to a network without `internal: true`.",
   };
 }
 
@@ -175,7 +180,7 @@ function toAddress(question: Question, address: string): Expectation {
     return {
       cause: null,
       isOutside: true,
-      message: `${address} is the caller itself; other services are called by their names.`,
+      message: `${address} is the task's own loopback address; use service names to reach other services.`,
       remedy: "",
     };
   }
@@ -195,17 +200,17 @@ function toAddress(question: Question, address: string): Expectation {
   return {
     port,
     cause: barrier,
-    message: `${from.key} is not in x-network.allow of ${to.key}, which names ${someOf(to.allow ?? []) || "nobody"}.`,
+    message: `${from.key} is not in x-network.allow of ${to.key}, which lists ${someOf(to.allow ?? []) || "no service"}.`,
     remedy: `Add "${splitServiceKey(to.key).namespace === namespace ? name : from.key}" to that list.`,
   };
 }
 
-/** Undefined unless the call would wake a service. */
+/** Undefined unless the connection would wake a service that is scaled to zero. */
 function toSleeper({ state, target }: Question, to: NamedService): Expectation | undefined {
   const service = state.services.get(to.key);
   const port = to.wakesAt?.[target.protocol].find((each) => each === (target.port ?? each));
   if (service === undefined || !isAsleep(service) || port === undefined) return undefined;
-  const message = `${to.key} is asleep; a call to ${port}/${target.protocol} wakes it.`;
+  const message = `${to.key} is scaled to zero; a connection to ${port}/${target.protocol} wakes it.`;
   return { port, tasks: [], cause: null, message, remedy: "" };
 }
 
@@ -233,23 +238,23 @@ function toTasks(question: Question, entry: Entry, port: number | undefined): Ex
     return {
       tasks: able,
       cause: "not_listening",
-      message: `Nobody is known to listen on ${port}/udp of ${name}: from ${firstClientPort} on, a UDP port counts only where it is declared.`,
-      remedy: `See that the service has \`expose: ["${port}/udp"]\`.`,
+      message: `No known listener on ${port}/udp of ${name}: UDP ports from ${firstClientPort} up must be declared.`,
+      remedy: `Add \`expose: ["${port}/udp"]\` to the service.`,
     };
   }
   if (able.length > 0) {
     const all = able.flatMap(portTexts);
-    // Only some are named: first those of the kind that was asked for.
+    // The list is truncated, so ports of the requested protocol come first.
     const ports = new Set([...all.filter((text) => text.endsWith(protocol)), ...all]);
     const asked = port === undefined ? `any ${protocol.toUpperCase()} port` : `${port}/${protocol}`;
     return {
       tasks: able,
       cause: "not_listening",
-      message: `Nobody listens on ${asked} of ${name}; it listens on ${someOf([...ports]) || "no port"}.`,
+      message: `${name} does not listen on ${asked}; it listens on ${someOf([...ports]) || "no port"}.`,
       remedy:
         ports.size === 0
           ? `It may still be starting. See: skein logs ${service.key}`
-          : "Call the port that the program listens on, not a published one.",
+          : "Connect to the container port, not the published one.",
     };
   }
   const remedy = `See: skein why ${service.key}`;
@@ -262,11 +267,11 @@ function toTasks(question: Question, entry: Entry, port: number | undefined): Ex
       entry.tasks
         .map(({ nodeId }) => nodeId)
         .filter((node) => memberStatus(question.observations, node) !== "alive"),
-    ) ?? { cause: "no_replica", message: `No replica of ${name} runs.`, remedy }
+    ) ?? { cause: "no_replica", message: `No replica of ${name} is running.`, remedy }
   );
 }
 
-/** Undefined where no machine is silent. */
+/** Undefined if `nodes` is empty. */
 export function silence(
   { state, target }: Question,
   nodes: readonly NodeId[],
@@ -275,7 +280,7 @@ export function silence(
   const names = someOf([...new Set(nodes)].map((node) => nodeName(state, node)));
   return {
     cause: "silent_node",
-    message: `No answer comes from ${names}, where ${target.host} runs.`,
+    message: `No response from ${names}, where ${target.host} runs.`,
     remedy: "See: skein doctor",
   };
 }

@@ -1,3 +1,6 @@
+// Combines the prediction for a service connection with probe results from both ends into a
+// verdict.
+
 import type { NodeId } from "../../../../lib/index.ts";
 import { nodeName } from "../../../../model/state/index.ts";
 import {
@@ -12,14 +15,16 @@ import { blockedWords, type Sight } from "./on-site.ts";
 import { hasFirewall, type MachineNames, processesNeed, wayWords } from "./own-names.ts";
 import type { Probed } from "./probe.ts";
 
-/** What a machine that is called says. Without `names`, it has not answered. */
+/**
+ * The report of a destination node. `names`, its discovery status, is absent if it did not respond.
+ */
 export type FarEnd = {
   readonly node: NodeId;
   readonly names?: MachineNames;
   readonly isOnLoopback?: boolean | undefined;
 };
 
-/** What is known of the one who calls. Without `names`, its machine has not answered. */
+/** The source task and its probe result. `names` is absent if its node did not respond. */
 export type NearEnd = Partial<Sight> & {
   readonly node: string;
   readonly hasNames: boolean;
@@ -28,7 +33,7 @@ export type NearEnd = Partial<Sight> & {
 
 export type Evidence = {
   readonly expected: Expectation;
-  /** Absent where no task of the service runs. */
+  /** Absent if the service has no running task. */
   readonly near?: NearEnd;
   readonly far: readonly FarEnd[];
 };
@@ -40,7 +45,10 @@ const rules: readonly Verdict["cause"][] = [
   "internal",
 ];
 
-/** What was seen counts before what was expected; a rule before a fault, as it would stay. */
+/**
+ * A probe result overrides the prediction. A policy denial is reported before a fault, which it
+ * would outlast.
+ */
 export function explainCall(question: Question, evidence: Evidence): Verdict {
   const { expected, near } = evidence;
   const outcome = near?.probed?.outcome;
@@ -49,11 +57,11 @@ export function explainCall(question: Question, evidence: Evidence): Verdict {
     outcome === "resolved" && expected.cause === "unknown_name" && !isAddress(question.target.host);
   if (outcome === "answered" || outcome === "accepted" || isKnownOutside) {
     if (expected.cause === null) return expected;
-    const message = `Something answers all the same. ${expected.message}`;
+    const message = `The target responds nevertheless. ${expected.message}`;
     return {
       cause: null,
       message,
-      remedy: isRule ? "Where rules are not enforced: skein status" : "",
+      remedy: isRule ? "To see where network policy is not enforced: skein status" : "",
     };
   }
   if (isRule) return unenforcedRule(evidence) ?? expected;
@@ -64,13 +72,13 @@ export function explainCall(question: Question, evidence: Evidence): Verdict {
   );
 }
 
-/** The proxy refuses by the other rules; the way out only a firewall can close. */
+/** The proxy enforces the other policies, but only a firewall can block egress. */
 function unenforcedRule({ expected, near }: Evidence): Verdict | undefined {
   if (expected.cause !== "internal" || near?.names === undefined) return undefined;
   if (hasFirewall(near.names) && !near.isProcess) return undefined;
   return {
     cause: "not_known",
-    message: `${expected.message} But ${near.node} does not enforce that: the way out is open.`,
+    message: `${expected.message} But ${near.node} does not enforce this, so egress is open.`,
     remedy: "See: skein status",
   };
 }
@@ -83,11 +91,11 @@ function nearFault(
   if (names === undefined) {
     return {
       cause: "not_known",
-      message: `No answer comes from ${node}, where the caller runs.`,
+      message: `No response from ${node}, where the source task runs.`,
       remedy: "See: skein doctor",
     };
   }
-  // For what is outside, a container needs at most the resolver, and only if it asks that.
+  // For an external target, only the resolver matters, and only if the container uses it.
   if (isOutside && probed?.outcome !== "no_resolver") return undefined;
   if (names.way === "off") return { cause: "names_off", ...wayWords(node, names) };
   if (blocked !== undefined) {
@@ -100,8 +108,8 @@ function nearFault(
   return {
     cause: "before_names",
     message: isProcess
-      ? `It was started without names. ${processesNeed}`
-      : "Its container was made before its machine had names, and finds none.",
+      ? `The task was started without service discovery. ${processesNeed}`
+      : "The container was created before its node had service discovery, so it cannot resolve service names.",
     remedy: `Replace it: skein restart ${from.key}`,
   };
 }
@@ -111,11 +119,11 @@ function farFault(question: Question, { expected, far }: Evidence): Verdict | un
   if (expected.cause === "not_listening" && far.some(({ isOnLoopback }) => isOnLoopback)) {
     return {
       cause: "localhost_only",
-      message: `${target.host} listens on ${target.port}/${target.protocol} only on its own localhost.`,
-      remedy: "Have its program listen on 0.0.0.0.",
+      message: `${target.host} listens on ${target.port}/${target.protocol} only on localhost.`,
+      remedy: "Make the program listen on 0.0.0.0.",
     };
   }
-  // A call goes on to the next machine: one that works is enough.
+  // Connections fail over between nodes, so one working node is enough.
   if (expected.cause !== null || far.some(({ names }) => names && !names.isProxyOld))
     return undefined;
   for (const { node, names } of far) {
@@ -127,7 +135,7 @@ function farFault(question: Question, { expected, far }: Evidence): Verdict | un
   );
 }
 
-/** Nothing that the cluster knows speaks against it. */
+/** Judges the probe result when the cluster state shows no obstacle. */
 function unforeseen(question: Question, { expected, near }: Evidence): Verdict {
   const outcome = near?.probed?.outcome;
   const isService = expected.tasks !== undefined;
@@ -136,29 +144,29 @@ function unforeseen(question: Question, { expected, near }: Evidence): Verdict {
     return isService ? expected : { ...expected, cause: "not_known" };
   if (outcome === "no_name" && expected.isOutside) return unknownName(question);
   const remedy = isService
-    ? "Unless its program turns callers away, the way to it is broken. See: skein doctor"
-    : `Look at that host and its name, and at the way to it from ${near?.node}. After a flush of the firewall, containers get out again once Docker is restarted.`;
+    ? "Either the program rejects the connection, or the network path to it is broken. See: skein doctor"
+    : `Check that host, its DNS name and the route to it from ${near?.node}. After a firewall flush, restart Docker to restore container egress.`;
   return {
     cause: "failed",
-    message: `${expected.message} No rule forbids the call, yet it fails.`,
+    message: `${expected.message} No policy blocks the connection, but it fails.`,
     remedy,
   };
 }
 
-/** What a try came to, as a part of a sentence. */
+/** Formats a probe result as a sentence fragment. */
 export function probedText({ address, outcome }: Probed, port: number | undefined): string {
   const called = `${address}:${port}`;
   return {
-    no_resolver: "the question for the name got no answer",
+    no_resolver: "the DNS query got no response",
     no_name: "the name has no address",
-    lookup_failed: "the resolver could not find out what the name means",
-    resolved: `it stands for ${address}; without a port nothing was called`,
-    answered: `${called} answered`,
-    accepted: `${called} took the connection`,
-    sent: `a datagram to ${called} was not refused, which is all that UDP shows without an answer`,
-    refused: `${called} refused`,
+    lookup_failed: "the DNS lookup failed",
+    resolved: `it resolves to ${address}; no port was given, so no connection was tried`,
+    answered: `${called} responded`,
+    accepted: `${called} accepted the connection`,
+    sent: `a datagram to ${called} was not refused, which is all that UDP shows without a reply`,
+    refused: `${called} refused the connection`,
     reset: `the connection to ${called} was reset`,
-    timed_out: `${called} did not answer`,
-    unreachable: `there is no way to ${called}`,
+    timed_out: `the connection to ${called} timed out`,
+    unreachable: `there is no route to ${called}`,
   }[outcome];
 }

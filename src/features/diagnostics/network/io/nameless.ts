@@ -11,7 +11,10 @@ import { barrierBetween, describeServices } from "../../../../proxy/discovery/in
 import { processesNeed, someOf, unenforced, wayWords } from "./own-names.ts";
 import type { Inquiry } from "./reach-view.ts";
 
-/** Which containers of a namespace would call others by name in vain, why, and what mends it. */
+/**
+ * Lists the containers of a namespace that need service discovery but lack it, with cause and
+ * remedy.
+ */
 export async function namelessNotices(inquiry: Inquiry, namespace: string): Promise<string[]> {
   const { state, observations, visit, signal } = inquiry;
   const callers = callersIn(state, namespace);
@@ -21,7 +24,7 @@ export async function namelessNotices(inquiry: Inquiry, namespace: string): Prom
     [...byNode].map(async ([node, all]) => {
       const names = (await visit(node, { kind: "names" }, signal))?.names;
       const isProcess = observations.reports.get(node)?.runtime === "process";
-      // Few replicas call each other: they are told of only where a restart is all that it takes.
+      // Replicas rarely connect to each other, so they are listed only if a restart is enough.
       const isEasy = names?.way !== "off" && !isProcess;
       const tasks = all.filter(({ service }) => isEasy || callers.has(service));
       return { node: nodeName(state, node), tasks, isProcess, names };
@@ -36,7 +39,7 @@ export async function namelessNotices(inquiry: Inquiry, namespace: string): Prom
     const { message, remedy } = wayWords(someOf(group.map(({ node }) => node).sort()), names);
     const services = servicesOf(group);
     const lines = [
-      `containers of ${someOf(services)} have no names yet. ${message}`,
+      `containers of ${someOf(services)} cannot resolve service names yet. ${message}`,
       remedy,
       `Then replace them: skein restart ${services.join(" ")}`,
     ];
@@ -48,16 +51,16 @@ export async function namelessNotices(inquiry: Inquiry, namespace: string): Prom
   if (old.length === 0) return notices;
   return [
     ...notices,
-    `containers of ${someOf(old)} have no names yet: they were made before their machine had any, and get them when next replaced. To do that now: skein restart ${old.join(" ")}${unless}`,
+    `containers of ${someOf(old)} cannot resolve service names until they are replaced: they were created before their node had service discovery. To replace them now: skein restart ${old.join(" ")}${unless}`,
   ];
 }
 
-/** Which machines run services of a namespace without keeping them apart as their file says. */
+/** Lists the nodes that run services of a namespace without enforcing their network policy. */
 export async function unenforcedNotices(
   { state, observations, visit, signal }: Inquiry,
   namespace: string,
 ): Promise<string[]> {
-  // Such a machine has a warning in its report: the others need not be asked.
+  // Such a node reports a warning, so the others need not be queried.
   const doubtful = [...observations.reports.values()].filter(
     ({ nodeId, warnings }) =>
       warnings !== undefined && memberStatus(observations, nodeId) === "alive",
@@ -79,7 +82,7 @@ function servicesOf(
   return [...new Set(services)].sort(compareText);
 }
 
-/** Those that have another service to call, or a name of `x-external`. */
+/** Returns the services that may reach another service or have an `x-external` name. */
 function callersIn(state: Inquiry["state"], namespace: string): ReadonlySet<ServiceKey> {
   const all = describeServices(state).filter(({ isRemoved }) => !isRemoved);
   return new Set(
@@ -101,7 +104,7 @@ function replicatedIn(state: Inquiry["state"], namespace: string): ReadonlySet<S
   return new Set([...byService].filter(([, tasks]) => tasks.length > 1).map(([key]) => key));
 }
 
-/** Not those that a roll-out replaces anyway. */
+/** Excludes tasks that a rollout will replace anyway. */
 function namelessTasks(
   { state, observations }: Inquiry,
   callers: ReadonlySet<ServiceKey>,

@@ -1,3 +1,5 @@
+// Probes DNS and connectivity from inside the network namespaces of this node's tasks.
+
 import { networkInterfaces } from "node:os";
 import { z } from "zod";
 import type { Target } from "../../../../api/contract/index.ts";
@@ -20,16 +22,21 @@ const text = z.string().max(2_000);
 
 export const sightSchema = z.object({
   names: machineNamesSchema,
-  /** What a call came to, */
   probed: probedSchema.optional(),
-  /** or why none could be made. */
+  /** Why no probe could be run. */
   untried: text.optional(),
-  /** The resolver does not answer there. With a `rule`, a firewall is why, and that mends it. */
+  /**
+   * The resolver is unreachable from the task. `rule` is set if a firewall is the cause, and fixes
+   * it.
+   */
   blocked: z.object({ rule: text.optional() }).optional(),
   lacksWayOut: z.boolean().optional(),
 });
 
-/** What a machine has seen from the place of one of its tasks. */
+/**
+ * The result of probing from a task. `names` is the node's discovery status, and `lacksWayOut`
+ * means that the masquerade rule is missing.
+ */
 export type Sight = z.infer<typeof sightSchema>;
 
 type OnSiteOptions = {
@@ -39,10 +46,10 @@ type OnSiteOptions = {
 };
 
 const patienceMs = 2_000;
-/** Each takes a process or two. */
+/** Each probe spawns one or two processes. */
 const maxParallel = 4;
 
-/** Makes calls from where the tasks of this machine are. A failure is a finding: nothing throws. */
+/** Runs probes from this node's tasks. Failures are returned as results, never thrown. */
 export class OnSite {
   readonly #options: OnSiteOptions;
   #underWay = 0;
@@ -51,7 +58,7 @@ export class OnSite {
     this.#options = options;
   }
 
-  /** Whether containers get to the fixed addresses at all, as seen by the one that is here longest. */
+  /** Checks from the oldest running container whether service addresses are reachable. */
   async examine(signal: AbortSignal): Promise<Sight> {
     const [oldest] = this.#options
       .statuses()
@@ -89,16 +96,16 @@ export class OnSite {
   ): Promise<Sight> {
     const names = this.#options.names();
     const { resolver } = names;
-    if (resolver === undefined) return { names, untried: "names are off there" };
-    if (network === undefined) return { names, untried: "no container runs there" };
+    if (resolver === undefined) return { names, untried: "service discovery is disabled on the node" };
+    if (network === undefined) return { names, untried: "no container is running on the node" };
     const { address, pid } = network;
     if (address !== undefined && pid === undefined) {
       return {
         names,
-        untried: "its container has just ended, or the daemon does not see its processes",
+        untried: "its container has just exited, or the daemon cannot see its processes",
       };
     }
-    if (this.#underWay >= maxParallel) return { names, untried: "too many tries are under way" };
+    if (this.#underWay >= maxParallel) return { names, untried: "too many probes are in progress" };
     this.#underWay += 1;
     try {
       return { names, ...(await look({ resolver, ...(address && pid && { address, pid }) })) };
@@ -106,14 +113,14 @@ export class OnSite {
       const hint =
         address === undefined || process.getuid?.() === 0
           ? ""
-          : " (it takes a daemon that runs as root)";
+          : " (the daemon must run as root)";
       return { names, untried: `${messageOf(error).slice(0, 500)}${hint}` };
     } finally {
       this.#underWay -= 1;
     }
   }
 
-  /** What answers the machine itself and not its container, a firewall keeps from the container. */
+  /** If the host reaches the resolver but the container does not, a firewall is the cause. */
   async #knock(
     { pid, address, resolver }: Place,
     signal: AbortSignal,
@@ -131,10 +138,10 @@ export class OnSite {
   }
 }
 
-/** Without a `pid`: the machine itself. */
+/** Without a `pid`, the probe runs in the host's network namespace. */
 type Place = Pick<TaskNetwork, "address" | "pid"> & { readonly resolver: string };
 
-/** By UDP and by TCP. The question is one that it passes on to nobody. */
+/** Tests UDP and TCP, with a query that the resolver does not forward. */
 async function isResolverHeard(
   pid: number | undefined,
   resolver: string,
@@ -160,18 +167,18 @@ function bridgeOf(container: string) {
   return undefined;
 }
 
-/** What it means that a machine's resolver is not heard, and what to do. */
+/** Describes an unreachable resolver, with the remedy. */
 export function blockedWords(
   node: string,
   { rule }: NonNullable<Sight["blocked"]>,
 ): { readonly message: string; readonly remedy: string } {
   return rule === undefined
     ? {
-        message: `The resolver of ${node} does not answer.`,
-        remedy: `It is a part of the proxy: look at the proxy's log on ${node}.`,
+        message: `The DNS resolver on ${node} is not responding.`,
+        remedy: `It is part of the proxy: check the proxy's log on ${node}.`,
       }
     : {
-        message: `A firewall on ${node} drops what its containers send to names and services.`,
+        message: `A firewall on ${node} drops DNS queries and service connections from its containers.`,
         remedy: `On ${node}: ${rule}`,
       };
 }

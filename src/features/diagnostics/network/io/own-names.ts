@@ -1,3 +1,6 @@
+// Reports the state of service discovery on this node, and warns if it is degraded or does not
+// enforce network policy.
+
 import { z } from "zod";
 import type { NodeId } from "../../../../lib/index.ts";
 import type { NodeWarning } from "../../../../model/reasons/schemas.ts";
@@ -8,16 +11,18 @@ import { type NamesStatus, namesStatusSchema } from "../../../../proxy/discovery
 import { toStopProxy } from "../../../../proxy/index.ts";
 
 export const machineNamesSchema = namesStatusSchema.extend({
-  /** This way is the one that the daemon was told to take. */
+  /** The backend (`way`) was set explicitly with `--names`. */
   isChosen: z.boolean(),
-  /** It takes no calls of other machines either, as any newer one does with names off. */
+  /**
+   * The proxy predates service discovery. Unlike a newer one with discovery off, it rejects service
+   * connections from peers.
+   */
   isProxyOld: z.boolean().optional(),
 });
 
-/** How names are on one machine. */
 export type MachineNames = z.infer<typeof machineNamesSchema>;
 
-/** What the proxy says, or why it says nothing. */
+/** Returns the status that the proxy reports, or the reason why it reports none. */
 export function ownNames(
   context: Pick<NodeContext, "settings" | "state" | "paths" | "proxy">,
 ): MachineNames {
@@ -26,43 +31,46 @@ export function ownNames(
   if (status !== undefined) return { ...status, isChosen: status.way === settings.names };
   const off = { way: "off", problems: [], isChosen: settings.names === "off" } as const;
   if (state.get().addresses === undefined) {
-    return { ...off, reason: "not all machines of the cluster are upgraded" };
+    return { ...off, reason: "not all nodes are upgraded" };
   }
-  if (proxy.warnings().length === 0) return { ...off, reason: "its proxy has not set them up yet" };
+  if (proxy.warnings().length === 0) return { ...off, reason: "its proxy has not set it up yet" };
   const remedy = toStopProxy(paths.proxySocket);
-  return { ...off, reason: "its proxy runs since before the upgrade", remedy, isProxyOld: true };
+  return { ...off, reason: "its proxy still runs the version from before the upgrade", remedy, isProxyOld: true };
 }
 
-/** Which way a machine has and why, and how it gets the better one, in a sentence each. */
+/** Describes a node's discovery backend, why it is used, and how to get the preferred one. */
 export function wayWords(
   node: string,
   { way, reason, remedy }: NamesStatus,
 ): { readonly message: string; readonly remedy: string } {
-  const how = way === "off" ? "are off" : `work by ${way === "route" ? "a route alone" : way}`;
+  const how = way === "off" ? "is disabled" : `uses ${way === "route" ? "only a route" : way}`;
   return {
-    message: `Names ${how} on ${node}${reason === undefined ? "" : `: ${reason}`}.`,
+    message: `Service discovery ${how} on ${node}${reason === undefined ? "" : `: ${reason}`}.`,
     remedy: remedy === undefined ? "" : `On ${node}: ${remedy}`,
   };
 }
 
-/** Why replacing a task of the process runtime may not give it names. */
-export const processesNeed = "A plain process gets names only where `unshare --mount` is allowed.";
+/** Why a replacement task of the process runtime may still lack service discovery. */
+export const processesNeed = "The process runtime supports service discovery only where `unshare --mount` is allowed.";
 
 type Machine = {
   readonly self: NodeId;
   readonly state: ClusterState;
   readonly names: NamesStatus & { readonly isChosen?: boolean };
   readonly runtime: string;
-  /** Of `--address-range`. */
+  /** The value of `--address-range`. */
   readonly askedRange: string | undefined;
-  /** How long a daemon has run that has not heard its proxy yet, whose rules hold all the while. */
+  /**
+   * The daemon's uptime, if the proxy has not reported yet. The proxy's firewall rules stay in
+   * force meanwhile.
+   */
   readonly unheardForMs?: number | undefined;
 };
 
-/** For so long after its start a daemon waits to hear from its proxy how names are. */
+/** How long a starting daemon waits for the proxy's discovery status. */
 const proxyPatienceMs = 30_000;
 
-/** What a person has to know of names on this machine. That they are off is no news by itself. */
+/** Returns this node's discovery warnings. Disabled discovery alone is not one. */
 export function namesWarnings(machine: Machine): readonly NodeWarning[] {
   const { state, names, askedRange, unheardForMs = proxyPatienceMs } = machine;
   const range = state.addresses?.range;
@@ -79,8 +87,8 @@ export function namesWarnings(machine: Machine): readonly NodeWarning[] {
     ...warnings,
     nodeWarning(
       "address_range_ignored",
-      `--address-range ${askedRange} has no effect: the cluster has agreed on ${range}, and addresses never change`,
-      { remedy: "Leave it out." },
+      `--address-range ${askedRange} has no effect: the cluster already uses ${range}, and addresses never change`,
+      { remedy: "Remove the flag." },
     ),
   ];
 }
@@ -89,7 +97,7 @@ export function hasFirewall({ way }: NamesStatus): boolean {
   return way === "nftables" || way === "iptables";
 }
 
-/** Of the services whose key begins with `prefix`. */
+/** Warns of local services whose network policy is not enforced. `prefix` filters them by key. */
 export function unenforced(
   { self, state, names, runtime }: Omit<Machine, "askedRange">,
   prefix = "",
@@ -114,13 +122,13 @@ export function unenforced(
     return [nodeWarning(reason, summary, { remedy: "Run them with Docker." })];
   }
   const summary = (node?: string) =>
-    `${what(node)}: names ${names.way === "off" ? "are off" : "work without a firewall"}`;
+    `${what(node)}: service discovery ${names.way === "off" ? "is disabled" : "runs without a firewall"}`;
   return [{ ...nodeWarning(reason, summary), message: `${summary()}. See: skein doctor` }];
 }
 
 const maxListed = 5;
 
-/** As many of a list as a sentence bears. */
+/** Joins the first few items, and counts the rest. */
 export function someOf(all: readonly string[]): string {
   const more = all.length - maxListed;
   return `${all.slice(0, maxListed).join(", ")}${more > 0 ? ` and ${more} more` : ""}`;

@@ -1,27 +1,31 @@
+// Resolves a name and opens a test connection from a child process in a task's network namespace.
+
 import { execFile } from "node:child_process";
 import { z } from "zod";
 import type { Target } from "../../../../api/contract/index.ts";
 
 export type Probe = Target & {
   readonly resolver: string;
-  /** Tried behind the name first, as by a task that has the network of its machine. */
+  /** Appended to the name for the first lookup, as in a task on the host network. */
   readonly searchDomain?: string | undefined;
-  /** For an answer of the resolver, and for a connection. */
+  /** Applies to the DNS lookup and to connecting. */
   readonly patienceMs: number;
-  /** A proxy accepts before it has reached the far end: a connection counts once it lasts so long. */
+  /**
+   * How long a connection must stay open to count. The proxy accepts before it reaches the backend.
+   */
   readonly holdMs: number;
 };
 
 export const probedSchema = z.object({
-  /** What the name stood for. */
+  /** The resolved address. */
   address: z.ipv4().optional(),
   outcome: z.enum([
-    // Of the name:
+    // Lookup outcomes.
     "no_resolver",
     "no_name",
     "lookup_failed",
     "resolved",
-    // Of the call; `sent` is a datagram that was neither answered nor refused.
+    // Connection outcomes. `sent` is a datagram that was neither answered nor refused.
     "answered",
     "accepted",
     "sent",
@@ -35,8 +39,8 @@ export const probedSchema = z.object({
 export type Probed = z.infer<typeof probedSchema>;
 
 /**
- * Makes one call as a program would, from the network of the process `pid` or of this machine.
- * It runs our own Node, so that an image needs no tool. Rejects with why it could not be made.
+ * Probes from the network namespace of `pid`, or of the host. It runs Skein's own Node, so the
+ * image needs no tools. Rejects if the probe cannot be run.
  */
 export async function probeFrom(
   pid: number | undefined,
@@ -58,15 +62,15 @@ export async function probeFrom(
       if (error === null) resolve(stdout);
       else if (error.code === "ENOENT") reject(new Error(`${program} is not installed`));
       else if (stderr.includes("/ns/net: No such file"))
-        reject(new Error("its container has ended"));
-      else reject(new Error(stderr.trim().split("\n")[0] || "the try did not end in time"));
+        reject(new Error("its container has exited"));
+      else reject(new Error(stderr.trim().split("\n")[0] || "the probe timed out"));
     },
   );
   return probedSchema.parse(JSON.parse(await promise));
 }
 
-// What follows travels to that process as text, and so names nothing else of this file. The files
-// of the package would not do: during an upgrade they are those of another version.
+// The functions below are passed to the child as source text, so they must be self-contained. The
+// child cannot import package files, which belong to another version during an upgrade.
 
 async function runProbe(probe: Probe, resolve: typeof resolveName, call: typeof callAddress) {
   const { address, outcome } = await resolve(probe);

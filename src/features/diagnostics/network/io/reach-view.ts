@@ -1,3 +1,6 @@
+// Implements `skein why --to`: predicts a connection, probes it from the source tasks, and explains
+// the result.
+
 import { ApiError, type ReachView, type Target } from "../../../../api/contract/index.ts";
 import type { Facts } from "../../../../api/views/views-of-state.ts";
 import { type ServiceKey, taskId } from "../../../../lib/index.ts";
@@ -14,18 +17,21 @@ import { type Expectation, expectCall, isAddress, type Question } from "./expect
 import { explainCall, type FarEnd, type NearEnd, probedText } from "./explain-call.ts";
 import { maxHoldMs, type Visit } from "./visits.ts";
 
-/** What this node knows, and how it asks the others. */
+/** This node's view of the cluster, and its client for remote probes. */
 export type Inquiry = Pick<Facts, "self" | "state" | "observations"> & {
   readonly visit: Visit;
   readonly signal: AbortSignal;
 };
 
-/** At either end of a call. */
+/** Applies to each end of the connection. */
 const maxVisited = 16;
-/** A proxy gives a machine up within this, and tries the next. */
+/** The proxy fails over to the next node within this time. */
 const perMachineMs = 1_500;
 
-/** Whether a service, or one task of it, reaches a target: by the rules, and by a real call. */
+/**
+ * Checks whether a service or one of its tasks can reach a target, by policy and by a real
+ * connection.
+ */
 export async function reachView(
   inquiry: Inquiry,
   from: { readonly service: ServiceKey; readonly task?: string | undefined },
@@ -35,7 +41,7 @@ export async function reachView(
   const { directory, service } = findInDirectory(inquiry, from.service);
   const only = from.task === undefined ? undefined : state.tasks.get(taskId(from.task));
   if (from.task !== undefined && only?.service !== from.service) {
-    throw new ApiError("not_found", `There is no task ${from.task}. See: skein ps ${from.service}`);
+    throw new ApiError("not_found", `Task ${from.task} not found. See: skein ps ${from.service}`);
   }
   const host = hostsEntry(inquiry, from.service, asked.host) ?? asked.host;
   const question: Question = {
@@ -62,9 +68,9 @@ export async function reachView(
       task = null,
       node = null,
       probed,
-      untried = "no container of it runs with a network",
+      untried = "it has no running container with a network",
     } = near ?? {};
-    const byHosts = host === asked.host ? "" : `In its /etc/hosts ${asked.host} is ${host}. `;
+    const byHosts = host === asked.host ? "" : `Its /etc/hosts maps ${asked.host} to ${host}. `;
     const trial = probed === undefined ? untried : probedText(probed, target.port);
     return {
       task,
@@ -84,7 +90,7 @@ export async function reachView(
   };
 }
 
-/** For these names a program asks no resolver. */
+/** Looks up a name in the task's /etc/hosts, which takes precedence over DNS. */
 function hostsEntry({ state }: Inquiry, service: ServiceKey, host: string): string | undefined {
   const extra = state.services.get(service)?.spec.template.engine?.extraHosts ?? [];
   const { address } =
@@ -94,11 +100,11 @@ function hostsEntry({ state }: Inquiry, service: ServiceKey, host: string): stri
   if (address === undefined || isAddress(address)) return address;
   throw new ApiError(
     "invalid",
-    `By extra_hosts of ${service}, ${host} is ${address}. Only IPv4 addresses can be tried: name one with --to`,
+    `extra_hosts of ${service} maps ${host} to ${address}, but only IPv4 addresses can be probed. Pass one with --to`,
   );
 }
 
-/** One of those that fare alike. */
+/** Picks one task per node and discovery state, since the others would give the same result. */
 function callersAmong({ observations }: Inquiry, tasks: readonly Task[]): readonly Task[] {
   const kinds = new Map<string, Task>();
   for (const task of tasks.toSorted((a, b) => a.slot - b.slot)) {
@@ -122,12 +128,12 @@ async function nearEnd(
     hasNames,
     isProcess,
   };
-  const silent = { ...who, untried: "its machine does not answer" };
-  // A call is waited for much longer than a machine that is silent deserves.
+  const silent = { ...who, untried: "its node is unreachable" };
+  // A quick request first, so that an unreachable node does not cost the long probe timeout.
   const first = await visit(task.nodeId, { kind: "names" }, signal);
   if (first === undefined) return silent;
   if (!hasNames && !isAddress(target.host)) {
-    return { ...who, ...first, untried: "it does not ask the resolver of the cluster" };
+    return { ...who, ...first, untried: "it does not use the cluster's DNS resolver" };
   }
   const machines = new Set(expected.tasks?.map(({ nodeId }) => nodeId)).size;
   const holdMs = Math.min(maxHoldMs, 500 + machines * perMachineMs);

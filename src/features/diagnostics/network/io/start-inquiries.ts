@@ -10,7 +10,7 @@ import { namesWarnings, ownNames } from "./own-names.ts";
 import { reachView } from "./reach-view.ts";
 import { serveVisits } from "./visits.ts";
 
-/** What people are told of names: the calls that were refused, and answers to their questions. */
+/** Starts the network diagnostics: connectivity checks, and events for refused connections. */
 export function startInquiries(
   context: NodeContext,
   events: EventRecorder,

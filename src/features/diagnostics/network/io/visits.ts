@@ -1,3 +1,6 @@
+// The peer protocol for network diagnostics: fetch a node's discovery status (`names`), check a
+// task's `listener`, or probe a connection (`call`).
+
 import { z } from "zod";
 import { targetSchema } from "../../../../api/contract/network/connectivity.ts";
 import type { NodeId } from "../../../../lib/index.ts";
@@ -14,7 +17,7 @@ const limitsMs = { names: 3_000, listener: 3_000, call: 15_000 };
 const about = { task: z.string().max(64), target: targetSchema };
 const errandSchema = z.discriminatedUnion("kind", [
   z.object({ kind: z.literal("names") }),
-  /** Whether the task keeps the port to its own localhost. */
+  /** Checks whether the task listens on the port only on localhost. */
   z.object({ kind: z.literal("listener"), ...about }),
   z.object({ kind: z.literal("call"), ...about, holdMs: z.int().min(0).max(maxHoldMs) }),
 ]);
@@ -30,14 +33,14 @@ export const visitProtocol = unaryProtocol({
 type Errand = z.infer<typeof errandSchema>;
 type Answer = z.infer<typeof answerSchema>;
 
-/** Has a machine, this one or another, look at something. Undefined where it does not answer. */
+/** Runs a check on any node, including this one. Returns undefined if the node does not respond. */
 export type Visit = (
   node: NodeId,
   errand: Errand,
   signal: AbortSignal,
 ) => Promise<Answer | undefined>;
 
-/** Answers the visits of other nodes from now on. */
+/** Serves probe requests from peers, and returns the client. */
 export function serveVisits(
   options: Pick<NodeContext, "network" | "clock"> & {
     readonly onSite: Pick<OnSite, "call">;
