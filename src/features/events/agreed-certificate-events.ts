@@ -5,7 +5,7 @@ import { clusterObject, type EventDraft } from "./event.ts";
 
 const dayMs = 86_400_000;
 
-/** What became of the certificates of host names. A problem that lasts is told once. */
+/** Derives the certificate events of a committed entry. A persistent problem is reported once. */
 export function certificateEvents({ before, after }: AgreedStep): readonly EventDraft[] {
   if (before.https?.hosts === after.https?.hosts) return [];
   const drafts: EventDraft[] = [];
@@ -19,10 +19,10 @@ export function certificateEvents({ before, after }: AgreedStep): readonly Event
     }
     if (certificate !== undefined && certificate.chainPem !== was.certificate?.chainPem) {
       const days = Math.round((certificate.untilMs - certificate.sinceMs) / dayMs);
-      tell("CertificateIssued", `${host} has a new certificate, good for ${counted(days, "day")}.`);
+      tell("CertificateIssued", `${host} has a new certificate, valid for ${counted(days, "day")}.`);
     }
     if (problem !== undefined && problem.cause !== was.problem?.cause) {
-      tell("CertificateFailed", `${host} gets no certificate. ${problem.cause} ${problem.remedy}`);
+      tell("CertificateFailed", `Cannot obtain a certificate for ${host}. ${problem.cause} ${problem.remedy}`);
     }
   }
   return drafts;

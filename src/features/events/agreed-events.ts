@@ -1,3 +1,5 @@
+// Derives events from committed Raft entries, by comparing the state before and after.
+
 import { certificateEvents } from "./agreed-certificate-events.ts";
 import { nodeEvents } from "./agreed-node-events.ts";
 import { serviceEvents } from "./agreed-service-events.ts";
@@ -7,13 +9,10 @@ import { taskEvents } from "./agreed-task-events.ts";
 import { valueEvents } from "./agreed-value-events.ts";
 import { type ClusterEvent, clusterObject, type EventDraft, eventOf } from "./event.ts";
 
-/** More of one entry are not told one by one. */
+/** Further events of the same entry are only counted. */
 export const maxEventsPerEntry = 2_000;
 
-/**
- * What an entry of the log brought about, as events. Every node makes the same ones of the same
- * entry, so that whoever is asked can tell.
- */
+/** Deterministic, so every node derives the same events and can serve queries for them. */
 export function agreedEvents(
   step: AgreedStep,
   { timeMs, asker }: Pick<ClusterEvent, "timeMs" | "asker">,
@@ -21,7 +20,7 @@ export function agreedEvents(
   const drafts = draftsOf(step);
   const told = drafts.slice(0, maxEventsPerEntry);
   const left = drafts.length - told.length;
-  const message = `${left} more changes of this log entry are not told one by one.`;
+  const message = `${left} more events of this Raft log entry were omitted.`;
   if (left > 0) told.push({ reason: "EventsLost", object: clusterObject, message });
   const { index } = step.after;
   const entry = { index, timeMs, ...(asker && { asker }) };
@@ -45,15 +44,15 @@ function clusterEvents({ before, after }: AgreedStep): readonly EventDraft[] {
   const tell = (reason: EventDraft["reason"], message: string) =>
     drafts.push({ reason, object: clusterObject, message });
   if (before.clusterId === "" && after.clusterId !== "") {
-    tell("ClusterCreated", `Cluster ${after.clusterId} was made.`);
+    tell("ClusterCreated", `Cluster ${after.clusterId} was created.`);
   }
   if (before.maxVoters !== after.maxVoters && after.maxVoters !== undefined) {
-    tell("VoterLimitChanged", `At most ${after.maxVoters} nodes vote.`);
+    tell("VoterLimitChanged", `The voter limit is now ${after.maxVoters}.`);
   }
-  if (before.name !== after.name) tell("ClusterNamed", `The cluster is called ${after.name}.`);
+  if (before.name !== after.name) tell("ClusterNamed", `The cluster is now named ${after.name}.`);
   if (before.tokens === after.tokens) return drafts;
   for (const { id, role } of after.tokens.values()) {
-    if (!before.tokens.has(id)) tell("TokenCreated", `Token ${id} for role ${role} was made.`);
+    if (!before.tokens.has(id)) tell("TokenCreated", `Token ${id} was created with role ${role}.`);
   }
   return drafts;
 }

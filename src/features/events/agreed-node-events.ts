@@ -3,7 +3,7 @@ import { type ClusterNode, type ClusterState, sameValue } from "../../model/stat
 import type { AgreedStep } from "./agreed-step.ts";
 import { clusterObject, type EventDraft, nodeObject } from "./event.ts";
 
-/** What became of the machines, and of who may join. */
+/** Derives the events of a committed entry for nodes and revoked tokens. */
 export function nodeEvents(step: AgreedStep): readonly EventDraft[] {
   const { before, after, command } = step;
   const drafts: EventDraft[] = [];
@@ -11,8 +11,8 @@ export function nodeEvents(step: AgreedStep): readonly EventDraft[] {
     for (const node of after.nodes.values()) drafts.push(...changesOf(before, after, node));
     for (const node of before.nodes.values()) {
       if (after.nodes.has(node.id)) continue;
-      const how = command.kind === "recover" ? "It was given up to recover the quorum." : "";
-      const message = `${node.name} (${node.address}) is no member any more. ${how}`;
+      const how = command.kind === "recover" ? "It was removed to recover the quorum." : "";
+      const message = `${node.name} (${node.address}) is no longer a member. ${how}`;
       drafts.push({ reason: "NodeRemoved", ...where(before, node), message });
     }
   }
@@ -34,8 +34,8 @@ function changesOf(before: ClusterState, after: ClusterState, node: ClusterNode)
   if (known.eligibility !== node.eligibility) {
     drafts.push(
       node.eligibility === "drain"
-        ? { reason: "NodeDraining", ...about, message: "Its tasks move elsewhere." }
-        : { reason: "NodeResumed", ...about, message: "It gets work again." },
+        ? { reason: "NodeDraining", ...about, message: "Its tasks are moving to other nodes." }
+        : { reason: "NodeResumed", ...about, message: "It accepts tasks again." },
     );
   }
   if (known.address !== node.address || known.name !== node.name) {
@@ -53,12 +53,12 @@ function labelChanges(known: ClusterNode, node: ClusterNode): string {
   const changes = [...names].flatMap((name) => {
     const [old, now] = [known.labels[name], node.labels[name]];
     if (old === now) return [];
-    return now === undefined ? [`${name} was taken away`] : [`${name} is ${now}`];
+    return now === undefined ? [`${name} was removed`] : [`${name} is ${now}`];
   });
   return `Labels: ${changes.join(", ")}.`;
 }
 
-/** Draining nodes whose last task was told to stop by this entry, or that had none. */
+/** Finds draining nodes whose last task this entry stopped, or that had no tasks. */
 function drainedNodes({ before, after }: AgreedStep): readonly EventDraft[] {
   if (before.nodes === after.nodes && before.tasks === after.tasks) return [];
   const draining = [...after.nodes.values()].filter(({ eligibility }) => eligibility === "drain");
@@ -73,7 +73,7 @@ function drainedNodes({ before, after }: AgreedStep): readonly EventDraft[] {
     .map((node) => ({
       reason: "NodeDrained",
       ...where(after, node),
-      message: "No task should run on it any more.",
+      message: "No running tasks are assigned to it.",
     }));
 }
 

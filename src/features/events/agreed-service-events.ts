@@ -13,7 +13,7 @@ import {
 import type { AgreedStep } from "./agreed-step.ts";
 import { type EventDraft, type EventObject, serviceObject, taskObject } from "./event.ts";
 
-/** What became of services, their roll-outs, runs and schedules. */
+/** Derives the events of a committed entry for services, rollouts, job runs and schedules. */
 export function serviceEvents({ before, after }: AgreedStep): readonly EventDraft[] {
   if (before.services === after.services) return [];
   const drafts: EventDraft[] = [];
@@ -60,7 +60,7 @@ function changed(state: ClusterState, key: ServiceKey, change: Change): EventDra
     drafts.push(
       service.spec.isStopped === true
         ? { reason: "ServiceStopped", object, message: `Start it again with: skein start ${key}` }
-        : { reason: "ServiceStarted", object, message: "Its tasks are placed again." },
+        : { reason: "ServiceStarted", object, message: "Its tasks are being scheduled again." },
     );
   }
   drafts.push(...rolloutEvents(state, key, change));
@@ -69,11 +69,11 @@ function changed(state: ClusterState, key: ServiceKey, change: Change): EventDra
   if (service.spec.schedule !== undefined && wasSuspended !== isSuspended) {
     drafts.push(
       isSuspended
-        ? { reason: "ScheduleSuspended", object, message: "Nothing is started for now." }
-        : { reason: "ScheduleResumed", object, message: "What was due meanwhile is left out." },
+        ? { reason: "ScheduleSuspended", object, message: "No runs start until it is resumed." }
+        : { reason: "ScheduleResumed", object, message: "Runs that were due while it was suspended are skipped." },
     );
   }
-  // What else is different in the spec, and did not show yet.
+  // Spec changes that no other event covers.
   if (drafts.length === 0 && known.spec !== service.spec) {
     const message = differenceOf(known, service);
     if (message !== "") drafts.push({ reason: "ServiceChanged", object, revision, message });
@@ -106,12 +106,12 @@ function rolloutEvents(
     if (known.traffic !== undefined) drafts.push({ reason: "TrafficMoved", ...about, message });
   }
   if (promotedRevision !== undefined && promotedRevision !== known.promotedRevision) {
-    const message = `The canary of revision ${promotedRevision} is over; the rest follows.`;
+    const message = `The canary of revision ${promotedRevision} was promoted; the rollout continues.`;
     drafts.push({ reason: "CanaryProven", ...about, message });
   }
   if (rollout === known.rollout && pauseCause === known.pauseCause) return drafts;
   if (rollout === "normal" && known.rollout === "paused" && revision === known.revision) {
-    drafts.push({ reason: "RolloutResumed", ...about, message: `Revision ${revision} goes on.` });
+    drafts.push({ reason: "RolloutResumed", ...about, message: `The rollout of revision ${revision} was resumed.` });
   }
   if (rollout === "paused") drafts.push({ ...about, ...pauseOf(state, key, service) });
   return drafts;
@@ -122,12 +122,12 @@ function pauseOf(
   key: ServiceKey,
   { revision, pauseCause }: Service,
 ): Pick<EventDraft, "reason" | "message" | "failure"> {
-  const goOn = `Let it go on with: skein rollout resume ${key}`;
+  const goOn = `Resume it with: skein rollout resume ${key}`;
   switch (pauseCause) {
     case "canary":
-      return { reason: "CanaryWaits", message: `Revision ${revision} waits. ${goOn}` };
+      return { reason: "CanaryWaits", message: `Revision ${revision} is waiting after its canary. ${goOn}` };
     case "asked":
-      return { reason: "RolloutHalted", message: `Revision ${revision} goes no further. ${goOn}` };
+      return { reason: "RolloutHalted", message: `The rollout of revision ${revision} was paused. ${goOn}` };
     default: {
       const { why, ...cause } = failuresOf(state, key, revision);
       return {
@@ -151,7 +151,7 @@ function newRevision(state: ClusterState, key: ServiceKey, change: Change): Even
       return { reason: "RolledBack", ...about, message, ...cause };
     }
     case "restart": {
-      const message = `Revision ${revision} is as the one before, in new containers.`;
+      const message = `Revision ${revision} restarts the previous one in new containers.`;
       return { reason: "ServiceRestarted", ...about, message };
     }
     case "rollback":
@@ -171,7 +171,7 @@ function differenceOf(known: Service, service: Service): string {
   return describeDifference(known.spec, service.spec).join(", ");
 }
 
-/** Why tasks of a revision were given up, the newest words first, each once. */
+/** Returns the most recent distinct stop reason among the tasks of a revision. */
 function failuresOf(
   state: ClusterState,
   key: ServiceKey,
@@ -190,7 +190,7 @@ function failuresOf(
   return { why: `${task}: ${stopReason}`, ...(failure && { failure }) };
 }
 
-/** Runs that began or ended. */
+/** Returns events for the runs that started or ended. */
 function runEvents(
   object: EventObject,
   before: readonly JobRun[],
@@ -202,7 +202,7 @@ function runEvents(
     const was = known.get(run.number);
     if (was?.state === run.state) return [];
     const about = { object, revision: run.revision };
-    const began = `Run ${run.number} began (${triggers[run.trigger]}).`;
+    const began = `Run ${run.number} started (${triggers[run.trigger]}).`;
     const ended = `Run ${run.number}: ${run.message || endTexts[run.state]}`;
     const hasBegun = was === undefined && run.state !== "skipped";
     const reason = endReasons[run.state];
@@ -225,15 +225,15 @@ const endReasons: Readonly<Record<JobRun["state"], EventDraft["reason"] | undefi
 };
 
 const triggers: Readonly<Record<JobRun["trigger"], string>> = {
-  deploy: "the service was submitted",
-  schedule: "it was due",
-  manual: "somebody asked for it",
+  deploy: "on deploy",
+  schedule: "on schedule",
+  manual: "manually",
 };
 
 const endTexts: Readonly<Record<JobRun["state"], string>> = {
-  active: "goes on.",
-  succeeded: "all is done.",
+  active: "in progress.",
+  succeeded: "succeeded.",
   failed: "failed.",
-  skipped: "the run before still went on.",
-  replaced: "a newer run took its place.",
+  skipped: "the previous run was still active.",
+  replaced: "replaced by a newer run.",
 };

@@ -1,6 +1,6 @@
 import type { ClusterState, Command } from "../../model/state/index.ts";
 
-/** One entry of the log, and what it changed. */
+/** A committed command, with the cluster state before and after it. */
 export type AgreedStep = {
   readonly before: ClusterState;
   readonly after: ClusterState;

@@ -2,7 +2,7 @@ import { describeLoss, locationNodeName } from "../../model/state/index.ts";
 import type { AgreedStep } from "./agreed-step.ts";
 import type { EventDraft } from "./event.ts";
 
-/** An event for each node on which recorded data was lost. */
+/** Derives an event for each node on which a committed entry marks data as lost. */
 export function storageEvents({ before, after }: AgreedStep): readonly EventDraft[] {
   if (before.storage === after.storage) return [];
   return [...(after.storage ?? [])].flatMap(([name, record]) => {
@@ -16,7 +16,7 @@ export function storageEvents({ before, after }: AgreedStep): readonly EventDraf
       reason: "VolumeLost" as const,
       object: { kind: "volume" as const, name, namespace: record.namespace },
       node: locationNodeName(after, location),
-      message: `No task starts on it: ${describeLoss(after, name, location)}.`,
+      message: `Tasks that use it cannot start: ${describeLoss(after, name, location)}.`,
     }));
   });
 }

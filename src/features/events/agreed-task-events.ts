@@ -12,7 +12,7 @@ import type { AgreedStep } from "./agreed-step.ts";
 import { type ClusterEvent, type EventDraft, eventOf, serviceObject, taskObject } from "./event.ts";
 import { type EventSelection, isSelected } from "./selection.ts";
 
-/** What was decided about tasks, with the scheduler's own words. */
+/** Derives the task events of a committed entry, quoting the scheduler's reasons. */
 export function taskEvents({ before, after }: AgreedStep): readonly EventDraft[] {
   if (before.tasks === after.tasks) return [];
   const created: Task[] = [];
@@ -29,7 +29,7 @@ export function taskEvents({ before, after }: AgreedStep): readonly EventDraft[]
   for (const task of before.tasks.values()) {
     if (after.tasks.has(task.id)) continue;
     touched.add(task.service);
-    // Tasks end with the membership of their node.
+    // Removing a node deletes its tasks.
     if (task.desired === "running" && task.result === undefined) {
       drafts.push(stopping(before, task, "Its node was removed."));
     }
@@ -54,7 +54,9 @@ function placed(state: ClusterState, task: Task, predecessor: Task | undefined):
   return { reason: moved ? "Moved" : "Placed", ...about(state, task), message };
 }
 
-/** The event of a task's creation, made of what the task itself says; undefined if not selected. */
+/**
+ * Reconstructs a task's placement event from the task. Undefined if `selection` does not match it.
+ */
 export function placedEvent(
   state: ClusterState,
   task: Task,
@@ -75,7 +77,7 @@ function placeOf({ service, slot, run }: Task): string {
   return `${service}.${slot}.${run ?? ""}`;
 }
 
-/** The newest task before, of each place that got one. */
+/** Finds the newest earlier task in each slot that got a new one. */
 function predecessorsOf(
   state: ClusterState,
   created: readonly Task[],
@@ -98,19 +100,19 @@ function createdAt({ createdAtIndex = 0 }: Task): number {
   return createdAtIndex;
 }
 
-/** Whether a task goes on elsewhere with what another did, rather than being one more. */
+/** Whether a task replaces one on another node, rather than adding a replica. */
 function isMove(state: ClusterState, before: Task, task: Task): boolean {
   const service = state.services.get(task.service);
   if (service === undefined || runsPerNode(service.spec.mode)) return false;
   if (before.nodeId === task.nodeId || before.revision !== task.revision) return false;
   if (before.desired === "running") return true;
-  // What was stopped before the service's last change was not wanted any more, by scaling it.
+  // A task that was stopped before the service's last change was scaled down.
   return (before.stoppedAtIndex ?? 0) >= service.version;
 }
 
 /**
- * Services of which this entry forgot the last task of another version. The scheduler keeps one
- * until the new tasks have proven themselves: the roll-out is over.
+ * Detects finished rollouts. The scheduler keeps an outdated task until the new ones are stable, so
+ * deleting the last one marks the end.
  */
 function rolledOut(
   before: ClusterState,
@@ -128,12 +130,12 @@ function rolledOut(
     const { revision, rollout } = service;
     const running = tasks.filter(({ desired }) => desired === "running").length;
     if (running === 0 || rollout === "paused") return [];
-    const message = `All tasks (${running}) are as revision ${revision} says, and serve.`;
+    const message = `All tasks (${running}) are at revision ${revision} and serving.`;
     return [{ reason: "RolledOut", object: serviceObject(key), revision, message }];
   });
 }
 
-/** In one go, however many services an entry touches. */
+/** Groups tasks by service in a single pass. */
 function tasksOfAll(
   { tasks }: ClusterState,
   services: ReadonlySet<ServiceKey>,
@@ -144,7 +146,7 @@ function tasksOfAll(
   );
 }
 
-/** A revision that was brought back leaves the tasks alone that are like it. */
+/** After a rollback, tasks that already have the restored template are up to date. */
 function isOutdated({ revision, templates, spec }: Service, task: Task): boolean {
   return task.revision !== revision && !sameValue(templates.get(task.revision), spec.template);
 }

@@ -1,7 +1,9 @@
 import type { AgreedStep } from "./agreed-step.ts";
 import { clusterObject, type EventDraft } from "./event.ts";
 
-/** What became of configs, secrets and logins: their names and versions, nothing else. */
+/**
+ * Derives events for secrets, configs and registry credentials. They hold only names and versions.
+ */
 export function valueEvents({ before, after }: AgreedStep): readonly EventDraft[] {
   if (before.values === after.values) return [];
   const drafts: EventDraft[] = [];

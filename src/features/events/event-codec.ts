@@ -7,7 +7,10 @@ import { type ClusterEvent, type EventAuthor, maxEventMessageLength } from "./ev
 
 const name = z.string().max(300);
 
-/** From a file or another node: bounded, and open for the reasons and kinds of newer daemons. */
+/**
+ * Validates an event from a file or a peer. Sizes are bounded; reasons and kinds of newer daemons
+ * are accepted.
+ */
 const eventSchema = z.object({
   by: z
     .string()
@@ -35,7 +38,7 @@ const eventSchema = z.object({
   pending: pendingReasonSchema.optional(),
 });
 
-/** Undefined for what is no event. */
+/** Returns undefined if the value is not a valid event. */
 export function readEvent(value: unknown): ClusterEvent | undefined {
   const parsed = eventSchema.safeParse(value);
   return parsed.success ? upgradeEvent(parsed.data) : undefined;

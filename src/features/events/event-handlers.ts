@@ -1,3 +1,5 @@
+// API handlers that list and follow events, and reconstruct past state from them.
+
 import { listOf } from "../../api/contract/common/queries.ts";
 import {
   type EventsView,
@@ -14,9 +16,9 @@ import type { Abortable } from "../../lib/index.ts";
 import type { Audience } from "../../model/reasons/redact.ts";
 import { redactEvent, redactEvents } from "./redact-event.ts";
 
-/** Which events are asked for. Times are wall clock, ms. */
+/** An event filter. Times are wall-clock. */
 export type EventQuery = {
-  /** Nothing of other namespaces than these. */
+  /** Restricts the result to these namespaces. */
   readonly within?: readonly string[] | undefined;
   readonly namespace?: string | undefined;
   readonly objects: readonly string[];
@@ -27,10 +29,9 @@ export type EventQuery = {
   readonly limit: number;
 };
 
-/** What the handlers of the history need of the daemon. */
 export interface EventsBackend {
   events(query: EventQuery, options: Abortable): Promise<EventsView>;
-  /** What there is, then what comes. */
+  /** Yields the stored events, then new ones. */
   followEvents(query: EventQuery, options: Abortable): AsyncIterable<EventsView>;
   /** @throws ApiError `not_found` */
   whyThen(
@@ -110,7 +111,7 @@ function queryOf(selection: Selection): EventQuery {
 }
 
 export function msOf(text: string | undefined): number | undefined {
-  // Reads the given text, no clock.
+  // Parses text and reads no clock.
   // biome-ignore lint/style/noRestrictedGlobals: see above
   return text === undefined ? undefined : Date.parse(text);
 }

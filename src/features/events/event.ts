@@ -1,3 +1,5 @@
+// The cluster event type, with its identity, ordering and object references.
+
 import { type NodeId, type ServiceKey, splitServiceKey } from "../../lib/index.ts";
 import { truncateTexts } from "../../model/reasons/failure.ts";
 import type { PendingReason, TaskFailure } from "../../model/reasons/schemas.ts";
@@ -11,16 +13,16 @@ import {
 } from "../../model/state/index.ts";
 import { type EventReason, type EventType, eventReasons } from "./reasons.ts";
 
-/** What an event is about. `kind` is open: a newer daemon may know more of them. */
+/** The subject of an event. `kind` is a string because newer daemons may add kinds. */
 export type EventObject = {
   /** `service`, `task`, `volume`, `node` or `cluster`. */
   readonly kind: string;
-  /** `web`, `web.2`, the name of a node, or of the cluster. */
+  /** `web`, `web.2`, a node name or `cluster`. */
   readonly name: string;
   readonly namespace?: string | undefined;
-  /** Of a task: its service. */
+  /** Set for tasks. */
   readonly service?: string | undefined;
-  /** Of a task or a node. */
+  /** Set for tasks and nodes. */
   readonly id?: string | undefined;
 };
 
@@ -30,48 +32,50 @@ type EventCauses = {
   readonly pending?: PendingReason | undefined;
 };
 
-/** What whoever knows of a happening says about it. */
+/** An event before it is given an author, a position and a time. */
 export type EventDraft = EventCauses & {
   readonly reason: EventReason;
   readonly object: EventObject;
-  /** A sentence with names and numbers; cut off where it is too long. */
+  /** Truncated to `maxEventMessageLength`. */
   readonly message: string;
-  /** Name of the node where it happened, where that is one. */
+  /** The name of the node where it happened, if any. */
   readonly node?: string | undefined;
   readonly revision?: number | undefined;
-  /** Of what several nodes see alike: equal for the same happening, so that it is told once. */
+  /** Deduplicates an event that several nodes observe. */
   readonly key?: string | undefined;
 };
 
-/** Who knows it: the log, so that all nodes tell alike, or the one node that saw it. */
+/** `log` for events that every node derives from the Raft log, otherwise the observing node. */
 export type EventAuthor = "log" | NodeId;
 
-/** Something that happened, as it is kept and shown. */
+/** An event as it is stored and sent to peers. */
 export type ClusterEvent = EventCauses & {
   readonly by: EventAuthor;
-  /** Of the log: which one of its entry. Of a node: counts up, also over restarts. */
+  /**
+   * The position within the Raft entry, or the observing node's counter, which survives restarts.
+   */
   readonly sequence: number;
-  /** Of the entry; of what a node saw: how far it had applied the log. */
+  /** The index of the Raft entry, or the observing node's applied index. */
   readonly index: number;
-  /** Wall clock, ms. */
+  /** Wall-clock time. */
   readonly timeMs: number;
   readonly type: EventType;
-  /** One of {@link eventReasons}, or what a newer daemon has. */
+  /** One of {@link eventReasons}, or a reason added by a newer daemon. */
   readonly reason: string;
   readonly object: EventObject;
   readonly message: string;
   readonly node?: string | undefined;
   readonly revision?: number | undefined;
   readonly key?: string | undefined;
-  /** Who has asked for the entry that brought it about, where somebody did. */
+  /** The actor who submitted the entry, if any. */
   readonly asker?: Asker | undefined;
-  /** Of a record of the audit: the difference, a line each. */
+  /** For audit records: one line per change. */
   readonly details?: readonly string[] | undefined;
 };
 
 export const maxEventMessageLength = 1_000;
 
-/** The event that a draft becomes. */
+/** Completes a draft, and truncates its texts. */
 export function eventOf(
   { reason, object, message, node, revision, key, failure, pending }: EventDraft,
   place: Pick<ClusterEvent, "by" | "sequence" | "index" | "timeMs" | "asker">,
@@ -92,12 +96,12 @@ export function eventOf(
   };
 }
 
-/** The same for the same happening, whoever tells of it. */
+/** Returns an id that is the same whichever node reports the event. */
 export function identityOf({ by, sequence, index, key }: ClusterEvent): string {
   return key ?? (by === "log" ? `${index}.${sequence}` : `${by}.${sequence}`);
 }
 
-/** In the order of time, then of the log. */
+/** Orders by time, then by Raft index. */
 export function compareEvents(a: ClusterEvent, b: ClusterEvent): number {
   return (
     a.timeMs - b.timeMs || a.index - b.index || compareText(a.by, b.by) || a.sequence - b.sequence
@@ -110,12 +114,12 @@ export function serviceObject(key: ServiceKey): EventObject {
   return { kind: "service", ...splitServiceKey(key) };
 }
 
-/** Named as in the state, also after the node has gone from it where `before` still knows it. */
+/** For a removed node, pass the earlier state to get its name. */
 export function nodeObject(state: ClusterState, id: NodeId): EventObject {
   return { kind: "node", name: nodeName(state, id), id };
 }
 
-/** `web.2`, or `web.n1` where a service runs once on every node. */
+/** `web.2`, or `web.n1` for a global service. */
 export function taskObject(state: ClusterState, task: Task): EventObject {
   const { namespace, name } = splitServiceKey(task.service);
   return { kind: "task", namespace, service: name, name: taskName(state, task), id: task.id };

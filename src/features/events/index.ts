@@ -1,4 +1,6 @@
-/** What happened, and why: events made of what was agreed and seen, and the journal of them. */
+/**
+ * Cluster events, derived from committed and observed changes, and the journal that stores them.
+ */
 export { agreedEvents } from "./agreed-events.ts";
 export type { AgreedStep } from "./agreed-step.ts";
 export { placedEvent } from "./agreed-task-events.ts";

@@ -1,17 +1,17 @@
-/** What a node keeps of the history, on its disk. */
+/** Retention and buffer limits of a node's event journal. */
 export type JournalLimits = {
-  /** A file is not continued beyond this size. */
+  /** A file is rotated at this size. */
   readonly fileBytes: number;
-  /** The oldest files go when there are more, however young they are: the disk is finite. */
+  /** Beyond this, the oldest files are deleted regardless of age. */
   readonly maxFiles: number;
   readonly maxEvents: number;
-  /** Older files go, unless they are being written. */
+  /** Older files are deleted, except the active one. */
   readonly keepMs: number;
-  /** What may wait to be written; more is only counted. */
+  /** The size of the write queue. Events beyond it are dropped and counted. */
   readonly maxWaitingBytes: number;
-  /** The last ones are at hand without reading a file. */
+  /** How many recent events are cached in memory. */
   readonly recentEvents: number;
-  /** Stretches of the log that this node has no events of; the newest are remembered. */
+  /** How many gaps are tracked. The newest are kept. */
   readonly maxGaps: number;
 };
 
@@ -25,18 +25,18 @@ export const defaultJournalLimits: JournalLimits = {
   maxGaps: 32,
 };
 
-/** Entries of the log, both ends included, whose events this node does not have. */
+/** An inclusive range of Raft indexes whose events this node lacks. */
 export type Gap = { readonly from: number; readonly to: number; readonly atMs: number };
 
 export type JournalFile = {
   readonly number: number;
   bytes: number;
   events: number;
-  /** Of its newest event, wall clock, ms; 0 where there is none. */
+  /** Wall-clock time of the newest event, or 0 if there is none. */
   newestMs: number;
 };
 
-/** The oldest files that have to go, of all but the one that is being written. */
+/** Returns the oldest files that exceed the limits, never the active one. */
 export function filesToDrop(
   files: readonly JournalFile[],
   limits: JournalLimits,

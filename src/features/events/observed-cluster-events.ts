@@ -1,3 +1,5 @@
+// Derives events from the membership, leadership and quorum changes that this node observes.
+
 import type { NodeId } from "../../lib/index.ts";
 import {
   type ClusterState,
@@ -7,7 +9,7 @@ import {
 } from "../../model/state/index.ts";
 import { clusterObject, type EventDraft, nodeObject } from "./event.ts";
 
-/** As gossip shows them. */
+/** A member's state according to gossip. */
 export type MemberBelief = { readonly status: MemberStatus; readonly incarnation: number };
 
 const memberReasons = {
@@ -18,27 +20,29 @@ const memberReasons = {
 } as const satisfies Readonly<Record<MemberStatus, EventDraft["reason"]>>;
 
 const memberTexts: Readonly<Record<MemberStatus, string>> = {
-  alive: "answers again.",
-  suspect: "does not answer; requests go to other replicas where there are any.",
+  alive: "is reachable again.",
+  suspect: "is not responding; requests go to other replicas, if there are any.",
   failed:
-    "does not answer for too long: it was given up; with a quorum, its tasks start elsewhere unless it is back within their x-failover.",
+    "was marked failed; with a quorum, its tasks are rescheduled unless it returns within their x-failover.",
   left: "has left: its daemon was stopped.",
 };
 
 const upgradeText =
-  "does not answer, as an upgrade restarts its daemon. Its tasks stay unless that takes a minute.";
+  "is not responding while an upgrade restarts its daemon. Its tasks stay unless that takes over a minute.";
 
 /**
- * Tells of other machines' coming and going, as this node sees it. When nobody answers it is
- * this node that is alone: then nobody else is blamed.
+ * Emits events for peers' status changes. If no peer responds, it reports this node as isolated
+ * instead.
  */
 export class MemberWatch {
   readonly #self: NodeId;
-  /** Those that were heard of: one that was only admitted has not gone away yet. */
+  /**
+   * Members seen so far. One that was admitted but has not connected yet is not reported as down.
+   */
   readonly #heard: Set<NodeId>;
   #told: ReadonlyMap<NodeId, MemberBelief>;
   #isIsolated = false;
-  /** A node that has just come suspects all others, until it hears one or gives one up. */
+  /** A starting node suspects every peer, until it reaches one or marks one failed. */
   #isSettled: boolean;
 
   constructor(self: NodeId, members: ReadonlyMap<NodeId, MemberBelief>) {
@@ -64,8 +68,8 @@ export class MemberWatch {
       const about = { object: nodeObject(state, this.#self), node: name };
       drafts.push(
         isIsolated
-          ? { reason: "NodeIsolated", ...about, message: `Nobody answers ${name}.` }
-          : { reason: "NodeConnected", ...about, message: `Others answer ${name} again.` },
+          ? { reason: "NodeIsolated", ...about, message: `${name} cannot reach any other node.` }
+          : { reason: "NodeConnected", ...about, message: `${name} can reach other nodes again.` },
       );
     }
     if (isIsolated) return drafts;
@@ -73,7 +77,7 @@ export class MemberWatch {
       const told = this.#told.get(node);
       const isNew = !this.#heard.has(node);
       if (belief.status === "alive") this.#heard.add(node);
-      // A new machine is told of when it is admitted.
+      // A new node already gets an event on admission.
       if (isNew || told === undefined || told.status === belief.status) continue;
       const name = nodeName(state, node);
       const isInTurn = belief.status !== "alive" && isUpgrading?.(node);
@@ -95,7 +99,7 @@ export class MemberWatch {
 
 type LogView = Pick<LogStatus, "leader" | "term" | "voters">;
 
-/** Tells who leads and who votes. Voters tell of it, each the same. */
+/** Returns events for leader and voter changes. Every voter emits them, with the same key. */
 export function logStatusEvents(
   before: LogView,
   after: LogView,
@@ -111,7 +115,7 @@ export function logStatusEvents(
       reason: "LeaderChanged",
       object: clusterObject,
       node: name,
-      message: `${name} leads since term ${term}.`,
+      message: `${name} is the leader for term ${term}.`,
       key: `LeaderChanged/${term}`,
     });
   }
@@ -125,7 +129,7 @@ export function logStatusEvents(
   return drafts;
 }
 
-/** Tells that this node lost its quorum, or found it again. */
+/** Returns the event for this node losing or regaining the quorum. */
 export function quorumEvent(
   hasQuorum: boolean,
   { self, state }: { readonly self: NodeId; readonly state: ClusterState },
@@ -133,10 +137,10 @@ export function quorumEvent(
   const name = nodeName(state, self);
   const about = { object: nodeObject(state, self), node: name };
   return hasQuorum
-    ? { reason: "QuorumRegained", ...about, message: `${name} hears of a majority again.` }
+    ? { reason: "QuorumRegained", ...about, message: `${name} has regained the quorum.` }
     : {
         reason: "QuorumLost",
         ...about,
-        message: `${name} hears of no majority of the voters. Containers run, changes wait.`,
+        message: `${name} has lost the quorum. Containers keep running, but changes are blocked.`,
       };
 }

@@ -5,8 +5,8 @@ import type { ClusterState, TaskStatus } from "../../model/state/index.ts";
 import { type EventDraft, type EventObject, taskObject } from "./event.ts";
 
 /**
- * What happened to this node's containers, from what it says of its tasks before and after.
- * Of containers that ran before the daemon began nothing is told but what changes.
+ * Derives container events by comparing this node's task statuses. Containers that predate the
+ * daemon produce events only when they change.
  */
 export function taskStatusEvents(
   before: readonly TaskStatus[],
@@ -31,8 +31,8 @@ export function taskStatusEvents(
     const { placedAtMs: _, ...where } = about(taskId);
     const message =
       phase === "preparing" || startFailures
-        ? "The task has ended while its container had not started."
-        : "The container has ended.";
+        ? "The task stopped before its container started."
+        : "The container has stopped.";
     drafts.push({ reason: "Stopped", ...where, message });
   }
   return drafts;
@@ -51,41 +51,41 @@ function changesOf(
 ): readonly Told[] {
   const told: Told[] = [];
   const isAdopted = was === undefined && now.phase === "running" && now.sinceMs < startedAtMs;
-  // A container that came and went between two looks is told of as well.
+  // The restart count also reveals a container that started and exited between two checks.
   const restarts = now.restarts - (was?.restarts ?? (isAdopted ? now.restarts : 0));
   if (restarts > 0 && was !== undefined) told.push(restarted(was, now));
   const isNewContainer = was?.phase !== "running" || restarts > 0;
   if (now.phase === "running" && isNewContainer && !isAdopted) {
-    // One that was removed while no daemon ran has left nothing that tells why.
+    // A container that was removed while the daemon was down leaves no record of why.
     const isInsteadOfNone = now.restarts === 0 && (placedAtMs ?? startedAtMs) < startedAtMs;
-    const why = isInsteadOfNone ? " There was none of this task when the daemon started." : "";
-    told.push(["Started", `Container ${now.containerId?.slice(0, 12) ?? ""} runs.${why}`]);
+    const why = isInsteadOfNone ? " The task had no container when the daemon started." : "";
+    told.push(["Started", `Container ${now.containerId?.slice(0, 12) ?? ""} is running.${why}`]);
   }
   const wasHealth = isNewContainer ? "starting" : was.health;
   if (now.phase === "running" && now.health !== wasHealth) {
-    // The first probe of a container from before says nothing new: it has passed them. Once it
-    // has, the container counts as up since then.
+    // An adopted container had already passed its health check, so its first result is no change.
+    // After that, it counts as up since that check.
     const isFromBefore = isAdopted || (!isNewContainer && was.sinceMs < startedAtMs);
     const isFirst = wasHealth === "starting" && isFromBefore;
-    if (now.health === "healthy" && !isFirst) told.push(["Healthy", "The health check passes."]);
+    if (now.health === "healthy" && !isFirst) told.push(["Healthy", "The health check passed."]);
     if (now.health === "unhealthy") told.push(["Unhealthy", now.message, reportedFailure(now)]);
   }
   if (now.phase === "failed" && was?.phase !== "failed" && now.sinceMs >= startedAtMs) {
-    told.push(["Failed", `${now.message || "It ended."}${codeText(now)}`, reportedFailure(now)]);
+    told.push(["Failed", `${now.message || "The task failed."}${codeText(now)}`, reportedFailure(now)]);
   }
   if (now.phase === "completed" && was?.phase !== "completed" && now.sinceMs >= startedAtMs) {
-    told.push(["Completed", `It ended${codeText(now)}.`]);
+    told.push(["Completed", `The task completed${codeText(now)}.`]);
   }
   return told;
 }
 
 function restarted(was: TaskStatus, now: TaskStatus): Told {
-  // It may have come and gone between two looks; then it has left its exit code.
+  // An exit code shows that it ran, even if only between two checks.
   const hasRun = was.phase === "running" || was.phase === "stopping" || now.exitCode !== undefined;
   const pauseMs = Math.max(0, (now.retryAtMs ?? 0) - now.sinceMs);
   const after = pauseMs === 0 ? "at once" : `in ${Math.round(pauseMs / 100) / 10} s`;
-  // An engine's or a probe's words may end without a full stop.
-  const why = (now.message || "The container ended.").replace(/(?<![.!?])$/, ".");
+  // Messages from the engine or a probe may lack a final period.
+  const why = (now.message || "The container stopped.").replace(/(?<![.!?])$/, ".");
   return hasRun
     ? [
         "Restarted",
@@ -95,7 +95,7 @@ function restarted(was: TaskStatus, now: TaskStatus): Told {
     : ["StartFailed", `${why} Attempt ${now.restarts + 1}, ${after}.`, reportedFailure(now)];
 }
 
-/** The exit code, unless the failure names it already. */
+/** Formats the exit code, unless the failure already includes it. */
 function codeText({ exitCode, details }: TaskStatus): string {
   if (exitCode === undefined || details?.exitCode === exitCode) return "";
   return ` (exit code ${exitCode})`;
@@ -104,11 +104,11 @@ function codeText({ exitCode, details }: TaskStatus): string {
 type AboutTask = {
   readonly object: EventObject;
   readonly revision?: number;
-  /** When it was decided that it runs here: wall clock, ms. */
+  /** Wall-clock time at which the task was scheduled. */
   readonly placedAtMs?: number | undefined;
 };
 
-/** What a status is about; of a task that is not agreed any more its id is all there is. */
+/** Returns a task's event fields. For a task that has left the state, only the id is known. */
 export function aboutTask(state: ClusterState, id: TaskId): AboutTask {
   const task = state.tasks.get(id);
   return task === undefined

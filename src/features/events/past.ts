@@ -1,32 +1,32 @@
+// Replays events to reconstruct which tasks ran where at a past time.
+
 import { type ClusterEvent, compareEvents } from "./event.ts";
 
-/** A task as the history shows it at one time. */
 export type PastTask = {
   readonly id: string;
   readonly name: string;
   readonly node: string;
   readonly revision?: number | undefined;
-  /** The decision that created it. */
+  /** The placement event that created the task. */
   readonly placed: ClusterEvent;
-  /** What had happened to it up to then, the decision first. */
+  /** The task's events up to that time, starting with `placed`. */
   readonly events: readonly ClusterEvent[];
 };
 
 export type Past = {
-  /** That had been placed and had not ended. */
+  /** Tasks that were scheduled and had not ended. */
   readonly tasks: readonly PastTask[];
-  /** Of what waited: why. */
+  /** The latest event of each pending slot. */
   readonly pending: readonly ClusterEvent[];
-  /** Of services themselves. */
+  /** Events of the services themselves. */
   readonly service: readonly ClusterEvent[];
-  /** Where this was; of what was nowhere any more: where it had been. */
+  /** The namespaces in which the object existed then, or earlier if it was already removed. */
   readonly namespaces: readonly string[];
 };
 
 const placings = new Set(["Placed", "Moved"]);
 const waits = new Set(["Pending", "BackingOff"]);
 
-/** What was where at a time, by the events up to it. */
 export function pastOf(events: readonly ClusterEvent[], atMs: number): Past {
   const earlier = events.filter(({ timeMs }) => timeMs <= atMs).toSorted(compareEvents);
   const lives = new Map<string, ClusterEvent[]>();
@@ -42,7 +42,7 @@ export function pastOf(events: readonly ClusterEvent[], atMs: number): Past {
     }
     if (kind !== "task") continue;
     const place = `${event.object.namespace}/${event.object.name}`;
-    // Whoever saw it wait may have heard of the removal late.
+    // The node that reported it as pending may have applied the removal late.
     if (waits.has(event.reason) && !removed.has(service)) waiting.set(place, event);
     if (placings.has(event.reason)) waiting.delete(place);
     if (id === undefined) continue;
@@ -53,7 +53,7 @@ export function pastOf(events: readonly ClusterEvent[], atMs: number): Past {
   const tasks = [...lives].flatMap(([id, life]): PastTask[] => {
     const [placed] = life;
     const has = (wanted: string) => life.some(({ reason }) => reason === wanted);
-    // What was given up has no container whose end could be told.
+    // A failed task has no container left, so no `Stopped` event follows.
     const hasEnded = has("Stopped") || has("Completed") || (has("Failed") && has("Stopping"));
     if (placed === undefined || hasEnded) return [];
     const { object, node = "", revision } = placed;
@@ -71,7 +71,7 @@ export function pastOf(events: readonly ClusterEvent[], atMs: number): Past {
   return { tasks, pending, service, namespaces };
 }
 
-/** The service that an event is about, also where it is about one of its tasks. */
+/** Returns the key of the service that an event, or its task, belongs to. */
 function ownerOf({ object: { namespace, service, name } }: ClusterEvent): string {
   return `${namespace}/${service ?? name}`;
 }

@@ -1,12 +1,14 @@
+// Emits events for replicas that the scheduler cannot place.
+
 import type { ServiceKey } from "../../lib/index.ts";
 import type { PendingReason } from "../../model/reasons/schemas.ts";
 import { type EventDraft, serviceObject } from "./event.ts";
 
-/** Why a replica is not placed, as far as it is told. */
+/** The part of the scheduler's explanation that events use. */
 export type PendingReplica = PendingReason & {
   readonly service: ServiceKey;
   readonly slot: number;
-  /** Of a service that runs on every node: the one where it is missing. */
+  /** For a global service, the node that lacks the task. */
   readonly nodeName?: string;
   readonly cause: "unplaceable" | "backing_off" | "waiting_for_stop" | "waiting_for_dependency";
   readonly nodes: readonly { readonly nodeName: string; readonly code: string }[];
@@ -14,8 +16,8 @@ export type PendingReplica = PendingReason & {
 };
 
 /**
- * Tells, on the leader, what waits: once for each kind of refusal, not again for every
- * number in it that changes, and once for all replicas of a service that wait alike.
+ * Runs on the leader. Emits one event per service and set of rejection codes, so that further
+ * replicas and changing numbers add none.
  */
 export class PendingWatch {
   #told: ReadonlySet<string> = new Set();
@@ -31,7 +33,7 @@ export class PendingWatch {
     }
     const drafts = [...groups].flatMap(([signature, [first, ...others]]): EventDraft[] => {
       if (first === undefined || this.#told.has(signature)) return [];
-      const more = others.length === 0 ? "" : ` (And ${others.length} more of the service.)`;
+      const more = others.length === 0 ? "" : ` (And ${others.length} more of this service.)`;
       const reason = first.cause === "backing_off" ? "BackingOff" : "Pending";
       const pending = { reason: first.reason, message: first.message, details: first.details };
       return [
@@ -48,7 +50,7 @@ function signatureOf({ service, cause, nodes, retryAtMs = 0 }: PendingReplica): 
   return [service, cause, retryAtMs, ...refusals].join(" ");
 }
 
-/** A task that is not there yet has a name, but no id. */
+/** A pending task has a name, but no id yet. */
 function replicaObject({ service, slot, nodeName }: PendingReplica): EventDraft["object"] {
   const { namespace, name } = serviceObject(service);
   return { kind: "task", namespace, service: name, name: `${name}.${nodeName ?? slot}` };

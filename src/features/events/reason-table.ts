@@ -1,6 +1,6 @@
 import { eventReasons } from "./reasons.ts";
 
-/** The reference page of the reasons. */
+/** Renders `docs/reference/events.md` from the table of event reasons. */
 export function reasonPage(): string {
   const rows = Object.entries(eventReasons).map(
     ([reason, { type, says }]) => `| \`${reason}\` | ${type} | ${says} |\n`,

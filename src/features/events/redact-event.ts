@@ -1,3 +1,5 @@
+// Removes container output from events, for viewers and debug bundles.
+
 import type { EventView } from "../../api/contract/index.ts";
 import { redactMessage } from "../../api/views/redact.ts";
 import { mask } from "../../model/reasons/mask.ts";

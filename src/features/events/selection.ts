@@ -7,23 +7,23 @@ import {
 } from "./event.ts";
 import type { EventType } from "./reasons.ts";
 
-/** Which events are wanted. Empty lists select all. */
+/** An event filter. An empty list matches everything. */
 export type EventSelection = {
-  /** Wall clock, ms. */
+  /** Wall-clock time. */
   readonly sinceMs: number;
   readonly untilMs?: number | undefined;
   readonly namespace?: string | undefined;
-  /** Nothing of other namespaces than these; what is of none is not left out by it. */
+  /** Excludes other namespaces. Events without a namespace still match. */
   readonly within?: readonly string[] | undefined;
-  /** `web`, `web.2`, `shop/web`, `node/n1`, or a whole id. A service's name means its tasks too. */
+  /** `web`, `web.2`, `shop/web`, `node/n1`, or a full id. A service name also matches its tasks. */
   readonly objects: readonly string[];
   readonly reasons: readonly string[];
   readonly types: readonly EventType[];
-  /** The newest so many. */
+  /** Keeps only this many of the newest events. */
   readonly limit: number;
 };
 
-/** Nobody gets more at once. */
+/** The upper bound of `limit`. */
 export const maxSelectedEvents = 10_000;
 
 export function isSelected(event: ClusterEvent, selection: EventSelection): boolean {
@@ -41,7 +41,7 @@ export function isWithin({ namespace }: EventObject, within: EventSelection["wit
   return namespace === undefined || (within?.includes(namespace) ?? true);
 }
 
-/** Whether a text means this object: in a selection it may. */
+/** Whether an entry of `objects` refers to this object. */
 export function isNamed(object: EventObject, text: string): boolean {
   const { name, namespace, service, id } = object;
   if (text === name || text === service || text === id || text === objectText(object)) return true;
@@ -51,7 +51,7 @@ export function isNamed(object: EventObject, text: string): boolean {
   );
 }
 
-/** Collects events in any order and keeps the newest, each happening once. */
+/** Collects events in any order, deduplicates them and keeps the newest. */
 export class NewestEvents {
   readonly #limit: number;
   #events: ClusterEvent[] = [];
@@ -66,7 +66,10 @@ export class NewestEvents {
     if (this.#events.length > 2 * this.#limit + 1_000) this.#compact();
   }
 
-  /** Whether older ones would only be dropped again. What is not added then counts as cut off. */
+  /**
+   * Whether the limit is reached, so that older events need not be read. If so, marks the result
+   * truncated.
+   */
   stopsHere(): boolean {
     this.#compact();
     if (this.#events.length < this.#limit) return false;
@@ -74,13 +77,13 @@ export class NewestEvents {
     return true;
   }
 
-  /** Whether there were more than are kept. */
+  /** Whether events were dropped. */
   get isCut(): boolean {
     this.#compact();
     return this.#isCut;
   }
 
-  /** The oldest first. */
+  /** Oldest first. */
   list(): readonly ClusterEvent[] {
     this.#compact();
     return this.#events;
@@ -89,7 +92,7 @@ export class NewestEvents {
   #compact(): void {
     const seen = new Set<string>();
     const once: ClusterEvent[] = [];
-    // What several nodes saw is told by the one that saw it first.
+    // Of duplicates from several nodes, the earliest is kept.
     for (const event of this.#events.sort(compareEvents)) {
       const identity = identityOf(event);
       if (seen.has(identity)) continue;

@@ -17,7 +17,7 @@ import {
   updateTasks,
 } from "../../builders.ts";
 
-/** Plays commands and gives, of each, "REASON OBJECT: message". */
+/** Applies commands, and returns their events as "REASON OBJECT: message". */
 function told(commands: readonly Command[], from: ClusterState = emptyClusterState): string[] {
   let before = from;
   const lines: string[] = [];
@@ -43,7 +43,7 @@ const one = { mode: { kind: "replicated", replicas: 1 } } as const;
 const place = (id: string, node: string, more: Partial<Task> = {}) =>
   task({ id: taskId(id), nodeId: nodeId(node), reason: "Fills a free place.", ...more });
 
-t.test("machines", async (t) => {
+t.test("node and token commands produce their events", async (t) => {
   const token = {
     id: "t1",
     role: "node",
@@ -82,7 +82,7 @@ t.test("machines", async (t) => {
   );
 });
 
-t.test("a service comes, changes and goes, with revisions", async (t) => {
+t.test("creating, updating, scaling, rolling back and removing a service produce events", async (t) => {
   t.strictSame(
     told(
       [
@@ -105,7 +105,7 @@ t.test("a service comes, changes and goes, with revisions", async (t) => {
   );
 });
 
-t.test("a value whose name says that it is secret does not show", async (t) => {
+t.test("secret environment values do not appear in events", async (t) => {
   const lines = told(
     [
       put({ template: template({ environment: { DB_PASSWORD: "old-value" } }) }),
@@ -117,7 +117,7 @@ t.test("a value whose name says that it is secret does not show", async (t) => {
   t.notMatch(lines.join(), /old-value|new-value/);
 });
 
-t.test("a task is placed with the arithmetic, and moved when its node is lost", async (t) => {
+t.test("a task's events give its placement reason, and its move after a node loss", async (t) => {
   const lines = told(
     [
       put(one),
@@ -138,7 +138,7 @@ t.test("a task is placed with the arithmetic, and moved when its node is lost", 
   ]);
 });
 
-t.test("a replica that comes back after scaling was not moved", async (t) => {
+t.test("a replica that returns after scaling is Placed, not Moved", async (t) => {
   const lines = told(
     [
       put({}),
@@ -153,7 +153,7 @@ t.test("a replica that comes back after scaling was not moved", async (t) => {
   t.match(lines.at(-1), /^Placed task\/shop\/web\.3/);
 });
 
-t.test("a task of a service that runs on every node is named after the node", async (t) => {
+t.test("a global service's task is named after its node", async (t) => {
   const lines = told(
     [put({ mode: { kind: "global" } }), updateTasks({ create: [place("a", "n1")] })],
     clusterOf("n1"),
@@ -161,7 +161,7 @@ t.test("a task of a service that runs on every node is named after the node", as
   t.match(lines[1], /^Placed task\/shop\/web\.n1/);
 });
 
-t.test("[B6] a roll-out that fails says why it was rolled back or paused", async (t) => {
+t.test("[B6] a failed rollout's event gives the cause of its rollback or pause", async (t) => {
   const failing = [
     put(one),
     updateTasks({ create: [place("a", "n1")] }),
@@ -187,7 +187,7 @@ t.test("[B6] a roll-out that fails says why it was rolled back or paused", async
   );
 });
 
-t.test("a roll-out is halted, goes on, and its canary is judged", async (t) => {
+t.test("pausing, resuming and promoting a rollout produce events", async (t) => {
   const steer = (action: "pause" | "resume"): Command => {
     return { kind: "steer_rollout", service: web, action, nowMs };
   };
@@ -220,7 +220,7 @@ t.test("a roll-out is halted, goes on, and its canary is judged", async (t) => {
   );
 });
 
-t.test("blue-green: who has the traffic is told when it moves", async (t) => {
+t.test("a blue-green switch produces one TrafficMoved event", async (t) => {
   const strategy = { kind: "blue-green", keepMs: 1_000 } as const;
   const blueGreen = { ...one, update: { ...serviceSpec().update, strategy } };
   const lines = told(
@@ -235,7 +235,7 @@ t.test("blue-green: who has the traffic is told when it moves", async (t) => {
   t.equal(lines.filter((line) => line.startsWith("TrafficMoved")).length, 1);
 });
 
-t.test("a roll-out is over when the last task of another version is forgotten", async (t) => {
+t.test("RolledOut is emitted when the last outdated task is deleted", async (t) => {
   const lines = told(
     [
       put(one),
@@ -253,7 +253,7 @@ t.test("a roll-out is over when the last task of another version is forgotten", 
   ]);
 });
 
-t.test("runs of jobs and schedules", async (t) => {
+t.test("job runs and schedule changes produce events", async (t) => {
   const schedule = {
     cron: "* * * * *",
     timezone: "UTC",
@@ -305,7 +305,7 @@ t.test("runs of jobs and schedules", async (t) => {
 });
 
 t.test(
-  "tasks end with the membership of their node, and draining ends with the last",
+  "removing a node stops its tasks, and a drain finishes with its last task",
   async (t) => {
     const lines = told(
       [
@@ -331,7 +331,7 @@ t.test(
   },
 );
 
-t.test("every node tells the same of the same entry; a huge one is cut and says so", async (t) => {
+t.test("an entry's events are deterministic, and truncated with EventsLost", async (t) => {
   const before = apply(clusterOf("n1"), 2, put({ mode: { kind: "replicated", replicas: 9_999 } }));
   const create = Array.from({ length: 2_500 }, (_, i) => place(`t${i}`, "n1", { slot: i + 1 }));
   const command = updateTasks({ create });
@@ -344,7 +344,7 @@ t.test("every node tells the same of the same entry; a huge one is cut and says 
   t.equal(new Set(events.map(({ sequence }) => sequence)).size, events.length);
 });
 
-t.test("an entry that changes nothing tells nothing", async (t) => {
+t.test("an entry that changes nothing produces no event", async (t) => {
   t.strictSame(told([put({}), put({})], clusterOf("n1")).length, 1);
   t.ok(Object.keys(eventReasons).every((reason) => /^[A-Z][A-Za-z]+$/.test(reason)));
 });

@@ -49,7 +49,7 @@ async function cluster(t: Test, names: readonly string[]) {
     members.set(name, { journal, events: new ClusterEvents(options) });
   }
   const statuses = new Map<string, MemberStatus>(names.map((name) => [name, "alive"]));
-  /** What gossip would bring. */
+  /** Publishes the current statuses and reports, as gossip would. */
   const gossip = () =>
     observations.set({
       members: new Map(
@@ -68,7 +68,7 @@ async function cluster(t: Test, names: readonly string[]) {
     if (member === undefined) throw new Error(name);
     return member;
   };
-  /** One entry of the log, applied on all nodes but those. */
+  /** Applies one Raft entry on all nodes but those in `except`. */
   const agree = (name: string, except: readonly string[] = []) => {
     const before = state.get();
     const nodes = new Map(before.nodes).set(nodeId(name), clusterNode(name));
@@ -104,7 +104,7 @@ function reportOf(node: NodeId, eventsHead: number) {
 const lines = ({ events }: EventsFound) =>
   events.map(({ reason, object, by }) => `${reason} ${object.name} ${by}`);
 
-t.test("any node tells the whole cluster's events, each once, in one order", async (t) => {
+t.test("every node lists the cluster's events in the same order, without duplicates", async (t) => {
   const { at, agree } = await cluster(t, ["n1", "n2", "n3"]);
   const { signal } = new AbortController();
   agree("n9");
@@ -131,7 +131,7 @@ t.test("any node tells the whole cluster's events, each once, in one order", asy
   t.strictSame(lines(await at("n1").events.list(some, { signal })), ["Unhealthy web.2 n3"]);
 });
 
-t.test("a node that cannot be asked is named, one that lacks entries gets them", async (t) => {
+t.test("unreachable nodes are reported, and gaps are filled from peers", async (t) => {
   const { at, agree, gossip, statuses } = await cluster(t, ["n1", "n2", "n3"]);
   const { signal } = new AbortController();
   const index = agree("n9", ["n1"]);
@@ -145,7 +145,7 @@ t.test("a node that cannot be asked is named, one that lacks entries gets them",
   t.strictSame(found.unreachable, ["n3"]);
 });
 
-t.test("the newest are given when there are too many, and it is said", async (t) => {
+t.test("a list over the limit keeps the newest events, and is marked truncated", async (t) => {
   const { at } = await cluster(t, ["n1", "n2"]);
   const { signal } = new AbortController();
   const many = Array.from({ length: 700 }, (_, i) => seen(`web.${i}`));
@@ -157,7 +157,7 @@ t.test("the newest are given when there are too many, and it is said", async (t)
   t.strictSame([all.events.length, all.isCut], [700, false]);
 });
 
-t.test("following goes on with what happens anywhere, and over a node's absence", async (t) => {
+t.test("follow streams the events of all nodes, and resumes after an outage", async (t) => {
   const { at, agree, gossip, statuses } = await cluster(t, ["n1", "n2"]);
   const ending = new AbortController();
   at("n2").journal.observe([seen("before")], { index: 1 });
@@ -183,15 +183,15 @@ t.test("following goes on with what happens anywhere, and over a node's absence"
   t.strictSame(lines(await next()), ["NodeFailed n7 n1"]);
   at("n2").journal.observe([shared, seen("web.3")], { index: 1 });
   gossip();
-  t.strictSame(lines(await next()), ["Unhealthy web.3 n2"], "what n1 told is not told again");
+  t.strictSame(lines(await next()), ["Unhealthy web.3 n2"], "a duplicate from another node is dropped");
   const index = agree("n8", ["n1"]);
   at("n1").journal.leap(index);
-  t.strictSame(lines(await next()), ["NodeJoined n8 log"], "leapt over by a snapshot");
+  t.strictSame(lines(await next()), ["NodeJoined n8 log"], "events skipped by a snapshot are fetched");
   ending.abort();
   t.equal((await iterator.next()).done, true);
 });
 
-t.test("a follower who wants only the last of the past gets all that comes", async (t) => {
+t.test("the limit of follow applies only to past events", async (t) => {
   const { at, gossip } = await cluster(t, ["n1", "n2"]);
   const ending = new AbortController();
   at("n2").journal.observe([seen("web.1"), seen("web.2")], { index: 1 });
@@ -212,7 +212,7 @@ t.test("a follower who wants only the last of the past gets all that comes", asy
   ending.abort();
 });
 
-t.test("a node speaks only for itself, and of the log only of what was asked", async (t) => {
+t.test("events that a peer attributes to another node are ignored", async (t) => {
   const { at, directory } = await cluster(t, ["n1", "n2"]);
   const { signal } = new AbortController();
   const other = await openEventJournal({
@@ -222,7 +222,7 @@ t.test("a node speaks only for itself, and of the log only of what was asked", a
     logger: silentLogger,
   });
   t.teardown(() => other[Symbol.asyncDispose]());
-  // What another node claims to have seen is in its journal under that other's name.
+  // Put an event with n1 as its author into the journal of n2.
   other.observe([seen("forged")], { index: 1 });
   at("n2").journal.record(other.after(0) ?? []);
   t.strictSame(lines(await at("n1").events.list(everything, { signal })), []);

@@ -28,11 +28,11 @@ const commands: readonly Command[] = [
 
 const log = commands.map((command, i) => ({
   index: i + 1,
-  // The first one is from before the time was noted.
+  // The first entry has no timestamp, as in older logs.
   data: encodeCommand(command, i === 0 ? undefined : 1_000 * (i + 1)),
 }));
 
-/** One life of a daemon, as far as its history is concerned. */
+/** Starts the store, journal and recorder of one daemon run. */
 async function live(t: Test, directory: string, clock = new VirtualClock()) {
   const journal = await openEventJournal({ directory, self: n1, clock, logger: silentLogger });
   t.teardown(() => journal[Symbol.asyncDispose]());
@@ -62,13 +62,13 @@ const fromTheLog = [
   "NodeDrained",
 ];
 
-t.test("going through the log again after a restart tells nothing twice", async (t) => {
+t.test("replaying the Raft log after a restart records no duplicates", async (t) => {
   const directory = t.testdir();
   const first = await live(t, directory);
   for (const entry of log) first.store.apply(entry);
   t.strictSame(await first.kept(), fromTheLog);
   const times = (first.journal.after(0) ?? []).map(({ timeMs }) => timeMs);
-  t.strictSame(times.slice(2), [2_000, 3_000, 3_000], "the proposer's times");
+  t.strictSame(times.slice(2), [2_000, 3_000, 3_000], "events have the proposer's timestamps");
   const second = await live(t, directory);
   for (const entry of log) second.store.apply(entry);
   t.strictSame(await second.kept(), fromTheLog);
@@ -76,12 +76,12 @@ t.test("going through the log again after a restart tells nothing twice", async 
 });
 
 t.test(
-  "after a snapshot of its own nothing is missing; of another's the gap is known",
+  "restoring a local snapshot leaves no gap, and a peer's snapshot records one",
   async (t) => {
     const directory = t.testdir({ own: {}, other: {} });
     const own = await live(t, join(directory, "own"));
     for (const entry of log.slice(0, 2)) own.store.apply(entry);
-    // An entry that tells nothing, so that it is the snapshot alone that says how far one was.
+    // An entry without events, so that only the snapshot records the applied index.
     own.store.apply({ index: 3, data: encodeCommand(commands[1] as Command, 2_500) });
     const snapshot = own.store.snapshot();
     const later = log.slice(2).map(({ data }) => ({ index: 4, data }));
@@ -100,7 +100,7 @@ t.test(
 );
 
 t.test(
-  "what this node sees: its tasks, others, who leads, and a quorum that is long away",
+  "leader changes and a sustained quorum loss are recorded",
   async (t) => {
     const directory = t.testdir();
     mkdirSync(directory, { recursive: true });
@@ -113,12 +113,12 @@ t.test(
     const log = new Cell<LogStatus>({ ...status, leader: n2, hasQuorum: true });
     const explanations = new Cell<Explanations>(new Map());
     const stop = recorder.watch({ statuses, members, log, explanations });
-    t.strictSame(await kept(), ["DaemonStarted"], "who led before is not news");
+    t.strictSame(await kept(), ["DaemonStarted"], "the existing leader is not an event");
     log.set({ ...status, leader: undefined, hasQuorum: false });
     await clock.advance(2_000);
     log.set({ ...status, term: 2, leader: n1, hasQuorum: true });
     await clock.advance(60_000);
-    t.strictSame((await kept()).slice(1), ["LeaderChanged"], "a moment without quorum is none");
+    t.strictSame((await kept()).slice(1), ["LeaderChanged"], "a brief election is not a quorum loss");
     log.set({ ...status, term: 2, leader: undefined, hasQuorum: false });
     await clock.advance(4_000);
     log.set({ ...status, term: 2, leader: n1, hasQuorum: true });
@@ -126,11 +126,11 @@ t.test(
     t.strictSame((await kept()).slice(2), ["QuorumLost", "QuorumRegained"]);
     stop();
     log.set({ ...status, term: 3, leader: n2, hasQuorum: true });
-    t.equal((await kept()).length, 4, "nothing after the end");
+    t.equal((await kept()).length, 4, "nothing is recorded after stopping");
   },
 );
 
-t.test("only voters tell of what all see, and those that hear of none", async (t) => {
+t.test("membership events are recorded only by voters and by nodes without a quorum", async (t) => {
   for (const { name, voters, hasQuorum, told } of [
     { name: "voter", voters: [n1], hasQuorum: true, told: 1 },
     { name: "follower", voters: [n2], hasQuorum: true, told: 0 },

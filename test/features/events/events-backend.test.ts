@@ -21,7 +21,7 @@ const removed: ClusterEvent = {
   message: "Somebody removed it.",
 };
 
-/** What became of a service `api` and its first task. */
+/** An event of the service `api` or its first task. */
 function past(timeMs: number, namespace: string, reason: string, id?: string): ClusterEvent {
   const isTask = !reason.startsWith("Service");
   const object = isTask
@@ -64,7 +64,7 @@ const everything = { objects: [], reasons: [], types: [], sinceMs: 0, limit: 100
 const list = (wanted: Partial<EventSelection>) =>
   backend.events({ ...everything, ...wanted }, { signal });
 
-t.test("a reason that there is not is refused, with those that there are", async (t) => {
+t.test("an unknown reason is rejected, listing the valid ones", async (t) => {
   const refused = { code: "invalid", message: /"Foo" is no reason.*ServiceCreated, / };
   await t.rejects(list({ reasons: ["RolledBack", "Foo"] }), refused);
   await t.rejects(list({ reasons: ["RoledBack"] }), /Did you mean RolledBack\?$/);
@@ -72,7 +72,7 @@ t.test("a reason that there is not is refused, with those that there are", async
   t.equal((await list({ objects: ["old"], reasons: ["serviceremoved"] })).events.length, 1);
 });
 
-t.test("an object that never was is no object of which nothing happened", async (t) => {
+t.test("an unknown object is not_found, and a known one without events gives an empty list", async (t) => {
   const unknown = { code: "not_found", message: /Nothing is known of "nope"/ };
   await t.rejects(list({ objects: ["nope"] }), unknown);
   await t.rejects(list({ objects: ["web", "nope"] }), unknown);
@@ -80,10 +80,10 @@ t.test("an object that never was is no object of which nothing happened", async 
     t.strictSame((await list({ objects: [object] })).events, [], object);
   }
   const late = await list({ objects: ["old"], sinceMs: 2_000 });
-  t.strictSame(late.events, [], "what is gone was there");
+  t.strictSame(late.events, [], "a removed service is still known");
 });
 
-t.test("the past of one name in several namespaces is not mixed", async (t) => {
+t.test("past state keeps the same name in different namespaces apart", async (t) => {
   const at = async (atMs: number, object: string, namespace?: string) => {
     const view = await backend.whyThen({ namespace, object, atMs }, { signal });
     const { tasks, pending, service } = view;
@@ -99,8 +99,8 @@ t.test("the past of one name in several namespaces is not mixed", async (t) => {
     t.strictSame(await at(25, name, "shop"), [0, ["shop"], shop], name);
     t.strictSame(await at(25, `test/${name}`), [1, [], test], name);
     t.strictSame(await at(35, name), [1, [], test], "one of them was removed by then");
-    await t.rejects(at(35, "shop/api.1"), { code: "not_found" }, "what is removed does not wait");
+    await t.rejects(at(35, "shop/api.1"), { code: "not_found" }, "a removed service has no pending task");
   }
-  t.strictSame(await at(35, "shop/api"), [0, [], [10, 30]], "but it has a history");
-  await t.rejects(at(45, "api"), { code: "invalid" }, "of what is gone as well");
+  t.strictSame(await at(35, "shop/api"), [0, [], [10, 30]], "a removed service keeps its events");
+  await t.rejects(at(45, "api"), { code: "invalid" }, "the name stays ambiguous after both are removed");
 });

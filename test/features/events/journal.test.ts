@@ -57,7 +57,7 @@ async function open(
   });
 }
 
-/** In the order of time. */
+/** Sorted by time. */
 async function all(journal: EventJournal, sinceMs = 0): Promise<ClusterEvent[]> {
   const found = await Array.fromAsync(journal.read(sinceMs, { signal }));
   return found.sort((a, b) => a.timeMs - b.timeMs);
@@ -65,7 +65,7 @@ async function all(journal: EventJournal, sinceMs = 0): Promise<ClusterEvent[]> 
 
 const filesOf = (directory: string) => readdirSync(directory).sort();
 
-t.test("what was kept is there after a restart, and numbers go on", async (t) => {
+t.test("events survive a restart, and sequence numbers continue", async (t) => {
   const directory = t.testdir();
   {
     await using journal = await open(directory);
@@ -86,11 +86,11 @@ t.test("what was kept is there after a restart, and numbers go on", async (t) =>
   );
   t.strictSame(before[0], agreed(5));
   journal.observe([seen], { index: 9 });
-  t.equal(journal.head.get(), 2_001, "though the clock went back");
+  t.equal(journal.head.get(), 2_001, "even though the clock went back");
   t.equal((await all(journal)).length, 4);
 });
 
-t.test("a torn tail is cut off, and what follows is whole", async (t) => {
+t.test("a torn last line is truncated, and later writes are intact", async (t) => {
   const directory = t.testdir();
   {
     await using journal = await open(directory);
@@ -111,7 +111,7 @@ t.test("a torn tail is cut off, and what follows is whole", async (t) => {
   }
 });
 
-t.test("damage within costs only the damaged lines", async (t) => {
+t.test("corruption loses only the affected lines", async (t) => {
   const directory = t.testdir();
   {
     await using journal = await open(directory);
@@ -146,7 +146,7 @@ t.test("[N3] the journal is bounded in files, in events and in age", async (t) =
     t.equal(kept.at(-1), 100, name);
     t.ok(kept.length >= 5 && kept.length <= 40, `${name}: ${kept.length} kept`);
     t.ok(filesOf(place).length <= 4, `${name}: ${filesOf(place).length} files`);
-    t.equal(kept[0], 101 - kept.length, "the newest, without a hole");
+    t.equal(kept[0], 101 - kept.length, "the newest events are kept, without gaps");
   }
   const directory = t.testdir({ age: {} });
   const place = join(directory, "age");
@@ -160,13 +160,13 @@ t.test("[N3] the journal is bounded in files, in events and in age", async (t) =
     t.equal((await all(journal)).length, 10);
   }
   await using young = await open(place, { limits, nowMs: 86_400_000 });
-  t.equal((await all(young)).length, 10, "all of the last day");
+  t.equal((await all(young)).length, 10, "events within retention are kept");
   await using later = await open(place, { limits, nowMs: 86_400_000 + 5_000 });
-  t.ok((await all(later)).length < 5, "the rest goes");
-  t.equal(later.lastIndex, 10, "and what they said of the log is still known");
+  t.ok((await all(later)).length < 5, "older files are deleted");
+  t.equal(later.lastIndex, 10, "the last Raft index is still known");
 });
 
-t.test("a stretch of the log that was leapt over is known, also after a restart", async (t) => {
+t.test("a gap from a snapshot survives a restart", async (t) => {
   const directory = t.testdir();
   {
     await using journal = await open(directory, { limits: { fileBytes: 400 } });
@@ -181,7 +181,7 @@ t.test("a stretch of the log that was leapt over is known, also after a restart"
   t.equal(journal.lastIndex, 55);
 });
 
-t.test("only as many files are read as it takes, when it opens and when it is asked", async (t) => {
+t.test("opening and reading touch only the files that they need", async (t) => {
   const directory = t.testdir();
   {
     await using journal = await open(directory, { limits: { fileBytes: 1_000 } });
@@ -202,7 +202,7 @@ t.test("only as many files are read as it takes, when it opens and when it is as
   }
   const files = filesOf(directory);
   t.ok(files.length > 4);
-  // Whatever stands in an older file now, opening does not look at it.
+  // Corrupt the older files, which opening must not read.
   for (const name of files.slice(0, -1)) {
     const path = join(directory, name);
     writeFileSync(path, readFileSync(path, "utf8").replaceAll("web.1", "web.9"));
@@ -215,10 +215,10 @@ t.test("only as many files are read as it takes, when it opens and when it is as
   t.equal(journal.lastIndex, 30);
   t.equal(journal.head.get(), 2_000);
   rmSync(join(directory, files[0] ?? ""));
-  t.ok((await all(journal)).length < 10, "a file that has gone is no failure");
+  t.ok((await all(journal)).length < 10, "a deleted file causes no error");
 });
 
-t.test("the last ones are at hand for those who follow; others have to read", async (t) => {
+t.test("recent events come from memory, and older ones need a read", async (t) => {
   const directory = t.testdir();
   {
     await using before = await open(directory);
@@ -226,7 +226,7 @@ t.test("the last ones are at hand for those who follow; others have to read", as
   }
   await using journal = await open(directory, { limits: { recentEvents: 4 } });
   const first = journal.head.get();
-  t.equal(journal.seenAfter(first - 1), undefined, "from before this start");
+  t.equal(journal.seenAfter(first - 1), undefined, "events from before the restart are not cached");
   t.strictSame(journal.seenAfter(first), []);
   journal.observe([seen, seen], { index: 1 });
   journal.record([agreed(1)]);
@@ -239,7 +239,7 @@ t.test("the last ones are at hand for those who follow; others have to read", as
   t.equal(journal.seenAfter(journal.head.get() - 2)?.length, 2);
 });
 
-t.test("more than can wait is counted, and said", async (t) => {
+t.test("events that overflow the write queue are counted and reported", async (t) => {
   const directory = t.testdir();
   await using journal = await open(directory, { limits: { maxWaitingBytes: 2_000 } });
   const events = Array.from({ length: 100 }, (_, i) => agreed(i + 1));
@@ -251,7 +251,7 @@ t.test("more than can wait is counted, and said", async (t) => {
   t.equal(lost?.message, `${events.length - (kept.length - 1)} events could not be written down.`);
 });
 
-t.test("a disk that fails stops nothing", async (t) => {
+t.test("a disk error does not throw", async (t) => {
   const directory = t.testdir({ events: {} });
   const journal = await open(join(directory, "events"));
   const blocked = new EventJournal({
@@ -262,7 +262,7 @@ t.test("a disk that fails stops nothing", async (t) => {
   });
   blocked.observe([seen], { index: 1 });
   await blocked.flushed();
-  t.equal(blocked.after(0)?.length, 1, "still at hand");
+  t.equal(blocked.after(0)?.length, 1, "the event is still in memory");
   await blocked[Symbol.asyncDispose]();
   await journal[Symbol.asyncDispose]();
 });

@@ -43,7 +43,7 @@ function told(...steps: readonly (TaskStatus | undefined)[]): string[] {
 }
 
 t.test(
-  "[G3] unhealthy with the last probe, restarted with the reason, healthy again",
+  "[G3] Unhealthy has the last probe result, Restarted the cause, and Healthy follows",
   async (t) => {
     const unhealthy = "The container is unhealthy: The command ended with exit code 7. no disk";
     t.strictSame(
@@ -68,7 +68,7 @@ t.test(
   },
 );
 
-t.test("[B6] an end is told with exit code and back-off, giving up too", async (t) => {
+t.test("[B6] Restarted has the exit code and backoff, and Failed the final cause", async (t) => {
   const message = "The container exited (exit code 3).";
   const waiting = { phase: "preparing", message, exitCode: 3, sinceMs: 3_000 } as const;
   t.strictSame(
@@ -88,7 +88,7 @@ t.test("[B6] an end is told with exit code and back-off, giving up too", async (
 });
 
 t.test(
-  "a task that lost its container while no daemon ran says so when it has another",
+  "Started notes a container that disappeared while the daemon was down",
   async (t) => {
     const from = (placedAtMs: number) => {
       const where = { ...about("a"), placedAtMs };
@@ -101,7 +101,7 @@ t.test(
   },
 );
 
-t.test("what could not be started, what is done, and what was stopped", async (t) => {
+t.test("failed starts, completions and stops produce events", async (t) => {
   const message = "There is no image web:9.";
   t.strictSame(
     told(
@@ -121,7 +121,7 @@ t.test("what could not be started, what is done, and what was stopped", async (t
       status({ phase: "preparing", restarts: 1, sinceMs: 2_000, ...ended }),
     ),
     [`Restarted: ${ended.message} Restart 1, in 1 s.`],
-    "one that ran between two looks was started",
+    "a container that ran between two checks counts as started",
   );
   t.strictSame(told(status(), status({ phase: "completed", exitCode: 0 }), undefined), [
     "Started: Container 0123456789ab runs.",
@@ -136,11 +136,11 @@ t.test("what could not be started, what is done, and what was stopped", async (t
   ]);
 });
 
-t.test("of a container from before the daemon only what changes is told", async (t) => {
+t.test("an adopted container produces events only when it changes", async (t) => {
   const old = { sinceMs: 500, health: "starting" } as const;
   t.strictSame(told(status(old), status({ ...old, health: "healthy" })), []);
   const proven = { ...old, sinceMs: 2_000, health: "healthy" } as const;
-  t.strictSame(told(status(old), status(proven)), [], "it is up since its first probe");
+  t.strictSame(told(status(old), status(proven)), [], "its first passing probe is no event");
   t.strictSame(told(status(old), status({ ...proven, restarts: 1 })).slice(1), [
     "Started: Container 0123456789ab runs.",
     "Healthy: The health check passes.",
@@ -152,7 +152,7 @@ t.test("of a container from before the daemon only what changes is told", async 
 });
 
 t.test(
-  "machines that do not answer are told of, once, and the lonely one blames itself",
+  "peer status changes are reported once, and an isolated node reports only itself",
   async (t) => {
     const state = clusterOf("n1", "n2", "n3");
     const members = (statuses: Readonly<Record<string, string>>, incarnation = 4) =>
@@ -178,12 +178,12 @@ t.test(
     const newcomer = new MemberWatch(nodeId("n1"), members({}));
     const reasons = (status: string) =>
       newcomer.changes(members({ n2: status, n3: status }), state).map(({ reason }) => reason);
-    t.strictSame(reasons("suspect"), [], "one that joins has only not heard them yet");
+    t.strictSame(reasons("suspect"), [], "a joining node is not isolated while its peers are only suspect");
     t.strictSame(reasons("failed"), ["NodeIsolated"]);
   },
 );
 
-t.test("a daemon that an upgrade restarts is not told of as a lost machine", async (t) => {
+t.test("a daemon restart during an upgrade is not described as a failure", async (t) => {
   const n2 = (status: "alive" | "failed") => new Map([[nodeId("n2"), { status, incarnation: 1 }]]);
   const told = (isUpgrading: boolean) => {
     const watch = new MemberWatch(nodeId("n1"), n2("alive"));
@@ -196,7 +196,7 @@ t.test("a daemon that an upgrade restarts is not told of as a lost machine", asy
   t.match(told(false), /^n2 .*it was given up.*\nn2 answers again\.$/);
 });
 
-t.test("a machine that was only admitted is not missed before it was heard of", async (t) => {
+t.test("an admitted node is not reported down before its first contact", async (t) => {
   const state = clusterOf("n1", "n2");
   const watch = new MemberWatch(nodeId("n1"), new Map());
   const reasons = ["failed", "failed", "alive", "suspect"].map((status) => {
@@ -206,7 +206,7 @@ t.test("a machine that was only admitted is not missed before it was heard of", 
   t.strictSame(reasons, [[], [], [], ["NodeSuspect"]]);
 });
 
-t.test("leaders and voters are told by voters, alike; the quorum by each for itself", async (t) => {
+t.test("voters emit identical leader and voter events, and each node its own quorum events", async (t) => {
   const state = clusterOf("n1", "n2", "n3");
   const [n1, n2, n3] = [nodeId("n1"), nodeId("n2"), nodeId("n3")];
   const before = { leader: n1, term: 3, voters: [n1] };
@@ -222,7 +222,7 @@ t.test("leaders and voters are told by voters, alike; the quorum by each for its
   t.equal(quorumEvent(false, { self: n1, state }).reason, "QuorumLost");
 });
 
-t.test("what waits is told once, not for every number that changes", async (t) => {
+t.test("a pending task is reported once, even when the numbers in its reason change", async (t) => {
   const pending = (slot: number, message: string, code = "insufficient_cpu") => ({
     service: serviceKey("shop", "web"),
     slot,
@@ -241,12 +241,12 @@ t.test("what waits is told once, not for every number that changes", async (t) =
   t.strictSame(watch.changes([pending(1, "n1: 0.4 needed")]), []);
   t.equal(watch.changes([pending(1, "n1: drained", "draining")]).length, 1);
   t.strictSame(watch.changes([]), []);
-  t.equal(watch.changes([pending(1, "n1: drained", "draining")]).length, 1, "and again later");
+  t.equal(watch.changes([pending(1, "n1: drained", "draining")]).length, 1, "a recurrence is reported again");
   const ofGlobal = { ...pending(1, "n1: 0.5 needed"), nodeName: "n1" };
   matchWhole(
     t,
     watch.changes([ofGlobal]),
     [{ object: { name: "web.n1" } }],
-    "as it is called once placed",
+    "a global task is named after its node",
   );
 });

@@ -39,7 +39,7 @@ const history = [
   event(35, "Stopped", "web.1", { id: "a" }),
 ];
 
-t.test("what was where at a time comes from the events up to it", async (t) => {
+t.test("past state is reconstructed from the events up to that time", async (t) => {
   const at = (atMs: number) => {
     const { tasks, pending, service } = pastOf(history.toReversed(), atMs);
     return {
@@ -55,19 +55,19 @@ t.test("what was where at a time comes from the events up to it", async (t) => {
   t.strictSame(at(40).tasks, ["b n1 Placed", "c n2 Moved"]);
 });
 
-t.test("a task that was given up is there until it is let go", async (t) => {
+t.test("a failed task exists until it is stopped", async (t) => {
   const life = ["Placed", "Failed", "Stopping"].map((reason, at) =>
     event(at, reason, "web.1", { id: "a" }),
   );
   t.strictSame([pastOf(life, 1).tasks.length, pastOf(life, 2).tasks.length], [1, 0]);
 });
 
-t.test("events are chosen by object, namespace, reason, type and time", async (t) => {
+t.test("events are filtered by object, namespace, reason, type and time", async (t) => {
   const all = { sinceMs: 0, objects: [], reasons: [], types: [], limit: 10 };
   const count = (selection: object) =>
     history.filter((each) => isSelected(each, { ...all, ...selection })).length;
   t.equal(count({}), history.length);
-  t.equal(count({ objects: ["web"] }), history.length, "a service means its tasks");
+  t.equal(count({ objects: ["web"] }), history.length, "a service name matches its tasks");
   t.equal(count({ objects: ["shop/web"] }), history.length);
   t.equal(count({ objects: ["web.2"] }), 2);
   t.equal(count({ objects: ["shop/web.2"] }), 2);
@@ -80,7 +80,7 @@ t.test("events are chosen by object, namespace, reason, type and time", async (t
   t.equal(count({ sinceMs: 10, untilMs: 20 }), 2);
 });
 
-t.test("the newest are kept, in the order of time and of the log, each once", async (t) => {
+t.test("NewestEvents keeps the newest, in order and without duplicates", async (t) => {
   const newest = new NewestEvents(3);
   const [n1, n2] = [nodeId("n1"), nodeId("n2")];
   const key = "NodeFailed/n3/4";

@@ -1,3 +1,5 @@
+// Lists and follows the events of the whole cluster, by merging the journals of all nodes.
+
 import { deadline } from "../../../lib/async.ts";
 import { type Abortable, messageOf, type NodeId, Wakeup } from "../../../lib/index.ts";
 import { memberStatus, nodeName } from "../../../model/state/index.ts";
@@ -22,45 +24,42 @@ export type ClusterEventsOptions = Pick<
   readonly journal: EventJournal;
 };
 
-/** Events in order, and the nodes whose own observations are missing among them. */
+/** Events in order, and the unreachable nodes whose observed events are missing. */
 export type EventsFound = {
   readonly events: readonly ClusterEvent[];
   readonly unreachable: readonly string[];
-  /** Whether there were older ones that were left out. */
+  /** Whether older events were omitted. */
   readonly isCut: boolean;
 };
 
-/** A node that does not answer in this time is named as missing. */
+/** A node that takes longer is reported as unreachable. */
 const askMs = 3_000;
-/** All of them together, however many there are. */
+/** Covers the requests to all nodes. */
 const askAllMs = 8_000;
 const maxAskedAtOnce = 16;
-/** Changes within this time are told together. */
+/** Changes within this time are sent as one batch. */
 const gatherMs = 100;
-/** After this long a follower asks again those that did not answer. */
+/** How soon a subscription retries unreachable nodes. */
 const askAgainMs = 2_000;
-/** So many are remembered while following, so that nothing is told twice. */
+/** How many event ids a subscription keeps for deduplication. */
 const maxRemembered = 5_000;
 
-/** Up to where a follower knows what a node saw. */
+/** How far a subscription has read a node's observed events. */
 type Cursor = { readonly sequence: number; readonly sinceMs: number };
 
-/** What a follower has to remember between two looks. */
+/** The state of a subscription between polls. */
 type Following = {
-  /** All that is selected from now on: only of what was there already the newest are wanted. */
+  /** The client's filter without its limit, which applies only to the initial batch. */
   readonly selection: EventSelection;
-  /** Where the events that were there already begin, wall clock, ms. */
+  /** Wall-clock time at which the initial batch begins. */
   readonly fromMs: number;
   readonly cursors: Map<NodeId, Cursor>;
-  /** Those that did not answer are not asked again before this, monotonic, ms. */
+  /** Per unreachable node, the monotonic time of the next attempt. */
   readonly restsUntilMs: Map<NodeId, number>;
   gaps: readonly Gap[];
 };
 
-/**
- * The whole cluster's events, from whichever node is asked: what was agreed is in its own
- * journal, what others saw it asks them for.
- */
+/** Reads committed events from the local journal, and fetches observed events from each peer. */
 export class ClusterEvents {
   readonly #options: ClusterEventsOptions;
   readonly #fetch: FetchEvents;
@@ -74,7 +73,7 @@ export class ClusterEvents {
     return (await this.#collect(selection, { signal })).found;
   }
 
-  /** What there is already, then what comes, in parcels. Ends when `signal` aborts. */
+  /** Yields the stored events, then batches of new ones, until `signal` aborts. */
   async *follow(selection: EventSelection, { signal }: Abortable): AsyncIterable<EventsFound> {
     const { journal, observations, clock } = this.#options;
     const wakeup = new Wakeup();
@@ -141,20 +140,20 @@ export class ClusterEvents {
       },
       signal,
     );
-    // With what others say already: they may have newer ones, so that less of the own is wanted.
+    // Counts the peers' results too: newer events there shorten the local read.
     const isEnough = () => newest.stopsHere();
     const readOwn = async () => {
       for await (const event of journal.read(sinceMs, { isEnough, signal })) {
         if (isSelected(event, selection)) newest.add(event);
       }
     };
-    // Awaited together: an abort rejects both, and a rejection that nobody awaits ends the process.
+    // Awaited together, because an abort rejects both and an unhandled rejection ends the process.
     const [unreachable] = await Promise.all([asked, readOwn()]);
     const found = { events: newest.list(), unreachable, isCut: isCut || newest.isCut };
     return { found, cursors };
   }
 
-  /** What this node added after a position; from its files where it is not at hand any more. */
+  /** Yields the local events after a position, from disk if they have left the cache. */
   async *#ownAfter(position: number, { signal }: Abortable): AsyncIterable<ClusterEvent> {
     const { journal, clock } = this.#options;
     const added = journal.after(position);
@@ -163,8 +162,8 @@ export class ClusterEvents {
   }
 
   /**
-   * Asks those whose reports say that they saw more, and everybody for what this node leapt
-   * over meanwhile. Returns the names of those that do not answer.
+   * Polls the peers that report new events, or all peers if this node has a new gap. Returns the
+   * names of the unreachable ones.
    */
   async #askForMore(
     following: Following,
@@ -188,7 +187,7 @@ export class ClusterEvents {
       nodes.filter((node) => !isResting(node)),
       async (node, limited) => {
         const cursor = cursors.get(node) ?? { sequence: -1, sinceMs: fromMs };
-        // Until it has answered.
+        // Cleared on success.
         restsUntilMs.set(node, clock.monotonic() + askAgainMs);
         const sinceMs = gaps.length > 0 ? fromMs : cursor.sinceMs;
         const question = { selection, sequence: cursor.sequence, sinceMs, gaps };
@@ -212,7 +211,10 @@ export class ClusterEvents {
     return status === "alive" || status === "suspect";
   }
 
-  /** A few at a time, and all in a limited time. Returns the names of those that did not answer. */
+  /**
+   * Queries nodes with bounded concurrency and one deadline. Returns the names of the unreachable
+   * ones.
+   */
   async #askAll(
     nodes: readonly NodeId[],
     ask: (node: NodeId, options: Abortable) => Promise<void>,
@@ -229,7 +231,7 @@ export class ClusterEvents {
       concurrency: maxAskedAtOnce,
     });
     for (const [node, error] of failures) {
-      logger.debug({ node, error: messageOf(error) }, "events not to be had");
+      logger.debug({ node, error: messageOf(error) }, "cannot fetch events");
       missing.push(node);
     }
     signal.throwIfAborted();
@@ -237,11 +239,11 @@ export class ClusterEvents {
   }
 }
 
-/** How far back a follower looks that did not keep up with what is at hand. */
+/** How far back a subscription reads when it has fallen behind the cache. */
 const catchUpMs = 60_000;
 
 function cursorAfter(before: Cursor, { head, events }: EventAnswer, now: number): Cursor {
-  // A little overlap: the clocks of two machines differ, and nothing is told twice.
+  // The overlap allows for clock skew. Duplicates are filtered later.
   const newestMs = events.at(-1)?.timeMs ?? before.sinceMs;
   const sinceMs = Math.min(Math.max(before.sinceMs, newestMs - catchUpMs), now);
   return { sequence: Math.max(before.sequence, head), sinceMs };

@@ -1,3 +1,5 @@
+// The peer protocol by which a node fetches events from another node's journal.
+
 import { z } from "zod";
 import type { Abortable } from "../../../lib/async.ts";
 import { CodedError, type NodeId } from "../../../lib/index.ts";
@@ -12,7 +14,7 @@ import {
 } from "../index.ts";
 import type { EventJournal } from "./event-journal.ts";
 
-/** So many events travel in a frame; a frame stays far below what a stream carries. */
+/** Keeps a frame well below the stream's size limit. */
 const eventsPerFrame = 200;
 
 const texts = z.array(z.string().max(300)).max(100);
@@ -27,9 +29,9 @@ const questionSchema = z.object({
   reasons: texts,
   types: z.array(z.enum(["Normal", "Warning"])).max(2),
   limit: z.int().min(1).max(maxSelectedEvents),
-  /** Only what the asked node saw after its event of this number. */
+  /** Selects only observed events with a higher sequence number. */
   sequence: z.int(),
-  /** Stretches of the log whose events the asker does not have. */
+  /** Ranges of Raft indexes whose events the caller lacks. */
   gaps: z.array(z.object({ from: index, to: index })).max(64),
 });
 
@@ -58,7 +60,7 @@ type EventQuestion = {
 
 export type EventAnswer = {
   readonly events: readonly ClusterEvent[];
-  /** The number of the last event that the asked node saw. */
+  /** The sequence number of the peer's latest observed event. */
   readonly head: number;
   readonly isCut: boolean;
 };
@@ -96,12 +98,12 @@ export function serveEvents(host: RpcHost, journal: EventJournal): FetchEvents {
       if (frame.kind === "end") return { events, head: frame.head, isCut: frame.isCut };
       for (const value of frame.events) {
         const event = readEvent(value);
-        // Nobody speaks for another node, and of the log only of what was asked for.
+        // A peer may send only its own observed events, and committed events in the requested gaps.
         if (event !== undefined && isExpected(event, node, gaps)) events.push(event);
       }
       if (events.length > selection.limit) break;
     }
-    throw new CodedError("incomplete", `The answer of ${node} was not complete.`);
+    throw new CodedError("incomplete", `The response from ${node} was incomplete.`);
   };
 }
 

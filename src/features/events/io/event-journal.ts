@@ -1,3 +1,5 @@
+// The append-only, rotating journal in which a node stores events and audit records.
+
 import { type FileHandle, open, rm } from "node:fs/promises";
 import {
   Cell,
@@ -27,14 +29,14 @@ export type EventJournalOptions = {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly limits?: JournalLimits;
-  /** Syncs each batch of events to disk. Otherwise a power loss takes the latest ones. */
+  /** Syncs each batch to disk. Otherwise a power loss can lose the latest events. */
   readonly isDurable?: boolean;
 };
 
-/** A line to be written; `atMs` where it is an event. */
+/** A line in the write queue. `atMs` is set for events. */
 type Waiting = { readonly line: string; readonly atMs?: number };
 
-/** Opens what is kept in a directory; what was torn at the end by a crash is cut off. */
+/** Opens the journal in a directory, truncating a line that a crash left incomplete. */
 export async function openEventJournal(options: EventJournalOptions): Promise<EventJournal> {
   const journal = new EventJournal(options);
   await journal.open();
@@ -42,9 +44,8 @@ export async function openEventJournal(options: EventJournalOptions): Promise<Ev
 }
 
 /**
- * The events that this node keeps: the agreed ones, which every node has, and those that it saw
- * itself. On disk in a few files of lines, the oldest of which go. Losing some is no fault
- * that stops a daemon: a disk that fails is logged, and the last ones stay at hand.
+ * Stores committed events, which every node has, and the events that this node observed. A disk
+ * error is logged and does not stop the daemon; recent events remain in memory.
  */
 export class EventJournal implements AsyncDisposable {
   readonly #options: EventJournalOptions;
@@ -67,17 +68,17 @@ export class EventJournal implements AsyncDisposable {
     this.#limits = options.limits ?? defaultJournalLimits;
   }
 
-  /** Up to here nothing of the log need be told again. */
+  /** The Raft index up to which events have been recorded. */
   get lastIndex(): number {
     return this.#lastIndex;
   }
 
-  /** The number of the last event that this node saw itself. */
+  /** The sequence number of this node's latest observed event. */
   get head(): ReadableCell<number> {
     return this.#head;
   }
 
-  /** How many events were added since it was opened. */
+  /** The number of events added since the journal was opened. */
   get position(): ReadableCell<number> {
     return this.#position;
   }
@@ -97,33 +98,33 @@ export class EventJournal implements AsyncDisposable {
     await this.#dropOld();
   }
 
-  /** Keeps events of the log. Those of one entry come together, in the order of the log. */
+  /** Appends committed events. Pass all events of an entry together, in log order. */
   record(events: readonly ClusterEvent[]): void {
     for (const event of events) this.#add(event);
   }
 
-  /** Keeps what this node saw; `index`: how far it had applied the log. */
+  /** Appends events that this node observed. `index` is its applied Raft index. */
   observe(drafts: readonly EventDraft[], { index }: { readonly index: number }): void {
     if (drafts.length === 0) return;
     const { self, clock } = this.#options;
     const timeMs = clock.now();
     let sequence = this.#head.get();
     for (const draft of drafts) {
-      // By the clock, so that no number is given twice when the last ones were lost in a crash.
+      // Based on the clock, so that numbers are not reused after a crash loses the latest events.
       sequence = Math.max(sequence + 1, timeMs);
       this.#add(eventOf(draft, { by: self, sequence, index, timeMs }));
     }
     this.#head.set(sequence);
   }
 
-  /** Notes that all events up to `index` of the log were recorded. */
+  /** Records that all events up to this Raft index are stored. */
   mark(index: number): void {
     if (index <= this.#lastIndex) return;
     this.#lastIndex = index;
     this.#write({ kind: "mark", index });
   }
 
-  /** Notes that the state leapt to `index`: the events before it are to be had from others. */
+  /** Records a gap after a snapshot moved the state to `index`. Its events must come from peers. */
   leap(index: number): void {
     if (index <= this.#lastIndex) return;
     const gap = { from: this.#lastIndex + 1, to: index, atMs: this.#options.clock.now() };
@@ -132,33 +133,33 @@ export class EventJournal implements AsyncDisposable {
     this.mark(index);
   }
 
-  /** Notes that nothing more is to be had of one of its gaps. */
+  /** Records that no more events can be fetched for a gap. */
   close(gap: Gap): void {
     this.#gaps = this.#gaps.filter((each) => each !== gap);
     this.#write({ kind: "closed", gap });
   }
 
-  /** What was added after a position; undefined when not all of it is at hand any more. */
+  /** Returns the events added after a position, or undefined if some have left the cache. */
   after(position: number): readonly ClusterEvent[] | undefined {
     const count = this.#position.get() - position;
     if (count <= 0) return [];
     return count > this.#recent.length ? undefined : this.#recent.slice(-count);
   }
 
-  /** What this node saw after its event of that number; undefined when not all is at hand. */
+  /** Returns the observed events after a sequence number, or undefined if some are not cached. */
   seenAfter(sequence: number): readonly ClusterEvent[] | undefined {
     if (sequence >= this.#head.get()) return [];
     const own = this.#recent.filter(({ by }) => by !== "log");
     const reachesBack = (own[0]?.sequence ?? sequence + 1) <= sequence;
-    // Nothing was dropped from it yet, and what was before it opened is not asked for.
+    // The cache has evicted nothing, and no event from before the journal was opened is requested.
     const isWhole = this.#recent.length === this.#position.get() && sequence >= this.#headAtOpen;
     if (!reachesBack && !isWhole) return undefined;
     return own.filter((event) => event.sequence > sequence);
   }
 
   /**
-   * Everything that is kept and not older than that, the newest file first: `isEnough` is asked
-   * before each older one, and told the time of the newest event that is still to come.
+   * Yields the events since `sinceMs`, newest file first. Before each older file, `isEnough` is
+   * called with the time of the newest unread event, and can end the read.
    */
   async *read(
     sinceMs: number,
@@ -183,7 +184,7 @@ export class EventJournal implements AsyncDisposable {
     }
   }
 
-  /** Resolves once what was added so far is written, or could not be. */
+  /** Resolves when all queued writes have finished or failed. */
   async flushed(): Promise<void> {
     while (this.#writing !== undefined) await this.#writing;
   }
@@ -198,7 +199,7 @@ export class EventJournal implements AsyncDisposable {
     if (event.by === "log") this.#lastIndex = Math.max(this.#lastIndex, event.index);
     this.#write({ kind: "event", event });
     this.#recent.push(event);
-    // In steps: cutting one off at every event would copy all of them each time.
+    // Trimmed in batches, to avoid copying the array for every event.
     const { recentEvents } = this.#limits;
     if (this.#recent.length > 2 * recentEvents) this.#recent = this.#recent.slice(-recentEvents);
     this.#position.set(this.#position.get() + 1);
@@ -217,7 +218,7 @@ export class EventJournal implements AsyncDisposable {
     });
   }
 
-  /** Writes what waits, all that has gathered at a time. Never rejects. */
+  /** Writes the queue in batches. Never rejects. */
   async #drain(): Promise<void> {
     while (this.#waiting.length > 0) {
       const waiting = this.#waiting.splice(0);
@@ -226,12 +227,12 @@ export class EventJournal implements AsyncDisposable {
         await this.#append(waiting);
       } catch (error) {
         this.#lost += waiting.length;
-        this.#options.logger.warn({ error: messageOf(error) }, "events could not be written");
+        this.#options.logger.warn({ error: messageOf(error) }, "cannot write events");
         await this.#handle?.close().catch(() => undefined);
         this.#handle = undefined;
         return;
       }
-      // Not before there is room for it.
+      // Reported only when the queue is empty, so that the report is not dropped too.
       if (this.#lost > 0 && this.#waiting.length === 0) this.#tellLoss();
     }
   }
@@ -251,7 +252,7 @@ export class EventJournal implements AsyncDisposable {
   }
 
   #tellLoss(): void {
-    const message = `${this.#lost} events could not be written down.`;
+    const message = `${this.#lost} events could not be written and were dropped.`;
     this.#lost = 0;
     this.observe([{ reason: "EventsLost", object: clusterObject, message }], {
       index: this.#lastIndex,
@@ -284,13 +285,13 @@ export class EventJournal implements AsyncDisposable {
     for (const { number } of dropped) await rm(this.#pathOf(number), { force: true });
   }
 
-  /** The lines of a file; none where it was dropped meanwhile, or cannot be read. */
+  /** Reads a file's records. Yields none if it was deleted or is unreadable. */
   async *#records(number: number): ReturnType<typeof readRecords> {
     try {
       yield* readRecords(this.#pathOf(number));
     } catch (error) {
       if (codeOf(error) === "ENOENT") return;
-      this.#options.logger.warn({ error: messageOf(error) }, "events could not be read");
+      this.#options.logger.warn({ error: messageOf(error) }, "cannot read events");
     }
   }
 

@@ -1,3 +1,5 @@
+// Writes committed changes and this node's observations to the event journal.
+
 import type { NodeId, ReadableCell } from "../../../lib/index.ts";
 import {
   type AppliedEntry,
@@ -24,13 +26,13 @@ import {
 import type { EventJournal } from "./event-journal.ts";
 
 type RecorderOptions = Pick<NodeContext, "self" | "state" | "clock"> & {
-  /** This node's own name, for as long as what was agreed of it has not arrived. */
+  /** This node's name, used until its admission appears in the replicated state. */
   readonly name: string;
   readonly version: string;
   readonly journal: EventJournal;
 };
 
-/** What of this node is watched for what it sees. */
+/** The sources of observed events. */
 type Watched = {
   readonly statuses: ReadableCell<readonly TaskStatus[]>;
   readonly members: ReadableCell<ReadonlyMap<NodeId, MemberBelief>>;
@@ -39,12 +41,11 @@ type Watched = {
   readonly isUpgrading?: (node: NodeId) => boolean;
 };
 
-/** A quorum that is away for a moment, while another leader is elected, is not lost. */
+/** Keeps a leader election from being reported as a lost quorum. */
 const quorumPatienceMs = 3_000;
-/** A daemon that starts has none until it has found the others. */
+/** A starting daemon has no quorum until it has found its peers. */
 const startPatienceMs = 15_000;
 
-/** Writes down what is agreed, as it is applied here, and what this node sees. */
 export class EventRecorder {
   readonly journal: EventJournal;
   readonly #options: RecorderOptions;
@@ -54,17 +55,20 @@ export class EventRecorder {
     this.journal = options.journal;
   }
 
-  /** For what shows neither in the agreed state nor in what {@link watch} looks at. */
+  /**
+   * Records events that derive neither from the replicated state nor from the sources of {@link
+   * watch}.
+   */
   note(...drafts: readonly EventDraft[]): void {
     this.journal.observe(drafts, { index: this.#options.state.get().index });
   }
 
   applied({ before, after, command, atMs, asker }: AppliedEntry): void {
-    // After a restart the log is gone through again from the last snapshot on.
+    // After a restart, the Raft log is replayed from the last snapshot.
     if (after.index <= this.journal.lastIndex) return;
     const now = this.#options.clock.now();
     const timeMs = atMs ?? ("nowMs" in command ? command.nowMs : now);
-    // A new node goes through the log from long ago: what would go again at once is not kept.
+    // A new node replays old entries. Skip those that are already past retention.
     if (timeMs < now - defaultJournalLimits.keepMs) return;
     this.journal.record(agreedEvents({ before, after, command }, { timeMs, asker }));
   }
@@ -77,7 +81,7 @@ export class EventRecorder {
     this.journal.mark(index);
   }
 
-  /** Tells of everything that changes from now on. Returns the undo. */
+  /** Starts recording observed changes. Returns a function that stops it. */
   watch(watched: Watched): () => void {
     const { statuses, log, explanations } = watched;
     const stops = [
@@ -90,14 +94,14 @@ export class EventRecorder {
     const { self, version } = this.#options;
     const state = this.#known();
     const node = nodeName(state, self);
-    const message = `Skein ${version} has started on ${node}.`;
+    const message = `Skein ${version} started on ${node}.`;
     this.note({ reason: "DaemonStarted", object: nodeObject(state, self), node, message });
     return () => {
       for (const stop of stops) stop();
     };
   }
 
-  /** What was agreed, and this node's own name in any case. */
+  /** Returns the replicated state, with this node added if it is not in it yet. */
   #known(): ClusterState {
     const { self, name, state } = this.#options;
     const agreed = state.get();
@@ -129,7 +133,7 @@ export class EventRecorder {
     return members.subscribe(() => {
       const drafts = watch.changes(members.get(), this.#known(), isUpgrading);
       const { voters, hasQuorum } = log.get();
-      // A few tell what all see; those that hear of no voter tell for themselves.
+      // Only voters record what every node sees, unless this node has no quorum.
       const isTeller = voters.includes(self) || !hasQuorum;
       this.note(...drafts.filter(({ key }) => isTeller || key === undefined));
     });
@@ -140,10 +144,10 @@ export class EventRecorder {
     let before: LogStatus | undefined;
     const look = () => {
       const after = log.get();
-      // Between two leaders nobody leads: that alone is not worth an event.
+      // The gap between two leaders is not an event.
       if (after.leader === undefined) return;
       const { voters } = after;
-      // Who led already when this daemon came, the others have told.
+      // A leader elected before this daemon started was recorded by the other voters.
       const isNews = before !== undefined || after.leader === self;
       const known = before ?? { leader: undefined, term: 0, voters };
       if (isNews) this.note(...logStatusEvents(known, after, { self, state: this.#known() }));

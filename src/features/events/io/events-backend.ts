@@ -1,3 +1,5 @@
+// Validates event queries, runs them against the cluster's journals, and builds the API views.
+
 import {
   ApiError,
   type AskerView,
@@ -28,10 +30,9 @@ import {
 } from "../index.ts";
 import type { ClusterEvents, EventsFound } from "./cluster-events.ts";
 
-/** So many of a task, and of its service, are shown of the past. */
+/** The number of events shown per task or service in a view of the past. */
 const maxShownEvents = 20;
 
-/** The history, as the API shows it. */
 export function eventsBackend({
   events,
   state,
@@ -54,7 +55,7 @@ export function eventsBackend({
       }
       return eventsView(found);
     },
-    // What is followed may have its first event yet to come.
+    // Objects are not validated, since a followed object may not exist yet.
     followEvents: (query, wanted) => {
       checkReasons(query.reasons);
       return follow(query, wanted);
@@ -74,7 +75,7 @@ export function eventsBackend({
       const remembered = rememberedPlacings(state.get(), selection).filter((event) =>
         isWithin(event.object, within),
       );
-      // Who asks for `web.1` is not given what became of `web` with it.
+      // A query for `web.1` does not match the events of `web`, so they are fetched separately.
       const objects = othersOwning(found.events, object);
       const reasons = ["ServiceCreated", "ServiceRemoved"];
       const lives =
@@ -85,13 +86,13 @@ export function eventsBackend({
       const past = pastOf(known, atMs);
       const service = past.service.filter((event) => isNamed(event.object, object));
       if (past.tasks.length + past.pending.length + service.length === 0) {
-        const what = `Nothing is known of ${object} at ${timeText(atMs)}.`;
+        const what = `No events found for ${object} at ${timeText(atMs)}.`;
         throw new ApiError("not_found", `${what} See: skein events`);
       }
       const [only, ...others] = past.namespaces;
       if (others.length > 0) {
         const names = past.namespaces.join(", ");
-        const what = `"${object}" exists in several namespaces (${names}). Say which with -n`;
+        const what = `"${object}" exists in several namespaces (${names}). Choose one with -n`;
         throw new ApiError("invalid", what);
       }
       return {
@@ -116,7 +117,9 @@ export function eventsBackend({
   };
 }
 
-/** The services whose tasks these events are about, but for those that are asked for themselves. */
+/**
+ * Returns the services that own the tasks in these events, except one that was requested itself.
+ */
 function othersOwning(events: readonly ClusterEvent[], asked: string): readonly string[] {
   const services = events.flatMap(({ object: { kind, namespace, service } }) =>
     kind === "task" && service !== undefined ? [{ kind: "service", namespace, name: service }] : [],
@@ -130,16 +133,16 @@ function checkReasons(reasons: readonly string[]): void {
   const wrong = reasons.find((each) => !names.has(each.toLowerCase()));
   if (wrong === undefined) return;
   const meant = nearest(wrong, known);
-  const help = meant === undefined ? `Reasons are: ${known.join(", ")}` : `Did you mean ${meant}?`;
-  throw new ApiError("invalid", `"${wrong}" is no reason of events. ${help}`);
+  const help = meant === undefined ? `Valid reasons: ${known.join(", ")}` : `Did you mean ${meant}?`;
+  throw new ApiError("invalid", `Unknown event reason "${wrong}". ${help}`);
 }
 
-/** Of what is there nothing may have happened lately; what never was is mostly misspelt. */
+/** Rejects names that appear in no event either, since they are probably misspelled. */
 function checkObjects(names: readonly string[], past: readonly ClusterEvent[]): void {
   const wrong = names.find((name) => !past.some(({ object }) => isNamed(object, name)));
   if (wrong === undefined) return;
   const see = "See: skein ls, skein node ls";
-  throw new ApiError("not_found", `Nothing is known of "${wrong}". ${see}`);
+  throw new ApiError("not_found", `No object or event matches "${wrong}". ${see}`);
 }
 
 function isInState(state: ClusterState, name: string, within?: readonly string[]): boolean {
@@ -155,7 +158,7 @@ function isInState(state: ClusterState, name: string, within?: readonly string[]
 const latelyMs = 86_400_000;
 const maxLately = 500;
 
-/** What happened to a service and its tasks, for `skein why`. */
+/** Returns the last day's events of a service and its tasks, for `skein why`. */
 export async function lately(
   events: ClusterEvents,
   service: ServiceKey,
@@ -172,7 +175,7 @@ export async function lately(
   return { events: view.events, unreachable: view.unreachable };
 }
 
-/** Tasks that were placed before the history begins say by themselves why. */
+/** Reconstructs placement events from the state, for tasks older than the journal. */
 function rememberedPlacings(
   state: ClusterState,
   selection: Parameters<typeof placedEvent>[2],
@@ -180,7 +183,7 @@ function rememberedPlacings(
   return [...state.tasks.values()].flatMap((task) => placedEvent(state, task, selection) ?? []);
 }
 
-/** What the history has of a task comes before what the task says. */
+/** Keeps each task's first placement event, so a recorded one wins over a reconstructed one. */
 function withoutDoubles(events: readonly ClusterEvent[]): readonly ClusterEvent[] {
   const placed = new Set<string>();
   return events.filter(({ reason, object: { id } }) => {
@@ -191,7 +194,7 @@ function withoutDoubles(events: readonly ClusterEvent[]): readonly ClusterEvent[
   });
 }
 
-/** The first, and the last ones. */
+/** Keeps the first event and the most recent ones. */
 function lastOf(events: readonly ClusterEvent[]): EventView[] {
   const kept =
     events.length <= maxShownEvents

@@ -1,14 +1,16 @@
+// Lists, reads and repairs the files of an event journal.
+
 import { readdir, readFile, truncate } from "node:fs/promises";
 import { join } from "node:path";
 import { setImmediate } from "node:timers/promises";
 import { decodeLine, type JournalRecord } from "./journal-line.ts";
 
 const namePattern = /^(\d{8})\.events$/;
-/** So many lines are read at a time, that the daemon is not held up by a long history. */
+/** The reader yields to the event loop after this many lines. */
 const linesAtOnce = 100;
 const newline = 0x0a;
 
-/** The numbers of a journal's files, the oldest first. */
+/** Returns the numbers of a journal's files, oldest first. */
 export async function fileNumbers(directory: string): Promise<readonly number[]> {
   const numbers = (await readdir(directory)).flatMap((name) => {
     const match = namePattern.exec(name);
@@ -21,14 +23,14 @@ export function filePath(directory: string, number: number): string {
   return join(directory, `${String(number).padStart(8, "0")}.events`);
 }
 
-/** The lines of a file in parcels; undefined stands for one that is damaged. */
+/** Yields a file's records in batches. A corrupt line is undefined. */
 export async function* readRecords(
   path: string,
 ): AsyncIterable<readonly (JournalRecord | undefined)[]> {
   const data = await readFile(path);
   let parcel: (JournalRecord | undefined)[] = [];
   let from = 0;
-  // What follows the last end of a line is being written, or never was.
+  // Bytes after the last newline are an unfinished write.
   for (let end = data.indexOf(newline); end >= 0; end = data.indexOf(newline, from)) {
     parcel.push(readLine(data.toString("utf8", from, end)));
     from = end + 1;
@@ -40,7 +42,7 @@ export async function* readRecords(
   yield parcel;
 }
 
-/** Takes away what follows the last end of a line: it was never finished. */
+/** Truncates an unfinished last line. */
 export async function cutTornTail(path: string): Promise<void> {
   const data = await readFile(path);
   const wholeBytes = data.lastIndexOf(newline) + 1;

@@ -3,15 +3,15 @@ import type { ClusterEvent } from "../event.ts";
 import { readEvent } from "../event-codec.ts";
 import type { Gap, JournalFile } from "../journal-limits.ts";
 
-/** One line of a journal's file. */
+/** One line of an event journal file. */
 export type JournalRecord =
   | { readonly kind: "event"; readonly event: ClusterEvent }
-  /** At the beginning of a file: what those before it hold, so that they need not be read. */
+  /** Starts a file and summarizes the earlier ones, so that startup need not read them. */
   | { readonly kind: "summary"; readonly summary: JournalSummary }
-  /** All agreed events up to this index of the log are here, as far as they are kept. */
+  /** All committed events up to this Raft index were recorded. */
   | { readonly kind: "mark"; readonly index: number }
   | { readonly kind: "gap"; readonly gap: Gap }
-  /** What was to be had of a gap is here now. */
+  /** Everything available for this gap has been fetched. */
   | { readonly kind: "closed"; readonly gap: Gap };
 
 export type JournalSummary = {
@@ -21,13 +21,13 @@ export type JournalSummary = {
   readonly gaps: readonly Gap[];
 };
 
-/** `CHECKSUM JSON`, so that a line that was torn or damaged is known by itself. */
+/** Encodes `CHECKSUM JSON`, so that each torn or corrupt line can be detected on its own. */
 export function encodeLine(record: JournalRecord): string {
   const text = JSON.stringify(record);
   return `${crc32(text).toString(16).padStart(8, "0")} ${text}\n`;
 }
 
-/** Undefined for a line that is damaged, or that a newer daemon wrote. */
+/** Returns undefined for a corrupt line, or a record kind of a newer daemon. */
 export function decodeLine(line: string): JournalRecord | undefined {
   const text = line.slice(9);
   if (line[8] !== " " || crc32(text) !== Number.parseInt(line.slice(0, 8), 16)) return undefined;
@@ -37,7 +37,7 @@ export function decodeLine(line: string): JournalRecord | undefined {
     const event = readEvent(value.event);
     return event === undefined ? undefined : { kind: "event", event };
   }
-  // The checksum says that this daemon or an earlier one wrote it.
+  // The checksum shows that a daemon wrote the record, so its fields are not validated.
   const isKnown = ["mark", "gap", "closed", "summary"].includes(String(value.kind));
   return isKnown ? (value as JournalRecord) : undefined;
 }

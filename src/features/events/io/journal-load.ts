@@ -5,16 +5,16 @@ import type { Gap, JournalFile } from "../journal-limits.ts";
 import { cutTornTail, fileNumbers, filePath, readRecords } from "./journal-files.ts";
 import type { JournalRecord, JournalSummary } from "./journal-line.ts";
 
-/** What a journal has to know of its files before it goes on with them. */
+/** Restores a journal's file list, counters and gaps from disk. */
 export async function loadJournal(directory: string, logger: Logger): Promise<JournalSummary> {
   createDirectorySync(directory);
   const numbers = await fileNumbers(directory);
   const last = numbers.at(-1);
-  // Before it is read: what was not finished counts as not written.
+  // Truncate first, so that an unfinished write is not counted.
   if (last !== undefined) await cutTornTail(filePath(directory, last));
   const found = new Found();
   let files: readonly JournalFile[] = [];
-  // Back to the newest file that tells what those before it hold.
+  // Read backwards to the newest file that has a summary.
   for (const number of numbers.toReversed()) {
     const path = filePath(directory, number);
     const { size: bytes } = await stat(path);
@@ -30,7 +30,7 @@ export async function loadJournal(directory: string, logger: Logger): Promise<Jo
         if (record?.kind === "summary") summary = record.summary;
       }
     }
-    if (damaged > 0) logger.warn({ path, damaged }, "damaged events left out");
+    if (damaged > 0) logger.warn({ path, damaged }, "skipped corrupt events");
     if (summary === undefined) continue;
     files = [...summary.files.filter((each) => numbers.includes(each.number)), ...files];
     break;
@@ -40,18 +40,18 @@ export async function loadJournal(directory: string, logger: Logger): Promise<Jo
   return { files, head, lastIndex, gaps: gaps.toSorted((a, b) => a.from - b.from) };
 }
 
-/** Notes an event that was written to a file. */
+/** Updates a file's statistics for one event. */
 export function noteEvent(file: JournalFile, atMs: number): void {
   file.events += 1;
   file.newestMs = Math.max(file.newestMs, atMs);
 }
 
-/** What the records that were read say, in whichever order. */
+/** Accumulates the journal's state from records in any order. */
 class Found {
   head = 0;
   lastIndex = 0;
   readonly gaps: Gap[] = [];
-  /** By where they begin. */
+  /** The first index of each closed gap. */
   readonly closed = new Set<number>();
 
   note(record: JournalRecord): void {

@@ -1,3 +1,5 @@
+// Emits rate-limited events for the service connections that network policy refused.
+
 import {
   type Clock,
   counted,
@@ -11,12 +13,12 @@ import { clusterObject, type EventDraft, serviceObject } from "../index.ts";
 import type { EventRecorder } from "./event-recorder.ts";
 
 const askEveryMs = 10_000;
-/** After an event, the calls of its pair are only counted for so long. */
+/** The minimum interval between events for one pair of services. */
 const quietMs = 60_000;
-/** Those of further pairs are counted together: refusals must not push all else out of the history. */
+/** Further pairs share one counter, so that refusals cannot flood the journal. */
 const maxPairs = 10;
 
-/** Asks the proxy now and then which calls it has refused, and tells of them. */
+/** Polls the proxy for refused connections, and records them as events. */
 export function watchRefusals(options: {
   readonly node: string;
   readonly proxy: Pick<ProxyClient, "takeRefusals">;
@@ -35,7 +37,7 @@ export function watchRefusals(options: {
         for (const refusal of await proxy.takeRefusals({ signal })) tally.add(refusal);
         for (const draft of tally.takeDue(clock.monotonic())) events.note({ ...draft, node });
       } catch (error) {
-        if (!signal.aborted) logger.debug({ error: messageOf(error) }, "refused calls not fetched");
+        if (!signal.aborted) logger.debug({ error: messageOf(error) }, "cannot fetch refused connections");
       }
     }
   }
@@ -44,7 +46,7 @@ export function watchRefusals(options: {
 }
 
 class Tally {
-  /** Under `undefined`: all pairs for which there is no room. */
+  /** The key `undefined` holds the pairs beyond `maxPairs`. */
   readonly #pairs = new Map<string | undefined, { last: Refusal; count: number; dueMs: number }>();
 
   add(last: Refusal): void {
@@ -68,9 +70,9 @@ class Tally {
 }
 
 const reasons: Readonly<Record<Refusal["why"], string>> = {
-  no_common_network: "they have no common network",
-  not_allowed: "the caller is not in its x-network.allow",
-  unproven: "the calling machine does not run the task that it named",
+  no_common_network: "they share no network",
+  not_allowed: "the client is not in its x-network.allow",
+  unproven: "the source node does not run the task that it claimed",
 };
 
 function eventOf(
@@ -78,14 +80,14 @@ function eventOf(
   { isRest }: { readonly isRest: boolean },
 ): EventDraft {
   const isService = from !== "machine";
-  const pair = `from ${isService ? from : "a program of a machine"} to ${to}`;
-  const calls = `Refused ${counted(count, "call")}`;
+  const pair = `from ${isService ? from : "a host process"} to ${to}`;
+  const calls = `Refused ${counted(count, "connection")}`;
   return {
     reason: "CallsRefused",
-    // Who looks for why a service fails looks at the events of that one.
+    // Attributed to the client, whose events a user reads when it fails.
     object: isRest ? clusterObject : serviceObject((isService ? from : to) as ServiceKey),
     message: isRest
-      ? `${calls} between further services, the last ${pair}.`
+      ? `${calls} between other services, most recently ${pair}.`
       : `${calls} ${pair}: ${reasons[why]}.`,
   };
 }

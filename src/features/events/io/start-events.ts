@@ -6,7 +6,10 @@ import { aboutTask } from "../index.ts";
 import { openEventJournal } from "./event-journal.ts";
 import { EventRecorder } from "./event-recorder.ts";
 
-/** Opens the history, and writes down from now on what the log brings. Before the log starts. */
+/**
+ * Opens the event journal and starts recording committed entries. Must be called before Raft
+ * starts.
+ */
 export async function startEvents(
   { self, settings, version, paths, store, clock, logger, resources }: LocalContext,
   audit: StoreWitness,
@@ -28,7 +31,7 @@ export async function startEvents(
     clock,
   });
   store.tell(recorder, audit);
-  // The log has stopped by then: what it brought is in the history.
+  // Raft has stopped by then, so every applied entry is recorded.
   resources.defer(() => journal.mark(store.state.get().index));
   return recorder;
 }
