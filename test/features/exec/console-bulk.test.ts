@@ -13,10 +13,10 @@ import { startNodes } from "../../transport/real-nodes.ts";
 
 const { signal } = new AbortController();
 
-t.test("[D8] what is piped through a command on another node comes back whole", async (t) => {
+t.test("[D8] data piped through a command on another node returns intact", async (t) => {
   const { nodes } = await startNodes(t, 2);
   const [near, far] = nodes;
-  if (near === undefined || far === undefined) throw new Error("there are two");
+  if (near === undefined || far === undefined) throw new Error("expected two nodes");
   await whenCell(near.connected, (peers) => peers.has(far.self), { signal });
   const request = containerRequest(taskTemplate({ image: "none" }));
   const web = task({ id: request.taskId, nodeId: far.self });
@@ -48,7 +48,7 @@ t.test("[D8] what is piped through a command on another node comes back whole", 
     last = frame;
     if (frame.kind !== "output") continue;
     parts.push(frame.bytes);
-    // A reader that is slower than everything before it.
+    // A slow reader, to exercise backpressure.
     await clock.sleep(1, { signal });
   }
   t.same(last, { kind: "exited", exitCode: 0 });

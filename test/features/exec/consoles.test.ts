@@ -48,7 +48,7 @@ async function start(
     return { network, runtime, consoles: new Consoles({ self, network, runtime, ...shared }) };
   });
   const [n1, n2] = nodes;
-  if (n1 === undefined || n2 === undefined) throw new Error("there are two");
+  if (n1 === undefined || n2 === undefined) throw new Error("expected two nodes");
   t.teardown(async () => {
     for (const { network } of nodes) await network[Symbol.asyncDispose]();
   });
@@ -84,7 +84,7 @@ const text = (frames: readonly ConsoleFrame[]) =>
     .map((frame) => (frame.kind === "output" ? Buffer.from(frame.bytes).toString() : ""))
     .join("");
 
-t.test("[D8] a console reaches the task on its own node and on another one", async (t) => {
+t.test("[D8] exec reaches a task on the local node and on a remote one", async (t) => {
   const { web, n1, n2, connect } = await start(t);
   for (const node of [n2, n1]) {
     const { client, done } = connect(node);
@@ -100,7 +100,7 @@ t.test("[D8] a console reaches the task on its own node and on another one", asy
   }
 });
 
-t.test("both outputs, sizes and the exit code come through", async (t) => {
+t.test("stderr, resizes and the exit code are relayed", async (t) => {
   const { web, connect } = await start(t, {
     command: ({ onResize, print, exit }) =>
       onResize(({ columns, rows }) => {
@@ -118,7 +118,7 @@ t.test("both outputs, sizes and the exit code come through", async (t) => {
   await serving;
 });
 
-t.test("a client that goes away ends the command", async (t) => {
+t.test("a client disconnect ends the command", async (t) => {
   for (const leave of ["close", "break"] as const) {
     const gone = Promise.withResolvers<void>();
     const { web, connect } = await start(t, {
@@ -136,7 +136,7 @@ t.test("a client that goes away ends the command", async (t) => {
   }
 });
 
-t.test("a reader that stops makes the command wait, and all of its output comes", async (t) => {
+t.test("a stalled reader blocks the command, and no output is lost", async (t) => {
   const total = 4_000_000;
   let printed = 0;
   const { web, connect } = await start(t, {
@@ -152,13 +152,13 @@ t.test("a reader that stops makes the command wait, and all of its output comes"
   const serving = done(exec(web.id));
   t.same(await client.next(), { kind: "ready" });
   for (let turn = 0; turn < 1_000; turn += 1) await new Promise(setImmediate);
-  t.ok(printed < total / 2, `${printed} bytes were printed with nobody reading`);
+  t.ok(printed < total / 2, `${printed} bytes were printed without a reader`);
   t.equal(text(await restOf(client)).length, total);
   await client.close();
   await serving;
 });
 
-t.test("a client whose input cannot be taken hears why, and its command ends", async (t) => {
+t.test("an input error is sent to the client, and ends the command", async (t) => {
   const gone = Promise.withResolvers<void>();
   const { web, n1, n2, connect } = await start(t, {
     command: ({ onInput, gone: signal }) => {
@@ -178,7 +178,7 @@ t.test("a client whose input cannot be taken hears why, and its command ends", a
   }
 });
 
-t.test("a node that is lost during a command is said to be", async (t) => {
+t.test("losing the node during a command sends an unreachable error", async (t) => {
   const { hub, web, connect } = await start(t, { command: () => undefined });
   const { client, done } = connect();
   const serving = done(exec(web.id));
@@ -189,8 +189,8 @@ t.test("a node that is lost during a command is said to be", async (t) => {
   await serving;
 });
 
-t.test("the end waits for a slow reader that is heard of, and for no other", async (t) => {
-  // Far apart, so that a busy machine is not taken for a silent one.
+t.test("close waits for a slow reader only while it sends heartbeats", async (t) => {
+  // A wide margin, so that a busy test host causes no timeout.
   const timing = { aliveEveryMs: 20, silentMs: 1_500 };
   for (const isThere of [true, false]) {
     const pair = memoryStreamPair(nodeId("client"), nodeId("n2"), async () => undefined);
@@ -221,13 +221,13 @@ t.test("the end waits for a slow reader that is heard of, and for no other", asy
   }
 });
 
-t.test("a side that falls silent is taken to be gone", async (t) => {
+t.test("a client without heartbeats times out", async (t) => {
   const gone = Promise.withResolvers<void>();
   const { web, n2 } = await start(t, {
     timing: { aliveEveryMs: 20, silentMs: 100 },
     command: (command) => command.gone.addEventListener("abort", () => gone.resolve()),
   });
-  // A client that says nothing more, as a machine without power does.
+  // The client sends nothing more, as after a power loss.
   const pair = memoryStreamPair(nodeId("client"), nodeId("n2"), async () => undefined);
   const link = new ConsoleLink(pair.answerer, clock, { aliveEveryMs: 20, silentMs: 100 });
   const serving = n2.consoles.open(exec(web.id), link, { signal });
@@ -236,7 +236,7 @@ t.test("a side that falls silent is taken to be gone", async (t) => {
   t.pass("the command was ended");
 });
 
-t.test("while both are there, silence of the command ends nothing", async (t) => {
+t.test("an idle command keeps running while both sides send heartbeats", async (t) => {
   const timing = { aliveEveryMs: 20, silentMs: 1_000 };
   const { web, connect } = await start(t, {
     timing,
@@ -249,7 +249,7 @@ t.test("while both are there, silence of the command ends nothing", async (t) =>
   await serving;
 });
 
-t.test("what cannot be is refused in a sentence", async (t) => {
+t.test("invalid requests are rejected with a code and a message", async (t) => {
   const { web, container, machine, state, connect } = await start(t, {
     command: () => undefined,
     maxServed: 1,
@@ -279,7 +279,7 @@ t.test("what cannot be is refused in a sentence", async (t) => {
   t.match(await refusalOf(exec(web.id)), { code: "unreachable" });
 });
 
-t.test("a peer that does not begin with a request gets nothing", async (t) => {
+t.test("a peer stream that does not start with a request is aborted", async (t) => {
   const { n1 } = await start(t);
   const stream = await n1.network.openStream(nodeId("n2"), "/skein/console/1", { signal });
   await stream.send(Uint8Array.of(0x06), { signal });
@@ -289,7 +289,7 @@ t.test("a peer that does not begin with a request gets nothing", async (t) => {
   });
 });
 
-t.test("a client of a container that does not start hears why, as shells say it", async (t) => {
+t.test("attach reports a start failure with the shell's exit code", async (t) => {
   const attach = { kind: "attach", stdin: false } as const;
   for (const [message, exitCode] of [
     ['exec: "nothing": executable file not found in $PATH', 127],
@@ -297,7 +297,7 @@ t.test("a client of a container that does not start hears why, as shells say it"
     ["The image nobody/nothing cannot be pulled.", undefined],
   ] as const) {
     const { web, state, n2, connect } = await start(t);
-    n2.runtime.attach = () => new Promise<never>(() => undefined); // It is being pulled.
+    n2.runtime.attach = () => new Promise<never>(() => undefined); // The image is still being pulled.
     const { client, done } = connect();
     const serving = done({ ...attach, taskId: web.id });
     const heard = client.next();
@@ -310,7 +310,7 @@ t.test("a client of a container that does not start hears why, as shells say it"
   }
 });
 
-t.test("of a pod it is the main container, or the one that is named", async (t) => {
+t.test("exec in a pod uses the main container, or the named one", async (t) => {
   const { web, state, n2, connect } = await start(t, {
     command: ({ request, print, exit }) =>
       void print("stdout", request.argv.join()).then(() => exit(0)),
@@ -351,13 +351,13 @@ t.test("of a pod it is the main container, or the one that is named", async (t) 
   await serving;
 });
 
-t.test("a machine that is too old for files and ports is named", async (t) => {
+t.test("cp and port-forward name a node that is too old for them", async (t) => {
   const { hub, state, web, connect } = await start(t);
   const old = hub.join(nodeId("n3"));
   t.teardown(() => old[Symbol.asyncDispose]());
   old.handleStream(
     "/skein/console/1",
-    async () => void t.fail("it is not asked what it cannot read"),
+    async () => void t.fail("the old protocol must not receive the request"),
   );
   state.set({ ...state.get(), tasks: new Map([[web.id, { ...web, nodeId: old.self }]]) });
   for (const wanted of [

@@ -4,11 +4,11 @@ import { text } from "node:stream/consumers";
 import t from "tap";
 import { connectWithin } from "../../../src/features/exec/io/inner-loopback.ts";
 
-const skip = process.getuid?.() !== 0 && "only root may enter a network";
+const skip = process.getuid?.() !== 0 && "needs root, to enter a network namespace";
 const { signal } = new AbortController();
 
 t.test(
-  "a connection that is made in a process's network loses no first word",
+  "a socket passed from a network namespace keeps the server's first bytes",
   { skip },
   async (t) => {
     const server = createServer((socket) => socket.end("hello"));

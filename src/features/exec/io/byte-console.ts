@@ -1,17 +1,17 @@
 import type { Writable } from "node:stream";
 import type { ContainerConsole } from "../../../agent/runtime/index.ts";
 
-/** A console with no process behind it: bytes in, bytes out, and 0 for an end in good order. */
+/** Wraps plain byte streams as an exec session. A clean end is reported as exit code 0. */
 export function byteConsole(parts: {
-  /** Absent: what comes is dropped. */
+  /** If undefined, input is discarded. */
   readonly input: Writable | undefined;
   readonly output: AsyncIterable<Uint8Array>;
-  /** Where more has to happen after the end of the output; rejects where that fails. */
+  /** Awaited after the output ends. A rejection fails the session. */
   readonly ended?: () => Promise<void>;
   readonly release?: () => void;
 }): ContainerConsole {
   const { input } = parts;
-  // Whoever reads the output, or waits for the end, learns of it.
+  // The error surfaces through `output` or `outcome`.
   input?.on("error", () => undefined);
   return {
     async *output() {

@@ -1,3 +1,5 @@
+// Serves exec, attach, copy and port-forward sessions locally, or relays them to the task's node.
+
 import type { ContainerConsole } from "../../../agent/runtime/index.ts";
 import {
   type ConsoleEnd,
@@ -28,7 +30,7 @@ import { containersOf, openOwnConsole, StartError } from "./own-consoles.ts";
 
 const version1: DuplexProtocol = { id: "/skein/console/1" };
 const version2: DuplexProtocol = { id: "/skein/console/2" };
-/** A node that is too old for a kind of request refuses its protocol. */
+/** A node that is too old for a request kind rejects its protocol. */
 export const consoleProtocols: Readonly<Record<ConsoleRequest["kind"], DuplexProtocol>> = {
   exec: version1,
   attach: version1,
@@ -37,15 +39,15 @@ export const consoleProtocols: Readonly<Record<ConsoleRequest["kind"], DuplexPro
   upload: version2,
   connect: version2,
 };
-/** Commands with consoles that run on this node at a time. */
+/** The limit of concurrent commands on this node. */
 const maxServed = 64;
-/** Forwarded connections to the tasks of this node at a time. */
+/** The limit of concurrent forwarded connections to this node's tasks. */
 const maxConnected = 256;
-/** Consoles of this node's clients to other nodes at a time. */
+/** The limit of concurrent sessions relayed to other nodes. */
 const maxRelayed = 256;
 const openStreamMs = 10_000;
 const requestMs = 10_000;
-/** For a client to take the last word, why its console ends. */
+/** How long a client has to accept the final error frame. */
 const farewellMs = 2_000;
 
 type ConsolesOptions = Pick<
@@ -56,7 +58,7 @@ type ConsolesOptions = Pick<
   readonly maxServed?: number;
 };
 
-/** Brings clients and processes in containers together, wherever in the cluster they are. */
+/** Connects clients to containers on any node. */
 export class Consoles {
   readonly #options: ConsolesOptions;
   readonly #served = { commands: 0, connections: 0 };
@@ -69,7 +71,7 @@ export class Consoles {
     }
   }
 
-  /** Serves a client until the process or the client ends, and says how it ended. Never rejects. */
+  /** Serves a client until either side ends, then sends the result. Never rejects. */
   readonly open = async (
     request: ConsoleRequest,
     client: ConsolePort,
@@ -80,7 +82,7 @@ export class Consoles {
       if (task.nodeId === this.#options.self) await this.#serve(request, client, signal);
       else await this.#relay(task, request, client, signal);
     } catch (error) {
-      // What was ended on purpose says why, and not what broke because of it.
+      // After a deliberate abort, report its reason instead of the error that it caused.
       const why = signal.reason instanceof ApiError ? signal.reason : error;
       const inTime = { signal: timeoutSignal(farewellMs) };
       await client.send(endOfFailure(why), inTime).catch(() => undefined);
@@ -93,14 +95,14 @@ export class Consoles {
     const client = new ConsoleLink(stream, clock, timing);
     const { signal } = new AbortController();
     const first = await withTimeout(clock, { timeoutMs: requestMs, signal }, async (late) => {
-      using _abort = onAbort(late, () => client.abort(new Error("no request came")));
+      using _abort = onAbort(late, () => client.abort(new Error("timed out waiting for the request")));
       return await client.next();
     });
     if (first?.kind !== "request") {
-      client.abort(new Error("a console begins with a request"));
+      client.abort(new Error("an exec session must begin with a request"));
       return;
     }
-    // Handed on already: a node that does not have the task must not hand it on once more.
+    // The request was already relayed once, and must not be relayed again.
     try {
       await this.#serve(first.request, client, signal);
     } catch (error) {
@@ -112,7 +114,7 @@ export class Consoles {
   #findTask({ taskId, container }: ConsoleRequest): Task {
     const task = this.#options.state.get().tasks.get(taskId);
     if (task === undefined) {
-      throw new ApiError("not_found", `There is no task ${taskId}. See: skein ps`);
+      throw new ApiError("not_found", `Task ${taskId} not found. See: skein ps`);
     }
     const names = containersOf(task, this.#options.state.get());
     if (container !== undefined && !names.includes(container)) {
@@ -131,7 +133,7 @@ export class Consoles {
     ) {
       throw new ApiError(
         "busy",
-        `${this.#ownName()} runs ${this.#served[sort]} ${sort} for people already. Try again when one has ended.`,
+        `${this.#ownName()} has reached its limit of ${this.#served[sort]} concurrent ${sort}. Try again when one has finished.`,
       );
     }
     this.#served[sort] += 1;
@@ -139,13 +141,13 @@ export class Consoles {
     const either = AbortSignal.any([signal, gone.signal]);
     const opening = Promise.withResolvers<ContainerConsole>();
     opening.promise.catch(() => undefined);
-    // From the beginning: a client may leave before there is anything to be connected with.
+    // Read from the start, since the client may disconnect before the session is open.
     let failure: unknown;
     void takeInput(client, opening.promise)
       .catch((error: unknown) => {
         failure = error;
       })
-      .finally(() => gone.abort(failure ?? new Error("The client has gone.")));
+      .finally(() => gone.abort(failure ?? new Error("The client disconnected.")));
     try {
       const task = this.#findTask(request);
       await using console = await openOwnConsole(this.#options, { task, request }, either);
@@ -163,8 +165,8 @@ export class Consoles {
       opening.reject(error);
       if (!gone.signal.aborted) throw error;
       const reason = messageOf(gone.signal.reason);
-      this.#options.logger.debug({ taskId: request.taskId, reason }, "console left by its client");
-      // A client that is still there, but whose input could not be taken, hears why.
+      this.#options.logger.debug({ taskId: request.taskId, reason }, "exec client disconnected");
+      // If writing its input failed, the client is still connected and gets the error.
       if (failure !== undefined) throw failure;
     } finally {
       this.#served[sort] -= 1;
@@ -179,7 +181,7 @@ export class Consoles {
   ): Promise<void> {
     const { state, clock, timing = consoleTiming } = this.#options;
     if (this.#relayed >= maxRelayed) {
-      throw new ApiError("busy", `${this.#ownName()} carries ${this.#relayed} consoles already.`);
+      throw new ApiError("busy", `${this.#ownName()} has reached its limit of ${this.#relayed} relayed sessions. Try again when one has finished.`);
     }
     this.#relayed += 1;
     const name = nodeName(state.get(), nodeId);
@@ -191,21 +193,21 @@ export class Consoles {
       const stream = await openDuplex(this.#options, protocol, nodeId, opening);
       peer = new ConsoleLink(stream, clock, timing);
       await peer.send({ kind: "request", request }, opening);
-      // A client that has gone ends the other half, too.
+      // When the client disconnects, abort the peer stream too.
       const gone = (error?: unknown) =>
-        peer?.abort(new Error(error === undefined ? "the client is gone" : messageOf(error)));
+        peer?.abort(new Error(error === undefined ? "the client disconnected" : messageOf(error)));
       void carry(client, peer, signal).then(() => gone(), gone);
       const last = await carry(peer, client, signal);
-      if (!isEnd(last)) throw new Error("it ended without a word");
+      if (!isEnd(last)) throw new Error("the stream closed without a result");
     } catch (error) {
       if (error instanceof NotServedError) {
         const message = `${describeFailure(error, `Node ${name}`)} See: skein node ls`;
         throw new ApiError("unreachable", message, { cause: error });
       }
       const why = messageOf(error).replaceAll(nodeId, name).replace(/\.$/, "");
-      const fate = peer ? " What became of the command is not known." : " The command was not run.";
+      const fate = peer ? " The outcome of the command is unknown." : " The command was not run.";
       const unknown = request.kind === "connect" ? "" : fate;
-      const message = `The connection to node ${name} was lost, or it does not answer (${why}).${unknown}`;
+      const message = `The connection to node ${name} was lost, or the node is unreachable (${why}).${unknown}`;
       throw new ApiError("unreachable", message, { cause: error });
     } finally {
       this.#relayed -= 1;
@@ -219,7 +221,7 @@ export class Consoles {
   }
 }
 
-/** Hands on what comes from a client until it ends. */
+/** Forwards the client's frames to the session until the client closes. */
 async function takeInput(client: ConsolePort, opening: Promise<ContainerConsole>): Promise<void> {
   for (let frame = await client.next(); frame !== undefined; frame = await client.next()) {
     switch (frame.kind) {
@@ -236,12 +238,12 @@ async function takeInput(client: ConsolePort, opening: Promise<ContainerConsole>
         await (await opening).signal?.(frame.name);
         break;
       default:
-        throw new ApiError("invalid", `A client does not send frames of the kind ${frame.kind}.`);
+        throw new ApiError("invalid", `Unexpected frame from the client: ${frame.kind}.`);
     }
   }
 }
 
-/** Every frame of one side to the other; resolves with the last one. */
+/** Forwards all frames in one direction, and returns the last one. */
 async function carry(
   from: ConsolePort,
   to: ConsolePort,

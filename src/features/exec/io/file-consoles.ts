@@ -3,7 +3,7 @@ import type { ContainerConsole, ContainerFiles } from "../../../agent/runtime/in
 import type { ConsoleRequest } from "../../../api/contract/console/index.ts";
 import { byteConsole } from "./byte-console.ts";
 
-/** The files of a container as a console: what is read is its output, what is written its input. */
+/** Opens a session for `skein cp`: a download or stat is its output, and an upload its input. */
 export function openFileConsole(
   files: ContainerFiles,
   containerId: string,

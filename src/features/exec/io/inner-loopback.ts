@@ -1,33 +1,36 @@
+// Connects to ports on a container's loopback interface, through a helper process in its network
+// namespace.
+
 import { type ChildProcess, spawn } from "node:child_process";
 import type { Socket } from "node:net";
 import type { Container } from "../../../agent/runtime/index.ts";
 import { codeOf, messageOf, raceAbort } from "../../../lib/index.ts";
 
-/** A process that was asked for no connection for so long ends. */
+/** A helper exits after this long without a request. */
 const idleMs = 10_000;
-/** Each is a Node of its own. */
+/** Each helper is a separate Node process. */
 const maxInsiders = 8;
 
 type Question = { readonly id: number; readonly port: number };
 type Reply = { readonly id: number; readonly code?: string | undefined };
 
-/** By container. Processes are the daemon's, and so is this. */
+/** Keyed by container. Module-level, because child processes belong to the whole daemon. */
 const insiders = new Map<string, Insider>();
 
 /**
- * A connection to a port of a container's own loopback. A socket stays in the network in which it
- * was made: so our own Node makes it there and hands it over, and the image needs no tool.
+ * A socket stays in the network namespace in which it was created. So Skein's own Node connects
+ * there and passes the socket back, and the image needs no tools.
  */
 export async function connectWithin(
   { id, pid }: Pick<Container, "id" | "pid">,
   port: number,
   signal: AbortSignal,
 ): Promise<Socket> {
-  if (pid === undefined) throw new Error("the daemon does not see the task's processes");
-  // A container that has started again has another network.
+  if (pid === undefined) throw new Error("the daemon cannot see the task's processes");
+  // A restarted container has a new network namespace.
   const key = `${id} ${pid}`;
   if (!insiders.has(key) && insiders.size >= maxInsiders) {
-    throw new Error(`the loopback of ${maxInsiders} other tasks of its machine is being entered`);
+    throw new Error(`its node is already forwarding to the loopback of ${maxInsiders} other tasks`);
   }
   const insider = insiders.getOrInsertComputed(
     key,
@@ -58,7 +61,7 @@ class Insider {
       stdio: ["ignore", "ignore", "pipe", "ipc"],
     });
     this.#child = child;
-    // Only a connection that is waited for keeps a daemon from ending.
+    // Only a pending connection keeps the daemon alive.
     for (const part of [child, child.channel, child.stderr as Socket | null]) part?.unref();
     let said = "";
     let hasEnded = false;
@@ -68,11 +71,11 @@ class Insider {
       onEnd();
       clearTimeout(this.#idle);
       child.kill();
-      const hint = process.getuid?.() === 0 ? "" : " (it takes a daemon that runs as root)";
-      const failure = new Error(`it is on the task's own loopback, and ${why}${hint}`);
+      const hint = process.getuid?.() === 0 ? "" : " (the daemon must run as root)";
+      const failure = new Error(`it listens on the task's loopback, and ${why}${hint}`);
       for (const { reject } of this.#waiting.values()) reject(failure);
     };
-    this.#idle = setTimeout(() => end("no connection was made in time"), idleMs);
+    this.#idle = setTimeout(() => end("the connection timed out"), idleMs);
     child.stderr?.once("data", (text) => {
       said = String(text).split("\n", 1)[0] ?? "";
     });
@@ -81,7 +84,7 @@ class Insider {
         end(codeOf(error) === "ENOENT" ? "nsenter is not installed" : messageOf(error));
       }
     });
-    child.on("close", () => end(`that cannot be entered: ${said}`));
+    child.on("close", () => end(`its network namespace cannot be entered: ${said}`));
     child.on("message", ({ id, code }: Reply, socket) => {
       const waiter = this.#waiting.get(id);
       this.#waiting.delete(id);
@@ -96,13 +99,13 @@ class Insider {
     const waiter = Promise.withResolvers<Socket>();
     this.#waiting.set(this.#asked, waiter);
     this.#idle.refresh().ref();
-    // Where it cannot be sent, the end of the process says why.
+    // If the send fails, the child's exit reports the cause.
     this.#child.send?.({ id: this.#asked, port } satisfies Question, () => undefined);
     return waiter.promise;
   }
 }
 
-/** Travels to its process as text, and so names nothing else of this file. Ends with the daemon. */
+/** Passed to the child as source text, so it must be self-contained. Exits with the daemon. */
 function serveWithin(): void {
   const net = process.getBuiltinModule("node:net");
   const attempt = (
@@ -111,7 +114,7 @@ function serveWithin(): void {
     code?: string,
   ) => {
     const { id, port } = question;
-    // Paused, for what a server says first is not for this process to read.
+    // Paused, so that this process does not consume the server's first bytes.
     const socket = net.connect({ host, port }).pause();
     socket.once("connect", () => process.send?.({ id } satisfies Reply, socket));
     socket.once("error", (error: NodeJS.ErrnoException) => {

@@ -1,11 +1,13 @@
+// Detects from /proc whether a container listens on a loopback port.
+
 import { readFile } from "node:fs/promises";
 import type { Protocol } from "../../../proxy/discovery/index.ts";
 
-/** 127.0.0.0/8, also as a part of IPv6, and ::1, as a little-endian kernel lists them. */
+/** 127.0.0.0/8, its IPv4-mapped form, and ::1, as a little-endian kernel lists them. */
 const loopback = "(?:(?:0{16}FFFF0000)?[0-9A-F]{6}7F|0{24}01000000)";
 const waitingState = { tcp: "0A", udp: "07" };
 
-/** Whether, in the network of a process, something listens on this port of localhost. */
+/** Whether a socket listens on this loopback port in the network namespace of `pid`. */
 export async function listensOnLoopback(
   pid: number,
   protocol: Protocol,

@@ -17,7 +17,7 @@ import type { NodeContext } from "../../../node/context.ts";
 
 type Parts = Pick<NodeContext, "self" | "state" | "runtime">;
 
-/** What a request asks for of a task of this node: a process, its files, or a port. */
+/** Opens an exec, attach, file or port session to a task on this node. */
 export async function openOwnConsole(
   parts: Parts,
   { task, request }: { readonly task: Task; readonly request: ConsoleRequest },
@@ -31,20 +31,20 @@ export async function openOwnConsole(
   const container = newestOf(containers, request.container ?? containersOf(task, state.get())[0]);
   if ("path" in request) {
     if (runtime.files === undefined) {
-      const message = `Task ${name} is a plain process without files of its own: it has those of the machine ${node}. Copy them with scp, or through exec.`;
+      const message = `Task ${name} is a plain process, which uses the file system of its host ${node}. Copy files with scp, or through exec.`;
       throw new ApiError("invalid", message);
     }
     if (container === undefined) {
       throw new ApiError(
         "conflict",
-        `Task ${name} has no container on Node ${node} now. See: skein ps`,
+        `Task ${name} has no container on node ${node}. See: skein ps`,
       );
     }
     const { openFileConsole } = await import("./file-consoles.ts");
     return openFileConsole(runtime.files, container.id, { request, signal });
   }
   if (container?.state.kind !== "running") {
-    const message = `Task ${name} has no container that runs on Node ${node} now. See: skein ps`;
+    const message = `Task ${name} has no running container on node ${node}. See: skein ps`;
     throw new ApiError("conflict", message);
   }
   if (request.kind === "connect") {
@@ -63,20 +63,20 @@ export async function openOwnConsole(
   );
 }
 
-/** The names of a task's containers, the main one first. */
+/** Returns the names of a task's containers, the main one first. */
 export function containersOf(task: Task, state: ClusterState): readonly string[] {
   const pod = templateOf(state, task)?.pod;
   if (pod === undefined) return [splitServiceKey(task.service).name];
   return [pod.main, ...pod.others.map(({ name }) => name)];
 }
 
-/** Of those of this name the one that runs, else that of the last start. */
+/** Finds the running container with this name, or else the most recently started one. */
 function newestOf(
   containers: readonly Container[],
   name: string | undefined,
 ): Container | undefined {
   const startsOf = ({ labels }: Container) => Number(labels[containerLabels.restarts] ?? 0);
-  // The container of a task that has only one is not labelled with a name.
+  // The container of a single-container task has no name label.
   const named = containers.filter(({ labels }) =>
     [undefined, name].includes(labels[containerLabels.container]),
   );
@@ -86,7 +86,7 @@ function newestOf(
   );
 }
 
-/** Waits until the task's container starts, or is known not to. */
+/** Waits until the task's container starts, or the task ends without starting it. */
 async function attach(
   { runtime, state }: Parts,
   task: Task,
@@ -102,7 +102,7 @@ async function attach(
   const stop = state.subscribe(look);
   try {
     look();
-    // The console lives longer than this wait: only the wait may end by what is agreed.
+    // A state change may abort only this wait, not the session that outlives it.
     failed.signal.throwIfAborted();
     return await raceAbort(runtime.attach(task.id, { signal }), failed.signal);
   } catch (error) {
@@ -112,7 +112,7 @@ async function attach(
   }
 }
 
-/** Why the process of a container never ran, with the exit code that shells have for it. */
+/** A container's process could not start. Carries the exit code that a shell would use. */
 export class StartError extends ApiError {
   readonly exitCode: number | undefined;
 

@@ -1,3 +1,5 @@
+// Opens the TCP connections of `skein port-forward` to a task on this node.
+
 import { once } from "node:events";
 import { connect, type Socket } from "node:net";
 import { addAbortSignal } from "node:stream";
@@ -16,14 +18,14 @@ import { listensOnLoopback } from "./loopback-listener.ts";
 const connectMs = 10_000;
 
 type Place = {
-  /** Of the task, for messages. */
+  /** The task's name, for error messages. */
   readonly name: string;
   readonly main: Container;
-  /** All of the task. */
+  /** All containers of the task. */
   readonly containers: readonly Container[];
 };
 
-/** A TCP connection to a port of a task as a console. Each direction ends by itself. */
+/** Wraps a TCP connection to a task's port as an exec session. Supports half-close. */
 export async function openPortConsole(
   place: Place,
   port: number,
@@ -32,11 +34,11 @@ export async function openPortConsole(
   const inTime = timeoutSignal(connectMs, signal);
   const socket = await socketTo(place, port, inTime).catch((cause: unknown) => {
     signal.throwIfAborted();
-    const why = inTime.aborted ? `no answer within ${formatSeconds(connectMs)}` : messageOf(cause);
+    const why = inTime.aborted ? `timed out after ${formatSeconds(connectMs)}` : messageOf(cause);
     const message =
       codeOf(cause) === "ECONNREFUSED"
         ? `Nothing listens on port ${port} of ${place.name}.`
-        : `Port ${port} of ${place.name} cannot be reached: ${why}.`;
+        : `Cannot connect to port ${port} of ${place.name}: ${why}.`;
     throw new ApiError("unreachable", message, { cause });
   });
   socket.allowHalfOpen = true;
@@ -50,7 +52,7 @@ export async function openPortConsole(
 
 async function socketTo({ main, containers }: Place, port: number, signal: AbortSignal) {
   const holder = holderOf(containers);
-  // It has no network but its loopback.
+  // The task has only a loopback interface.
   if (holder === undefined) return await connectWithin(main, port, signal);
   const { address } = holder.network;
   if (address === undefined)
@@ -64,7 +66,10 @@ async function socketTo({ main, containers }: Place, port: number, signal: Abort
   }
 }
 
-/** Of a task that has the machine's network. What others listen on there is not for its clients. */
+/**
+ * Finds the address of a task on the host network. Ports of other processes must not be reachable
+ * this way.
+ */
 async function placeOnMachine(
   holder: NonNullable<ReturnType<typeof holderOf>>,
   containers: readonly Container[],
@@ -75,7 +80,7 @@ async function placeOnMachine(
   const bound = holder.hostPorts.find((each) => each.target === port && each.protocol === "tcp");
   const owner = ownerOf(holder, containers);
   const listeners = owner && (await new ProcSocketLook().listeners(owner));
-  if (listeners === undefined) throw new Error("the daemon does not see the task's processes");
+  if (listeners === undefined) throw new Error("the daemon cannot see the task's processes");
   const own = listeners.find(
     (each) => each.protocol === "tcp" && each.port === (bound?.hostPort ?? port),
   );

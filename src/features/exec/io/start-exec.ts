@@ -16,7 +16,10 @@ export function startExec(context: NodeContext, recordAudit: NoteDeed): OpenCons
   };
 }
 
-/** Undefined where there is no such task, or nothing to tell. Of a command only its program is. */
+/**
+ * Returns the audit record of a request, or undefined for an unknown task or a `stat`. Command
+ * arguments are not recorded.
+ */
 export function consoleDeed(state: ClusterState, request: ConsoleRequest): Deed | undefined {
   const task = state.tasks.get(request.taskId);
   if (task === undefined) return undefined;
