@@ -1,3 +1,5 @@
+// The API handler for `skein logs`: validates the requested objects and selects their tasks.
+
 import { listOf } from "../../api/contract/common/queries.ts";
 import type { LogEntry } from "../../api/contract/observability/logs.ts";
 import { ApiError } from "../../api/contract/problem.ts";
@@ -12,19 +14,20 @@ import { msOf } from "../events/event-handlers.ts";
 export type LogOptions = {
   readonly follow: boolean;
   readonly tail?: number | undefined;
-  /** Wall clock, ms. */
+  /** Wall-clock time. */
   readonly sinceMs?: number | undefined;
   readonly untilMs?: number | undefined;
-  /** Text that a line has to hold. */
+  /** Text that a line must contain. */
   readonly match?: string | undefined;
-  /** Of a pod; absent: its main one. */
+  /** A container of a pod. Defaults to the main one. */
   readonly container?: string | undefined;
   readonly signal: AbortSignal;
 };
 
-/** What the handler of logs needs of the daemon. */
 type Deps = Pick<NodeContext, "state"> & {
-  /** Lines of all tasks that are wanted, merged as they come; later ones too, while following. */
+  /**
+   * Merges the lines of the selected tasks in arrival order. With `follow`, new tasks are included.
+   */
   logs(
     isWanted: (task: Task, state: ClusterState) => boolean,
     options: LogOptions,
@@ -74,7 +77,7 @@ export const logHandlers: Handlers<"logs", Deps> = {
   },
 };
 
-/** `shop/web`, or `shop/web/2`: names have no slashes, but may have dots. */
+/** Parses `shop/web` or `shop/web/2`. Names may contain dots, but no slashes. */
 function namedBy(text: string): Named {
   const [namespace = "", name = "", task] = text.split("/");
   return { service: serviceKey(namespace, name), task };
@@ -89,16 +92,16 @@ function isNamedBy({ service, task: wanted }: Named, task: Task, state: ClusterS
 function checkThere(state: ClusterState, named: Named): void {
   const { service, task } = named;
   const tasks = tasksOf(state, service);
-  // The tasks of a service that is being removed still print.
+  // The tasks of a service that is being removed still have logs.
   if (tasks.length === 0 && !state.services.has(service)) {
-    throw new ApiError("not_found", `There is no service ${service}. See: skein ls`);
+    throw new ApiError("not_found", `Service ${service} not found. See: skein ls`);
   }
   if (task !== undefined && !tasks.some((each) => isNamedBy(named, each, state))) {
-    throw new ApiError("not_found", `There is no task ${service}.${task}. See: skein ps`);
+    throw new ApiError("not_found", `Task ${service}.${task} not found. See: skein ps`);
   }
 }
 
-/** Whether a task of the service has such a container: those of older revisions count, too. */
+/** Throws unless some revision of the service has a container with this name. */
 function checkContainer(state: ClusterState, key: ServiceKey, name: string | undefined): void {
   const templates = [...(state.services.get(key)?.templates.values() ?? [])];
   const names = new Set(

@@ -1,9 +1,11 @@
+// Filters a container's log by text and time, in bounded memory.
+
 import type { LogLine } from "../../agent/runtime/index.ts";
 import { lineMatcher } from "../../api/contract/index.ts";
 import type { LogOptions } from "./log-handlers.ts";
 
 type Search = Pick<LogOptions, "follow" | "tail" | "match" | "untilMs">;
-/** All of one container's log, from its start. */
+/** Reads a container's log from the start. */
 type Read = (options: { readonly follow: boolean }) => AsyncIterable<LogLine>;
 
 export function isSearch({ match, untilMs }: Search): boolean {
@@ -11,8 +13,8 @@ export function isSearch({ match, untilMs }: Search): boolean {
 }
 
 /**
- * The lines that a search finds; `tail` counts these. Where the last of them begin is known only
- * at the end of the log, so it is then read twice: to keep them would take any amount of memory.
+ * Yields the matching lines; `tail` counts matches. With `tail` the log is read twice, since
+ * buffering the matches could take unbounded memory.
  */
 export async function* searchLog(read: Read, search: Search): AsyncIterable<LogLine> {
   const { follow, tail, match = "", untilMs = Number.POSITIVE_INFINITY } = search;
@@ -37,10 +39,16 @@ export async function* searchLog(read: Read, search: Search): AsyncIterable<LogL
   }
 }
 
-/** Where a line is in its log, also after the log was rotated: the how manieth of its time. */
+/**
+ * A position that survives log rotation: a timestamp, and the ordinal among the lines that share
+ * it.
+ */
 type Place = { readonly timeMs: number; readonly nth: number };
 
-/** Gives each line in turn its place. A line that is dated back counts to the time before it. */
+/**
+ * Assigns positions to successive lines. A line with an earlier timestamp counts under the previous
+ * one.
+ */
 function places(): (line: LogLine) => Place {
   let last: Place = { timeMs: Number.NEGATIVE_INFINITY, nth: 0 };
   return ({ timeMs }) => {
@@ -53,7 +61,7 @@ function isAfter(a: Place, b: Place): boolean {
   return a.timeMs === b.timeMs ? a.nth > b.nth : a.timeMs > b.timeMs;
 }
 
-/** How many lines there are, and which is the one before the last `tail`. */
+/** Counts the lines, and finds the position just before the last `tail`. */
 async function survey(lines: AsyncIterable<LogLine>, tail: number) {
   const placeOf = places();
   const ring: Place[] = [];

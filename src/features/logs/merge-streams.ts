@@ -1,18 +1,20 @@
+// Merges a changing set of async streams, with backpressure.
+
 import type { ReadableCell } from "../../lib/index.ts";
 
 type MergeOptions<Source, Item> = {
-  /** The streams that there should be now, by a stable name. Each is opened once. */
+  /** Returns the current sources by a stable key. Each is opened once. */
   readonly sources: () => ReadonlyMap<string, Source>;
-  /** When given, `sources` is looked at again after each change, and the merge never ends by itself. */
+  /** If set, `sources` is read again on each change, and the merge runs until it is aborted. */
   readonly changed: ReadableCell<unknown> | undefined;
   readonly open: (source: Source) => AsyncIterable<Item>;
   readonly signal: AbortSignal;
 };
 
-/** How many items may wait for a slow reader before the sources are held back. */
+/** The sources pause when this many items are buffered. */
 const maxBuffered = 256;
 
-/** Items of several streams in the order in which they arrive. */
+/** Yields the items of all sources in arrival order. */
 export async function* mergeStreams<Source, Item>(
   options: MergeOptions<Source, Item>,
 ): AsyncIterable<Item> {

@@ -1,3 +1,5 @@
+// Streams task logs between nodes, and resumes them after a container restart or a lost connection.
+
 import { z } from "zod";
 import { type Container, containerLabels, type LogLine } from "../../agent/runtime/index.ts";
 import { type LogEntry, maxMatchLength } from "../../api/contract/index.ts";
@@ -55,7 +57,10 @@ export const logsProtocol = streamProtocol({
   request: requestSchema,
   response: frameSchema,
 });
-/** The same with `match` and `untilMs`: under a name of its own, which an older node refuses. */
+/**
+ * Adds `match` and `untilMs`. It has its own id, so that an older node rejects it instead of
+ * ignoring them.
+ */
 export const logSearchProtocol = { ...logsProtocol, id: "/skein/log-search/1" };
 
 type LogRequest = z.infer<typeof requestSchema>;
@@ -69,11 +74,11 @@ type TaskLogsOptions = Pick<
   "self" | "state" | "network" | "clock" | "logger" | "runtime"
 >;
 
-/** Before a stream that ended is opened again, doubled each time. */
+/** The exponential backoff for reopening a stream. */
 const reopenMinMs = 250;
 const reopenMaxMs = 2_000;
 
-/** Reads what tasks print, wherever in the cluster they run. */
+/** Reads the logs of tasks on any node. */
 export class TaskLogs {
   readonly #options: TaskLogsOptions;
   readonly #read: StreamClient<LogRequest, LogFrame>;
@@ -85,22 +90,24 @@ export class TaskLogs {
     this.#search = serveStream(options, logSearchProtocol, this.#serve.bind(this));
   }
 
-  /** The lines of all tasks that are wanted as they come; new tasks too, while following. */
+  /**
+   * Merges the lines of the selected tasks in arrival order. With `follow`, new tasks are included.
+   */
   of(
     isWanted: (task: Task, state: ClusterState) => boolean,
     options: LogOptions,
   ): AsyncIterable<LogEntry> {
     const { state } = this.#options;
     const known = state.get().tasks;
-    const wanted = () => {
+    const selectTasks = () => {
       const now = state.get();
       return [...now.tasks.values()].filter((task) => isWanted(task, now));
     };
-    // The runs of a job have the same names, so only their order tells them apart.
+    // The runs of a job share task names, so they are read one after another.
     const sourceOf = ({ id, service, slot, run }: Task) =>
       options.follow || run === undefined ? id : `${service}.${slot}`;
     return mergeStreams<readonly Task[], LogEntry>({
-      sources: () => Map.groupBy(wanted(), sourceOf),
+      sources: () => Map.groupBy(selectTasks(), sourceOf),
       changed: options.follow ? state : undefined,
       open: (tasks) => this.#inTurn(tasks, known, options),
       signal: options.signal,
@@ -113,12 +120,12 @@ export class TaskLogs {
     options: LogOptions,
   ): AsyncIterable<LogEntry> {
     for (const task of tasks.toSorted((a, b) => a.createdAtMs - b.createdAtMs)) {
-      // Of what comes later nothing is past.
+      // `tail` does not apply to a task that was created after the request.
       yield* this.#ofTask(task, known.has(task.id) ? options : { ...options, tail: undefined });
     }
   }
 
-  /** While following, a task's lines go on in its next container, and after its node was away. */
+  /** With `follow`, continues in the task's next container and after a node outage. */
   async *#ofTask(task: Task, options: LogOptions): AsyncIterable<LogEntry> {
     const { state, clock, logger } = this.#options;
     const { follow, signal } = options;
@@ -150,7 +157,7 @@ export class TaskLogs {
         isMissing = false;
       } catch (error) {
         if (signal.aborted) return;
-        // One node that cannot be reached must not end the others' lines.
+        // An unreachable node must not end the streams of the others.
         logger.debug({ taskId: task.id, error: messageOf(error) }, "log stream ended");
         if (!isMissing) yield entryOf(clock.now(), describeGap(error));
         isMissing = true;
@@ -164,7 +171,7 @@ export class TaskLogs {
     }
   }
 
-  /** The lines of the container that there is now. */
+  /** Reads the task's current container. */
   async *#once(task: Task, options: LogOptions): AsyncIterable<LogLine> {
     const read = (wanted: LogOptions) =>
       linesOf(this.#read(task.nodeId, toRequest(task, wanted), wanted));
@@ -173,7 +180,7 @@ export class TaskLogs {
       yield* linesOf(this.#search(task.nodeId, toRequest(task, options), options));
     } catch (error) {
       if (!(error instanceof NotServedError)) throw error;
-      // A node that is too old to search sends all lines, and they are searched here.
+      // A node that is too old to search sends all lines, which are filtered here.
       const { sinceMs, container, signal } = options;
       yield* searchLog((reading) => read({ sinceMs, container, signal, ...reading }), options);
     }
@@ -207,7 +214,7 @@ export class TaskLogs {
     }
   }
 
-  /** The one of that name, or the main one; of two starts the newest. */
+  /** Picks the newest container with this name, by default the main one. */
   #choose(
     containers: readonly Container[],
     id: TaskId,

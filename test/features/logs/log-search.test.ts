@@ -7,12 +7,12 @@ async function* each(lines: readonly LogLine[]): AsyncIterable<LogLine> {
   yield* lines;
 }
 
-t.test("a search gives what filtering all lines and keeping the last would", async (t) => {
+t.test("searchLog equals filtering all lines and taking the tail", async (t) => {
   const random = seededRandom(7);
   const below = (limit: number) => Math.floor(random.next() * limit);
   const wrong = [];
   for (let round = 0; round < 500; round += 1) {
-    // Many lines share a time, and some are dated back.
+    // Many lines share a timestamp, and some are out of order.
     const lines = Array.from({ length: below(30) }, (_, index): LogLine => {
       const text = `${below(2) === 0 ? "Hit" : "miss"} ${index}`;
       return { stream: "stdout", timeMs: Math.floor(index / 4) - below(2), text };
@@ -30,7 +30,7 @@ t.test("a search gives what filtering all lines and keeping the last would", asy
   t.strictSame(wrong, []);
 });
 
-t.test("a log that is rotated during a search loses none of its last lines", async (t) => {
+t.test("log rotation during a search loses none of the tail", async (t) => {
   const lines = [1, 2, 3, 4, 5].map(
     (n): LogLine => ({ stream: "stdout", timeMs: n, text: `x${n}` }),
   );

@@ -8,7 +8,7 @@ import type { ClusterState, Task } from "../../../src/model/state/index.ts";
 import { createMemoryNetwork, PeerCodec } from "../../../src/transport/index.ts";
 import { clusterOf, task, template } from "../../builders.ts";
 
-/** One node, whose tasks print what a test has them print. */
+/** One node with an in-memory runtime. */
 function startNode({
   logger = silentLogger,
   self = nodeId("n1"),
@@ -45,7 +45,7 @@ async function textsOf(lines: AsyncIterator<LogEntry>, count: number): Promise<r
   return texts;
 }
 
-t.test("who follows gets the end of what there was, and all that comes", async (t) => {
+t.test("follow yields the tail, then every new line", async (t) => {
   const { logs, machine, run, setTasks } = startNode();
   const first = task();
   const second = task({ id: taskId("t2"), slot: 2 });
@@ -58,15 +58,15 @@ t.test("who follows gets the end of what there was, and all that comes", async (
 
   machine.crash(await run(second.id, 0, "starting", "no database"), 7);
   setTasks(first, second);
-  t.strictSame(await textsOf(lines, 2), ["starting", "no database"], "of a new task");
+  t.strictSame(await textsOf(lines, 2), ["starting", "no database"], "all lines of a new task");
 
   machine.crash(containerId, 1);
   await run(first.id, 1, "four", "five");
-  t.strictSame(await textsOf(lines, 2), ["four", "five"], "of the next container");
+  t.strictSame(await textsOf(lines, 2), ["four", "five"], "all lines of the next container");
   ending.abort();
 });
 
-t.test("the runs of a job come one after the other", async (t) => {
+t.test("the runs of a job are read in order", async (t) => {
   const { logs, run, setTasks } = startNode();
   const runs = [2, 1].map((n) => task({ id: taskId(`t${n}`), run: n, createdAtMs: n }));
   for (const { id } of runs) await run(id, 0, `${id} begins`, `${id} ends`);
@@ -76,12 +76,12 @@ t.test("the runs of a job come one after the other", async (t) => {
   t.strictSame(await textsOf(lines, 5), ["t1 begins", "t1 ends", "t2 begins", "t2 ends"]);
 });
 
-t.test("a node that does not answer is named, once while it is followed", async (t) => {
+t.test("an unreachable node is reported once while following", async (t) => {
   const ending = new AbortController();
   let failures = 0;
   const debug = () => {
     failures += 1;
-    // Once for the first reading; while it is followed, it is tried again twice.
+    // One failure for the plain read, and three while following.
     if (failures === 4) ending.abort();
   };
   const { logs, run, setTasks } = startNode({ logger: { ...silentLogger, debug } });
@@ -97,11 +97,11 @@ t.test("a node that does not answer is named, once while it is followed", async 
   const options = { follow: true, tail: 0, signal: ending.signal };
   const lines = logs.of(({ id }) => id === there.id, options)[Symbol.asyncIterator]();
   t.match(await lines.next(), { value: { stream: "missing" } });
-  t.match(await lines.next(), { done: true }, "though it was tried again meanwhile");
+  t.match(await lines.next(), { done: true }, "retries add no entry");
   t.equal(failures, 4);
 });
 
-t.test("who wants nothing of the past gets a silent task's next container whole", async (t) => {
+t.test("with tail 0, a quiet task's next container is read in full", async (t) => {
   const { logs, machine, run, setTasks } = startNode();
   const containerId = await run(taskId("t1"), 0, "old");
   setTasks(task());
@@ -109,7 +109,7 @@ t.test("who wants nothing of the past gets a silent task's next container whole"
   const { signal } = ending;
   const lines = logs.of(() => true, { follow: true, tail: 0, signal })[Symbol.asyncIterator]();
   const next = textsOf(lines, 2);
-  // Somebody reads its lines.
+  // Wait until the log is being followed.
   while (machine.find(containerId)?.changed.size === 0) {
     await new Promise((resolve) => setImmediate(resolve));
   }
@@ -121,7 +121,7 @@ t.test("who wants nothing of the past gets a silent task's next container whole"
 
 const printed = ["Error one", "fine", "an ERROR two", "error.*three", "fine"];
 
-t.test("each machine searches its own logs, and the tail is of what is found", async (t) => {
+t.test("each node searches its own logs, and tail counts the matches", async (t) => {
   const hub = createMemoryNetwork();
   const asked = startNode({ hub });
   const other = startNode({ hub, self: nodeId("n2") });
@@ -136,7 +136,7 @@ t.test("each machine searches its own logs, and the tail is of what is found", a
   };
   t.strictSame(await found({ match: "error" }), ["Error one", "an ERROR two", "error.*three"]);
   t.strictSame(await found({ match: "error", tail: 2 }), ["an ERROR two", "error.*three"]);
-  t.strictSame(await found({ match: "r.*t" }), ["error.*three"], "text is no pattern");
+  t.strictSame(await found({ match: "r.*t" }), ["error.*three"], "the match is literal text");
   t.strictSame(await found({ untilMs: 1 }), []);
 
   const following = { follow: true, match: "error", tail: 1, signal };
@@ -148,7 +148,7 @@ t.test("each machine searches its own logs, and the tail is of what is found", a
 });
 
 t.test(
-  "the lines of a machine that is too old to search are searched by the asked one",
+  "the logs of a node that is too old to search are filtered locally",
   async (t) => {
     const hub = createMemoryNetwork();
     const { logs, setTasks } = startNode({ hub });
