@@ -1,7 +1,10 @@
 import { containersOf } from "../../model/spec/index.ts";
 import { type ClusterState, type Task, templateOf } from "../../model/state/index.ts";
 
-/** Of a pod: those of the containers that run together, if each of them has one. */
+/**
+ * Returns a task's CPU and memory limits: the sum over its non-init containers, if each has a
+ * limit.
+ */
 export function limitsOf(
   state: ClusterState,
   task: Task,

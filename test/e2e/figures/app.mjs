@@ -1,6 +1,6 @@
 import { createServer } from "node:http";
 
-/** Fails at /fail, and takes its time at /slow. */
+/** Returns 500 at /fail, and responds slowly at /slow. */
 createServer(({ url }, response) => {
   response.statusCode = url === "/fail" ? 500 : 200;
   setTimeout(() => response.end(process.env.VERSION), url === "/slow" ? 300 : 0);

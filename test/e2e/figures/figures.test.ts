@@ -16,17 +16,17 @@ const hasPrometheus = existsSync("/usr/bin/prometheus");
 const skip = (await whyNoNode()) || (!hasPrometheus && "needs Debian's prometheus");
 const timeout = 600_000;
 
-t.test("figures of a machine with an engine and one without", { skip, timeout }, async (t) => {
+t.test("metrics of a Docker node and a process-runtime node", { skip, timeout }, async (t) => {
   const { n1, n2, directory, up } = await startPair(t, network);
   const folder = join(directory, "monitoring");
-  // A viewer's token waits for the rules that know it.
+  // A viewer token can be created only after the cluster version is raised.
   await eventually(
     () => n1.skein("prometheus", folder),
     ({ status }) => status === 0,
   );
   const query = startPrometheus(t, folder, `${network}.9:9090`);
   await up("1");
-  /** They enter at n1, and are answered on n2. */
+  /** Requests enter at n1, and are served on n2. */
   const visit = (path: string) =>
     request({ host: n1.address, port: 8080, hostHeader: "shop.test", path }).catch(String);
   await eventually(
@@ -42,7 +42,7 @@ t.test("figures of a machine with an engine and one without", { skip, timeout },
   await up("2");
   t.equal(await visit("/"), "2");
 
-  await t.test("[N1] top shows what containers and processes use", { timeout }, async (t) => {
+  await t.test("[N1] top shows the usage of containers and processes", { timeout }, async (t) => {
     const [busy, web] = await eventually(
       async () => (await n2.get<FiguresView>("/v1/figures?of=tasks"))?.rows,
       (rows) => rows.length === 2 && rows[0]?.throttledPercent && rows[1]?.memoryBytes,
@@ -50,7 +50,7 @@ t.test("figures of a machine with an engine and one without", { skip, timeout },
     t.has(busy, { object: "task/shop/busy.1", node: "n1", cpuLimitMillis: 100 });
     t.match(busy, { receivedBytesPerSecond: Number, sentBytesPerSecond: Number });
     const [cpu, memory] = [busy?.cpuMillis ?? 0, busy?.memoryBytes ?? 0];
-    t.ok(cpu > 0 && cpu < 150, `${cpu} thousandths of a CPU, of 100`);
+    t.ok(cpu > 0 && cpu < 150, `${cpu} millicores, with a limit of 100`);
     t.ok(memory > 2 ** 20 && memory < 2 ** 26, `${memory} bytes`);
     t.has(web, { object: "task/shop/web.1", node: "n2", receivedBytesPerSecond: null });
 
@@ -69,7 +69,7 @@ t.test("figures of a machine with an engine and one without", { skip, timeout },
     t.match(mistyped, { status: 6, stderr: /Did you mean shop\/web/ });
   });
 
-  await t.test("[A11] top nodes shows what each has, and what is reserved and used", async (t) => {
+  await t.test("[A11] top nodes shows capacity, reservations and usage", async (t) => {
     const rows = await n1.json<Row[]>("top", "nodes");
     t.has(rows, [
       { object: "node/n1" },
@@ -81,7 +81,7 @@ t.test("figures of a machine with an engine and one without", { skip, timeout },
     }
   });
 
-  await t.test("on a terminal it fits, follows a resize, and Ctrl-C ends it well", async (t) => {
+  await t.test("top fits a terminal, follows a resize, and exits cleanly on Ctrl-C", async (t) => {
     const steps = [
       { after: "n2 .*\\n.*Ctrl-C ends", resize: [80, 4] },
       { after: "and 1 more", keys: "\x03" },
@@ -96,7 +96,7 @@ t.test("figures of a machine with an engine and one without", { skip, timeout },
     t.ok(headings && headings[0].length <= 80, shown.stdout);
   });
 
-  await t.test("[N4] the requests before an update are still there after it", async (t) => {
+  await t.test("[N4] the request history survives an update", async (t) => {
     const { series, from } = (await history("service/shop/web")) ?? before;
     const failed = before.series.failuresPerSecond?.findIndex(Boolean) ?? -1;
     t.equal(from, before.from);
@@ -108,7 +108,7 @@ t.test("figures of a machine with an engine and one without", { skip, timeout },
     t.strictSame(route.unreachable, []);
   });
 
-  await t.test("[N1] Prometheus finds and scrapes every machine", { timeout }, async (t) => {
+  await t.test("[N1] Prometheus discovers and scrapes every node", { timeout }, async (t) => {
     const last = async (expression: string, label: string, atLeast: number) => {
       const series = await eventually(
         () => query(expression),
@@ -120,7 +120,7 @@ t.test("figures of a machine with an engine and one without", { skip, timeout },
     };
     t.strictSame(await last("up == 1", "instance", 2), { n1: "1", n2: "1" });
     const counted = "sum by (node) (skein_http_requests_total) >= 4";
-    t.strictSame(await last(counted, "node", 1), { n1: "4" }, "once, where they entered");
+    t.strictSame(await last(counted, "node", 1), { n1: "4" }, "requests are counted once, at the entry node");
     const hasCard = kernelCounters.transferredByMachine() !== undefined;
     const queries = dashboardQueries().filter((each) => hasCard || !/node_network/.test(each));
     t.ok(queries.length > 30);
@@ -133,7 +133,7 @@ t.test("figures of a machine with an engine and one without", { skip, timeout },
     }
   });
 
-  await t.test("its token reads metrics, which promtool accepts, and nothing else", async (t) => {
+  await t.test("the scrape token reads only /metrics, which passes promtool", async (t) => {
     const token = join(folder, "skein-token");
     t.equal(statSync(token).mode & 0o777, 0o600);
     const bearer = readFileSync(token, "utf8").trim();

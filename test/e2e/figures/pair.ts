@@ -12,7 +12,7 @@ const on = (node: string) => ({
   update_config: { monitor: "0s" },
 });
 
-/** A plain process on `n2` that answers for `shop.test`, and a container on `n1` that wants all it can get. */
+/** A process on `n2` that serves `shop.test`, and a CPU-bound container on `n1`. */
 function services(version: string) {
   const web = {
     image: process.execPath,
@@ -34,9 +34,9 @@ function services(version: string) {
   return { web, busy };
 }
 
-/** `n1` with the container engine and `n2` with the process runtime, at `NETWORK.1` and `.2`. */
+/** Starts `n1` with Docker and `n2` with the process runtime, at `NETWORK.1` and `.2`. */
 export async function startPair(t: Test, network: string) {
-  // First, so that it is removed last: the sockets are in it.
+  // Created first so that it is removed last, since it holds the sockets.
   const directory = shortDirectory(t);
   const started: DemoNode[] = [];
   t.teardown(async () => {
@@ -63,7 +63,10 @@ export async function startPair(t: Test, network: string) {
   return { n1, n2, directory, up };
 }
 
-/** Figures come with the clock: what is read, as soon as it is as wanted. */
+/**
+ * Polls until the value satisfies `holds`. Metrics are sampled on a timer, so there is no event to
+ * await.
+ */
 export async function eventually<T>(
   read: () => Promise<T | undefined>,
   holds: (value: T) => unknown,

@@ -11,7 +11,7 @@ type Series = {
   readonly values: readonly (readonly [number, string])[];
 };
 
-/** Debian's Prometheus, with the files that `skein prometheus` has written into that folder. */
+/** Starts Debian's Prometheus with the files that `skein prometheus` wrote to `folder`. */
 export function startPrometheus(t: Test, folder: string, address: string) {
   const job = readFileSync(join(folder, "skein-job.yaml"), "utf8");
   const settings = join(folder, "prometheus.yml");
@@ -32,7 +32,7 @@ ${job}`,
     await ended;
   });
   const start = String(Math.floor(Date.now() / 1_000));
-  /** The series with a number in them, from its start until now; undefined while it does not answer. */
+  /** Returns the non-NaN series since startup, or undefined while Prometheus is not ready. */
   return async (query: string): Promise<readonly Series[] | undefined> => {
     const range = new URLSearchParams({ query, start, end: String(Date.now() / 1_000), step: "1" });
     const answer = await fetch(`http://${address}/api/v1/query_range?${range}`).catch(() => null);
@@ -43,7 +43,10 @@ ${job}`,
   };
 }
 
-/** Every query of the dashboard, of its variables and marks too, as Grafana fills it in. */
+/**
+ * Returns every query of the Grafana dashboard, including variables and annotations, with variables
+ * filled in.
+ */
 export function dashboardQueries(): readonly string[] {
   const queries: string[] = [];
   JSON.parse(readFileSync(join(deployed, "dashboard.json"), "utf8"), (key, value) => {
@@ -56,7 +59,7 @@ export function dashboardQueries(): readonly string[] {
       .replaceAll("$job", "skein")
       .replaceAll(/\$(?:namespace|service)/g, ".*")
       .replaceAll("$__rate_interval", "1m")
-      // As the scrapes here come so much faster.
+      // The test scrapes much more often than production.
       .replace("offset 30s", "offset 2s"),
   );
 }

@@ -18,7 +18,7 @@ const of = (node: string) => `job="skein",instance="${node}",node="${node}"`;
 const web = `${of("n1")},namespace="shop",service="web"`;
 const day = 86_400;
 
-/** Each series with its first value, and what it gains in a minute; close to the thresholds. */
+/** Healthy series, close to the thresholds: each with its first value and its gain per minute. */
 const well = {
   up: [`up{${of("n1")}}`, 1],
   quorum: [`skein_node_has_quorum{${of("n1")}}`, 1],
@@ -50,7 +50,7 @@ const well = {
 
 type Change = { readonly [Name in keyof typeof well]?: readonly [first: number, gain?: number] };
 
-/** What differs for over an hour, and the one alert that then fires, if any. */
+/** A deviation that lasts over an hour, and the single alert that it fires, if any. */
 const cases: readonly (readonly [Change, string?])[] = [
   [{}],
   [{ quorum: [0], otherQuorum: [0] }, "SkeinNoQuorum"],
@@ -89,12 +89,12 @@ function testOf([change, alert]: (typeof cases)[number]) {
       const [first, gain = 0] = change[name as keyof Change] ?? usual;
       return { series, values: `${first}+${gain}x65` };
     }),
-    // Only what is a fact of the log may fire at its first sight.
+    // Only an alert on committed state may fire immediately.
     promql_expr_test: [firing("0m", change.failed && alert), firing("65m", alert)],
   };
 }
 
-t.test("each alert fires for its fault alone, and none while all is well", { skip }, async (t) => {
+t.test("each Prometheus alert fires only for its fault, and none on a healthy cluster", { skip }, async (t) => {
   const tests = join(t.testdir(), "tests.json");
   const all = { rule_files: [file], evaluation_interval: "5m", tests: cases.map(testOf) };
   writeFileSync(tests, JSON.stringify(all));
@@ -109,7 +109,7 @@ t.test("each alert fires for its fault alone, and none while all is well", { ski
   t.strictSame(tried, new Set(rules.map(({ alert }) => alert)));
 });
 
-t.test("alerts name only metrics that a daemon has", async (t) => {
+t.test("Prometheus alerts use only metrics that the daemon exports", async (t) => {
   const known = [...families.map(({ name }) => name), `${durations.name}_bucket`];
   const named = rules.flatMap(({ expr }) => expr.match(/\bskein_\w+/g) ?? []);
   t.strictSame(

@@ -25,14 +25,14 @@ const web = serviceKey("shop", "web");
 
 type Running = { readonly id: TaskId; readonly cpuMillis: number; readonly sinceMs: number };
 
-/** The real recorder of one machine, whose kernel and proxy are played. */
+/** One node with a real recorder, and a fake kernel and proxy. */
 class Machine {
   readonly tally = new Tally();
   readonly recorder: Recorder;
   readonly traffic: TrafficLedger;
   running: Running[] = [];
-  /** How its daemon takes questions. */
-  answers: "well" | "never" | "not known" = "well";
+  /** How its daemon responds to requests. */
+  answers: "normally" | "never" | "unsupported" = "normally";
   isCounting = true;
   asked = 0;
 
@@ -72,7 +72,7 @@ class Machine {
   }
 }
 
-/** Machines in virtual time, with `shop/web` at `shop.test`. The first one is asked. */
+/** Nodes on a virtual clock, with `shop/web` at `shop.test`. Queries go to the first node. */
 export class Fleet {
   readonly clock = new VirtualClock();
   readonly state;
@@ -81,7 +81,7 @@ export class Fleet {
   readonly #queries;
   readonly #signal: AbortSignal;
 
-  /** By name, how far the clock of each is ahead. */
+  /** @param aheadMs each node's clock offset, by name */
   constructor(t: Test, aheadMs: Readonly<Record<string, number>>) {
     const { clock } = this;
     const over = new AbortController();
@@ -107,7 +107,7 @@ export class Fleet {
     const ask = async (node: NodeId, question: UsageRequest, wanted: { signal: AbortSignal }) => {
       const machine = this.machine(node);
       machine.asked += 1;
-      if (machine.answers === "not known") throw new Error("not_served");
+      if (machine.answers === "unsupported") throw new Error("not_served");
       if (machine.answers === "never") await clock.sleep(Number.MAX_SAFE_INTEGER, wanted);
       return answer(question, { recorder: machine.recorder, monotonicMs: clock.monotonic() });
     };
@@ -126,7 +126,7 @@ export class Fleet {
     return machine;
   }
 
-  /** A task of `shop/web` takes that place from now on, and the one that had it is forgotten. */
+  /** Starts a task of `shop/web`, replacing the one in its slot. */
   run(id: string, on: string, { slot = 1, cpuMillis = 100 } = {}): void {
     const state = this.state.get();
     const tasks = new Map(state.tasks.entries().filter(([, each]) => each.slot !== slot));

@@ -2,7 +2,7 @@ import t from "tap";
 import { Gatherer } from "../../../src/features/metrics/io/gatherer.ts";
 import { VirtualClock } from "../../agent/virtual-clock.ts";
 
-t.test("an answer is shared, but not once the machines have measured anew", async (t) => {
+t.test("a result is reused until the nodes take a new sample", async (t) => {
   const clock = new VirtualClock(9_500);
   const { signal } = new AbortController();
   const gatherer = new Gatherer({ ask: async () => new Uint8Array(), clock, signal });

@@ -7,7 +7,7 @@ function request(fleet: Fleet, at: string, count: number, { status = 200, ms = 3
 }
 
 t.test(
-  "a service is its tasks and requests on all machines; a machine has its share",
+  "service metrics sum all nodes, and can be filtered by node",
   async (t) => {
     const fleet = new Fleet(t, { n1: 0, n2: 0 });
     await fleet.clock.advance(stepMs);
@@ -33,7 +33,7 @@ t.test(
   },
 );
 
-t.test("the history of a service goes on through the replacement of its tasks", async (t) => {
+t.test("a service's history continues across task replacements", async (t) => {
   const fleet = new Fleet(t, { n1: 0, n2: 0 });
   await fleet.clock.advance(stepMs);
   for (const [id, on, cpuMillis, status] of [
@@ -56,7 +56,7 @@ t.test("the history of a service goes on through the replacement of its tasks", 
   t.strictSame((await fleet.history("route/shop.test/", "blog")).series, {});
 });
 
-t.test("wrong clocks make neither a dip nor a peak, whenever one looks", async (t) => {
+t.test("clock skew causes no dip or peak, whenever the query runs", async (t) => {
   const fleet = new Fleet(t, { n1: 0, n2: -3_000, n3: 86_400_000 + 4_900 });
   for (const [slot, on] of ["n1", "n2", "n3"].entries()) fleet.run(on, on, { slot });
   await fleet.clock.advance(6 * stepMs);
@@ -67,11 +67,11 @@ t.test("wrong clocks make neither a dip nor a peak, whenever one looks", async (
   }
 });
 
-t.test("who hangs, is too old or does not count is named, and the rest is told", async (t) => {
+t.test("hung, outdated and uncounted nodes are listed, and the others still reported", async (t) => {
   const fleet = new Fleet(t, { n1: 0, n2: 0, n3: 0, n4: 0 });
   fleet.run("a", "n2");
   fleet.machine("n2").answers = "never";
-  fleet.machine("n3").answers = "not known";
+  fleet.machine("n3").answers = "unsupported";
   fleet.machine("n4").isCounting = false;
   await fleet.clock.advance(2 * stepMs);
   const listing = fleet.list({ of: "tasks,nodes" });
@@ -85,7 +85,7 @@ t.test("who hangs, is too old or does not count is named, and the rest is told",
   );
 });
 
-t.test("many who look cost what one does, and one who leaves spoils nothing", async (t) => {
+t.test("concurrent queries share one request, and an abort does not affect the others", async (t) => {
   const fleet = new Fleet(t, { n1: 0, n2: 0 });
   const leaving = new AbortController();
   const left = fleet.list({ of: "nodes" }, leaving.signal);
@@ -99,7 +99,7 @@ t.test("many who look cost what one does, and one who leaves spoils nothing", as
   t.equal(fleet.machine("n2").asked, 2);
 });
 
-t.test("a scrape between two steps takes nothing from either", async (t) => {
+t.test("a scrape between two samples does not change the rates", async (t) => {
   const fleet = new Fleet(t, { n1: 0 });
   const scraped = async () =>
     (await fleet.machine("n1").traffic.totals({ signal: new AbortController().signal }))[0]?.row[1];
@@ -113,7 +113,7 @@ t.test("a scrape between two steps takes nothing from either", async (t) => {
   t.equal(await scraped(), 50);
 });
 
-t.test("a task that is older than its daemon is not charged with its whole past", async (t) => {
+t.test("a task that predates the daemon is not charged its lifetime usage in one step", async (t) => {
   const fleet = new Fleet(t, { n1: 0 });
   fleet.run("a", "n1");
   const machine = fleet.machine("n1");

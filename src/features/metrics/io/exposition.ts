@@ -1,16 +1,20 @@
+// Renders a scrape in the Prometheus text format.
+
 import { Counter, Gauge, type Metric, Registry } from "@prometheus-io/client";
 import { latencyBoundsMs, type Traffic, trafficAt } from "../../../lib/stats/index.ts";
 import { families, type Labels, routeLabelNames, routeLabels, type Scrape } from "./families.ts";
 
-/** Prometheus's usual buckets and three more. Each is also one of those that the proxies count in. */
+/** Prometheus's default buckets plus three. Each bound is also a bound of the proxy's histogram. */
 export const durations = {
   name: "skein_http_request_duration_seconds",
-  help: "From the head of a request to the head of its answer, for those that were for a replica.",
+  help: "Time from request headers to response headers, for requests routed to a replica.",
   labelNames: routeLabelNames,
   boundsMs: [1, 2.5, 5, 10, 25, 50, 100, 250, 500, 1_000, 2_500, 5_000, 10_000, 60_000],
 } as const;
 
-/** A registry for each scrape: nothing stays in memory between two, and no series outlives its task. */
+/**
+ * Uses a new registry per scrape, so that nothing stays in memory and no series outlives its task.
+ */
 export async function expose(scrape: Scrape): Promise<{ type: string; text: string }> {
   const registry = new Registry();
   for (const { name, help, labelNames, samples } of families) {
@@ -22,7 +26,7 @@ export async function expose(scrape: Scrape): Promise<{ type: string; text: stri
       else metric.inc(labels, Number(value));
     }
   }
-  // Its Histogram takes one observation at a time, and these were counted in another process.
+  // The library's Histogram takes single observations, but the proxy has already bucketed these.
   const { name, help } = durations;
   const values = scrape.routes.flatMap((route) => seriesOf(routeLabels(route, scrape), route.row));
   const get = async () => ({ name, help, type: "histogram", values });

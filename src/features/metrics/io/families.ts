@@ -1,3 +1,5 @@
+// Defines the Prometheus metric families: name, help, labels and samples.
+
 import type { NodeView, ServiceView } from "../../../api/contract/index.ts";
 import type { Facts } from "../../../api/views/views-of-state.ts";
 import { splitServiceKey } from "../../../lib/index.ts";
@@ -12,7 +14,7 @@ import { type MachineUsage, memberStatus } from "../../../model/state/index.ts";
 
 export type Labels = Readonly<Record<string, string>>;
 
-/** What one scrape is made of. */
+/** The inputs of one scrape. */
 export type Scrape = {
   readonly facts: Facts;
   readonly node: NodeView;
@@ -31,7 +33,7 @@ export type Scrape = {
     readonly limits: { readonly cpuLimitMillis?: number; readonly memoryLimitBytes?: number };
   }[];
   readonly routes: readonly Entry<Traffic>[];
-  /** Empty on all but the leader: the same from every machine would be as many times the series. */
+  /** Empty except on the leader, to avoid duplicating the series on every node. */
   readonly services: readonly ServiceView[];
   readonly certificates: readonly { readonly host: string; readonly endsAtMs: number }[];
 };
@@ -39,11 +41,11 @@ export type Scrape = {
 type Value = number | boolean | undefined;
 
 export type Family = {
-  /** One that ends in `_total` is a counter, any other a gauge. */
+  /** A name that ends in `_total` is a counter, any other a gauge. */
   readonly name: string;
   readonly help: string;
   readonly labelNames: readonly string[];
-  /** Where a value is undefined there is no series. */
+  /** An undefined value produces no series. */
   readonly samples: (scrape: Scrape) => readonly (readonly [Labels, Value])[];
 };
 
@@ -64,7 +66,7 @@ function ofTasks(name: string, help: string, value: (task: Scrape["tasks"][0]) =
 
 function ofServices(name: string, help: string, value: (service: ServiceView) => Value): Family {
   return {
-    ...{ name, help: `${help} Told by the leader alone.`, labelNames: ["namespace", "service"] },
+    ...{ name, help: `${help} Exported by the leader only.`, labelNames: ["namespace", "service"] },
     samples: ({ services }) =>
       services.map((each) => [{ namespace: each.namespace, service: each.name }, value(each)]),
   };
@@ -80,69 +82,69 @@ export function routeLabels({ service, name }: Entry<Traffic>, { node }: Scrape)
 const ofMachines: readonly Family[] = [
   {
     name: "skein_build_info",
-    help: "Always 1; its label is the version of the daemon.",
+    help: "Always 1, labelled with the daemon's version.",
     labelNames: ["node", "version"],
     samples: ({ node, facts }) => [[{ node: node.name, version: facts.version }, 1]],
   },
-  ofMachine("skein_node_cpu_capacity_cores", "CPUs that the machine has.", ({ node }) =>
+  ofMachine("skein_node_cpu_capacity_cores", "CPUs of the node.", ({ node }) =>
     thousandths(node.cpu.capacityMillis || undefined),
   ),
-  ofMachine("skein_node_cpu_reserved_cores", "CPUs that its tasks have reserved.", ({ node }) =>
+  ofMachine("skein_node_cpu_reserved_cores", "CPUs reserved by the node's tasks.", ({ node }) =>
     thousandths(node.cpu.reservedMillis),
   ),
-  ofMachine("skein_node_cpu_used_cores", "CPUs that were busy over 5 s, with anything.", (scrape) =>
+  ofMachine("skein_node_cpu_used_cores", "CPUs used by all processes, averaged over 5 s.", (scrape) =>
     thousandths(scrape.machine?.cpuMillis),
   ),
   ofMachine(
     "skein_node_memory_capacity_bytes",
-    "Memory that the machine has.",
+    "Total memory of the node.",
     ({ node }) => node.memory.capacityBytes || undefined,
   ),
   ofMachine(
     "skein_node_memory_reserved_bytes",
-    "Memory that its tasks have reserved.",
+    "Memory reserved by the node's tasks.",
     ({ node }) => node.memory.reservedBytes,
   ),
   ofMachine(
     "skein_node_memory_used_bytes",
-    "Memory that is not available, whoever has it.",
+    "Total memory minus available memory.",
     ({ machine }) => machine?.memoryBytes,
   ),
   ofMachine(
     "skein_node_disk_capacity_bytes",
-    "Size of the file system that holds the daemon's data, less what is kept for root.",
+    "Size of the data directory's file system, excluding space reserved for root.",
     ({ machine }) => machine?.diskCapacityBytes,
   ),
   ofMachine(
     "skein_node_disk_used_bytes",
-    "What is taken of that file system.",
+    "Used space on the data directory's file system.",
     ({ machine }) => machine?.diskBytes,
   ),
   ofMachine(
     "skein_node_network_receive_bytes_total",
-    "Received by the machine's network cards.",
+    "Bytes received by the node's network interfaces.",
     ({ transferred }) => transferred?.receivedBytes,
   ),
   ofMachine(
     "skein_node_network_transmit_bytes_total",
-    "Sent by the machine's network cards.",
+    "Bytes sent by the node's network interfaces.",
     ({ transferred }) => transferred?.sentBytes,
   ),
   ofMachine(
     "skein_node_engine_up",
-    "1 unless its container engine has stopped answering.",
+    "1 unless the container engine is unresponsive.",
     ({ facts }) => facts.observations.reports.get(facts.self)?.isEngineSilent !== true,
   ),
-  ofMachine("skein_node_proxy_up", "1 while the daemon has its proxy.", (each) => each.isProxyUp),
+  ofMachine("skein_node_proxy_up", "1 while the daemon is connected to its proxy.", (each) => each.isProxyUp),
   ofMachine(
     "skein_node_has_quorum",
-    "1 while the machine hears of a leader, so that changes can be made.",
+    "1 while the node has a quorum, so that changes can be committed.",
     ({ facts }) => facts.log.hasQuorum,
   ),
   ofMachine("skein_node_is_leader", "1 on the leader.", ({ node }) => node.role === "leader"),
   ofMachine(
     "skein_node_certificate_expiry_timestamp_seconds",
-    "When the certificates end that make it a member.",
+    "Expiry time of the node's certificates.",
     ({ facts }) => thousandths(facts.certificateExpiresAtMs),
   ),
   ofMachine("process_cpu_seconds_total", "CPU time of the daemon.", (scrape) =>
@@ -153,50 +155,50 @@ const ofMachines: readonly Family[] = [
     "Resident memory of the daemon.",
     (scrape) => scrape.process.residentBytes,
   ),
-  ofMachine("process_start_time_seconds", "When the daemon started.", (scrape) =>
+  ofMachine("process_start_time_seconds", "Start time of the daemon.", (scrape) =>
     thousandths(scrape.process.startedAtMs),
   ),
 ];
 
 const ofOwnTasks: readonly Family[] = [
-  ofTasks("skein_task_cpu_seconds_total", "CPU time of all its containers.", ({ totals }) =>
+  ofTasks("skein_task_cpu_seconds_total", "CPU time of all the task's containers.", ({ totals }) =>
     thousandths(totals?.cpuMs),
   ),
   ofTasks(
     "skein_task_cpu_throttled_seconds_total",
-    "For how long a CPU limit held it back, summed over the CPUs.",
+    "Time throttled by a CPU limit, summed over the CPUs.",
     ({ totals }) => thousandths(totals?.throttledMs),
   ),
-  ofTasks("skein_task_cpu_limit_cores", "Its limit, where all its containers have one.", (task) =>
+  ofTasks("skein_task_cpu_limit_cores", "CPU limit, if all the task's containers have one.", (task) =>
     thousandths(task.limits.cpuLimitMillis),
   ),
   ofTasks(
     "skein_task_memory_working_set_bytes",
-    "Memory in use, without the inactive cache of files.",
+    "Memory in use, excluding the inactive file cache.",
     ({ totals }) => totals?.memoryBytes,
   ),
   ofTasks(
     "skein_task_memory_limit_bytes",
-    "Its limit, where all its containers have one.",
+    "Memory limit, if all the task's containers have one.",
     ({ limits }) => limits.memoryLimitBytes,
   ),
   ofTasks(
     "skein_task_network_receive_bytes_total",
-    "Received, where it has a network of its own.",
+    "Bytes received, if the task has its own network namespace.",
     ({ totals }) => totals?.receivedBytes,
   ),
   ofTasks(
     "skein_task_network_transmit_bytes_total",
-    "Sent, where it has a network of its own.",
+    "Bytes sent, if the task has its own network namespace.",
     ({ totals }) => totals?.sentBytes,
   ),
-  ofTasks("skein_task_restarts_total", "How often it was started again.", (task) => task.restarts),
+  ofTasks("skein_task_restarts_total", "Restarts of the task.", (task) => task.restarts),
 ];
 
 const ofRoutes: readonly Family[] = [
   {
     name: "skein_http_requests_total",
-    help: "Requests that entered the cluster at this machine, by the class of their status: 1xx to 5xx.",
+    help: "Requests that entered the cluster at this node, by status class: 1xx to 5xx.",
     labelNames: [...routeLabelNames, "code"],
     samples: (scrape) =>
       scrape.routes.flatMap((route) =>
@@ -208,7 +210,7 @@ const ofRoutes: readonly Family[] = [
   },
   {
     name: "skein_http_broken_responses_total",
-    help: "Answers that began with a status below 500, and that the replica did not finish.",
+    help: "Responses with a status below 500 that the replica did not complete.",
     labelNames: routeLabelNames,
     samples: (scrape) =>
       scrape.routes.map((route) => [routeLabels(route, scrape), route.row[trafficAt.broken]]),
@@ -218,7 +220,7 @@ const ofRoutes: readonly Family[] = [
 const ofCluster: readonly Family[] = [
   {
     name: "skein_cluster_nodes",
-    help: "Machines as this one sees them: alive, suspect, failed or left.",
+    help: "Nodes by status, as seen by this node: alive, suspect, failed or left.",
     labelNames: ["status"],
     samples: ({ facts: { state, observations } }) =>
       ["alive", "suspect", "failed", "left"].map((status) => [
@@ -228,36 +230,36 @@ const ofCluster: readonly Family[] = [
   },
   {
     name: "skein_cluster_voters",
-    help: "Machines that vote.",
+    help: "Number of Raft voters.",
     labelNames: [],
     samples: ({ facts }) => [[{}, facts.log.voters.length]],
   },
   {
     name: "skein_cluster_voters_alive",
-    help: "Those of them that this machine sees alive.",
+    help: "Voters that this node sees as alive.",
     labelNames: [],
     samples: ({ facts: { log, observations } }) => [
       [{}, log.voters.filter((id) => memberStatus(observations, id) === "alive").length],
     ],
   },
-  ofServices("skein_service_replicas_desired", "Tasks that should run.", (each) => each.desired),
-  ofServices("skein_service_replicas_running", "Tasks that serve.", (each) => each.running),
-  ofServices("skein_service_revision", "Its newest revision.", (each) => each.revision),
+  ofServices("skein_service_replicas_desired", "Desired number of tasks.", (each) => each.desired),
+  ofServices("skein_service_replicas_running", "Number of serving tasks.", (each) => each.running),
+  ofServices("skein_service_revision", "Current revision.", (each) => each.revision),
   ofServices(
     "skein_service_update_failed",
-    "1 while its last update stands paused or rolled back because new tasks failed.",
+    "1 while the last update is paused or rolled back because new tasks failed.",
     ({ rollout, pauseCause }) => rollout === "rolled_back" || pauseCause === "failed",
   ),
   {
     name: "skein_certificate_expiry_timestamp_seconds",
-    help: "When the certificate of a host name ends. Told by the leader alone.",
+    help: "Expiry time of a host name's certificate. Exported by the leader only.",
     labelNames: ["host"],
     samples: ({ certificates }) =>
       certificates.map(({ host, endsAtMs }) => [{ host }, thousandths(endsAtMs)]),
   },
 ];
 
-/** All but the histogram. `docs/reference/metrics.md` is written from this. */
+/** All families except the histogram. `docs/reference/metrics.md` is generated from them. */
 export const families: readonly Family[] = [
   ...ofMachines,
   ...ofOwnTasks,

@@ -14,7 +14,9 @@ import { splitObject } from "./shares.ts";
 
 const byName = new Intl.Collator("en", { numeric: true });
 
-/** Gathers metrics from all nodes. Loaded on the first request. */
+/**
+ * Serves queries for current and historical metrics from all nodes. Loaded on the first request.
+ */
 export function figureQueries(
   parts: Pick<NodeContext, "self" | "state" | "observations"> & {
     readonly gatherer: Gatherer;
@@ -22,7 +24,7 @@ export function figureQueries(
 ) {
   const { self, gatherer } = parts;
 
-  /** Nobody waits for a machine that is known to be away. */
+  /** Skips nodes that are known to be down. */
   const worthAsking = (nodes: readonly NodeId[]) =>
     nodes.filter(
       (node) => node === self || parts.observations.get().members.get(node)?.status === "alive",
@@ -78,7 +80,7 @@ function nodesMeant({ nodes }: ClusterState, wanted: string | undefined): readon
   if (wanted === undefined) return [...nodes.keys()];
   const found = nodes.values().find(({ id, name }) => name === wanted || id === wanted);
   if (found !== undefined) return [found.id];
-  throw new ApiError("not_found", `There is no machine "${wanted}". See: skein node ls`);
+  throw new ApiError("not_found", `Node "${wanted}" not found. See: skein node ls`);
 }
 
 function hasRoutes(

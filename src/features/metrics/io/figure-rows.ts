@@ -1,3 +1,5 @@
+// Aggregates the nodes' current samples into rows per task, service, node or route.
+
 import type { Figures, FiguresView } from "../../../api/contract/index.ts";
 import { type NodeId, type ServiceKey, splitServiceKey } from "../../../lib/index.ts";
 import {
@@ -25,13 +27,13 @@ type Row = FiguresView["rows"][number];
 export type RowFacts = {
   readonly state: ClusterState;
   readonly observations: Observations;
-  /** Those that are meant, and the shares of those of them that have answered. */
+  /** The selected nodes. `samples` holds those that responded. */
   readonly nodes: readonly NodeId[];
   readonly shares: ReadonlyMap<NodeId, Present>;
   readonly isWanted: (service: ServiceKey) => boolean;
 };
 
-/** With as many digits as mean something, which halves an answer. */
+/** Computes metrics and rounds them to significant digits, which halves the response size. */
 export function figuresOf(usage: Usage | undefined, traffic: Traffic | undefined): Figures {
   const figures = { ...usageFigures(usage), ...trafficFigures(traffic) };
   for (const name of Object.keys(figures) as (keyof Figures)[]) {
@@ -41,7 +43,6 @@ export function figuresOf(usage: Usage | undefined, traffic: Traffic | undefined
   return figures;
 }
 
-/** The shares of machines, put together. */
 export const rowsOf: Readonly<Record<string, (facts: RowFacts) => Row[]>> = {
   tasks: (facts) =>
     runningTasks(facts).map(({ task, usage }) => ({
@@ -94,7 +95,7 @@ export const rowsOf: Readonly<Record<string, (facts: RowFacts) => Row[]>> = {
   },
 };
 
-/** Also those that were not measured: a task that runs is listed, with what is known of it. */
+/** Includes running tasks that have no measurement. */
 function runningTasks({ state, observations, nodes, shares, isWanted }: RowFacts) {
   return nodes.flatMap((node) =>
     (observations.reports.get(node)?.tasks ?? []).flatMap(({ taskId, phase }) => {
@@ -108,7 +109,10 @@ function runningTasks({ state, observations, nodes, shares, isWanted }: RowFacts
   );
 }
 
-/** What was counted, and an entry for every route there is: without a row where nobody counts. */
+/**
+ * Returns the measured traffic, plus an entry for every configured route. Its row is undefined if
+ * no proxy reported.
+ */
 function routesOf({ state, nodes, shares, isWanted }: RowFacts): Entry<Traffic | undefined>[] {
   const counted = nodes
     .map((node) => shares.get(node)?.routes)

@@ -10,8 +10,8 @@ import { figuresOf } from "./figure-rows.ts";
 import type { Past } from "./shares.ts";
 
 /**
- * The shares of machines as one series for each figure. It begins with the oldest step that one of
- * them has. `isRouted`: no requests are 0, not a figure that does not apply.
+ * Merges the nodes' histories into one series per metric, from the oldest step that any has. With
+ * `isRouted`, a step without requests is 0 instead of null.
  */
 export function seriesOf(
   shares: readonly Past[],
@@ -25,7 +25,7 @@ export function seriesOf(
     });
   if (placed.length === 0) return { fromMs: Math.floor(atMs / stepMs) * stepMs, series: {} };
   const newest = Math.max(...placed.map((each) => each.newest));
-  // A step that one machine is just about to end would look like a dip.
+  // A step that some node has not finished yet would look like a dip.
   const last = placed.some((each) => each.newest === newest - 1) ? newest - 1 : newest;
   const first = Math.max(last - historySteps + 1, Math.min(...placed.map(({ oldest }) => oldest)));
   const hasTraffic =

@@ -1,3 +1,5 @@
+// Fetches metrics from other nodes on demand, and shares the results between concurrent clients.
+
 import { type Abortable, deadline } from "../../../lib/async.ts";
 import { type Clock, type NodeId, raceAbort } from "../../../lib/index.ts";
 import { Slots } from "../../../lib/slots.ts";
@@ -6,31 +8,30 @@ import { type Present, sampledStep } from "./recorder.ts";
 import { type Past, readPast, readPresent } from "./shares.ts";
 import type { UsageRequest } from "./usage-protocol.ts";
 
-/** For all machines together. Who has not answered by then is told of as unreachable. */
+/** Covers all nodes. Those that have not responded by then are reported as unreachable. */
 const deadlineMs = 2_500;
-/** For one, so that a few that hang do not use up the time of those who wait behind them. */
+/** Per node, so that a few hung nodes do not starve those queued behind them. */
 const answerMs = 1_500;
 const askedAtOnce = 32;
-/** So long an answer serves all who ask the same: a hundred pages cost what one does. */
+/** How long a result is reused, so that a hundred dashboards cost as much as one. */
 const freshMs = { present: 2_000, past: 5_000 };
-/** Of more different questions at once, the oldest answers are forgotten early. */
+/** Beyond this many distinct requests, the oldest result is evicted early. */
 const maxKept = 32;
 
 type GathererOptions = {
   readonly ask: UnaryClient<UsageRequest, unknown>;
   readonly clock: Clock;
-  /** The daemon's end. */
+  /** Aborts when the daemon stops. */
   readonly signal: AbortSignal;
 };
 
 export type Gathered<Share> = {
-  /** When it was asked for; wall clock, ms. */
+  /** Wall-clock time of the request. */
   readonly atMs: number;
-  /** Of those that have answered. */
+  /** Only the nodes that responded. */
   readonly shares: ReadonlyMap<NodeId, Share>;
 };
 
-/** Asks machines for their shares, when somebody looks and only then. */
 export class Gatherer {
   readonly #options: GathererOptions;
   readonly #slots = new Slots(askedAtOnce);
@@ -57,13 +58,13 @@ export class Gatherer {
     return this.#shared(this.#kept.past, { nodes, question, read: readPast }, options);
   }
 
-  /** The gathering goes on for the others when one who waits for it leaves. */
+  /** A caller that aborts does not cancel the collection for the others. */
   #shared<Share>(
     kept: Map<string, Promise<Gathered<Share>>>,
     inquiry: Inquiry<Share>,
     { signal }: Abortable,
   ): Promise<Gathered<Share>> {
-    // What was gathered before the machines measured anew serves nobody after it.
+    // Results are not reused once the nodes have taken a new sample.
     const step = sampledStep(this.#options.clock.now());
     const key = JSON.stringify([inquiry.question, inquiry.nodes, step]);
     let gathering = kept.get(key);
@@ -87,7 +88,7 @@ export class Gatherer {
     const atMs = clock.now();
     using all = deadline(clock, { timeoutMs: deadlineMs, signal: this.#options.signal });
     const shareOf = async (node: NodeId, { signal }: Abortable) => {
-      // The limit is shared by all gatherings, so it cannot be the fan-out's own.
+      // The limit is shared by all collections, so `fanOut` cannot enforce it.
       using _slot = await this.#slots.take({ signal });
       using limit = deadline(clock, { timeoutMs: answerMs, signal });
       return read(await ask(node, question, limit));

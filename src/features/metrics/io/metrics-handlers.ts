@@ -1,3 +1,5 @@
+// API handlers for current and historical metrics, with namespace access control.
+
 import type { RouteResponse } from "../../../api/contract/routes.ts";
 import type { Handlers, RouteRequest } from "../../../api/server/handler.ts";
 import { checkQueryNamespace, unfiltered } from "../../../api/server/rbac/checks.ts";

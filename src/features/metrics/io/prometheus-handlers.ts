@@ -1,3 +1,5 @@
+// The API handler that returns the addresses and CA for a Prometheus scrape configuration.
+
 import type { Handlers } from "../../../api/server/handler.ts";
 import { checkClusterWide, unfiltered } from "../../../api/server/rbac/checks.ts";
 import { compareText } from "../../../model/state/index.ts";

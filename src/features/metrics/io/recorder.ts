@@ -1,3 +1,5 @@
+// Samples the resource usage and traffic of this node every ten seconds, and keeps the history.
+
 import {
   type Abortable,
   type Clock,
@@ -24,12 +26,12 @@ import {
 import { type ClusterState, type MachineUsage, taskName } from "../../../model/state/index.ts";
 import type { TrafficLedger } from "./traffic-ledger.ts";
 
-/** The first sample comes soon, so that the second has something to compare with. */
+/** The first sample is taken early, as a baseline for the second. */
 const firstMs = 1_000;
 const slackMs = 500;
 const samplingMs = 300;
 
-/** The number of the last step of which all machines have their sample by this time of day. */
+/** Returns the last step that every node has sampled by this wall-clock time. */
 export function sampledStep(nowMs: number): number {
   return Math.floor((nowMs - slackMs - samplingMs) / stepMs);
 }
@@ -51,7 +53,7 @@ type RecorderOptions = {
   readonly logger: Logger;
 };
 
-/** What one machine knows of the last step. */
+/** One node's sample of the last step. */
 export type Present = Omit<Sample, "tasks"> & { readonly tasks: ReadonlyMap<TaskId, Usage> };
 
 type Reading = {
@@ -60,21 +62,21 @@ type Reading = {
   readonly transferred: Transferred | undefined;
 };
 
-/** Takes a sample of this machine, its tasks and its proxy's routes at each step. */
+/** Samples the host, its tasks and its proxy's routes at each step. */
 export class Recorder {
   readonly history = new History();
   readonly #options: RecorderOptions;
   #reading: Reading | undefined;
   #last: Present = { machine: usageOf({}), tasks: new Map(), routes: [] };
   #machine: MachineUsage | undefined;
-  /** Those since the last sample, of which a step has two. */
+  /** CPU readings since the last sample. There are two per step. */
   #busyMillis: number[] = [];
 
   constructor(options: RecorderOptions) {
     this.#options = options;
   }
 
-  /** As it was measured last. */
+  /** The latest reading. */
   get machine(): MachineUsage | undefined {
     return this.#machine;
   }
@@ -84,18 +86,21 @@ export class Recorder {
     this.#busyMillis.push(usage.cpuMillis);
   }
 
-  /** Until the signal aborts. All machines sample when their clocks show a full ten seconds. */
+  /**
+   * Runs until the signal aborts. All nodes sample at multiples of ten seconds on their wall
+   * clocks.
+   */
   async run({ signal }: Abortable): Promise<void> {
     const { clock, logger } = this.#options;
     for (let waitMs = firstMs; ; waitMs = stepMs + firstMs - ((clock.now() + firstMs) % stepMs)) {
       await clock.sleep(waitMs, { slackMs, signal });
       await this.#sample({ signal }).catch((error: unknown) =>
-        logger.warn({ error: messageOf(error) }, "figures not taken"),
+        logger.warn({ error: messageOf(error) }, "cannot sample metrics"),
       );
     }
   }
 
-  /** The last sample, with the tasks that have started since and the machine's latest reading. */
+  /** Returns the last sample, plus tasks that started since and the latest host reading. */
   present(): Present {
     const last = this.#last;
     const newcomers = this.#options.tasks.read((task) => !last.tasks.has(task));
@@ -138,7 +143,9 @@ export class Recorder {
     this.history.add({ ...this.#last, tasks: this.#named(tasks) }, now.atMs);
   }
 
-  /** All that a new task has used, it has used in this step. Of an older one that is not known. */
+  /**
+   * A new task's counters started at zero in this step. The baseline of an older one is unknown.
+   */
   #originOf({ sinceMs }: TaskTotals): Totals | undefined {
     return elapsedMs(sinceMs, this.#options.clock.now()) < 1.5 * stepMs ? nothingYet : undefined;
   }

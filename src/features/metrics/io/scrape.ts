@@ -8,12 +8,12 @@ import { limitsOf } from "../task-limits.ts";
 import type { Scrape } from "./families.ts";
 import type { Readings } from "./start-figures.ts";
 
-/** What this machine has to tell Prometheus at this moment. */
+/** Collects this node's data for a Prometheus scrape. */
 export function scrapeOf(facts: Facts, { totals, ...readings }: Readings): Scrape {
   const { self, state, observations, log, nowMs = 0 } = facts;
   const node = nodeViews(facts).find(({ isSelf }) => isSelf);
   if (node === undefined)
-    throw new ApiError("unreachable", "This machine has not heard from its cluster yet.");
+    throw new ApiError("unreachable", "This node has not received the cluster state yet. Try again shortly.");
   const leads = log.leader === self && log.hasQuorum;
   const { user, system } = process.cpuUsage();
   return {
@@ -44,7 +44,9 @@ export function scrapeOf(facts: Facts, { totals, ...readings }: Readings): Scrap
   };
 }
 
-/** Also those that are down: that a target does not answer is what an alert is made of. */
+/**
+ * Lists all nodes as scrape targets, including failed ones, so that Prometheus can alert on them.
+ */
 export function targetsOf({ state }: Facts): unknown {
   return [...state.nodes.values()]
     .sort((a, b) => compareText(a.name, b.name))

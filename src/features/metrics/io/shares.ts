@@ -10,9 +10,9 @@ import {
 import type { Present, Recorder } from "./recorder.ts";
 import { text, type UsageRequest } from "./usage-protocol.ts";
 
-/** What machines ask each other about their figures, and answer. Rows travel as 32-bit floats. */
+/** Encodes and decodes the metrics that nodes send each other. Rows are arrays of 32-bit floats. */
 
-/** With so many an answer stays below the most that one may carry. */
+/** Keeps a response below the RPC size limit. */
 const maxTasks = 5_000;
 const maxRoutes = 2_000;
 
@@ -40,9 +40,9 @@ const pastSchema = z.object({
   points: z.array(z.tuple([row.nullable(), row.nullable()])).max(historySteps),
 });
 
-/** One machine's share of an object's history. */
+/** One node's part of an object's history. */
 export type Past = {
-  /** Of the last point. An age means the same on a machine whose clock is wrong. */
+  /** The age of the last point. Unlike a timestamp, it is unaffected by clock skew. */
   readonly ageMs: number;
   readonly points: readonly Point[];
 };
@@ -87,7 +87,7 @@ export function readPast(response: unknown): Past {
   };
 }
 
-/** The kind of an object, and the rest of its name. */
+/** Splits `KIND/NAME` at the first slash. */
 export function splitObject(object: string): { readonly kind: string; readonly name: string } {
   const slash = object.indexOf("/");
   return { kind: object.slice(0, slash), name: object.slice(slash + 1) };
@@ -120,7 +120,7 @@ function bytesOf(values: ArrayLike<number>): Uint8Array {
   return Buffer.from(Float32Array.from(values).buffer);
 }
 
-/** Most services never reach the slow buckets. */
+/** Drops trailing zeros, since most services never reach the slow buckets. */
 function trimmed(traffic: ArrayLike<number>): Uint8Array {
   const values = Float32Array.from(traffic);
   return bytesOf(values.subarray(0, values.findLastIndex((value) => value !== 0) + 1));

@@ -1,3 +1,5 @@
+// Starts sampling this node's metrics, and serves them to peers and clients.
+
 import type { Agent } from "../../../agent/index.ts";
 import { bindHandlers, type Handlers } from "../../../api/server/handler.ts";
 import { type Abortable, abortOnDispose, type TaskId } from "../../../lib/index.ts";
@@ -20,7 +22,7 @@ import { Recorder } from "./recorder.ts";
 import { TrafficLedger } from "./traffic-ledger.ts";
 import { usageProtocol } from "./usage-protocol.ts";
 
-/** The counters as they stand. */
+/** The current counter values. */
 export type Readings = {
   readonly machine: MachineUsage | undefined;
   readonly transferred: Transferred | undefined;
@@ -32,12 +34,12 @@ export type Readings = {
 export type Measuring = {
   read(options: Abortable): Promise<Readings>;
   readonly taskMeter: TaskMeter;
-  /** Whoever reads it at its own pace feeds the history too. */
+  /** Each read also feeds the history. */
   readonly machineMeter: MachineMeter;
   readonly handlers: Handlers<"metrics">;
 };
 
-/** Records this machine's figures. What tells of them is loaded when somebody asks. */
+/** The query code is loaded on the first request. */
 export function startFigures(context: NodeContext, agent: Agent): Measuring {
   const { self, state, network, observations, proxy, clock } = context;
   const signal = abortOnDispose(context.resources);
@@ -59,7 +61,7 @@ export function startFigures(context: NodeContext, agent: Agent): Measuring {
     clock,
     logger: context.logger.child({ part: "figures" }),
   });
-  // Ends with the signal's reason, which is no news.
+  // Rejects only with the abort reason.
   recorder.run({ signal }).catch(() => undefined);
 
   const ask = serveUnary({ network, clock }, usageProtocol, async (question) => {

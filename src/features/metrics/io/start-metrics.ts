@@ -5,7 +5,7 @@ import type { FactsSource } from "../../../node/facts.ts";
 import { prometheusHandlers } from "./prometheus-handlers.ts";
 import type { Measuring } from "./start-figures.ts";
 
-/** Nothing of Prometheus is loaded before its first scrape. */
+/** Serves the Prometheus endpoint. Its code is loaded on the first scrape. */
 export function startMetrics(
   { credentials }: NodeContext,
   { facts, figures }: FactsSource & { readonly figures: Measuring },

@@ -1,8 +1,10 @@
+// Accumulates the proxy's request counters into totals and per-step rates.
+
 import { type Abortable, type Clock, deadline, raceAbort } from "../../../lib/index.ts";
 import { type Entry, type Subject, sumOfTraffic, type Traffic } from "../../../lib/stats/index.ts";
 import type { ProxyClient } from "../../../proxy/io/control/proxy-client.ts";
 
-/** A proxy that is silent for longer holds up no sample. What it tells later goes into the next. */
+/** A slower proxy does not delay the sample. Its late counts go into the next one. */
 const patienceMs = 1_000;
 
 type Rows = Map<string, Entry<Traffic>>;
@@ -14,12 +16,12 @@ type LedgerOptions = {
   readonly clock: Pick<Clock, "sleep">;
 };
 
-/** The one who takes the proxy's counts: for the step that is under way, and for all time. */
+/** The only reader of the proxy's counters, which reset on each read. */
 export class TrafficLedger {
   readonly #options: LedgerOptions;
   readonly #totals: Rows = new Map();
   readonly #step: Rows = new Map();
-  /** For how long the proxy has counted what `#step` holds. */
+  /** The time span that `#step` covers. */
   #spanMs = 0;
   #taking: Promise<void> | undefined;
 
@@ -27,13 +29,13 @@ export class TrafficLedger {
     this.#options = options;
   }
 
-  /** Up to this moment, since this daemon started; of the routes that have had requests. */
+  /** Returns the counts since the daemon started, for routes that have had requests. */
   async totals(options: Abortable): Promise<readonly Entry<Traffic>[]> {
     await this.#take(options);
     return [...this.#totals.values()];
   }
 
-  /** The rates since the call before; undefined where the proxy has not told. */
+  /** Returns the rates since the previous call, or undefined if the proxy has not reported. */
   async endStep(options: Abortable): Promise<readonly Entry<Traffic>[] | undefined> {
     await this.#take(options);
     const seconds = this.#spanMs / 1_000;
@@ -50,7 +52,7 @@ export class TrafficLedger {
   }
 
   async #take({ signal }: Abortable): Promise<void> {
-    // Never given up: the proxy forgets what it has told.
+    // Never aborted, because the proxy resets the counts that it returns.
     this.#taking ??= this.#options.proxy
       .takeTraffic({ signal: new AbortController().signal })
       .then(({ spanMs, routes }) => {

@@ -3,7 +3,10 @@ import { unaryProtocol } from "../../../transport/index.ts";
 
 export const text = z.string().max(2_000);
 
-/** The response depends on the kind; `shares.ts`, which is loaded on demand, validates it. */
+/**
+ * Fetches a peer's current sample (`present`) or history (`past`). The response depends on the
+ * kind, and is validated by the lazily loaded `usage-codec.ts`.
+ */
 export const usageProtocol = unaryProtocol({
   id: "/skein/usage/1",
   request: z.lazy(() =>
