@@ -1,3 +1,5 @@
+// API handlers for the cluster's status, name and voter limit.
+
 import type { Attention } from "../../api/contract/observability/alerts.ts";
 import type { RouteResponse } from "../../api/contract/routes.ts";
 import { commit } from "../../api/server/commit.ts";
@@ -61,7 +63,7 @@ function filterStatus(view: RouteResponse<"status">, scope: Scope): RouteRespons
     ...rest,
     ...{ services, tasks, ...(asleep && { asleep }) },
     unsettled: ofOwnServices(view.unsettled, scope),
-    // They are for whoever looks after the machines, and may be about anything.
+    // Warnings are for cluster operators, and may mention any namespace.
     warnings: [],
     closedPorts: view.closedPorts.filter(
       ({ port, isHttp, isHttps }) => isHttp || isHttps || ports.some((each) => covers(each, port)),
@@ -70,7 +72,7 @@ function filterStatus(view: RouteResponse<"status">, scope: Scope): RouteRespons
   };
 }
 
-/** The facts as if there were no other namespace. */
+/** Restricts the services and tasks to the caller's namespaces. */
 function ownFacts(scope: Scope): Facts {
   const { facts } = scope;
   const state: ClusterState = {

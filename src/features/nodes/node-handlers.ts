@@ -1,3 +1,5 @@
+// API handlers that list, drain, label and remove nodes.
+
 import { ApiError } from "../../api/contract/problem.ts";
 import type { RouteResponse } from "../../api/contract/routes.ts";
 import { commit } from "../../api/server/commit.ts";
@@ -86,7 +88,10 @@ function filterNode(view: RouteResponse<"getNode">, scope: Scope): RouteResponse
   return { ...rest, taskList, ...pendingFields(own) };
 }
 
-/** What a plan is to suppose of machines that stay. @throws ApiError `not_found` */
+/**
+ * Returns the drain and resume commands for a what-if plan.
+ * @throws ApiError `not_found`
+ */
 export function supposedEligibility(
   facts: Facts,
   { drain = [], resume = [] }: Partial<Record<"drain" | "resume", readonly string[] | undefined>>,
@@ -102,7 +107,10 @@ export function supposedEligibility(
   return [...set(drain, "drain"), ...set(resume, "active")];
 }
 
-/** The node that a name or a whole id means. @throws ApiError `not_found` */
+/**
+ * Finds a node by name or full id.
+ * @throws ApiError `not_found`
+ */
 function findNode({ state }: Facts, text: string): ClusterNode {
   for (const node of state.nodes.values()) {
     if (node.name === text || node.id === text) return node;
@@ -112,7 +120,7 @@ function findNode({ state }: Facts, text: string): ClusterNode {
     "not_found",
     wasRemoved
       ? `Node ${text} was removed from the cluster.`
-      : `There is no node "${text}". See: skein node ls`,
+      : `Node "${text}" not found. See: skein node ls`,
   );
 }
 

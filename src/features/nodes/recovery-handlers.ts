@@ -1,3 +1,5 @@
+// API handlers for `skein recover`, which restores a lost quorum.
+
 import { auditEntry, auditedCluster } from "../../api/server/audit.ts";
 import type { Handlers } from "../../api/server/handler.ts";
 import type { Recovery } from "../../node/consensus/recovery.ts";
@@ -10,7 +12,7 @@ export const recoveryHandlers: Handlers<"recovery", Recovery> = {
   recover: {
     permission: { role: "admin" },
     audit: ({ body }) =>
-      auditEntry("recover", auditedCluster, ...body.lost.map((id) => `gives up ${id}`)),
+      auditEntry("recover", auditedCluster, ...body.lost.map((id) => `removes ${id}`)),
     handle: ({ body, signal }, recovery) => recovery.recover(body.lost, { signal }),
   },
 };

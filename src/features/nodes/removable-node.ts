@@ -11,9 +11,9 @@ import {
 } from "../../model/state/index.ts";
 
 /**
- * The node that a name or a whole id means, where it may be removed. Force removes a machine
- * that is gone, or in use; but never one without which nothing could be decided any more.
- * @throws ApiError `not_found`, `conflict` with what has to be done first.
+ * Finds a node by name or full id, and checks that it can be removed. Force removes a node that is
+ * down or in use, but never one that the quorum needs.
+ * @throws ApiError `not_found`, or `conflict` with the steps to take first
  */
 export function removableNode(
   facts: Facts,
@@ -22,7 +22,7 @@ export function removableNode(
 ): ClusterNode {
   const node = [...facts.state.nodes.values()].find(({ id, name }) => id === text || name === text);
   if (node === undefined) {
-    throw new ApiError("not_found", `There is no node "${text}". See: skein node ls`);
+    throw new ApiError("not_found", `Node "${text}" not found. See: skein node ls`);
   }
   const refusal =
     voteRefusal(facts, node) ??
@@ -32,13 +32,13 @@ export function removableNode(
   return node;
 }
 
-/** The others have to be able to agree without it, at once and by themselves. */
+/** The other live voters must form a quorum without it. */
 function voteRefusal(
   { state, observations, log }: Facts,
   { id, name }: ClusterNode,
 ): string | undefined {
   if (state.nodes.size === 1) {
-    return `${name} is the only machine of the cluster. To end the cluster and delete its data, run there: sudo skein uninstall --purge`;
+    return `${name} is the only node of the cluster. To delete the cluster and its data, run there: sudo skein uninstall --purge`;
   }
   const { voters } = log;
   if (!voters.includes(id)) return undefined;
@@ -46,19 +46,21 @@ function voteRefusal(
     (voter) => voter !== id && memberStatus(observations, voter) === "alive",
   );
   if (others.length > voters.length / 2) return undefined;
-  const forGood = log.hasQuorum ? "" : " If they are gone for good: skein recover";
+  const forGood = log.hasQuorum ? "" : " If they are permanently lost: skein recover";
   return voters.length === 1
-    ? `${name} is the only voter. Drain it first, so that another machine takes its place within seconds: skein node drain ${name}`
-    : `Without ${name} only ${others.length} of ${voters.length} voters would answer, too few to decide anything. Start the others first.${forGood}`;
+    ? `${name} is the only voter. Drain it first, so that another node becomes the voter within seconds: skein node drain ${name}`
+    : `Without ${name}, only ${others.length} of ${voters.length} voters would be reachable, which is no quorum. Start the others first.${forGood}`;
 }
 
-/** It ends as soon as it learns of its removal: nobody would hear from it how that went. */
+/** A daemon exits when it learns of its removal, so it could not send the response. */
 function selfRefusal({ self }: Facts, { id, name }: ClusterNode): string | undefined {
   if (id !== self) return undefined;
-  return `${name} is the machine that you are asking, and ends once it is removed. Log in on another one, and run: \`skein node rm ${name}\``;
+  return `${name} is the node that serves this request, and cannot remove itself. Log in on another one, and run: \`skein node rm ${name}\``;
 }
 
-/** Before all else that keeps it: a task whose data is there can neither be moved nor waited for. */
+/**
+ * Checked before tasks, since neither draining nor waiting moves a task whose data is on the node.
+ */
 function volumeRefusal(
   { state, observations }: Facts,
   { id, name }: ClusterNode,
@@ -70,16 +72,16 @@ function volumeRefusal(
   );
   const effect =
     state.storage === undefined
-      ? "elsewhere it would start empty, on an older copy, or on another replica's"
+      ? "on another node it would start empty, on an older copy, or on another replica's data"
       : "without it those services would not start";
   const forPaths = volumes.some(({ volume }) => volume.startsWith("/"))
     ? ` (copy a host path yourself, then \`skein volume adopt VOLUME --node NODE --from ${name}\`)`
     : "";
   const keep =
     memberStatus(observations, id) === "alive"
-      ? "move the data to a machine that no other replica has its own on, which may have to join first: `skein volume copy VOLUME --to NODE`"
-      : `bring ${name} back, and move the data then`;
-  return `Only ${name} has ${list.join(", ")}, and ${effect}. Remove the service or its volume first. Or ${keep}${forPaths}. Or give the data up: skein node rm --force ${name}`;
+      ? "move the data to a node that holds no other replica's copy, adding a node if needed: `skein volume copy VOLUME --to NODE`"
+      : `bring ${name} back, then move the data`;
+  return `Only ${name} has ${list.join(", ")}, and ${effect}. Remove the service or its volume first. Or ${keep}${forPaths}. Or abandon the data: skein node rm --force ${name}`;
 }
 
 function useRefusal(
@@ -98,11 +100,11 @@ function useRefusal(
   if (!isAlive) {
     return tasks.length === 0
       ? undefined
-      : `${name} does not answer, and has ${count} that nothing has replaced yet. Wait, or remove it at once: skein node rm --force ${name}`;
+      : `${name} is unreachable, and has ${count} not yet replaced. Wait, or remove it now: skein node rm --force ${name}`;
   }
   if (eligibility !== "drain") {
-    return `${name} is alive and takes work. Move its tasks elsewhere first: skein node drain ${name}. Or remove it at once, and its tasks with it: skein node rm --force ${name}`;
+    return `${name} is alive and accepts tasks. Drain it first: skein node drain ${name}. Or remove it now, with its tasks: skein node rm --force ${name}`;
   }
   if (tasks.length === 0) return undefined;
-  return `${name} still has ${count} to be moved. Wait: skein ps. Or remove it at once: skein node rm --force ${name}`;
+  return `${name} still has ${count} to move. Wait: skein ps. Or remove it now: skein node rm --force ${name}`;
 }

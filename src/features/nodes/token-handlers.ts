@@ -1,3 +1,5 @@
+// API handlers that create, list and revoke tokens, and identify the caller.
+
 import type { CreatedToken } from "../../api/contract/cluster/tokens.ts";
 import { ApiError } from "../../api/contract/problem.ts";
 import { commit } from "../../api/server/commit.ts";
@@ -56,12 +58,12 @@ export const tokenHandlers: Handlers<"tokens", Deps> = {
 function wantedToken(body: RouteRequest<"createToken">["body"]): WantedToken {
   const { role, ttlMs, uses, name, namespaces } = body;
   if (role !== "node" && uses !== undefined) {
-    throw new ApiError("invalid", "uses: it counts machines that join, and no questions.");
+    throw new ApiError("invalid", "uses: only join tokens have a use limit. Omit it for this role.");
   }
   if (namespaces !== undefined && (role === "node" || role === "admin")) {
     throw new ApiError(
       "invalid",
-      `namespaces: a token of the role ${role} is for the whole cluster. Choose deploy or viewer.`,
+      `namespaces: a token with role ${role} applies to the whole cluster. Choose deploy or viewer.`,
     );
   }
   return {

@@ -11,12 +11,12 @@ type Case = {
   readonly node?: string;
   readonly isForced?: boolean;
   readonly voters?: readonly string[];
-  /** Everybody else is alive. */
+  /** All other nodes are alive. */
   readonly failed?: readonly string[];
   readonly isDrained?: boolean;
   readonly task?: { readonly desired: "running" | "stopped"; readonly phase: TaskPhase };
   readonly nodes?: readonly string[];
-  /** What the refusal says; absent where it is removed. */
+  /** The expected error. Absent if the removal is allowed. */
   readonly refusal?: RegExp;
 };
 
@@ -91,62 +91,62 @@ function factsOf(given: Case): Facts {
 
 const running = { desired: "running", phase: "running" } as const;
 const cases: readonly Case[] = [
-  { name: "a drained node without tasks", isDrained: true },
-  { name: "one that takes work", refusal: /alive and takes work.*node drain n4/ },
-  { name: "the same by force", isForced: true },
+  { name: "allows a drained node without tasks", isDrained: true },
+  { name: "refuses an active node", refusal: /alive and takes work.*node drain n4/ },
+  { name: "allows an active node with force", isForced: true },
   {
-    name: "a draining one with a task",
+    name: "refuses a draining node with a task",
     isDrained: true,
     task: running,
     refusal: /1 task to be moved/,
   },
   {
-    name: "a draining one whose container still stops",
+    name: "refuses a draining node whose container is still stopping",
     isDrained: true,
     task: { desired: "stopped", phase: "stopping" },
     refusal: /still has 1 task/,
   },
   {
-    name: "a drained one whose container has ended",
+    name: "allows a drained node whose container has exited",
     isDrained: true,
     task: { desired: "stopped", phase: "completed" },
   },
-  { name: "a failed one without tasks", failed: ["n4"] },
+  { name: "allows a failed node without tasks", failed: ["n4"] },
   {
-    name: "a failed one with tasks to replace",
+    name: "refuses a failed node with tasks to replace",
     failed: ["n4"],
     task: running,
     refusal: /does not answer.*--force n4/,
   },
   {
-    name: "a failed one whose tasks have been replaced",
+    name: "allows a failed node whose tasks were replaced",
     failed: ["n4"],
     task: { desired: "stopped", phase: "running" },
   },
   {
-    name: "the one that is asked, even by force",
+    name: "refuses the serving node, even with force",
     node: "n1",
     isForced: true,
     refusal: /n1 is the machine that you are asking.*on another one/,
   },
-  { name: "a voter of three", node: "n3", isForced: true },
-  { name: "a failed voter of three", node: "n3", failed: ["n3"], isForced: true },
+  { name: "allows one of three voters", node: "n3", isForced: true },
+  { name: "allows a failed one of three voters", node: "n3", failed: ["n3"], isForced: true },
   {
-    name: "a voter that the quorum needs, even by force",
+    name: "refuses a voter that the quorum needs, even with force",
     node: "n3",
     failed: ["n2"],
     isForced: true,
     refusal: /Without n3 only 1 of 3 voters would answer/,
   },
   {
-    name: "the only voter, even by force",
+    name: "refuses the only voter, even with force",
     node: "n1",
     voters: ["n1"],
     isForced: true,
     refusal: /only voter. Drain it first/,
   },
   {
-    name: "the only node",
+    name: "refuses the only node",
     node: "n1",
     nodes: ["n1"],
     voters: ["n1"],
@@ -164,17 +164,17 @@ for (const each of cases) {
   });
 }
 
-t.test("a node is named by its name or its id", async (t) => {
+t.test("node rm: an unknown node is not_found", async (t) => {
   const facts = factsOf({ name: "" });
   t.throws(() => removableNode(facts, "n9", { isForced: true }), { code: "not_found" });
 });
 
-t.test("a machine that is being uninstalled may remove itself", async (t) => {
+t.test("node rm: a node that is being uninstalled may remove itself", async (t) => {
   const how = { isForced: true, mayBeSelf: true };
   t.equal(removableNode(factsOf({ name: "" }), "n1", how).name, "n1");
 });
 
-t.test("node rm: one with data that a service needs, only by force", async (t) => {
+t.test("node rm: a node with data that a service needs requires force", async (t) => {
   const mounts = [
     { kind: "volume", source: "shop_data", target: "/data", readOnly: false } as const,
   ];
@@ -194,11 +194,11 @@ t.test("node rm: one with data that a service needs, only by force", async (t) =
     message: /^Only n4 has the data of volume shop_data \(shop\/db\).*--force n4$/,
   });
   t.equal(remove(state, true), "n4");
-  t.equal(remove(stateWith(db(), "shop_data#4")), "n4", "of a replica that is not wanted any more");
-  t.equal(remove(stateWith(db({ template: template() }), "shop_data#1")), "n4", "nobody uses it");
+  t.equal(remove(stateWith(db(), "shop_data#4")), "n4", "the data belongs to a replica that was scaled away");
+  t.equal(remove(stateWith(db({ template: template() }), "shop_data#1")), "n4", "no service uses the volume");
   const global = db({ mode: { kind: "global" } });
-  t.equal(remove(stateWith(global, "shop_data#1")), "n4", "each node has its own");
+  t.equal(remove(stateWith(global, "shop_data#1")), "n4", "a global service has a volume on each node");
   const left = task({ service: serviceKey("shop", "db"), slot: 4 });
   const scaledDown = { ...stateWith(db(), "shop_data#4"), tasks: new Map([[left.id, left]]) };
-  t.throws(() => remove(scaledDown), { code: "conflict" }, "any replica may be left");
+  t.throws(() => remove(scaledDown), { code: "conflict" }, "scaling down may keep any slot");
 });
