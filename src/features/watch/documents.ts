@@ -4,7 +4,9 @@ import type { Change } from "./tables.ts";
 
 type Parts = Omit<WatchDocument, "kind" | "index" | "time">;
 
-/** What a reader is told of some changes, by topic. A snapshot has also the topics without rows. */
+/**
+ * Groups by topic the changes that a subscriber may see. A snapshot also includes the empty topics.
+ */
 export function partsFor(
   reader: Reader,
   changes: readonly Change[],

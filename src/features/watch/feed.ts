@@ -1,3 +1,5 @@
+// Streams a snapshot and then row changes to each subscriber of the watch API.
+
 import type { EventView, WatchDocument } from "../../api/contract/index.ts";
 import {
   type Abortable,
@@ -16,29 +18,34 @@ import type { Reader } from "./reader.ts";
 import type { Contents, Tables } from "./tables.ts";
 
 export const signOfLifeMs = 10_000;
-/** Some things become wrong, or right, by time alone; and some that are read here tell nobody. */
+/** Some rows change with time alone, and some inputs send no notification. */
 const resyncMs = 1_000;
-/** The pause between two looks is so many times what one took, within these bounds. */
+/**
+ * The pause between refreshes is this multiple of the last one's duration, within the bounds below.
+ */
 const pauseFactor = 100;
 const pauseMinMs = 200;
 const pauseMaxMs = 1_000;
-const retrying = { resyncMs, retryMaxMs: 5_000, failureMessage: "watch not kept up" };
+const retrying = { resyncMs, retryMaxMs: 5_000, failureMessage: "cannot refresh the watch feed" };
 const maxEvents = 100;
-/** A first document waits so long for other machines' events; later ones come as changes. */
+/** How long the first document waits for peers' events. Later ones arrive as changes. */
 const firstEventsMs = 150;
 
 export type FeedOptions = {
   readonly tables: Tables;
-  /** All rows but the events, as they are now. Who looks again within a second may say so. */
+  /**
+   * Returns the current rows, except events. `isPeriodic` means that another read follows within a
+   * second.
+   */
   readonly read: (options?: { readonly looksAgain: boolean }) => Contents;
-  /** When one of these changes, rows may have. */
+  /** A change in any of these triggers a refresh. */
   readonly cells: readonly ReadableCell<unknown>[];
   readonly history: Pick<EventsBackend, "followEvents">;
   readonly clock: Clock;
   readonly logger: Logger;
 };
 
-/** Keeps the tables up to date for as long as anybody reads them, and tells each reader what is new. */
+/** Keeps the tables current while there are subscribers, and sends each its changes. */
 export class Feed {
   readonly #options: FeedOptions;
   readonly #readers = new Map<Wakeup, Reader>();
@@ -54,14 +61,14 @@ export class Feed {
     return this.#readers.size > 0;
   }
 
-  /** Something has changed that no cell tells of. */
+  /** Triggers a refresh for a change that no cell reports. */
   wake(): void {
     this.#looking?.wake();
   }
 
   /**
-   * Each document is made when the reader takes it, from all that has changed since its last one:
-   * nothing is queued for one that is slow.
+   * Each document is built on demand from all changes since the previous one, so nothing queues up
+   * for a slow subscriber.
    */
   async *documents(
     reader: Reader,
@@ -74,7 +81,7 @@ export class Feed {
       this.#serveReaders();
     };
     this.#readers.set(news, reader);
-    // Also while it waits for a client that takes nothing.
+    // Unsubscribes even while the generator is suspended on a stalled client.
     signal.addEventListener("abort", leave, { once: true });
     try {
       this.#serveReaders();
@@ -107,7 +114,7 @@ export class Feed {
     for (const news of this.#readers.keys()) news.wake();
   }
 
-  /** Starts and ends the work that the present readers need. */
+  /** Starts or stops the background work that the current subscribers need. */
   #serveReaders(): void {
     if (this.hasReaders) this.#looking ??= this.#startLooking();
     else {
@@ -146,7 +153,7 @@ export class Feed {
         signal.throwIfAborted();
         const once = new Map([...newest, ...events].map((event) => [event.id, event]));
         newest = [...once.values()].sort((a, b) => compareText(a.time, b.time)).slice(-maxEvents);
-        // Told with the next look, so that none costs a document of its own while rows are due.
+        // Sent with the next refresh, so that events share a document with row changes.
         this.#events = { events: newest };
         this.wake();
         resolve();

@@ -1,5 +1,5 @@
 /**
- * The cluster as it changes: one computation of rows for all who watch, the backlog from which
- * each is told what it has missed, and who is shown which rows.
+ * The watch API behind the UIs: rows computed once for all subscribers, a backlog for resuming, and
+ * per-subscriber filtering.
  */
 export { Live } from "./live.ts";

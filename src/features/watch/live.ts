@@ -1,3 +1,5 @@
+// Serves the alert list and the watch stream from one alert evaluator.
+
 import type { IntentView } from "../../api/contract/cluster/offline-queue.ts";
 import type { Attention, WatchDocument } from "../../api/contract/index.ts";
 import type { Facts } from "../../api/views/views-of-state.ts";
@@ -18,9 +20,11 @@ import { Recollection } from "./recollection.ts";
 import { attentionRow, RowMaker } from "./row-maker.ts";
 import { Tables } from "./tables.ts";
 
-/** After its last reader, the rows are kept for so long: one that comes back needs no snapshot. */
+/**
+ * How long rows are kept after the last subscriber, so that a reconnecting one needs no snapshot.
+ */
 export const keptMs = 120_000;
-/** An answer waits so long for the history to tell why an update has failed. */
+/** How long a response waits for the event journal to supply the cause of a failed update. */
 const recallMs = 500;
 
 export type LiveOptions = {
@@ -28,23 +32,23 @@ export type LiveOptions = {
     Pick<EventsBackend, "events" | "followEvents"> & {
       readonly intents: { views(): readonly IntentView[] };
     };
-  /** When one of these changes, the facts may have. */
+  /** A change in any of these may change the facts. */
   readonly cells: readonly ReadableCell<unknown>[];
-  /** What only the daemon knows of itself. */
+  /** Inputs that are local to this daemon. */
   readonly own: () => Pick<
     Circumstances,
     "warnings" | "startedAtMs" | "leaderlessSinceMs" | "audience"
   >;
-  /** How many changes of rows are kept. */
+  /** How many row changes are kept. */
   readonly backlog?: number;
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
-  /** Ends all. */
+  /** Stops all background work. */
   readonly signal: AbortSignal;
 };
 
-/** Answers the watch, and what needs a person. It does nothing while nobody asks. */
+/** Does no work while there are no requests. */
 export class Live {
   readonly #options: LiveOptions;
   readonly #lookout = new Lookout();
@@ -118,7 +122,7 @@ export class Live {
       this.#lookout.rest();
     };
     const signal = AbortSignal.any([this.#keeping.signal, this.#options.signal]);
-    // Rejects only by the abort.
+    // Rejects only on abort.
     clock.sleep(keptMs, { signal }).then(drop, () => undefined);
   }
 }

@@ -4,12 +4,11 @@ import { topics } from "../../api/contract/observability/watch.ts";
 import type { Reason } from "../alerts/index.ts";
 import type { Rows } from "./tables.ts";
 
-/** The one place that decides who is shown which rows, of the watch and of what needs a person. */
+/** Access control for watch rows and alerts: decides which rows a subscriber may see. */
 
-/** What is known of who asks. */
 export type Asking = {
   readonly query: { readonly topics?: string | undefined; readonly namespace?: string | undefined };
-  /** The namespaces to which its token is kept; absent: all. */
+  /** The namespaces that the token is limited to. Absent if it has no limit. */
   readonly within?: readonly string[];
   readonly signal: AbortSignal;
 };
@@ -17,7 +16,10 @@ export type Asking = {
 export type Reader = {
   readonly topics: ReadonlySet<Topic>;
   readonly sees: (namespace: string) => boolean;
-  /** Else it learns of machines only what explains its own tasks: the rest may be about anything. */
+  /**
+   * If false, only node rows that can explain its own tasks are visible, since others may mention
+   * any namespace.
+   */
   readonly maySeeAll: boolean;
 };
 
@@ -38,7 +40,7 @@ export function readerOf({ query, within }: Asking): Reader {
   };
 }
 
-/** Whether a row is shown, or its going. */
+/** Whether the subscriber may see a row, or its removal. */
 export function isShown(reader: Reader, topic: Topic, row: Rows[Topic]): boolean {
   if (!reader.topics.has(topic)) return false;
   if ("services" in row) {

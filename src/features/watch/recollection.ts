@@ -1,9 +1,12 @@
+// Looks up in the event journal why a revision failed, after its tasks have left the replicated
+// state.
+
 import type { Clock } from "../../lib/index.ts";
 import type { TaskFailure } from "../../model/reasons/schemas.ts";
 import type { Circumstances } from "../alerts/index.ts";
 import type { EventsBackend } from "../events/event-handlers.ts";
 
-/** The machine that knows may have been away. */
+/** A miss is retried, since the node with the event may have been unreachable. */
 const askAgainMs = 30_000;
 const maxRemembered = 200;
 
@@ -15,8 +18,8 @@ type Options = {
 };
 
 /**
- * Why a revision failed whose tasks the agreed state has forgotten. Only the history knows, and
- * has to be asked: the first answer is none, and `onFound` tells when there is a better one.
+ * Lookups run in the background: the first returns undefined, and `onFound` fires when there is a
+ * result.
  */
 export class Recollection {
   readonly #options: Options;
@@ -27,7 +30,7 @@ export class Recollection {
     this.#options = options;
   }
 
-  /** Resolves when all that was asked for is answered; undefined when nothing is open. */
+  /** Resolves when the lookups in flight have finished. Undefined if there are none. */
   get answered(): Promise<unknown> | undefined {
     return this.#asking.size === 0 ? undefined : Promise.all(this.#asking);
   }
@@ -52,7 +55,7 @@ export class Recollection {
         this.#answers.set(id, { askedAtMs, failure: last.failure });
         onFound();
       })
-      // It is told without its cause, and asked for again.
+      // The alert is shown without a cause, and the lookup is retried.
       .catch(() => undefined)
       .finally(() => this.#asking.delete(asking));
     this.#asking.add(asking);

@@ -17,7 +17,7 @@ import type { Contents } from "./tables.ts";
 
 const none: readonly Sighting[] = [];
 
-/** Makes the rows of the watch from the API's views; a row anew only when its facts have changed. */
+/** Builds watch rows from the API views. A row is rebuilt only when its inputs change. */
 export class RowMaker {
   readonly #services = new WeakMap<Service, Memo<LiveService>>();
   readonly #tasks = new WeakMap<Sighting, Memo<LiveTask>>();
@@ -28,7 +28,7 @@ export class RowMaker {
   rows(facts: Facts, outlook: Outlook): Contents {
     const { state, log } = facts;
     const machines = machinesText(facts);
-    // Where it answers changes with machines, and with the time when a certificate ends.
+    // A service's endpoints depend on the nodes, and on the time because certificates expire.
     const around = [machines, state.nodes, state.https, Math.floor((facts.nowMs ?? 0) / 60_000)];
     const roles = [log.leader, log.voters.join(), log.learners.join()];
     return {
@@ -51,7 +51,7 @@ export class RowMaker {
         );
       }),
       tasks: this.#allTasks.of([outlook.sightings, state.services], () =>
-        // Many times as fast as `flatMap`, which looks at every element.
+        // Much faster than `flatMap`, which inspects every element.
         ([] as LiveTask[]).concat(
           ...[...outlook.sightings].map(([key, list]) => this.#taskRows(facts, key, list)),
         ),
@@ -121,12 +121,12 @@ function nodeRow(view: NodeView): LiveNode {
   };
 }
 
-/** A row has only what is named: a view may have a whole specification. */
+/** Rows hold only the listed fields, since a view may contain a whole spec. */
 function pick<View, Key extends keyof View>(view: View, keys: readonly Key[]): Pick<View, Key> {
   return Object.fromEntries(keys.map((key) => [key, view[key]])) as Pick<View, Key>;
 }
 
-/** All that machines say of themselves which shows in a row. Their reports change for much else. */
+/** Encodes the report fields that appear in rows. Reports change for many other reasons. */
 function machinesText({ state, observations }: Facts): string {
   let text = "";
   for (const id of state.nodes.keys()) {
@@ -139,7 +139,7 @@ function machinesText({ state, observations }: Facts): string {
   return text;
 }
 
-/** A value, kept for as long as it is made from the very same things. */
+/** Caches a value while its dependencies keep their identity. */
 class Memo<Value> {
   #kept: { readonly from: readonly unknown[]; readonly value: Value } | undefined;
 

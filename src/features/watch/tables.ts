@@ -1,3 +1,5 @@
+// Holds the current rows of each watch topic, and a numbered backlog of changes.
+
 import type {
   Attention,
   EventView,
@@ -10,7 +12,7 @@ import type {
 } from "../../api/contract/index.ts";
 import { sameValue } from "../../model/state/index.ts";
 
-/** The rows of each topic. */
+/** The row type of each topic. `attention` holds alerts, and `intents` queued changes. */
 export type Rows = {
   readonly cluster: LiveCluster;
   readonly attention: Attention;
@@ -21,25 +23,24 @@ export type Rows = {
   readonly events: EventView;
 };
 
-/** All rows of some topics. A list or a row that is the very same as before costs next to nothing. */
+/** All rows of some topics. Lists and rows that keep their identity are not compared again. */
 export type Contents = { readonly [Each in Topic]?: readonly Rows[Each][] };
 
-/** A row as it is now, or as it was when it went. */
+/** A row's current value, or its last value if it was removed. */
 export type Change = { readonly topic: Topic; readonly row: Rows[Topic]; readonly isGone: boolean };
 
-/** So many changes of rows are kept for readers that are behind, or come back. */
+/** How many row changes are kept for slow or reconnecting subscribers. */
 export const maxBacklog = 10_000;
 
 type Table = { list: readonly Rows[Topic][]; rows: Map<string, Rows[Topic]> };
 
-/** The rows that there are, and the last changes to them, which are numbered. */
 export class Tables {
-  /** Tells its indexes from those of another machine, or of an earlier time. */
+  /** Distinguishes these indexes from those of another node or an earlier instance. */
   readonly #epoch: string;
   readonly #maxBacklog: number;
   readonly #tables = new Map<Topic, Table>();
   #backlog: Change[] = [];
-  /** Of all changes so far. */
+  /** The total number of changes. */
   #count = 0;
 
   constructor(epoch: string, backlog: number = maxBacklog) {
@@ -55,21 +56,23 @@ export class Tables {
   update(contents: Contents): boolean {
     const before = this.#count;
     for (const [topic, list] of Object.entries(contents)) this.#replace(topic as Topic, list);
-    // Seldom, as it copies all.
+    // Trimmed in batches, since it copies the array.
     if (this.#backlog.length > 1.25 * this.#maxBacklog) {
       this.#backlog = this.#backlog.slice(-this.#maxBacklog);
     }
     return this.#count > before;
   }
 
-  /** All that there is, in its order. */
+  /** Returns every row, in order. */
   all(): readonly Change[] {
     return [...this.#tables].flatMap(([topic, { list }]) =>
       list.map((row) => ({ topic, row, isGone: false })),
     );
   }
 
-  /** The last change of each row since an index; undefined where they are not all known. */
+  /**
+   * Returns each row's latest change since an index, or undefined if the backlog does not cover it.
+   */
   since(index: string): readonly Change[] | undefined {
     const [, epoch, count] = /^(.*)\.(\d{1,15})$/.exec(index) ?? [];
     const missed = this.#count - Number(count);
@@ -83,7 +86,7 @@ export class Tables {
     if (table.list === list) return;
     const { rows, list: before } = table;
     table.list = list;
-    // Most are where they were, and need not be looked up.
+    // Most rows keep their position, and need no lookup.
     for (const row of list.filter((each, i) => each !== before[i])) {
       const known = rows.get(row.id);
       if (known === row) continue;

@@ -1,3 +1,5 @@
+// API handlers for the watch stream and the alert list.
+
 import type { RouteResponse } from "../../api/contract/routes.ts";
 import type { Handlers } from "../../api/server/handler.ts";
 import { checkQueryNamespace, unfiltered } from "../../api/server/rbac/checks.ts";
@@ -10,7 +12,7 @@ type Deps = { readonly live: (audience: Audience | undefined) => Promise<Live> }
 
 export const watchHandlers: Handlers<"watch" | "alerts", Deps> = {
   watch: {
-    // `reader.ts` selects the rows by `within`, here and for alerts.
+    // `subscriber.ts` filters the rows by `within`, here and for alerts.
     permission: {
       role: "viewer",
       authorize: checkQueryNamespace,
@@ -32,7 +34,7 @@ export const watchHandlers: Handlers<"watch" | "alerts", Deps> = {
   },
 };
 
-/** Its alerts are built for the audience already. */
+/** Alerts are skipped, since they are built from redacted inputs. */
 function redactDocument(view: RouteResponse<"watch">, audience: Audience): RouteResponse<"watch"> {
   const { tasks, events } = view;
   return {

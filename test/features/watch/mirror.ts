@@ -4,7 +4,7 @@ const listed = ["attention", "services", "tasks", "nodes", "intents", "events"] 
 type Listed = (typeof listed)[number];
 type Row<Topic extends Listed> = NonNullable<WatchDocument[Topic]>["put"][number];
 
-/** What a client knows that has read some documents of the watch. */
+/** A minimal watch client, which applies documents to its rows. */
 export class Mirror {
   index: string | undefined;
   #cluster: WatchDocument["cluster"];
@@ -22,7 +22,7 @@ export class Mirror {
     return this;
   }
 
-  /** By id. */
+  /** Sorted by id. */
   rows<Topic extends Listed>(topic: Topic): readonly Row<Topic>[] {
     const rows = [...(this.#rows.get(topic)?.values() ?? [])];
     return rows.sort((a, b) => (a.id < b.id ? -1 : 1)) as Row<Topic>[];

@@ -20,7 +20,7 @@ import { Mirror } from "./mirror.ts";
 
 type Asking = Partial<Omit<Parameters<Live["watch"]>[0], "signal">>;
 
-/** The watch of a machine in the scheduler's model of a cluster. */
+/** A node's watch service over the scheduler's cluster model. */
 class Rig {
   readonly world: World;
   readonly clock: VirtualClock;
@@ -72,27 +72,27 @@ class Rig {
     });
   }
 
-  /** As in a daemon, a report's list of tasks stays the very same while it says the same. */
+  /** As in a daemon, a report's task list keeps its identity while it is unchanged. */
   async pass(ms: number): Promise<void> {
     this.world.run(ms);
     const { members, reports } = this.world.observations;
-    const kept = [...reports].map(([id, report]): [typeof id, NodeReport] => {
+    const stable = [...reports].map(([id, report]): [typeof id, NodeReport] => {
       const { tasks = [] } = this.#observations.get().reports.get(id) ?? {};
       return [id, sameValue(tasks, report.tasks) ? { ...report, tasks } : report];
     });
-    this.#observations.set({ members, reports: new Map(kept) });
+    this.#observations.set({ members, reports: new Map(stable) });
     await this.clock.advance(ms);
   }
 
   happen(namespace: string | null, reason = "Placed"): void {
     const id = String(this.events.get().length).padStart(4, "0");
     const place = { object: "cluster", objectId: null, service: null, node: null, revision: null };
-    const told = { type: "Normal", reason, message: "", index: 1, isAgreed: true } as const;
-    const event = { id, time: timeText(this.clock.now()), namespace, ...place, ...told };
+    const fields = { type: "Normal", reason, message: "", index: 1, isAgreed: true } as const;
+    const event = { id, time: timeText(this.clock.now()), namespace, ...place, ...fields };
     this.events.set([...this.events.get(), event]);
   }
 
-  /** Reads until it is closed, but not while it is held. */
+  /** Opens a subscriber that can be paused and closed. */
   open(asking: Asking = {}, mirror = new Mirror(), live = this.live) {
     const closing = new AbortController();
     const documents: WatchDocument[] = [];
@@ -134,7 +134,7 @@ class Rig {
   }
 }
 
-t.test("a snapshot comes first, then only what changed or went", async (t) => {
+t.test("the watch sends a snapshot, then only changed and removed rows", async (t) => {
   const rig = new Rig();
   rig.world.put({ template: template({ environment: { PASSWORD: "hunter2" } }) });
   await rig.pass(10_000);
@@ -156,7 +156,7 @@ t.test("a snapshot comes first, then only what changed or went", async (t) => {
   await close();
 });
 
-t.test("an event comes in one document with the change that it is about", async (t) => {
+t.test("an event shares a document with the change that caused it", async (t) => {
   const rig = new Rig();
   rig.world.put();
   await rig.pass(10_000);
@@ -170,11 +170,11 @@ t.test("an event comes in one document with the change that it is about", async 
   t.strictSame(told().slice(1), [[3, 1]]);
   rig.happen(null, "TokenCreated");
   await rig.clock.advance(250);
-  t.strictSame(told().slice(2), [[undefined, 1]], "and waits for none");
+  t.strictSame(told().slice(2), [[undefined, 1]], "an event alone is sent too");
   await close();
 });
 
-t.test("a roll-back is offered only where there is a revision to go back to", async (t) => {
+t.test("a rollback is offered only if there is a revision to restore", async (t) => {
   const rig = new Rig();
   const { mirror, close } = rig.open();
   const update = { ...serviceSpec().update, failureAction: "rollback" } as const;
@@ -187,12 +187,12 @@ t.test("a roll-back is offered only where there is a revision to go back to", as
       .some(({ kind }) => kind === "rollback");
   };
   t.notOk(await isOfferedAfter("web:1"));
-  t.notOk(await isOfferedAfter("bad"), "that was rolled back by itself");
+  t.notOk(await isOfferedAfter("bad"), "the failed update was rolled back automatically");
   t.ok(await isOfferedAfter("web:2"));
   await close();
 });
 
-t.test("a sign of life comes each ten seconds, also while only others have news", async (t) => {
+t.test("heartbeats come every ten seconds, even while filtered rows change", async (t) => {
   const rig = new Rig();
   const { documents, close } = rig.open({ query: { topics: "services", namespace: "other" } });
   await rig.pass(250);
@@ -211,7 +211,7 @@ t.test("a sign of life comes each ten seconds, also while only others have news"
   await close();
 });
 
-t.test("all readers share one computation, and without readers there is none", async (t) => {
+t.test("subscribers share one refresh, and none runs without subscribers", async (t) => {
   const rig = new Rig();
   rig.world.put();
   const looksIn = async (ms: number) => {
@@ -231,7 +231,7 @@ t.test("all readers share one computation, and without readers there is none", a
   t.strictSame([await looksIn(2_000), rig.followers], [0, 0]);
 });
 
-t.test("an index is gone on from while its changes are kept; else a snapshot comes", async (t) => {
+t.test("the watch resumes from an index in the backlog, and otherwise sends a snapshot", async (t) => {
   const rig = new Rig(1, 10);
   const visit = async (mirror: Mirror, live = rig.live) => {
     const { documents, close } = rig.open({}, mirror, live);
@@ -241,23 +241,23 @@ t.test("an index is gone on from while its changes are kept; else a snapshot com
   };
   const mirror = new Mirror();
   t.equal(await visit(mirror), "snapshot");
-  t.equal(await visit(mirror), "changes", "at once, though nothing has changed");
+  t.equal(await visit(mirror), "changes", "responds at once, even without changes");
   rig.world.put();
   await rig.pass(5_000);
-  t.equal(await visit(mirror), "changes", "also of the time in which nobody watched");
+  t.equal(await visit(mirror), "changes", "includes changes made while no subscriber was connected");
   t.equal(mirror.rows("tasks").length, 3);
   rig.world.scale(20);
   await rig.pass(5_000);
-  t.equal(await visit(mirror), "snapshot", "more than the backlog holds");
+  t.equal(await visit(mirror), "snapshot", "more changes than the backlog holds");
   await rig.clock.advance(keptMs);
-  t.equal(await visit(mirror), "snapshot", "nobody has watched for long");
+  t.equal(await visit(mirror), "snapshot", "the feed was dropped after its linger time");
   t.equal(await visit(mirror, rig.newLive()), "snapshot", "another daemon");
   for (const index of ["", "x", "x.1", `${mirror.index}000`, ".-1"]) {
     t.equal(await visit(Object.assign(new Mirror(), { index })), "snapshot", `"${index}"`);
   }
 });
 
-t.test("a token is shown its namespaces, and of the rest what explains them", async (t) => {
+t.test("a scoped token sees its namespaces, and the node rows that affect them", async (t) => {
   const rig = new Rig();
   const big = template({ reservations: { cpuMillis: 99_000 } });
   for (const namespace of ["shop", "bank"]) {
@@ -293,7 +293,7 @@ t.test("a token is shown its namespaces, and of the rest what explains them", as
   await Promise.all([kept.close(), all.close()]);
 });
 
-t.test("whoever stalls, leaves and comes back ends up knowing the truth", async (t) => {
+t.test("subscribers that stall, disconnect and resume converge on the true state", async (t) => {
   const kinds = new Set<string>();
   for (let seed = 1; seed <= 8; seed += 1) {
     const random = seededRandom(seed);
@@ -343,16 +343,16 @@ t.test("whoever stalls, leaves and comes back ends up knowing the truth", async 
     for (const [i, reader] of readers.entries()) {
       await reader.close();
       const again = rig.open(askings[i], reader.mirror);
-      // One that has made no row yet, and so has kept none by mistake.
+      // A new service, which cannot have cached a stale row.
       const fresh = rig.open(askings[i], new Mirror(), rig.newLive());
       await rig.clock.advance(6_000);
       const comparable = ({ mirror }: typeof fresh) => ({
         ...mirror.all,
-        // What the facts hold no time for began when each first saw it.
+        // An alert without a recorded start time dates from when each evaluator first saw it.
         attention: mirror.rows("attention").map(({ since: _, ...rest }) => rest),
       });
       await rig.clock.advance(i === 0 ? 20_000 : 0);
-      t.strictSame(comparable(again), comparable(fresh), `seed ${seed}, reader ${i}`);
+      t.strictSame(comparable(again), comparable(fresh), `seed ${seed}, subscriber ${i}`);
       if (i === 0) {
         const truth = taskViews(rig.facts, {}).map((view) => liveTaskSchema.parse(view));
         t.strictSame(new Set(again.mirror.rows("tasks")), new Set(truth));
@@ -360,5 +360,5 @@ t.test("whoever stalls, leaves and comes back ends up knowing the truth", async 
       await Promise.all([again.close(), fresh.close()]);
     }
   }
-  t.ok(kinds.has("snapshot") && kinds.has("changes"), "some fell behind the backlog, and some not");
+  t.ok(kinds.has("snapshot") && kinds.has("changes"), "the run covered both resuming and overflowing the backlog");
 });

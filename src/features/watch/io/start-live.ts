@@ -6,12 +6,12 @@ import type { NodeContext } from "../../../node/context.ts";
 import type { LiveOptions } from "../live.ts";
 import { watchHandlers } from "../watch-handlers.ts";
 
-/** Answers what needs a person, and the watch. Their code is loaded when somebody first asks. */
+/** Serves alerts and the watch stream. Their code is loaded on the first request. */
 export function startLive(
   { state, observations, raft, clock, random, logger, resources }: NodeContext,
   parts: {
     readonly backend: LiveOptions["backend"];
-    /** What a person has to look at on this machine. */
+    /** This node's own warnings. */
     readonly warnings: () => readonly NodeWarning[];
   },
 ) {
