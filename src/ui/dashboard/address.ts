@@ -1,6 +1,8 @@
+// Converts between UI routes and dashboard URLs.
+
 import type { Place } from "../model/index.ts";
 
-/** Of each place, what stands in the path of its address; all else is in the query. */
+/** The field of each route that goes in the path. The others go in the query. */
 const inPath: Readonly<Record<Place["kind"], string>> = {
   overview: "",
   namespaces: "",
@@ -18,7 +20,9 @@ const inPath: Readonly<Record<Place["kind"], string>> = {
   doctor: "",
 };
 
-/** `#/service/shop/web`: in the fragment, so that a server has one page to serve. */
+/**
+ * Formats a URL such as `#/service/shop/web`. It is a fragment, so the server serves a single page.
+ */
 export function addressOf({ kind, ...fields }: Place): string {
   if (kind === "overview") return "#/";
   const { [inPath[kind]]: main = "", ...others } = fields as Record<string, string>;
@@ -29,12 +33,12 @@ export function addressOf({ kind, ...fields }: Place): string {
   return `#/${kind}${path && `/${path}`}${query && `?${query}`}`;
 }
 
-/** What is no address of a place leads to the overview. */
+/** An invalid URL leads to the overview. */
 export function placeOf(address: string): Place {
   const [, kind = "", path = "", query] = /^#\/(\w+)\/?([^?]*)\??(.*)$/.exec(address) ?? [];
   if (!Object.hasOwn(inPath, kind)) return { kind: "overview" };
   const field = inPath[kind as Place["kind"]];
-  // As a value of a query, what is badly escaped stays as it stands.
+  // Decoded as a query value, which leaves invalid escapes as they are instead of throwing.
   const main = new URLSearchParams(`main=${path}`).get("main") ?? "";
   const given = [...new URLSearchParams(query)].filter(([name]) =>
     ["name", "id", "namespace", "task", "at", "container"].includes(name),

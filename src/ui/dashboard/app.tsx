@@ -10,8 +10,8 @@ import { View } from "./places/view.tsx";
 import { ShellPanel } from "./shell-panel.tsx";
 
 /**
- * The frame around every view. All is drawn anew for new figures and for what somebody chooses; on
- * a change of the cluster, only the parts that have named it by `useLive`.
+ * The dashboard's root component. New metrics and UI state re-render everything; a cluster change
+ * re-renders only the components that selected it with `useLive`.
  */
 export function App() {
   const page = usePage();
@@ -23,7 +23,7 @@ export function App() {
   const main = useRef<HTMLElement>(null);
   const address = addressOf(place);
   useLayoutEffect(() => {
-    // A screen reader goes on from the new view.
+    // Moves screen reader focus to the new screen.
     if (history.state === "inner") main.current?.focus({ preventScroll: true });
   }, [address]);
   const title = `${answer()} · ${clusterName(live.mirror)}`;
@@ -33,7 +33,7 @@ export function App() {
   return (
     <>
       <button type="button" class="skip" onClick={() => main.current?.focus()}>
-        Skip to the view
+        Skip to content
       </button>
       <Top place={place} />
       <main
@@ -60,7 +60,7 @@ export function App() {
   );
 }
 
-/** The figures, the ages of things, and the keys. */
+/** Polls metrics, ticks the clock for ages, and installs the keyboard handler. */
 function useKeptCurrent(): void {
   const page = usePage();
   const { live, client, figures, seconds } = page;
@@ -74,7 +74,7 @@ function useKeptCurrent(): void {
   const wanted = figuresFor(page.screen.get().place);
   useWhileSeen(
     async (lasting) => {
-      // Those of the view before may be thousands. Not while this one is being drawn.
+      // Drop the previous screen's metrics, which may be thousands, after this render.
       await lasting.clock.sleep(0, lasting);
       figures.set(noFigures);
       await pollFigures(
@@ -96,7 +96,7 @@ function useKeptCurrent(): void {
   }, []);
 }
 
-/** Those of thousands of tasks are asked for only where they are shown. */
+/** Task metrics can be thousands of rows, so only screens that show them request them. */
 function figuresFor(place: Place) {
   if ("service" in place) {
     const [namespace, service] = place.service.split("/");
@@ -110,7 +110,7 @@ const tabs: readonly (readonly [string, Place, ...Place["kind"][]])[] = [
   ["Overview", { kind: "overview" }],
   ["Services", { kind: "services" }, "service", "task", "why", "history", "namespaces"],
   ["Tasks", { kind: "tasks" }],
-  ["Machines", { kind: "machines" }, "machine", "doctor"],
+  ["Nodes", { kind: "machines" }, "machine", "doctor"],
   ["Events", { kind: "events" }],
   ["Logs", { kind: "logs", objects: [] }],
 ];
@@ -141,7 +141,7 @@ function Top({ place }: { readonly place: Place }) {
       </nav>
       {(waiting > 0 || place.kind === "waiting") && (
         <Link to={{ kind: "waiting" }} class="waiting" isCurrent={place.kind === "waiting"}>
-          Waiting{waiting > 0 && <span class="count warning">{waiting}</span>}
+          Queued{waiting > 0 && <span class="count warning">{waiting}</span>}
         </Link>
       )}
       <button
@@ -158,7 +158,7 @@ function Top({ place }: { readonly place: Place }) {
         <summary>{page.role}</summary>
         <div>
           <button type="button" onClick={() => update(page, { overlay: { kind: "keys" } })}>
-            Keys <Key>?</Key>
+            Shortcuts <Key>?</Key>
           </button>
           <button type="button" onClick={page.signOut}>
             Sign out
@@ -169,7 +169,7 @@ function Top({ place }: { readonly place: Place }) {
   );
 }
 
-/** What has to be known before anything below is believed. */
+/** Warns that the data below may be stale: the connection or the quorum is lost. */
 function Banner() {
   const { live, screen } = usePage();
   const { link, mirror, condition } = live;
@@ -180,14 +180,14 @@ function Banner() {
         <Icon name="warning" />
         <details>
           <summary>
-            <b>Cut off: {linkText(live).text}.</b> <u>Why</u>
+            <b>Disconnected: {linkText(live).text}.</b> <u>Why</u>
           </summary>
           {link.reason}
         </details>
       </div>
     );
   }
-  // There it is among what needs a person.
+  // These screens already show it as an alert.
   const isTold = ["overview", "machines"].includes(screen.get().place.kind);
   if (condition !== "no_quorum" || isTold) return null;
   const { voters, votersAlive } = mirror.cluster?.quorum ?? {};
@@ -195,7 +195,7 @@ function Banner() {
     <p class="banner">
       <Icon name="warning" />
       <span>
-        <b>No quorum:</b> {votersAlive} of {voters} voters answer. Changes wait; what runs goes on.
+        <b>No quorum:</b> {votersAlive} of {voters} voters respond. Changes are blocked; containers keep running.
       </span>
     </p>
   );

@@ -1,9 +1,11 @@
+// Preact hooks that subscribe components to cells, the live cluster state and polled API calls.
+
 import { useLayoutEffect, useReducer, useRef, useState } from "preact/hooks";
 import type { ReadableCell } from "../../lib/index.ts";
 import { type Lasting, type Live, type Polled, poll } from "../model/index.ts";
 import { type Page, usePage } from "./page.ts";
 
-/** What has the component drawn again; once, however often it is called before that. */
+/** Returns a function that schedules a re-render. Repeated calls are batched. */
 export function useRedraw(): () => void {
   const [, redraw] = useReducer<number, void>((count) => count + 1, 0);
   return redraw;
@@ -15,7 +17,7 @@ export function useCell<T>(cell: ReadableCell<T>): T {
   return cell.get();
 }
 
-/** What `read` gives. Whenever `cell` changes it is read again, and drawn only if a part differs. */
+/** Runs the selector `read` on each change of `cell`, and re-renders only if an element differs. */
 export function useParts<const Parts extends readonly unknown[]>(
   cell: ReadableCell<unknown>,
   read: () => Parts,
@@ -31,7 +33,7 @@ export function useParts<const Parts extends readonly unknown[]>(
   return parts;
 }
 
-/** Names what a component shows of the cluster. Any other change passes it by. */
+/** Selects the cluster data that a component shows. Other changes do not re-render it. */
 export function useLive<const Parts extends readonly unknown[]>(
   read: (live: Live) => Parts,
 ): Parts {
@@ -40,8 +42,7 @@ export function useLive<const Parts extends readonly unknown[]>(
 }
 
 /**
- * As {@link useLive}, for a list that moves down with each new row, and could not be read if it
- * moved all the time: a change is shown at once, and those of the next second together.
+ * Like {@link useLive}, but updates at most once a second, so that a scrolling list stays readable.
  */
 export function usePaced<Row>(read: (live: Live) => readonly Row[]): readonly Row[] {
   const { live } = usePage();
@@ -59,7 +60,7 @@ export function usePaced<Row>(read: (live: Live) => readonly Row[]): readonly Ro
       const earlyMs = freeAtMs - clock.monotonic();
       if (earlyMs <= 0) return show(next);
       isWaiting = true;
-      // Rejects only by the abort.
+      // Rejects only on abort.
       clock.sleep(earlyMs, { signal }).then(
         () => show(read(live)),
         () => undefined,
@@ -75,7 +76,10 @@ export function areSame(a: readonly unknown[], b: readonly unknown[]): boolean {
   return a.length === b.length && a.every((part, at) => part === b[at]);
 }
 
-/** Keeps `work` going while the component is there and its tab is seen; anew when `keys` change. */
+/**
+ * Runs `work` while the component is mounted and the tab is visible. Restarts it when `keys`
+ * change.
+ */
 export function useWhileSeen(
   work: (lasting: Lasting) => Promise<unknown>,
   keys: readonly unknown[],
@@ -92,7 +96,7 @@ export function useWhileSeen(
   }, [seen, ...keys]);
 }
 
-/** What the API answers, asked again every so often and when `keys` change; at first nothing. */
+/** Polls the API, and refetches when `keys` change. Undefined until the first response. */
 export function useAnswer<T>(
   ask: (client: Page["client"], signal: AbortSignal) => Promise<T>,
   keys: readonly unknown[],
@@ -107,10 +111,10 @@ export function useAnswer<T>(
   return answer;
 }
 
-/** For `useAnswer`, of what does not change by itself. */
+/** The `usePolled` interval for data that does not change on its own. */
 export const seldomMs = 3_600_000;
 
-/** `value`, once it has stayed the same for a moment: for what is typed. */
+/** Debounces a value, such as typed input. */
 export function useSettled<T>(value: T): T {
   const [settled, setSettled] = useState(value);
   useWhileSeen(

@@ -4,11 +4,11 @@ import { type Page, update } from "./page.ts";
 import { perform, type Subject } from "./verbs.ts";
 
 /**
- * The keys of the terminal view. The row that they are about is the one that has the focus, so
- * that Tab, Enter and screen readers agree with them.
+ * Keyboard shortcuts, shared with the terminal UI. They act on the focused row, which keeps them
+ * consistent with Tab, Enter and screen readers.
  */
 
-/** These find, or scroll, as everywhere in a browser. */
+/** Left to the browser, for search and scrolling. */
 export const browsersOwn = ["ctrl-f", "ctrl-b", "pagedown", "pageup"];
 
 const names: Readonly<Record<string, string>> = {
@@ -37,7 +37,7 @@ export function onKey(page: Page, event: KeyboardEvent): void {
 
 function nameOf(event: KeyboardEvent): string | undefined {
   const { key, ctrlKey, altKey, metaKey } = event;
-  // On many keyboards a sign takes AltGr, which some systems report as Ctrl and Alt.
+  // Many layouts type symbols with AltGr, which some systems report as Ctrl+Alt.
   if (event.getModifierState("AltGraph")) return key;
   if (altKey || metaKey) return undefined;
   return (ctrlKey ? "ctrl-" : "") + (names[key] ?? (key.length > 1 ? key.toLowerCase() : key));
@@ -89,7 +89,7 @@ function step(from: Element | undefined, by: number): void {
   focus(from === undefined ? firstSeen() : all[all.indexOf(from) + by]);
 }
 
-/** The rows at the end of a long list are in the page only once it has been scrolled there. */
+/** A long list is virtualized, so its end is in the DOM only after scrolling there. */
 async function toEnd(isLast: boolean): Promise<void> {
   for (let frames = 0; frames < 4; frames += 1) {
     scrollTo(0, isLast ? document.body.scrollHeight : 0);
@@ -98,7 +98,7 @@ async function toEnd(isLast: boolean): Promise<void> {
   focus(rows().at(isLast ? -1 : 0));
 }
 
-/** Takes back what narrows the view first, and then the view. */
+/** Clears filters and the selection first, and navigates back only if there are none. */
 function back(page: Page): void {
   const { filter, isTroubleOnly, chosen, place } = page.screen.get();
   const isTyping = document.activeElement?.id === "filter";
@@ -109,7 +109,7 @@ function back(page: Page): void {
   else if (place.kind !== "overview") page.go({ kind: "overview" });
 }
 
-/** Where what had the focus is gone: keys and screen readers go on in the view. */
+/** Focuses the main content, for when the focused element has been removed. */
 export function focusView(): void {
   document.querySelector("main")?.focus({ preventScroll: true });
 }

@@ -1,10 +1,10 @@
-/** Going back to a list, the keys go on from the row by which it was left. */
+/** Restores the focus to the row from which the user left a list. */
 
 const mostViews = 50;
-/** Its rows come once the browser has scrolled there, or the daemon has answered. */
+/** Rows appear only after the browser has scrolled or the daemon has responded. */
 const mostFrames = 30;
 
-/** By the address of a view, that of its row. */
+/** Maps a screen's URL to the URL of its last focused row. */
 const left = new Map<string, string>();
 
 export function noteRow(focused: Element): void {
@@ -16,7 +16,7 @@ export function noteRow(focused: Element): void {
   if (left.size > mostViews) left.delete(oldest);
 }
 
-/** Unless somebody has gone elsewhere meanwhile. */
+/** Gives up if the user navigates or moves the focus meanwhile. */
 export async function returnToRow(): Promise<void> {
   const { hash } = location;
   const wanted = left.get(hash);

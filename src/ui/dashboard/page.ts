@@ -1,3 +1,5 @@
+// The context that all dashboard components share: API client, live cluster state and UI state.
+
 import { createContext } from "preact";
 import { useContext } from "preact/hooks";
 import type { ApiClient } from "../../api/client/client.ts";
@@ -5,7 +7,7 @@ import type { LiveTask, Whoami } from "../../api/contract/index.ts";
 import type { Cell, Clock, ReadableCell } from "../../lib/index.ts";
 import { type Change, FigureIndex, type Live, type Place } from "../model/index.ts";
 
-/** What lies over the view until it is answered or closed. */
+/** A modal dialog. */
 export type Overlay =
   | { readonly kind: "question"; readonly change: Change }
   | { readonly kind: "command"; readonly label: string; readonly command: string }
@@ -15,25 +17,25 @@ export type Overlay =
 
 export type Shell = { readonly task: LiveTask; readonly container?: string };
 
-/** All that somebody has chosen. Only the place is in the address. */
+/** The user's choices. Only the route is in the URL. */
 export type Screen = {
   readonly place: Place;
   readonly filter: string;
   readonly isTroubleOnly: boolean;
   readonly order: "name" | "cpu" | "memory";
-  /** For logs: `shop/web/2` each. */
+  /** Tasks selected for logs, as `shop/web/2`. */
   readonly chosen: readonly string[];
   readonly overlay: Overlay | undefined;
   readonly shell: Shell | undefined;
-  /** What was just done. */
+  /** The result of the last action. */
   readonly said: string;
   readonly wraps: boolean;
   readonly hasTimes: boolean;
-  /** Single letters are commands. Not for who types by voice. */
+  /** Enables single-letter shortcuts, which interfere with voice input. */
   readonly hasKeys: boolean;
 };
 
-/** What starts anew in each place. */
+/** The state that resets on navigation. */
 export const unchosen = {
   filter: "",
   isTroubleOnly: false,
@@ -43,36 +45,36 @@ export const unchosen = {
   said: "",
 } as const;
 
-/** Always the same, so that nothing is drawn anew for it. */
+/** A shared instance, so that setting it again causes no re-render. */
 export const noFigures: FigureIndex = new FigureIndex();
 
-/** Runs a shell in an element until it ends or `signal` aborts; resolves with how it ended. */
+/** Runs a shell in an element until it exits or `signal` aborts. Resolves with a status message. */
 export type RunShell = (
   shell: Shell,
   where: {
     readonly element: HTMLElement;
     readonly onLeave: () => void;
     readonly onOutput: () => void;
-    /** Kept for screen readers too. Not as a rule: then it takes no text from a phone's keyboard. */
+    /** Off by default, because screen reader mode breaks input from phone keyboards. */
     readonly isSpoken: ReadableCell<boolean>;
   },
   signal: AbortSignal,
 ) => Promise<string>;
 
-/** What every part of the page works with. `io/main.tsx` plugs the browser in. */
+/** `io/main.tsx` provides the browser implementations. */
 export type Page = {
   readonly client: ApiClient;
   readonly clock: Clock;
   readonly live: Live;
   readonly figures: Cell<FigureIndex>;
-  /** Counts up each second, for ages. */
+  /** Ticks every second, to refresh ages. */
   readonly seconds: Cell<number>;
-  /** Nothing is asked while the tab is hidden: a browser has six connections for all its tabs. */
+  /** A hidden tab makes no requests, since all tabs share the browser's six connections. */
   readonly isSeen: ReadableCell<boolean>;
   readonly screen: Cell<Screen>;
-  /** Every namespace, and so what the doctor finds. */
+  /** The token covers all namespaces, which `doctor` requires. */
   readonly seesAll: boolean;
-  /** What it does not allow is not offered. */
+  /** Actions that the role does not allow are hidden. */
   readonly role: Whoami["role"];
   readonly go: (place: Place) => void;
   readonly runShell: RunShell;

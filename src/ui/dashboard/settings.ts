@@ -1,13 +1,15 @@
+// Flattens a service spec into name and value rows for the details dialog.
+
 import { durationLiteral } from "../../lib/units.ts";
 import { coresText, sizeText } from "../model/index.ts";
 
-/** Where people write what they like, which may be secret. */
+/** Fields with user-defined values, which may be secret. */
 const freeText =
   /^(environment|command|entrypoint|argv|labels|options|extensions|containerExtensions)$/;
 
 type Setting = readonly [name: string, value: string];
 
-/** A line for each thing that is set, however deep: `resources limits memory`, `512M`. */
+/** Returns one row per leaf, such as `resources limits memory`, `512M`. */
 export function settingsOf(value: object, hasValues: boolean): readonly Setting[] {
   const walk = (part: unknown, words: readonly string[], isFree: boolean): readonly Setting[] => {
     const name = words.join(" ");

@@ -2,7 +2,7 @@ import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import { Cell, messageOf } from "../../lib/index.ts";
 import { type Shell, update, usePage } from "./page.ts";
 
-/** A shell at the foot of the page. It stays open while one looks elsewhere. */
+/** The shell panel at the bottom of the dashboard. It stays open across navigation. */
 export function ShellPanel({ shell }: { readonly shell: Shell }) {
   const page = usePage();
   const { task, container } = shell;
@@ -12,7 +12,7 @@ export function ShellPanel({ shell }: { readonly shell: Shell }) {
   const [isSpoken] = useState(() => new Cell(false));
   const [end, setEnd] = useState("");
   const [hasOutput, setHasOutput] = useState(false);
-  // One that could not open has only its reason to show.
+  // A shell that failed to open shows only the error.
   const isRefused = end !== "" && !hasOutput;
   useLayoutEffect(() => {
     const over = new AbortController();
@@ -37,7 +37,7 @@ export function ShellPanel({ shell }: { readonly shell: Shell }) {
           {container && `, ${container}`} <span class="quiet">on {task.node}</span>
         </h2>
         <p role="status" class={end ? "warning" : "quiet roomy"}>
-          {end || "Ctrl-] gives the keys back to the page"}
+          {end || "Ctrl-] releases the keyboard"}
         </p>
         <label class="toggle">
           <input type="checkbox" onChange={(event) => isSpoken.set(event.currentTarget.checked)} />

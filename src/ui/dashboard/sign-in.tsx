@@ -1,11 +1,13 @@
+// The sign-in screen: a token form, or instructions for getting a one-time URL.
+
 import { useState } from "preact/hooks";
 import { messageOf } from "../../lib/index.ts";
 import { Command, Icon } from "./parts/bits.tsx";
 
 type SignInProps = {
-  /** Why one is not signed in; empty for who has not tried. */
+  /** Why the user is not signed in. Empty before the first attempt. */
   readonly reason: string;
-  /** Absent where the door takes no token. */
+  /** Undefined if the server accepts only tickets. */
   readonly signIn: ((token: string) => Promise<void>) | undefined;
 };
 
@@ -28,7 +30,7 @@ export function SignIn({ reason, signIn }: SignInProps) {
       </p>
       {signIn === undefined ? (
         <>
-          <p>Each address that this command prints lets one browser in. Open the newest:</p>
+          <p>Each URL that this command prints signs in one browser. Open the newest:</p>
           <Command text="skein ui --web" />
         </>
       ) : (
@@ -45,7 +47,7 @@ export function SignIn({ reason, signIn }: SignInProps) {
           <button type="submit" class="act main">
             Sign in
           </button>
-          <p class="quiet">The token is not kept here. To make one, on a machine of the cluster:</p>
+          <p class="quiet">The token is not stored. To create one, run on a cluster node:</p>
           <Command text="skein token create --role viewer" />
         </form>
       )}

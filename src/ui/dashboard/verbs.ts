@@ -1,3 +1,5 @@
+// Performs the actions behind the dashboard's shortcuts and buttons.
+
 import type { LiveTask } from "../../api/contract/index.ts";
 import {
   asRemedied,
@@ -16,10 +18,10 @@ import {
 } from "../model/index.ts";
 import { type Page, type Screen, update } from "./page.ts";
 
-/** What a key or a button is about: a place, or a change that waits, by its number. */
+/** The target of an action: a route, or the number of a queued change. */
 export type Subject = Place | number;
 
-/** Does what a key stands for. Whether it means anything for this subject. */
+/** Performs an action. Returns false if it does not apply to the target. */
 export function perform(page: Page, verb: Verb, subject: Subject): boolean {
   const place = bindings[verb].place ?? placeFor(page, verb, subject);
   const part = place === undefined ? screenAfter(page, verb, subject) : undefined;
@@ -28,7 +30,7 @@ export function perform(page: Page, verb: Verb, subject: Subject): boolean {
   return (place ?? part) !== undefined;
 }
 
-/** Those that make sense now, and that whoever looks may make. */
+/** Returns the changes that currently apply to the target, and that the user may make. */
 export function changesOf(page: Page, subject: Subject): readonly Change[] {
   return possibleChanges(page, subject).filter((change) => mayChange(page, change));
 }
@@ -39,13 +41,13 @@ function possibleChanges({ live: { mirror } }: Page, subject: Subject): readonly
   }
   const node = subject.kind === "machine" ? mirror.nodeNamed(subject.name) : undefined;
   if (node !== undefined) return changesOfMachine(node);
-  // A key on a task's row must not hit its whole service.
+  // A shortcut on a task's row must not change its whole service.
   const isOfService = "service" in subject && subject.kind !== "task";
   const service = isOfService ? mirror.services.get(subject.service) : undefined;
   return service === undefined ? [] : changesOfService(service);
 }
 
-/** The task itself; of a service, the first that runs. Undefined where none can be entered. */
+/** Returns the task to open a shell in: the target itself, or a service's first running task. */
 export function shellTask({ live, role }: Page, subject: Subject): LiveTask | undefined {
   if (typeof subject === "number" || !("service" in subject)) return undefined;
   if (role === "viewer") return undefined;
@@ -56,9 +58,9 @@ export function shellTask({ live, role }: Page, subject: Subject): LiveTask | un
 }
 
 function whyNoShell({ role }: Page, of: Extract<Place, { readonly service: string }>): string {
-  if (role === "viewer") return "No shell: the role viewer may not open one.";
-  if (of.kind === "task") return `No shell: ${of.name} is not known to run.`;
-  return `No shell: no task of ${of.service} is known to run.`;
+  if (role === "viewer") return "Cannot open a shell: the viewer role does not allow it.";
+  if (of.kind === "task") return `Cannot open a shell: ${of.name} is not reported as running.`;
+  return `Cannot open a shell: no task of ${of.service} is reported as running.`;
 }
 
 export function placeFor(page: Page, verb: Verb, subject: Subject): Place | undefined {
@@ -94,7 +96,7 @@ export function placeFor(page: Page, verb: Verb, subject: Subject): Place | unde
   }
 }
 
-/** `shop/web`, or of a task `shop/web/2`. */
+/** Returns `shop/web`, or `shop/web/2` for a task. */
 export function logsOf(place: Extract<Place, { readonly service: string }>): string {
   if (place.kind !== "task") return place.service;
   const { namespace, name: service } = paramsOf(place.service);

@@ -1,8 +1,10 @@
+// Relates alerts to the services and tasks that they affect, and merges repeated doctor findings.
+
 import type { Attention, DoctorView, LiveService, LiveTask } from "../../api/contract/index.ts";
 import type { Mirror } from "./mirror.ts";
 import { isUnheard, serviceOf } from "./objects.ts";
 
-/** What needs a person about a service, its ports, and the silent machines of these of its tasks. */
+/** Returns the alerts of a service, of its ports, and of the unreachable nodes that run `tasks`. */
 export function needsOf(
   service: string,
   mirror: Mirror,
@@ -11,21 +13,21 @@ export function needsOf(
   const silent = new Set(tasks.filter(isUnheard).map(({ node }) => node));
   const causes = [...silent].flatMap((node) => {
     const own = mirror.attentionOf(`node/${node}`);
-    // Voters that are missing for a quorum are told of there.
+    // Unreachable voters are covered by the quorum alert.
     return own.length > 0 ? own : [toldAs("no_quorum", "cluster", mirror) ?? []].flat();
   });
   const ports = closedPortsOf(service, mirror);
   return [...mirror.attentionOf(`service/${service}`), ...ports, ...new Set(causes)];
 }
 
-/** They are told of the machines that cannot open them. */
+/** Port alerts belong to the nodes that cannot open the port. */
 export function closedPortsOf(service: string, mirror: Mirror): readonly Attention[] {
   return mirror.attention.all.filter(
     ({ id, reason }) => reason === "port_closed" && id.endsWith(`:${service}`),
   );
 }
 
-/** Those that end again and again, also in the moments in which they run. */
+/** Returns the tasks in a crash loop, including those that are running at the moment. */
 export function loopingTasks({ id }: LiveService, mirror: Mirror): readonly LiveTask[] {
   const loop = toldAs("crash_loop", `service/${id}`, mirror);
   if (loop === undefined) return [];
@@ -36,7 +38,7 @@ export function loopingTasks({ id }: LiveService, mirror: Mirror): readonly Live
     .slice(0, loop.tasks);
 }
 
-/** Of a task that does not serve yet: whether it is one of those that are told of as not listening. */
+/** Whether a task that is not serving yet is covered by a `not_listening` alert. */
 export function isNotListening(task: LiveTask, mirror: Mirror): boolean {
   const isTold = toldAs("not_listening", `service/${serviceOf(task)}`, mirror) !== undefined;
   return isTold && task.status === "running" && task.message !== "";
@@ -48,7 +50,7 @@ function toldAs(reason: string, object: string, mirror: Mirror): Attention | und
 
 type Finding = DoctorView["findings"][number];
 
-/** Of those that differ only by their machine the first, with the machines of the others. */
+/** Merges findings that differ only by node name. `alsoOn` lists the other nodes. */
 export function mergedFindings(
   findings: readonly Finding[],
   machines: readonly string[],

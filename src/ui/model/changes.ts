@@ -9,10 +9,10 @@ import type { Verb } from "./keys.ts";
 import type { Mirror } from "./mirror.ts";
 import type { Place } from "./places.ts";
 
-/** What a view can ask of the cluster. `service` is `shop/web`, `node` a machine's name. */
+/** A change that the UIs can submit. `service` is a key such as `shop/web`, and `node` a name. */
 export type Change =
   | { readonly kind: "scale"; readonly service: string; readonly replicas: number }
-  /** Without a revision: the newest that did not fail and is made of something else. */
+  /** Defaults to the newest revision that did not fail and has a different template. */
   | { readonly kind: "rollback"; readonly service: string; readonly revision?: number }
   | {
       readonly kind: "restart" | "stop" | "start" | "resume_rollout" | "remove";
@@ -23,7 +23,7 @@ export type Change =
 
 export const mostReplicas = 10_000;
 
-/** The word on its button, and the key that asks for it. */
+/** The button label and shortcut action of each change. */
 export const changeKinds: Readonly<
   Record<Change["kind"], { readonly label: string; readonly verb: Verb }>
 > = {
@@ -32,21 +32,21 @@ export const changeKinds: Readonly<
   restart: { label: "Restart", verb: "restart" },
   stop: { label: "Stop", verb: "stop" },
   start: { label: "Start", verb: "stop" },
-  resume_rollout: { label: "Go on", verb: "goOn" },
+  resume_rollout: { label: "Resume", verb: "goOn" },
   remove: { label: "Remove", verb: "remove" },
   drain: { label: "Drain", verb: "restart" },
   resume_node: { label: "Resume", verb: "undo" },
   remove_node: { label: "Remove", verb: "remove" },
-  cancel_waiting: { label: "Take back", verb: "remove" },
+  cancel_waiting: { label: "Discard", verb: "remove" },
   apply_waiting: { label: "Apply", verb: "goOn" },
 };
 
-/** Whether the cluster would let them; what they see is of their own namespaces. */
+/** Checks only the role, since a user sees only the namespaces of their token. */
 export function mayChange({ role }: Pick<Whoami, "role">, change: Change): boolean {
   return role === "admin" || (role === "deploy" && !("node" in change));
 }
 
-/** What makes sense for it as it is. A scale starts from the present number. */
+/** Returns the changes that apply to a service now. Scaling starts from the current count. */
 export function changesOfService(live: LiveService): readonly Change[] {
   const { id: service, mode, isStopped, rollout, revision, desired, completed } = live;
   const offered: readonly (Change | false)[] = [
@@ -61,7 +61,7 @@ export function changesOfService(live: LiveService): readonly Change[] {
   return offered.filter((change) => change !== false);
 }
 
-/** A scale from the number that a remedy names, where one does. */
+/** Presets a scale change to the replica count that an alert suggests, if any. */
 export function asRemedied(change: Change, mirror: Mirror): Change {
   if (change.kind !== "scale") return change;
   const actions = mirror.attentionOf(`service/${change.service}`).flatMap((it) => it.actions);
@@ -81,7 +81,7 @@ export function changesOfWaiting({ number, state }: LiveIntent): readonly Change
   return state === "refused" ? [{ kind: "apply_waiting", number }, cancel] : [cancel];
 }
 
-/** What an action of attention comes to in a view. With neither, the view shows its command. */
+/** Maps an alert action to a change or a route. With neither, the UI shows its command. */
 export function meaningOf({ kind, target, replicas }: Action): {
   readonly change?: Change;
   readonly place?: Place;

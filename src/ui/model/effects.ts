@@ -1,3 +1,5 @@
+// Describes the scheduler's what-if plan for a change, for the confirmation dialogs.
+
 import type { PendingView, WhatIfView } from "../../api/contract/index.ts";
 import { counted } from "../../lib/index.ts";
 import type { Phrase } from "./words.ts";
@@ -8,11 +10,11 @@ export const plain = (text: string): Phrase => ({ text, tone: "plain" });
 export const warning = (text: string): Phrase => ({ text, tone: "warning" });
 
 /**
- * Without the moves that are in `anyway`, the plan for no change at all: those of an update under
- * way, or of a lost machine. That a task leaves `emptied` is always the change's doing.
+ * Removes the moves that `baseline`, the plan without any change, also has: those of a running
+ * update or a lost node. Moves off `drainedNode` always count.
  */
 export function ownPart(plan: WhatIfView, anyway: WhatIfView, emptied?: string): WhatIfView {
-  // Not by where a task goes: the change may take the room that it would have had.
+  // Ignores the destination, which the change may affect.
   const keyOf = (service: string, { slot, from, to }: Move) =>
     JSON.stringify([service, slot, from, to === null]);
   const known = new Set(
@@ -28,8 +30,8 @@ export function ownPart(plan: WhatIfView, anyway: WhatIfView, emptied?: string):
 }
 
 /**
- * What the scheduler would do, in sentences: one for each kind of move of each service. What would
- * have no place is told of the services concerned only: others may have none as it is.
+ * Returns a sentence per service and kind of move. Pending tasks are listed only for the affected
+ * services, since others may be pending already.
  */
 export function effectOf(
   { services, pending, isComplete }: WhatIfView,
@@ -53,7 +55,7 @@ export function effectOf(
   return [
     ...homeless(pending.filter(({ service }) => isConcerned(service))),
     ...moves,
-    ...(isComplete ? [] : [warning("More would follow than could be played through.")]),
+    ...(isComplete ? [] : [warning("The simulation was cut short: more changes would follow.")]),
   ];
 }
 
@@ -61,12 +63,12 @@ function homeless(pending: readonly PendingView[]): readonly Phrase[] {
   const unplaceable = pending.filter(({ cause }) => cause === "unplaceable");
   return [...Map.groupBy(unplaceable, ({ service }) => service)].map(([service, tasks]) => {
     const help = tasks[0]?.wouldHelp ? ` Would be placed by: ${tasks[0].wouldHelp}.` : "";
-    const text = `${service}: ${counted(tasks.length, "task")} would have no place.${help}`;
+    const text = `${service}: ${counted(tasks.length, "task")} would be pending.${help}`;
     return { text, tone: "broken" };
   });
 }
 
-/** `n1, n2, n3, n4 and 7 more`, each once. */
+/** Formats distinct names as `n1, n2, n3, n4 and 7 more`. */
 export function some(names: readonly string[]): string {
   const distinct = [...new Set(names)];
   const more = distinct.length > 4 ? ` and ${distinct.length - 4} more` : "";

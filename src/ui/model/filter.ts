@@ -3,8 +3,8 @@ import type { Mirror } from "./mirror.ts";
 import { machineState, serviceState, shownState } from "./words.ts";
 
 /**
- * What is typed after `/`: every word has to be in a row, in any letter case, and none that begins
- * with `!`. `a|b` is either.
+ * Compiles the row filter typed after `/`. Every word must match, ignoring case. `!word` excludes,
+ * and `a|b` matches either.
  */
 export function filterOf(typed: string): (text: string) => boolean {
   const terms = typed
@@ -26,7 +26,7 @@ export function filterOf(typed: string): (text: string) => boolean {
   };
 }
 
-/** What a filter looks at in each kind of row. */
+/** The searchable text of each kind of row. */
 export const searched = {
   service: (service: LiveService, mirror: Mirror): string =>
     [

@@ -1,9 +1,11 @@
+// Follows task logs for the UIs, and reconnects without duplicating lines.
+
 import type { LogEntry } from "../../api/contract/index.ts";
 import { codeOf, messageOf } from "../../lib/index.ts";
 import type { LogLines } from "./log-lines.ts";
 import { keepTrying, type Lasting } from "./retry.ts";
 
-/** Opens the followed logs of a choice of tasks: their last lines, or all from `since` on. */
+/** Opens a log stream, starting with the last lines or at `since`. */
 export type LogsPort = (asked: {
   readonly since: string | undefined;
   readonly signal: AbortSignal;
@@ -11,13 +13,13 @@ export type LogsPort = (asked: {
 
 export type LogsBreak = {
   readonly reason: string;
-  /** Asking again would get the same answer, and is not done. */
+  /** Access was denied, so there is no retry. */
   readonly isRefused: boolean;
 };
 
 /**
- * Fills `lines` until `signal` aborts, and goes on after a break with no line twice. `tell` is
- * called after each line, and with each break. Never rejects.
+ * Fills `lines` until `signal` aborts. `onUpdate` is called after each line and each interruption.
+ * Never rejects.
  */
 export function followLogs(
   open: LogsPort,

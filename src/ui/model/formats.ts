@@ -1,3 +1,5 @@
+// Compact formats for metrics, ages and image names in the UIs.
+
 // biome-ignore-all lint/style/noRestrictedGlobals: reads the given times, no clock
 
 import {
@@ -9,7 +11,7 @@ import {
   formatNumber,
 } from "../../lib/units.ts";
 
-/** What is not known is this, never 0. */
+/** The placeholder for a missing value, which must not be shown as 0. */
 export const unknown = "-";
 
 type Figure = number | null | undefined;
@@ -21,18 +23,18 @@ function known(format: (figure: number) => string): (figure: Figure) => string {
 /** Binary units: `96M`, `1.5G`. */
 export const sizeText: (bytes: Figure) => string = known(formatBytesCompact);
 
-/** Thousandths of a core as cores: `0.02`, `1.50`, `12.0`. */
+/** Formats millicores as cores: `0.02`, `1.50`, `12.0`. */
 export const cpuText: (millis: Figure) => string = known(formatCpuUsage);
 
-/** The same in a view, where `0.00` would say that nothing runs. */
+/** Shows `<0.01` instead of `0.00`, which would suggest that nothing is running. */
 export const cpuUseText: (millis: Figure) => string = known((millis) =>
   millis < 5 ? "<0.01" : cpuText(millis),
 );
 
-/** Of what is reserved, or there: `0.5`, `4`. */
+/** For reservations and capacities: `0.5`, `4`. */
 export const coresText: (millis: Figure) => string = known(formatCpusCompact);
 
-/** So many a second, without the unit: `0.4`, `182`, `1.2k`. What is not nothing is never 0. */
+/** A per-second rate without its unit: `0.4`, `182`, `1.2k`. A nonzero rate never rounds to 0. */
 export const rateText: (perSecond: Figure) => string = known((rate) => {
   if (rate > 0 && rate < 0.05) return "<0.1";
   return rate < 999.5 ? formatNumber(rate) : `${formatNumber(rate / 1_000)}k`;
@@ -53,17 +55,17 @@ export function ageText(since: string | null, nowMs: number): string {
   return since === null ? unknown : formatDurationCompact(nowMs - msOf(since));
 }
 
-/** Of a time in RFC 3339. */
+/** Parses an RFC 3339 time. */
 export function msOf(time: string): number {
   return Date.parse(time);
 }
 
-/** With a digest shortened to what tells it apart. */
+/** Shortens the digest to 12 characters. */
 export function shortImage(image: string): string {
   return image.replace(/(@(?:sha256|content):[a-f0-9]{12})[a-f0-9]+$/, "$1");
 }
 
-/** Without the digest where a tag says more to a person. */
+/** Drops the digest if there is a tag. */
 export function imageText(image: string): string {
   return shortImage(image.replace(/(:[^/:@]+)@.*$/, "$1"));
 }

@@ -1,17 +1,18 @@
+// Resolves the text of the `:` prompt to screens, services, tasks and nodes.
+
 import type { Mirror } from "./mirror.ts";
 import { type Place, placeOfTask } from "./places.ts";
 
-/** One answer to what is typed after `:`. */
 export type Destination = {
-  /** As it could be typed in full. */
+  /** The completed input. */
   readonly text: string;
-  /** `view`, `service`, `machine`, … */
+  /** `view`, `service`, `node` and so on. */
   readonly what: string;
   readonly place: Place;
 };
 
 type View = {
-  /** Its own first, then those that people know from k9s and kubectl. */
+  /** The canonical name, then aliases such as those of k9s and kubectl. */
   readonly names: string;
   readonly place?: Place;
   readonly ofNamespace?: (namespace: string) => Place;
@@ -30,7 +31,7 @@ const views: readonly View[] = [
     place: { kind: "tasks" },
     ofNamespace: (namespace) => ({ kind: "tasks", namespace }),
   },
-  { names: "machines machine nodes node no", place: { kind: "machines" } },
+  { names: "nodes node no machines machine", place: { kind: "machines" } },
   { names: "namespaces namespace ns", place: { kind: "namespaces" } },
   {
     names: "events event ev",
@@ -45,13 +46,15 @@ const views: readonly View[] = [
   },
   { names: "why", ofService: (service) => ({ kind: "why", service }) },
   { names: "history rs", ofService: (service) => ({ kind: "history", service }) },
-  { names: "waiting queue", place: { kind: "waiting" } },
+  { names: "queue waiting", place: { kind: "waiting" } },
   { names: "doctor", place: { kind: "doctor" } },
 ];
 
 type Candidate = Destination & { readonly names: readonly string[] };
 
-/** Where `typed` may lead, the best first: `po`, `po shop`, `web`, `web.2`, `n1`, `logs web`. */
+/**
+ * Returns the matches, best first, for input such as `po`, `po shop`, `web.2`, `n1` or `logs web`.
+ */
 export function destinations(typed: string, mirror: Mirror, most = 8): readonly Destination[] {
   const [first = "", second] = typed.trim().toLowerCase().split(/\s+/);
   const view = views.find(({ names }) => names.split(" ").includes(first));
@@ -66,7 +69,7 @@ export function destinations(typed: string, mirror: Mirror, most = 8): readonly 
     .map(({ candidate: { text, what, place } }) => ({ text, what, place }));
 }
 
-/** The whole name, its beginning, a part of it; -1 for none. */
+/** 0 for an exact match, 1 for a prefix, 2 for a substring, and -1 for none. */
 function rankOf(names: readonly string[], sought: string): number {
   const lower = names.map((name) => name.toLowerCase());
   return [
@@ -94,7 +97,7 @@ function everything(mirror: Mirror, hasTasks: boolean): readonly Candidate[] {
     ...mirror.services.all.map(({ id, name }) =>
       named("service", { kind: "service", service: id }, id, name),
     ),
-    ...mirror.nodes.all.map(({ name }) => named("machine", { kind: "machine", name }, name)),
+    ...mirror.nodes.all.map(({ name }) => named("node", { kind: "machine", name }, name)),
     ...namespacesOf(mirror).map((namespace) =>
       named("namespace", { kind: "services", namespace }, namespace),
     ),

@@ -1,6 +1,6 @@
 /**
- * What the page and the terminal view share, so that they have the same places, words and keys.
- * It runs in a browser, too: of the API it takes types only.
+ * The model that the dashboard and the terminal UI share: routes, labels, shortcuts and live state.
+ * It also runs in browsers, so it imports only types from the API.
  */
 
 export { mergedFindings, needsOf } from "./causes.ts";

@@ -1,10 +1,13 @@
+// The client of the watch API: keeps a mirror of the cluster current, and tracks the connection
+// state.
+
 import type { WatchDocument } from "../../api/contract/index.ts";
 import { Cell, type Clock, codeOf, messageOf, type ReadableCell } from "../../lib/index.ts";
 import { msOf } from "./formats.ts";
 import { Mirror } from "./mirror.ts";
 import { keepTrying } from "./retry.ts";
 
-/** Opens the watch, from where `after` says or with a snapshot. */
+/** Opens the watch, resuming from `after` or starting with a snapshot. */
 export type WatchPort = (asked: {
   readonly after: string | undefined;
   readonly signal: AbortSignal;
@@ -15,24 +18,24 @@ export type Link =
   | { readonly kind: "live" }
   | {
       readonly kind: "cut_off";
-      /** When the last document came; undefined where none has. */
+      /** The time of the last document, if any. */
       readonly asOfMs: number | undefined;
       readonly reason: string;
-      /** Of the API's problem, such as `unauthorized`. */
+      /** The API error code, such as `unauthorized`. */
       readonly code: string | undefined;
     };
 
-/** What a view has to say about itself before all else. */
+/** The overall state, which a UI shows before any data. */
 export type Condition = "connecting" | "cut_off" | "no_quorum" | "empty" | "live";
 
-/** A sign of life comes every ten seconds; a slow line may take a while over one. */
+/** Heartbeats come every ten seconds. The margin allows for a slow link. */
 export const silenceMs = 25_000;
 
-/** The cluster as it is now, for as long as {@link follow} runs. */
+/** Stays current while {@link follow} runs. */
 export class Live {
   readonly mirror: Mirror = new Mirror();
   readonly #changes = new Cell(0);
-  /** Counts up whenever mirror or link have changed. */
+  /** Increments when the mirror or the connection state changes. */
   readonly changes: ReadableCell<number> = this.#changes;
   link: Link = { kind: "connecting" };
   readonly #watch: WatchPort;
@@ -51,12 +54,12 @@ export class Live {
     return this.mirror.services.all.length === 0 ? "empty" : "live";
   }
 
-  /** By the cluster's clock, so that ages are right on a laptop whose own is not. */
+  /** Uses the cluster's clock, so that ages are right even if the client's clock is wrong. */
   now(): number {
     return this.#clock.now() + this.#aheadMs;
   }
 
-  /** Until `signal` aborts; never rejects. Called again, it goes on where it was. */
+  /** Runs until `signal` aborts, and never rejects. A later call resumes the watch. */
   follow(signal: AbortSignal): Promise<void> {
     return keepTrying(
       () => this.#listen(signal),
@@ -85,7 +88,7 @@ export class Live {
         await this.#clock.sleep(leftMs, { signal });
         leftMs = heardMs + silenceMs - this.#clock.monotonic();
       }
-      throw new Error(`No sign of life for ${silenceMs / 1_000} seconds.`);
+      throw new Error(`No heartbeat for ${silenceMs / 1_000} seconds.`);
     };
     await Promise.race([read(), untilSilent()]).finally(() => over.abort());
   }
@@ -94,7 +97,7 @@ export class Live {
     const isNews = document.kind !== "alive" || this.link.kind !== "live";
     this.mirror.apply(document);
     this.#heardMs = msOf(document.time);
-    // A document that was long on its way would set the clock back: small differences are ignored.
+    // Small offsets are ignored, since a delayed document would set the clock back.
     const aheadMs = this.#heardMs - this.#clock.now();
     this.#aheadMs = Math.abs(aheadMs) < 2_000 ? 0 : aheadMs;
     this.link = { kind: "live" };

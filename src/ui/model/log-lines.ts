@@ -1,22 +1,24 @@
+// A bounded buffer that orders the log lines of many tasks by time.
+
 import type { LogEntry } from "../../api/contract/index.ts";
 
-/** `id` counts up in the order of arrival. */
+/** `id` increases in arrival order. */
 export type LogLine = LogEntry & { readonly id: number };
 
 const mostLines = 10_000;
 const longestLine = 4_096;
 
-/** Colours, moves of the cursor, titles and links, as programs print them for a terminal. */
-// biome-ignore lint/suspicious/noControlCharactersInRegex: they are what it finds
+/** ANSI escape sequences for colours, cursor movement, titles and links. */
+// biome-ignore lint/suspicious/noControlCharactersInRegex: the pattern matches escape sequences
 const escapes = /\x1b(?:\[[0-?]*[ -/]*[@-~]|\][^\x07\x1b]*(?:\x07|\x1b\\)|[()][0-9A-Z])/g;
 
-/** The newest lines of many tasks, in the order of their times; at most some 40 MB. */
+/** Holds at most about 40 MB. */
 export class LogLines {
-  /** The oldest first. The same array from change to change. */
+  /** Oldest first. Mutated in place. */
   readonly all: LogLine[] = [];
-  /** How many have had to make room. */
+  /** The number of evicted lines. */
   dropped = 0;
-  /** Machines that do not answer, so that their lines are missing. */
+  /** Unreachable nodes, whose lines are missing. */
   readonly missing: Set<string> = new Set();
   readonly #most: number;
   #count = 0;
@@ -26,7 +28,7 @@ export class LogLines {
   }
 
   add(entry: LogEntry): void {
-    // Why a log is unreadable is shown in its place.
+    // An `unreadable` entry is kept as a line, to show the cause.
     if (entry.stream === "missing" && entry.reason !== "unreadable") {
       this.missing.add(entry.node);
       return;
@@ -35,7 +37,7 @@ export class LogLines {
     this.#count += 1;
     const line = { ...entry, text: textOf(entry.text), id: this.#count };
     this.all.splice(this.placeAfter(entry.time), 0, line);
-    // A tenth at once: to take one from the front moves all others.
+    // Evict a tenth at a time, since removing from the front shifts the whole array.
     if (this.all.length > this.#most) {
       this.dropped += this.all.splice(0, Math.ceil(this.#most / 10)).length;
     }
@@ -56,7 +58,7 @@ export class LogLines {
 function textOf(printed: string): string {
   const text = printed.replace(escapes, "").replace(/\r$/, "");
   if (text.length <= longestLine) return text;
-  // Joined anew, as a slice would keep the whole in memory.
+  // Copied, because a slice would keep the whole string in memory.
   const kept = [...text.slice(0, longestLine).toWellFormed()].join("");
   return `${kept} [${text.length - longestLine} more characters]`;
 }

@@ -1,3 +1,5 @@
+// The client-side copy of the watch rows, sorted and indexed for display.
+
 import type {
   Attention,
   EventView,
@@ -11,7 +13,7 @@ import type {
 import { isGivenUp, serviceOf } from "./objects.ts";
 import { byName, byText, GroupedRows, type Order, type Rows, SortedRows } from "./sorted-rows.ts";
 
-/** What is to stop comes last in its service, and what is given up last of all. */
+/** Stopping tasks sort last within their service, and lost tasks last overall. */
 const taskOrder: Order<LiveTask> = (a, b) =>
   Number(isGivenUp(a)) - Number(isGivenUp(b)) ||
   byName(a.namespace, b.namespace) ||
@@ -25,13 +27,13 @@ const attentionOrder: Order<Attention> = (a, b) =>
   byText(a.severity, b.severity) || byName(a.object, b.object);
 
 /**
- * What a watch has told so far. It is changed in place, so that a document costs what it says and
- * not what there is; a row that differs is another object, and so is each list that has it.
+ * Updated in place, so that a document costs in proportion to its size. A changed row gets a new
+ * identity, as does every list that contains it.
  */
 export class Mirror {
   /** Undefined until the first snapshot. */
   cluster: LiveCluster | undefined;
-  /** Where the watch goes on. */
+  /** The index from which the watch resumes. */
   index: string | undefined;
 
   readonly #attention = new SortedRows(attentionOrder);
@@ -46,26 +48,26 @@ export class Mirror {
   readonly #tasksByService = new GroupedRows(serviceOf, taskOrder);
   readonly #tasksByNode = new GroupedRows(({ node }) => node, taskOrder);
 
-  /** What is broken before what only waits for a person. */
+  /** Sorted by severity, worst first. */
   readonly attention: Rows<Attention> = this.#attention;
   readonly services: Rows<LiveService> = this.#services;
   readonly tasks: Rows<LiveTask> = this.#tasks;
   readonly nodes: Rows<LiveNode> = this.#nodes;
   readonly intents: Rows<LiveIntent> = this.#intents;
-  /** The newest first. */
+  /** Newest first. */
   readonly events: Rows<EventView> = this.#events;
 
-  /** `shop/web`. */
+  /** Takes a key such as `shop/web`. */
   tasksOf(service: string): readonly LiveTask[] {
     return this.#tasksByService.of(service);
   }
 
-  /** By the machine's name. */
+  /** Takes a node name. */
   tasksOn(node: string): readonly LiveTask[] {
     return this.#tasksByNode.of(node);
   }
 
-  /** `service/shop/web`, `node/n1` or `cluster`. */
+  /** Takes `service/shop/web`, `node/n1` or `cluster`. */
   attentionOf(object: string): readonly Attention[] {
     return this.#attentionByObject.of(object);
   }

@@ -1,14 +1,19 @@
+// Aggregates services and alerts into one row per namespace.
+
 import type { Attention, LiveService } from "../../api/contract/index.ts";
 import type { Mirror } from "./mirror.ts";
 
 export type NamespaceRow = {
-  /** Its name. */
+  /** The namespace's name. */
   readonly id: string;
   readonly services: readonly LiveService[];
-  /** What one service has too many, as during an update, does not make up for what another lacks. */
+  /**
+   * Capped per service, so that surplus tasks during an update do not hide another service's
+   * shortfall.
+   */
   readonly running: number;
   readonly desired: number;
-  /** The worst first. */
+  /** Worst first. */
   readonly needs: readonly Attention[];
 };
 

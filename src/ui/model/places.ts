@@ -1,29 +1,37 @@
 import type { LiveTask } from "../../api/contract/index.ts";
 import { objectName, serviceOf } from "./objects.ts";
 
-/** Where somebody can be. `service` is always `shop/web`. */
+/**
+ * A screen of the UIs, with its parameters. `service` is a key such as `shop/web`. The kinds appear
+ * in dashboard URLs: `machine` is a node, and `waiting` the change queue.
+ */
 export type Place =
   | { readonly kind: "overview" }
   | { readonly kind: "namespaces" }
   | { readonly kind: "services"; readonly namespace?: string }
   | { readonly kind: "tasks"; readonly namespace?: string }
   | { readonly kind: "service"; readonly service: string }
-  /** By its name, `web.2`; of two in one place the one with this id, else the newer. */
+  /**
+   * `name` is like `web.2`. If the slot has two tasks, `id` picks one; the default is the newer.
+   */
   | { readonly kind: "task"; readonly service: string; readonly name: string; readonly id?: string }
   | { readonly kind: "machines" }
   | { readonly kind: "machine"; readonly name: string }
   /** `shop/web`, `shop/web.2` or `node/n1`. */
   | { readonly kind: "events"; readonly object?: string }
-  /** `shop/web` or `shop/web/2` each; none: all of the namespace, or of the cluster. */
+  /**
+   * Each object is like `shop/web` or `shop/web/2`. With none, all tasks of the namespace or
+   * cluster.
+   */
   | {
       readonly kind: "logs";
       readonly objects: readonly string[];
       readonly namespace?: string;
-      /** Of a pod; absent: its main one. */
+      /** A container of a pod. Defaults to the main one. */
       readonly container?: string;
     }
   | { readonly kind: "history"; readonly service: string }
-  /** `task`: only of `web.2`. `at`: as it was then. */
+  /** `task` limits it to one task, and `at` shows a past time. */
   | { readonly kind: "why"; readonly service: string; readonly task?: string; readonly at?: string }
   | { readonly kind: "waiting" }
   | { readonly kind: "doctor" };
@@ -32,7 +40,7 @@ export function placeOfTask(task: LiveTask): Place {
   return { kind: "task", service: serviceOf(task), name: task.name, id: task.id };
 }
 
-/** The task that a place means now: once it is gone, its successor. */
+/** Resolves a task route to that task, or to its replacement. */
 export function taskAt(
   { name, id }: { readonly name: string; readonly id?: string },
   ofService: readonly LiveTask[],
@@ -44,7 +52,9 @@ export function taskAt(
   );
 }
 
-/** Of `service/shop/web`, `task/shop/web.2` or `node/n1`; of the cluster, its machines. */
+/**
+ * Takes `service/shop/web`, `task/shop/web.2` or `node/n1`. Anything else leads to the node list.
+ */
 export function placeOfObject(object: string): Place {
   const rest = objectName(object);
   if (object.startsWith("service/")) return { kind: "service", service: rest };
@@ -53,7 +63,7 @@ export function placeOfObject(object: string): Place {
   return { kind: "task", service: rest.replace(/\.[^.]*$/, ""), name: objectName(rest) };
 }
 
-/** The way to it in words: `services`, `shop/web`, `why`. */
+/** Returns breadcrumbs such as `services`, `shop/web`, `why`. */
 export function crumbsOf(place: Place): readonly string[] {
   const some = (...words: (string | undefined)[]) => words.filter((word) => word !== undefined);
   switch (place.kind) {
@@ -65,7 +75,7 @@ export function crumbsOf(place: Place): readonly string[] {
     case "task":
       return ["services", place.service, place.name];
     case "machine":
-      return ["machines", place.name];
+      return ["nodes", place.name];
     case "events":
       return some("events", place.object);
     case "logs":
@@ -75,7 +85,7 @@ export function crumbsOf(place: Place): readonly string[] {
     case "why":
       return some("services", place.service, place.task, "why");
     case "waiting":
-      return ["waiting changes"];
+      return ["queued changes"];
     default:
       return [place.kind];
   }

@@ -1,30 +1,31 @@
+// Polls the API for the UIs, and indexes the latest metrics.
+
 import type { Figures, FiguresView, LiveTask } from "../../api/contract/index.ts";
 import { backoffMs, messageOf } from "../../lib/index.ts";
 import { msOf, percentText } from "./formats.ts";
 import { objectName } from "./objects.ts";
 import type { Lasting } from "./retry.ts";
 
-/** Machines measure so often. */
+/** The nodes' sampling interval. */
 export const figuresEveryMs = 10_000;
-/** They do it when their clocks show a full ten seconds, and so much later all are done. */
+/** Nodes sample at multiples of ten seconds, and all have finished this much later. */
 const measuredMs = 800;
-/** A timer that is a little early would else ask twice. */
+/** Keeps a timer that fires early from polling twice. */
 const spareMs = 200;
 
-/** An answer, or why there is none. */
 export type Polled<T> =
   | { readonly value: T; readonly error?: undefined }
   | { readonly value?: undefined; readonly error: string };
 
 type Pace<T> = Lasting & {
   readonly everyMs: number;
-  /** In place of `everyMs`, where an answer tells when there will be news. */
+  /** Overrides `everyMs`, for a response that indicates when new data is due. */
   readonly pauseAfter?: (answer: T) => number;
 };
 
 /**
- * Asks at once and then `everyMs` after each answer, more seldom while that fails, until `signal`
- * aborts. Never rejects.
+ * Polls at once, then `everyMs` after each response, backing off on errors. Runs until `signal`
+ * aborts, and never rejects.
  */
 export async function poll<T>(
   ask: (signal: AbortSignal) => Promise<T>,
@@ -48,17 +49,19 @@ export async function poll<T>(
   }
 }
 
-/** In per cent; unknown without requests. */
+/** Null if there are no requests. */
 export function failedShare(failures?: number | null, requests?: number | null): number | null {
   return requests && typeof failures === "number" ? (100 * failures) / requests : null;
 }
 
-/** The newest figures, by what they are of. Without an answer none is known. */
+/** The latest metrics by object. Empty if there is no response. */
 export class FigureIndex {
   readonly #rows: ReadonlyMap<string, Figures>;
-  /** Machines whose share is missing. */
+  /** Nodes whose metrics are missing. */
   readonly unreachable: readonly string[];
-  /** Of `shop/web`, `9% of requests fail`: where it is one in a hundred or more, the worst first. */
+  /**
+   * Maps services with at least 1% failures, worst first, to a text such as `9% of requests fail`.
+   */
   readonly failing: ReadonlyMap<string, string>;
 
   constructor(view?: FiguresView) {
@@ -82,13 +85,16 @@ export class FigureIndex {
     return this.#rows.get(object);
   }
 
-  /** By its id: during an update two tasks have one name. */
+  /** Looks up by id, since two tasks share a name during an update. */
   ofTask({ id }: Pick<LiveTask, "id">): Figures | undefined {
     return this.#rows.get(id);
   }
 }
 
-/** Tells figures as soon as they are measured. Old ones are never shown as the present. */
+/**
+ * Polls just after each sample. A failed poll yields an empty index, so stale metrics are never
+ * shown.
+ */
 export function pollFigures(
   ask: (signal: AbortSignal) => Promise<FiguresView>,
   tell: (figures: FigureIndex) => void,

@@ -8,18 +8,21 @@ import type { Mirror } from "./mirror.ts";
 import { paramsOf, serviceOf } from "./objects.ts";
 import type { Phrase } from "./words.ts";
 
-/** A change with all that somebody should know before saying yes. */
+/** The content of a confirmation dialog: a change, its predicted effect, and how to submit it. */
 export type Question = {
   /** Names the object: `Scale shop/web from 3 to 5?` */
   readonly title: string;
-  /** On the button that does it. */
+  /** The label of the confirm button. */
   readonly label: string;
   readonly effect: readonly (Phrase & ChangeLine)[];
-  /** Does the same, in any folder. */
+  /** The equivalent CLI command, which works in any directory. */
   readonly command: string;
-  /** Of what cannot be taken back: the name that has to be typed first. */
+  /** For irreversible changes, the name that the user must type first. */
   readonly nameToType?: string;
-  /** Resolves with a sentence on what was done, or that it waits for a quorum. @throws ApiError */
+  /**
+   * Submits the change. Resolves with a message that it was made or queued.
+   * @throws ApiError
+   */
   perform(signal: AbortSignal): Promise<string>;
 };
 
@@ -38,9 +41,9 @@ const query = { queue: "true" } as const;
 const nothingSupposed = { services: [], scale: [], kill: [], addNodes: [] };
 
 /**
- * Finds out what a change would do; changes nothing. It is made only while the service is as it is
- * now: else the cluster refuses it, and says what has changed.
- * @throws CodedError where it cannot be made.
+ * Previews a change without making it. `perform` is conditional on the service's current version,
+ * so the cluster rejects it after a concurrent change.
+ * @throws CodedError if the change is not possible
  */
 export async function questionOf(change: Change, asking: Asking): Promise<Question> {
   const { done, send, ...question } = await draftOf(change, asking);
@@ -50,7 +53,7 @@ export async function questionOf(change: Change, asking: Asking): Promise<Questi
     ...question,
     label: changeKinds[change.kind].label,
     effect: [
-      ...(waits ? [warning("It waits until there is a quorum.")] : []),
+      ...(waits ? [warning("It will be queued until there is a quorum.")] : []),
       ...("service" in change ? queuedFor(change.service, asking.mirror) : []),
       ...question.effect,
     ],
@@ -62,11 +65,11 @@ export async function questionOf(change: Change, asking: Asking): Promise<Questi
   };
 }
 
-/** A question is made of what is agreed, which these will have changed by then. */
+/** The preview uses the committed state, which queued changes will modify first. */
 function queuedFor(service: string, { intents }: Mirror): readonly Phrase[] {
   return intents.all
     .filter(({ state, services }) => state === "waiting" && services.includes(service))
-    .map(({ change }) => warning(`"${change}" waits already, and is not counted in here.`));
+    .map(({ change }) => warning(`"${change}" is already queued, and is not included in this preview.`));
 }
 
 async function draftOf(change: Change, asking: Asking): Promise<Draft> {
@@ -79,10 +82,10 @@ async function draftOf(change: Change, asking: Asking): Promise<Draft> {
 }
 
 function gone(what: string): never {
-  throw new CodedError("not_found", `There is no ${what} any more.`);
+  throw new CodedError("not_found", `The ${what} no longer exists.`);
 }
 
-/** What would happen because of what is supposed, and not without it. */
+/** Plans a scenario, without the moves that would happen anyway. */
 async function planOf(
   supposed: object,
   { client, signal }: Asking,
@@ -99,7 +102,7 @@ async function scaling(
   asking: Asking,
 ): Promise<Draft> {
   if (!Number.isInteger(replicas) || replicas < 0 || replicas > mostReplicas) {
-    throw new CodedError("invalid", `Replicas are a whole number from 0 to ${mostReplicas}.`);
+    throw new CodedError("invalid", `The replica count must be a whole number from 0 to ${mostReplicas}.`);
   }
   const params = paramsOf(id);
   const plan = await planOf({ scale: [{ ...params, replicas }] }, asking);
@@ -128,13 +131,13 @@ async function goingBack(
     const which = wanted === undefined ? "earlier revision" : `revision ${wanted}`;
     const why =
       wanted === undefined && history.length > 1
-        ? ": each has failed, has never run, is no longer kept, or is what runs now"
+        ? ": each has failed, has never run, is no longer stored, or matches the current one"
         : "";
-    throw new CodedError("not_found", `${id} has no ${which} to go back to${why}.`);
+    throw new CodedError("not_found", `${id} has no ${which} to roll back to${why}.`);
   }
   const { revision, hasFailed, changesBack = [], fieldsBack } = target;
   if (changesBack.length === 0) {
-    throw new CodedError("conflict", `Revision ${revision} is what ${id} runs already.`);
+    throw new CodedError("conflict", `${id} already matches revision ${revision}.`);
   }
   return {
     title: `Roll ${id} back from revision ${current} to ${revision}?`,
@@ -155,14 +158,14 @@ function steering(
   { client }: Asking,
 ): Draft {
   const params = paramsOf(id);
-  const tasks = running === 0 ? "its tasks (none runs now)" : counted(running, "running task");
-  const silent = endpoints.length === 0 ? [] : [warning(`Nothing answers at ${some(endpoints)}.`)];
+  const tasks = running === 0 ? "its tasks (none is running)" : counted(running, "running task");
+  const silent = endpoints.length === 0 ? [] : [warning(`${some(endpoints)} will stop responding.`)];
   if (kind === "resume_rollout") {
     return {
-      title: `Go on with the update of ${id} to revision ${revision}?`,
+      title: `Resume the rollout of ${id} to revision ${revision}?`,
       effect: [plain(`It replaces ${counted(running - updated, "task")} of older revisions.`)],
       command: `skein rollout resume ${id}`,
-      done: `The update of ${id} goes on.`,
+      done: `Resumed the rollout of ${id}.`,
       send: (signal) =>
         client.call("steerRollout", { params, body: { action: "resume", version }, signal }),
     };
@@ -170,7 +173,7 @@ function steering(
   if (kind === "remove") {
     return {
       title: `Remove ${id}?`,
-      effect: [warning(`It ends ${tasks}, and its revisions are lost. Volumes stay.`), ...silent],
+      effect: [warning(`It stops ${tasks} and deletes the revisions. Volumes are kept.`), ...silent],
       command: `skein rm ${id}`,
       nameToType: name,
       done: `Removed ${id}.`,
@@ -180,13 +183,13 @@ function steering(
   }
   const steps = {
     restart: {
-      effect: [plain(`It replaces ${tasks} by new ones, as an update does.`)],
+      effect: [plain(`It replaces ${tasks} with new ones, like an update.`)],
       command: `skein restart ${id}`,
       done: `Restarting ${id}.`,
     },
     stop: {
       effect: [
-        warning(`It ends ${tasks}. The service stays, and can be started again.`),
+        warning(`It stops ${tasks}. The service is kept, and can be started again.`),
         ...silent,
       ],
       command: `skein stop ${id}`,
@@ -211,16 +214,16 @@ async function aboutMachine(
   asking: Asking,
 ): Promise<Draft> {
   const { client, mirror } = asking;
-  // By its id: another machine may have the name by the time of the answer.
-  const { id, status } = mirror.nodeNamed(node) ?? gone(`machine ${node}`);
+  // Use the id, since another node may have the name by the time the user confirms.
+  const { id, status } = mirror.nodeNamed(node) ?? gone(`node ${node}`);
   const params = { node: id };
   if (kind === "remove_node") {
-    // One that answers is refused until it is drained; a volume's only copy keeps either.
+    // The API refuses a live node that is not drained, and any node with a volume's only copy.
     return {
-      title: `Remove machine ${node} for good?`,
+      title: `Permanently remove node ${node}?`,
       effect: [
-        warning("It returns only by joining with a token. The data of its volumes stays behind."),
-        ...(status === "ready" ? [plain("It has to be drained first.")] : []),
+        warning("It can return only by joining with a token. Its volume data is not moved."),
+        ...(status === "ready" ? [plain("It must be drained first.")] : []),
       ],
       command: `skein node rm ${node}`,
       nameToType: node,
@@ -236,9 +239,9 @@ async function aboutMachine(
   const there = new Set(mirror.tasksOn(node).map(serviceOf));
   const effect = effectOf(plan, (each) => there.has(each));
   const then =
-    kind === "drain" ? `${node} gets no work until it is resumed.` : `${node} gets work again.`;
+    kind === "drain" ? `${node} accepts no tasks until it is resumed.` : `${node} accepts tasks again.`;
   return {
-    title: `${changeKinds[kind].label} machine ${node}?`,
+    title: `${changeKinds[kind].label} node ${node}?`,
     effect: [...effect, plain(then)],
     command: kind === "drain" ? `skein node drain ${node}` : `skein node resume ${node}`,
     done: kind === "drain" ? `Draining ${node}.` : then,
@@ -251,20 +254,20 @@ function aboutWaiting(
   { client, mirror }: Asking,
 ): Draft {
   const { change, message } =
-    mirror.intents.all.find((each) => each.number === number) ?? gone(`waiting change ${number}`);
+    mirror.intents.all.find((each) => each.number === number) ?? gone(`queued change ${number}`);
   const params = { number };
   if (kind === "cancel_waiting") {
     return {
-      title: `Take back "${change}"?`,
-      effect: [plain("It will not be made.")],
+      title: `Discard "${change}"?`,
+      effect: [plain("It will not be applied.")],
       command: `skein queue cancel ${number}`,
-      done: `Took back "${change}".`,
+      done: `Discarded "${change}".`,
       send: (signal) => client.call("cancelIntent", { params, signal }),
     };
   }
   return {
     title: `Apply "${change}"?`,
-    effect: [plain(message), warning("It is made over what others have changed since.")],
+    effect: [plain(message), warning("It overwrites changes made since it was queued.")],
     command: `skein queue apply ${number}`,
     done: `Applied "${change}".`,
     send: async (signal) => {

@@ -5,8 +5,8 @@ export type Lasting = { readonly clock: Clock; readonly signal: AbortSignal };
 const backoff = { initialMs: 250, maxMs: 8_000 };
 
 /**
- * Runs `attempt` again whenever it ends, until `signal` aborts. The pause between two doubles, and
- * is short again after one that lasted: a stream that answers and breaks at once is a failure too.
+ * Reconnects a stream with exponential backoff until `signal` aborts. The backoff resets only after
+ * a long-lived attempt, since a stream that opens and breaks at once is a failure too.
  */
 export async function keepTrying(
   attempt: () => Promise<void>,
@@ -16,7 +16,7 @@ export async function keepTrying(
   for (let retry = 0; !signal.aborted; retry += 1) {
     const startedMs = clock.monotonic();
     const error = await attempt().then(
-      () => new Error("The daemon that was asked is stopping."),
+      () => new Error("The daemon is shutting down."),
       (thrown: unknown) => thrown,
     );
     if (signal.aborted) return;

@@ -1,18 +1,20 @@
+// Sorted and grouped row collections with incremental updates.
+
 type Row = { readonly id: string };
 
-/** What readers see of rows that are kept in order. */
+/** The read-only view of sorted rows. */
 export interface Rows<T> {
-  /** In their order. The same array for as long as no row differs, and another one then. */
+  /** The array keeps its identity until a row changes. */
   readonly all: readonly T[];
   get(id: string): T | undefined;
 }
 
 export type Order<T> = (a: T, b: T) => number;
 
-/** Rows in an order that never jumps. A change looks at the logarithm of their number. */
+/** Keeps rows in a stable order. An update takes O(log n) comparisons. */
 export class SortedRows<T extends Row> implements Rows<T> {
   readonly #rows: T[] = [];
-  /** Copied when somebody looks. */
+  /** A snapshot, copied lazily. */
   #all: readonly T[] | undefined;
   readonly #byId = new Map<string, T>();
   readonly #order: Order<T>;
@@ -72,7 +74,7 @@ export class SortedRows<T extends Row> implements Rows<T> {
 
 const none: readonly never[] = [];
 
-/** The same rows once more, by something that they have in common. */
+/** A secondary index of rows by a key. */
 export class GroupedRows<T extends Row> {
   readonly #groups = new Map<string, SortedRows<T>>();
   readonly #keyOf: (row: T) => string;
@@ -87,7 +89,7 @@ export class GroupedRows<T extends Row> {
     return this.#groups.get(key)?.all ?? none;
   }
 
-  /** Either may be missing: of a row that is new, or gone. */
+  /** `old` is undefined for an insert, and `row` for a removal. */
   replace(old: T | undefined, row: T | undefined): void {
     if (old !== undefined && (row === undefined || this.#keyOf(row) !== this.#keyOf(old))) {
       const group = this.#groups.get(this.#keyOf(old));
@@ -105,13 +107,13 @@ export class GroupedRows<T extends Row> {
   }
 }
 
-/** By code units: the same in every locale. */
+/** Compares by code units, independent of the locale. */
 export function byText(a: string, b: string): number {
   if (a === b) return 0;
   return a < b ? -1 : 1;
 }
 
-/** As {@link byText}, but `n2` before `n10`. It makes no strings: thousands of tasks go by it. */
+/** Natural order, with `n2` before `n10`. Does not allocate, since it sorts thousands of tasks. */
 export function byName(a: string, b: string): number {
   if (a === b) return 0;
   let at = 0;

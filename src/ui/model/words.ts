@@ -1,3 +1,5 @@
+// The status labels and colours that both UIs show for the cluster, services, tasks and nodes.
+
 import type { Attention, LiveNode, LiveService, LiveTask } from "../../api/contract/index.ts";
 import { counted } from "../../lib/index.ts";
 import { clockText } from "../../lib/time-text.ts";
@@ -8,50 +10,52 @@ import { isGivenUp, isUnheard, serviceOf } from "./objects.ts";
 import type { FigureIndex } from "./polling.ts";
 import { byName } from "./sorted-rows.ts";
 
-/** Colour says only "look here": every state has a word, too. */
+/** Colour only draws attention: every state also has a label. */
 export type Tone = "plain" | "quiet" | "good" | "warning" | "broken";
 export type Phrase = { readonly text: string; readonly tone: Tone };
 
-/** The answer to "is all well?". What was true when the line broke is not told as true now. */
+/**
+ * Summarizes the cluster's health. While disconnected, it does not present stale state as current.
+ */
 export function titleOf({ condition, mirror, link }: Live, figures?: FigureIndex): Phrase {
   if (condition === "connecting") return { text: "Connecting", tone: "quiet" };
   if (link.kind === "cut_off") {
-    return { text: link.asOfMs === undefined ? "No answer" : "Cut off", tone: "warning" };
+    return { text: link.asOfMs === undefined ? "No response" : "Disconnected", tone: "warning" };
   }
   const { length, 0: worst } = mirror.attention.all;
   if (worst !== undefined) {
-    const text = length === 1 ? "1 thing needs you" : `${length} things need you`;
+    const text = length === 1 ? "1 alert" : `${length} alerts`;
     return { text, tone: worst.severity };
   }
   if (condition === "no_quorum") return { text: "No quorum", tone: "warning" };
-  if (condition === "empty") return { text: "Nothing runs yet", tone: "plain" };
-  // Attention is made without figures.
-  if (figures?.failing.size) return { text: "Requests fail", tone: "warning" };
-  return { text: "All is well", tone: "good" };
+  if (condition === "empty") return { text: "No services yet", tone: "plain" };
+  // Alerts do not consider metrics.
+  if (figures?.failing.size) return { text: "Requests failing", tone: "warning" };
+  return { text: "All healthy", tone: "good" };
 }
 
-/** How far what is shown can be trusted. */
+/** Describes how current the displayed data is. */
 export function linkText(live: Live): Phrase {
   const { link, mirror, condition } = live;
   if (link.kind === "connecting") return { text: "connecting", tone: "quiet" };
   if (link.kind === "cut_off") {
     const asOf = link.asOfMs === undefined ? "" : `as of ${clockText(link.asOfMs, live.now())}, `;
-    return { text: `${asOf}trying again`, tone: "warning" };
+    return { text: `${asOf}reconnecting`, tone: "warning" };
   }
   if (condition === "no_quorum")
-    return { text: "changes wait; what runs goes on", tone: "warning" };
+    return { text: "changes blocked; tasks keep running", tone: "warning" };
   return { text: `live from ${mirror.cluster?.node}`, tone: "quiet" };
 }
 
-/** Of a cluster without services. */
-export const firstService = { text: "In a folder with a Compose file:", command: "skein up" };
+/** The hint for a cluster without services. */
+export const firstService = { text: "In a directory with a Compose file:", command: "skein up" };
 
-/** Its name, or for want of one its id. */
+/** Falls back to the cluster's id. */
 export function clusterName({ cluster }: Mirror): string {
   return cluster?.name ?? cluster?.id ?? "skein";
 }
 
-/** Below the title: `33 of 36` `tasks run`. */
+/** Returns the totals below the title, such as `33 of 36` `tasks running`. */
 export function totalsOf(
   mirror: Mirror,
 ): readonly { readonly figure: string; readonly what: string }[] {
@@ -63,24 +67,24 @@ export function totalsOf(
   const wanted = sum(({ desired }) => desired);
   const ready = nodes.all.filter(({ status }) => status === "ready").length;
   return [
-    ...(wanted === 0 ? [] : [{ figure: `${running} of ${wanted}`, what: "tasks run" }]),
-    { figure: `${ready} of ${nodes.all.length}`, what: "machines answer" },
+    ...(wanted === 0 ? [] : [{ figure: `${running} of ${wanted}`, what: "tasks running" }]),
+    { figure: `${ready} of ${nodes.all.length}`, what: "nodes ready" },
     { figure: `${cluster.quorum.votersAlive} of ${cluster.quorum.voters}`, what: "voters" },
   ];
 }
 
-/** `19 tasks, 4 given up, 2 without a place`, of tasks in the mirror's order. */
+/** Formats `19 tasks, 4 lost, 2 pending`. The tasks must be in the mirror's order. */
 export function tasksText(tasks: readonly LiveTask[], unplaced: number): string {
   const kept = tasks.findLastIndex((task) => !isGivenUp(task)) + 1;
   return [
     counted(kept, "task"),
-    ...(kept < tasks.length ? [`${tasks.length - kept} given up`] : []),
-    ...(unplaced > 0 ? [`${unplaced} without a place`] : []),
+    ...(kept < tasks.length ? [`${tasks.length - kept} lost`] : []),
+    ...(unplaced > 0 ? [`${unplaced} pending`] : []),
   ].join(", ");
 }
 
 export function unplacedText(count: number): string {
-  return `${count} ${count === 1 ? "has" : "have"} no place`;
+  return `${count} pending`;
 }
 
 /** `n2, n10`. */
@@ -88,14 +92,14 @@ export function namesText(names: Iterable<string>): string {
   return [...names].sort(byName).join(", ");
 }
 
-/** One for each task, with its word in a legend. */
+/** The status marks of tasks, with their legend text. */
 export const marks = {
-  runs: { text: "runs", tone: "good" },
-  older: { text: "runs an older revision", tone: "good" },
-  starts: { text: "starts", tone: "good" },
-  fails: { text: "fails or is not heard from", tone: "broken" },
-  unplaced: { text: "has no place", tone: "broken" },
-  rests: { text: "waits or has ended", tone: "quiet" },
+  runs: { text: "running", tone: "good" },
+  older: { text: "older revision", tone: "good" },
+  starts: { text: "starting", tone: "good" },
+  fails: { text: "failing or unreachable", tone: "broken" },
+  unplaced: { text: "pending", tone: "broken" },
+  rests: { text: "idle or finished", tone: "quiet" },
 } as const satisfies Readonly<Record<string, Phrase>>;
 
 export type Mark = keyof typeof marks;
@@ -106,7 +110,7 @@ export function taskState(task: LiveTask, service: LiveService | undefined): Tas
   const fails = (text: string): TaskState => ({ mark: "fails", text, tone: "broken" });
   const rests = (text: string): TaskState => ({ mark: "rests", text, tone: "quiet" });
   if (status === "completed") return rests(task.run === null ? "completed" : "succeeded");
-  if (isGivenUp(task)) return rests("given up");
+  if (isGivenUp(task)) return rests("lost");
   if (task.hasStopped) return rests("stopped");
   if (desired === "stopped") return rests(status === "running" ? "draining" : status);
   if (status === "failed" || status === "unknown") return fails(status);
@@ -118,23 +122,23 @@ export function taskState(task: LiveTask, service: LiveService | undefined): Tas
     return { mark: "starts", text: status === "running" ? "starting" : status, tone: "plain" };
   }
   if (task.isStandby) return rests("standby");
-  // After a roll-back, tasks of an earlier number are up to date again.
+  // After a rollback, tasks with an earlier revision number can be up to date.
   const isOlder =
     service !== undefined && task.revision < service.revision && service.updated < service.running;
   return { mark: isOlder ? "older" : "runs", text: "running", tone: "plain" };
 }
 
-/** With what is known of its service: one that waits in vain for its port does not just start. */
+/** Also considers alerts: a starting task with a `not_listening` alert is shown as failing. */
 export function shownState(task: LiveTask, mirror: Mirror): TaskState {
   const state = taskState(task, mirror.services.get(serviceOf(task)));
   if (state.mark !== "starts" || !isNotListening(task, mirror)) return state;
   return { mark: "fails", text: "not listening", tone: "broken" };
 }
 
-/** More than so many are shown as a bar with counts. */
+/** Beyond this, tasks are shown as a bar with counts. */
 export const mostMarks = 24;
 
-/** Of the tasks that should run, and of those that have no place. */
+/** Returns a mark for each desired task and each pending one. */
 export function marksOf(service: LiveService, mirror: Mirror): readonly Mark[] {
   const looping = new Set(loopingTasks(service, mirror));
   const shown = mirror
@@ -148,7 +152,7 @@ export function marksOf(service: LiveService, mirror: Mirror): readonly Mark[] {
   return all.length === 0 ? ["rests"] : all;
 }
 
-/** How many run, without those that are about to end again. */
+/** Counts the running tasks that are not in a crash loop. */
 function steadyOf(service: LiveService, mirror: Mirror): number {
   const brief = loopingTasks(service, mirror).filter(
     (task) => taskState(task, undefined).mark === "runs",
@@ -156,7 +160,9 @@ function steadyOf(service: LiveService, mirror: Mirror): number {
   return Math.max(0, service.running - brief.length);
 }
 
-/** `4`, or `1 of 3`; and what else is to be said: `2 have no place`. Either may be empty. */
+/**
+ * Returns a count, such as `4` or `1 of 3`, and a note, such as `2 pending`. Either may be empty.
+ */
 export function serviceState(
   service: LiveService,
   mirror: Mirror,
@@ -171,33 +177,33 @@ export function serviceState(
   return { count: { text: `${running} of ${desired}`, tone }, note };
 }
 
-/** None runs, and not because they are only starting. */
+/** No task is running, and at least one is failing. */
 function isDown(service: LiveService, mirror: Mirror): boolean {
   return service.running === 0 && marksOf(service, mirror).includes("fails");
 }
 
-/** By the reason of what needs a person. A newer daemon may know others. */
+/** Short labels by alert reason. A newer daemon may send other reasons. */
 const briefly: Readonly<Record<string, string>> = {
-  engine_silent: "engine silent",
+  engine_silent: "engine down",
   disk_full: "disk full",
   port_closed: "port closed",
   proxy_down: "proxy down",
   link_broken: "link broken",
   clock_wrong: "clock wrong",
-  dependency: "waits for another",
+  dependency: "awaits dependency",
   image_unavailable: "no image",
   start_failed: "cannot start",
-  crash_loop: "keeps ending",
+  crash_loop: "crash loop",
   out_of_memory: "out of memory",
   unhealthy: "unhealthy",
-  not_listening: "does not listen",
+  not_listening: "not listening",
   task_paused: "paused",
   task_failed: "failed",
   job_failed: "last run failed",
 };
 
 function inBrief({ reason, severity }: Attention): Phrase {
-  return { text: briefly[reason] ?? "needs you", tone: severity };
+  return { text: briefly[reason] ?? "has an alert", tone: severity };
 }
 
 function noteOf(service: LiveService, mirror: Mirror, nowMs: number): Phrase {
@@ -206,7 +212,7 @@ function noteOf(service: LiveService, mirror: Mirror, nowMs: number): Phrase {
   if (unplaced > 0) return { text: unplacedText(unplaced), tone: "broken" };
   if (service.isStopped) return quiet(service.stopping > 0 ? "stopping" : "stopped");
   if (rollout === "paused") {
-    return { text: pauseCause === "canary" ? "canary waits" : "update paused", tone: "warning" };
+    return { text: pauseCause === "canary" ? "canary waiting" : "update paused", tone: "warning" };
   }
   const [worst] = mirror.attentionOf(`service/${service.id}`);
   if (worst?.severity === "broken") return inBrief(worst);
@@ -219,16 +225,16 @@ function noteOf(service: LiveService, mirror: Mirror, nowMs: number): Phrase {
   if (mode.endsWith("-job")) return quiet(desired === 0 ? "job, not running" : "job");
   if (running < desired) return shortfallOf(service, mirror);
   if (service.completed > 0) return quiet(`${service.completed} completed`);
-  if (mode === "global") return quiet("one on every machine");
+  if (mode === "global") return quiet("one per node");
   return quiet(desired === 0 ? "no replicas" : "");
 }
 
-/** Of a task on a silent machine nobody knows that it does not run. */
+/** Counts tasks on unreachable nodes separately, since they may still be running. */
 function shortfallOf(service: LiveService, mirror: Mirror): Phrase {
   const missing = service.desired - service.running;
   const unheard = Math.min(missing, mirror.tasksOf(service.id).filter(isUnheard).length);
   const parts = [
-    ...(unheard > 0 ? [`${unheard} not heard from`] : []),
+    ...(unheard > 0 ? [`${unheard} unreachable`] : []),
     ...(unheard < missing ? [`${missing - unheard} not running`] : []),
   ];
   return { text: parts.join(", "), tone: isDown(service, mirror) ? "broken" : "warning" };
@@ -236,7 +242,7 @@ function shortfallOf(service: LiveService, mirror: Mirror): Phrase {
 
 export function machineState(node: LiveNode, mirror: Mirror): Phrase {
   const { status, eligibility, tasks } = node;
-  if (status === "failed") return { text: "no answer", tone: "broken" };
+  if (status === "failed") return { text: "unreachable", tone: "broken" };
   if (status !== "ready") return { text: status, tone: "warning" };
   if (eligibility === "active") {
     const [worst] = mirror.attentionOf(`node/${node.name}`);
@@ -246,7 +252,7 @@ export function machineState(node: LiveNode, mirror: Mirror): Phrase {
   return { text, tone: "warning" };
 }
 
-/** For "only trouble". */
+/** For the "problems only" filter. */
 export function isServiceTroubled(
   service: LiveService,
   mirror: Mirror,
@@ -265,7 +271,7 @@ export function isTaskTroubled(task: LiveTask): boolean {
   return mark === "fails" || mark === "starts";
 }
 
-/** For an account of tasks: those in trouble first, those that are to stop last. */
+/** Sorts tasks with problems first, and stopping tasks last. */
 export function troubleFirst(a: LiveTask, b: LiveTask): number {
   const rank = (task: LiveTask) => (task.desired === "stopped" ? 2 : Number(!isTaskTroubled(task)));
   return rank(a) - rank(b);

@@ -1,21 +1,21 @@
-/** A browser that has signed in. */
+/** The dashboard session of a signed-in browser. */
 export type Session = {
-  /** With which it did. */
+  /** The credential that it signed in with. */
   readonly bearer: string;
-  /** The page that did: no other may use it. */
+  /** Only this origin may use the session. */
   readonly origin: string;
-  /** Aborted when it ends. */
+  /** Aborts when the session ends. */
   readonly signal: AbortSignal;
 };
 
-/** Of one token at a time; the next one ends the oldest. */
+/** A further sign-in with the same token ends its oldest session. */
 const maxPerBearer = 16;
 
-/** Who is signed in, by the digests of their secrets. In memory only: a restart signs all out. */
+/** Sessions by the digest of their secrets. Kept in memory, so a restart signs everyone out. */
 export class Sessions {
   readonly #open = new Map<string, Session & { readonly over: AbortController }>();
 
-  /** Also ends those whose tokens are not good any more, so that there are never many. */
+  /** Also ends the sessions of invalid tokens, which bounds their number. */
   begin(digest: string, of: Omit<Session, "signal">, isGood: (bearer: string) => boolean): void {
     const all = [...this.#open];
     const stale = all.filter(([, { bearer }]) => !isGood(bearer));

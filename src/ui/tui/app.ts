@@ -1,3 +1,6 @@
+// The terminal UI's state machine: takes key presses and produces frames, without doing terminal
+// IO.
+
 import type { Clock } from "../../lib/index.ts";
 import {
   bindings,
@@ -30,7 +33,7 @@ export type AppOptions = Pick<Scene, "typedHere" | "report"> &
     readonly live: Live;
     readonly clock: Clock;
     readonly isReadOnly: boolean;
-    /** Where to begin, as after `:`. */
+    /** The initial screen, in the syntax of the `:` prompt. */
     readonly start: string;
     readonly onShell: (target: ShellTarget) => void;
     readonly onQuit: () => void;
@@ -39,16 +42,15 @@ export type AppOptions = Pick<Scene, "typedHere" | "report"> &
 const noticeMs = 8_000;
 const quitWords = new Set(["q", "q!", "quit", "exit"]);
 
-/** The terminal view without a terminal: it takes keys, and gives frames. */
 export class App {
-  /** Of whoever looks; what that does not allow is not offered. */
+  /** The user's role. Actions that it does not allow are hidden. */
   role: Rights["role"] = "admin";
   readonly #options: AppOptions;
   readonly #trail: Trail;
   #start: string;
   #prompt: Prompt | undefined;
   #notice: { readonly phrase: Phrase; readonly untilMs: number } | undefined;
-  /** Of the sheet's window in the last frame. */
+  /** The size of the content area in the last frame. */
   #window = { width: 80, height: 20 };
 
   constructor(options: AppOptions) {
@@ -61,13 +63,13 @@ export class App {
     return { role: this.role, isReadOnly: this.#options.isReadOnly };
   }
 
-  /** Ends all that it has asked for. */
+  /** Cancels all requests. */
   stop(): void {
     this.#trail.here.feeds.stop();
     this.#prompt?.stop?.();
   }
 
-  /** Until the next key; all but a failure for a few seconds only. */
+  /** Shows a notice until the next key. All but errors also expire after a few seconds. */
   say(phrase: Phrase): void {
     const lastsMs = phrase.tone === "broken" ? Number.POSITIVE_INFINITY : noticeMs;
     this.#notice = { phrase, untilMs: this.#options.clock.monotonic() + lastsMs };
@@ -127,7 +129,7 @@ export class App {
     return lines && (lines.length > 1 ? [rule(width), ...lines] : [...lines]);
   }
 
-  /** A notice, else why the line is broken. */
+  /** Renders the notice, or else the connection error. */
   #told(width: number): readonly Line[] {
     const { live, clock, typedHere } = this.#options;
     const notice = clock.monotonic() < (this.#notice?.untilMs ?? 0) && this.#notice?.phrase;
@@ -150,7 +152,7 @@ export class App {
     return rows[this.#trail.here.cursor.settle(rows, this.#window.height) ?? -1];
   }
 
-  /** Whether the verb is one that leads away, from wherever one is. */
+  /** Handles the navigation keys that work on every screen. Returns false for other keys. */
   #leave(verb: Verb): boolean {
     const { place } = bindings[verb];
     const isAtKeys = this.#trail.here.stop.kind === "keys";
@@ -211,10 +213,10 @@ export class App {
     if (typed === undefined) return;
     if (quitWords.has(typed)) this.#options.onQuit();
     else if (destination !== undefined) this.#trail.goTo(destination.place);
-    else this.say({ text: `Nothing here is called "${typed}".`, tone: "warning" });
+    else this.say({ text: `No match for "${typed}".`, tone: "warning" });
   };
 
-  /** A name can be looked up once the cluster has told what there is. */
+  /** Resolves the initial screen once the first snapshot has arrived. */
   #begin(): void {
     const { mirror } = this.#options.live;
     if (this.#start === "" || mirror.cluster === undefined) return;

@@ -1,8 +1,10 @@
+// Renders the visible rows of a screen, with the selection and an optional side panel.
+
 import { fitted, type Line, quiet, restyled } from "./line.ts";
 import type { Row, Sheet } from "./sheet.ts";
 import type { Visit } from "./visit.ts";
 
-/** From so many columns on, a sheet may have a part at its side. */
+/** The minimum terminal width for a side panel. */
 const wideFrom = 160;
 const asideWidth = 76;
 const between = " │ ";
@@ -12,7 +14,6 @@ export function widthsBeside(width: number): { main: number; aside: number } | u
   return { main: width - asideWidth - between.length, aside: asideWidth };
 }
 
-/** The rows of a sheet that are in the window. */
 export function bodyOf(
   { rows, aside }: Sheet,
   { cursor, chosen }: Visit,
@@ -38,7 +39,7 @@ export function bodyOf(
   ]);
 }
 
-/** The mark that a row begins with gives way to an arrow. */
+/** Replaces the row's leading mark with an arrow. */
 function chosenLine(line: Line): Line {
   const at = line.findIndex(({ text }) => text !== "");
   const marked = line.map((each, index) =>

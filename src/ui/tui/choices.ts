@@ -4,21 +4,26 @@ import { leadsTo } from "./offers.ts";
 import type { Offer, Row, Sheet } from "./sheet.ts";
 import type { Visit } from "./visit.ts";
 
-/** Which keys work at a moment, and for whom. */
+/**
+ * Decides which key commands are available on a screen, given the selection and the user's role.
+ */
 
 export type Rights = Pick<Whoami, "role"> & { readonly isReadOnly: boolean };
 export type Hint = Pick<Offer, "verb" | "label">;
 
-/** Why an offer cannot be taken; undefined where it can. */
+/** Returns why a command is not allowed, or undefined if it is. */
 export function refusalOf(offer: Offer, rights: Rights): string | undefined {
   if ("stop" in offer) return undefined;
   if (rights.isReadOnly) return "This view is read-only.";
   const isAllowed = "change" in offer ? mayChange(rights, offer.change) : rights.role !== "viewer";
-  if (!isAllowed) return `A token of the role ${rights.role} may not do that.`;
+  if (!isAllowed) return `The ${rights.role} role does not allow that.`;
   return "refusal" in offer ? offer.refusal : undefined;
 }
 
-/** One for each key: of what is chosen, else of the selected row, else of the sheet. */
+/**
+ * Returns one command per key. Marked tasks take precedence over the selected row, and that over
+ * the screen.
+ */
 export function offersAt(visit: Visit, sheet: Sheet, selected: Row | undefined): readonly Offer[] {
   const objects = [...visit.chosen];
   const all = [
@@ -33,7 +38,7 @@ export function offersAt(visit: Visit, sheet: Sheet, selected: Row | undefined):
 
 const hint = (verb: Verb, label = bindings[verb].label): Hint => ({ verb, label });
 
-/** For the last line, the most useful first. */
+/** Returns the hints for the last line, most useful first. */
 export function hintsOf(
   offers: readonly Offer[],
   where: { readonly isLogs: boolean; readonly isList: boolean; readonly hasWayBack: boolean },

@@ -15,9 +15,9 @@ import { hintOf } from "./offers.ts";
 import type { Sheet, Stop } from "./sheet.ts";
 import type { Visit } from "./visit.ts";
 
-/** The lines around a sheet. */
+/** The title, breadcrumb and key hint lines around a screen. */
 
-/** Is all well? The totals give way on a narrow terminal, the answer never. */
+/** Shows the cluster's health. A narrow terminal drops the totals, but never the summary. */
 export function titleLine(
   live: Live,
   {
@@ -52,17 +52,17 @@ export function titleLine(
   );
 }
 
-/** Where one is, what narrows it, and the keys of the views where there is room. */
+/** Shows the breadcrumbs, the active filters and, if they fit, the view shortcuts. */
 export function placeLine(visit: Visit, count: Sheet["count"], width: number): Line {
   const { stop, filter, isTroubleOnly, order, chosen } = visit;
   const crumbs = crumbsAt(stop);
   const states = [
     count && count.shown < count.all && quiet(`${count.shown} of ${count.all}`),
     filter !== "" && span(`/${filter}`, "warning"),
-    isTroubleOnly && span("only trouble", "warning"),
+    isTroubleOnly && span("problems only", "warning"),
     order !== "byName" && quiet(order === "byCpu" ? "by CPU" : "by memory"),
-    chosen.size > 0 && span(`${chosen.size} chosen`),
-    stop.kind === "logs" && (visit.pane.isFollowing ? quiet("following") : span("held", "warning")),
+    chosen.size > 0 && span(`${chosen.size} marked`),
+    stop.kind === "logs" && (visit.pane.isFollowing ? quiet("following") : span("paused", "warning")),
   ];
   const left = [
     quiet(
@@ -81,7 +81,7 @@ export function placeLine(visit: Visit, count: Sheet["count"], width: number): L
   return lengthOf(left) + lengthOf(right) + 2 > width ? left : apart(left, right, width);
 }
 
-/** What the keys do here; `? keys` tells the rest. */
+/** Shows as many key hints as fit, then `? keys`. */
 export function keysLine(hints: readonly Hint[], width: number): Line {
   const help = hintOf({ verb: "help", label: bindings.help.label });
   return apart(asManyAs(hints.map(hintOf), width - lengthOf(help) - 2), help, width);

@@ -1,26 +1,28 @@
+// Scrolling and row selection in the terminal UI.
+
 import type { Verb } from "../model/index.ts";
 import type { Row } from "./sheet.ts";
 
-/** So far beyond the window the cursor goes in one step; over more text it scrolls. */
+/** How far beyond the viewport the selection may jump in one step. Longer text scrolls instead. */
 const reach = 4;
 
-/** Which part of a sheet is in the window, and which row is selected: by its key, wherever it goes. */
+/** Tracks the selected row by key, so that it stays selected when it moves. */
 export class Cursor {
-  /** The first row in the window. */
+  /** The first visible row. */
   top = 0;
-  /** Undefined until somebody has moved: then it is on the first thing, whichever that is. */
+  /** Undefined until the user moves; until then, the first selectable row is selected. */
   #key: string | undefined;
   #index = 0;
-  /** Text was scrolled to, and the selected row may be out of sight. */
+  /** The user has scrolled, so the selected row may be out of view. */
   #hasScrolled = false;
 
-  /** Brings the window to the selected row, and tells its index. What is out of sight is not selected. */
+  /** Scrolls to the selected row and returns its index, or undefined if it is out of view. */
   settle(rows: readonly Row[], height: number): number | undefined {
     const at = this.#find(rows);
     if (at >= 0 && !this.#hasScrolled) {
       const end = rows.findIndex(({ key }, index) => index > at && key !== rows[at]?.key);
       this.top = Math.max(this.top, (end < 0 ? rows.length : end) - height);
-      // One row more, which a table's headings may cover.
+      // Leave one more row, which a sticky table heading may cover.
       this.top = Math.min(this.top, at < height - 1 && this.#isFirst(rows, at) ? 0 : at - 1);
     }
     this.top = Math.max(0, Math.min(this.top, rows.length - height));
@@ -30,7 +32,7 @@ export class Cursor {
     return at >= this.top && at < this.top + height && !isCovered ? at : undefined;
   }
 
-  /** Whether the verb is one of moving. */
+  /** Returns false if the action is not a movement. */
   move(verb: Verb, rows: readonly Row[], height: number): boolean {
     const at = this.settle(rows, height);
     if (verb === "down") this.#step(rows, height, at, 1);
@@ -71,7 +73,7 @@ export class Cursor {
     [this.#key, this.#index, this.#hasScrolled] = [rows[index]?.key, index, false];
   }
 
-  /** Where the selected row is; once it is gone, what has come into its place. */
+  /** Finds the selected row or, if it is gone, the row that took its position. */
   #find(rows: readonly Row[]): number {
     const own = this.#key === undefined ? -1 : rows.findIndex(({ key }) => key === this.#key);
     if (own >= 0) return own;

@@ -1,3 +1,5 @@
+// The terminal UI's confirmation dialog for changes.
+
 import { messageOf } from "../../lib/index.ts";
 import { type Change, mostReplicas, type Phrase, type Question } from "../model/index.ts";
 import { edited, type Input } from "./key-reader.ts";
@@ -8,28 +10,27 @@ type DialogOptions = {
   readonly ask: (change: Change, signal: AbortSignal) => Promise<Question>;
   readonly onChange: () => void;
   readonly typedHere: (text: string) => string;
-  /** With what is to be said of it; nothing where it was left. */
+  /** Called with the result message, or with nothing if the dialog was cancelled. */
   readonly onEnd: (outcome?: Phrase) => void;
 };
 
 type State =
-  | { readonly kind: "asking" }
+  | { readonly kind: "loading" }
   | { readonly kind: "refused"; readonly why: string }
-  | { readonly kind: "open" | "doing"; readonly question: Question };
+  | { readonly kind: "open" | "submitting"; readonly confirmation: Question };
 
 /**
- * The question before a change. A yes counts only for a question that has been on the screen, so
- * that nothing typed ahead can answer it.
+ * Accepts a confirmation only after the preview has been drawn, so that type-ahead cannot confirm.
  */
 export class Dialog implements Prompt {
   readonly #change: Change;
   readonly #options: DialogOptions;
-  #state: State = { kind: "asking" };
+  #state: State = { kind: "loading" };
   #drawn: State | undefined;
   #over = new AbortController();
-  /** A number of replicas, or the name of what is to go. */
+  /** A replica count, or the name of the object to remove. */
   #typed = "";
-  /** The number is still the suggested one: a digit takes its place. */
+  /** The count is still the suggested one, so a digit replaces it. */
   #isSuggested = true;
 
   constructor(change: Change, options: DialogOptions) {
@@ -46,39 +47,39 @@ export class Dialog implements Prompt {
   press(input: Input): void {
     const key = input.kind === "key" ? input.key : undefined;
     const state = this.#state;
-    const name = "question" in state ? state.question.nameToType : undefined;
+    const name = "confirmation" in state ? state.confirmation.nameToType : undefined;
     const isScale = this.#change.kind === "scale";
     if (key === "esc" || (name === undefined && (key === "n" || key === "q"))) this.#leave();
-    else if (state.kind === "doing") return;
+    else if (state.kind === "submitting") return;
     else if (key === "enter" && state.kind === "refused" && !isScale) this.#leave();
     else if (name === undefined ? key === "y" || (isScale && key === "enter") : key === "enter") {
       const isMeant = state === this.#drawn && (name === undefined || this.#typed === name);
-      if (state.kind === "open" && isMeant) void this.#perform(state.question);
+      if (state.kind === "open" && isMeant) void this.#perform(state.confirmation);
     } else if (isScale) this.#count(input);
     else if (name !== undefined) this.#typed = edited(this.#typed, input);
   }
 
-  /** In at most `height` lines: of a long effect the end is left out, and said to be. */
+  /** Truncates a long effect to fit `height`, and notes the omitted lines. */
   draw(width: number, height: number): readonly Line[] {
     const { typedHere } = this.#options;
     const state = this.#state;
     this.#drawn = state;
     const flow = (text: Line[number], lead = "") => flowed([quiet(lead)], text, width);
     const count = this.#change.kind === "scale" ? [this.#field("Replicas: ")] : [];
-    if (!("question" in state)) {
+    if (!("confirmation" in state)) {
       const text =
-        state.kind === "asking"
-          ? quiet("Finding out what it would do…")
+        state.kind === "loading"
+          ? quiet("Loading preview…")
           : span(typedHere(state.why), "broken");
-      return [...flow(text), [], ...count, [bold("esc"), quiet(" leave it")]];
+      return [...flow(text), [], ...count, [bold("esc"), quiet(" cancel")]];
     }
-    const { title, effect, command, nameToType } = state.question;
+    const { title, effect, command, nameToType } = state.confirmation;
     const head = flow(bold(title));
     const foot = [
-      ...flow(quiet(typedHere(`The same: ${command}`))),
+      ...flow(quiet(typedHere(`Command: ${command}`))),
       [],
       ...(nameToType === undefined ? count : [this.#field(`Type ${nameToType} to confirm: `)]),
-      state.kind === "doing" ? [quiet("Asking the cluster…")] : this.#keys(state.question),
+      state.kind === "submitting" ? [quiet("Submitting…")] : this.#keys(state.confirmation),
     ];
     const effects = effect.flatMap((each) => flow(said(each), "  "));
     const room = Math.max(1, height - head.length - foot.length);
@@ -102,7 +103,7 @@ export class Dialog implements Prompt {
         quiet(` ${label.toLowerCase()}`),
       ],
       ...(isScale ? [blank(2), bold("+ -"), quiet(" more, fewer")] : []),
-      ...[blank(2), bold("esc"), quiet(" leave it")],
+      ...[blank(2), bold("esc"), quiet(" cancel")],
     ];
   }
 
@@ -122,9 +123,9 @@ export class Dialog implements Prompt {
     this.#over.abort();
     this.#over = new AbortController();
     const { signal } = this.#over;
-    this.#state = { kind: "asking" };
+    this.#state = { kind: "loading" };
     const state = await this.#options.ask(change, signal).then(
-      (question): State => ({ kind: "open", question }),
+      (confirmation): State => ({ kind: "open", confirmation }),
       (error: unknown): State => ({ kind: "refused", why: messageOf(error) }),
     );
     if (signal.aborted) return;
@@ -132,10 +133,10 @@ export class Dialog implements Prompt {
     this.#options.onChange();
   }
 
-  async #perform(question: Question): Promise<void> {
+  async #perform(confirmation: Question): Promise<void> {
     const { signal } = this.#over;
-    this.#state = { kind: "doing", question };
-    const outcome = await question.perform(signal).then(
+    this.#state = { kind: "submitting", confirmation };
+    const outcome = await confirmation.perform(signal).then(
       (text): Phrase => ({ text, tone: "good" }),
       (error: unknown): Phrase => ({ text: messageOf(error), tone: "broken" }),
     );
@@ -144,7 +145,7 @@ export class Dialog implements Prompt {
 
   #leave(): void {
     this.stop();
-    const text = "It was asked for, and may yet be done.";
-    this.#options.onEnd(this.#state.kind === "doing" ? { text, tone: "warning" } : undefined);
+    const text = "The change was already sent, and may still be applied.";
+    this.#options.onEnd(this.#state.kind === "submitting" ? { text, tone: "warning" } : undefined);
   }
 }

@@ -1,3 +1,5 @@
+// Fetches what a screen needs besides the watch: metrics, events, logs and polled requests.
+
 import type { ApiClient } from "../../api/client/client.ts";
 import type { EventView, FigureHistory } from "../../api/contract/index.ts";
 import { type Clock, messageOf } from "../../lib/index.ts";
@@ -26,18 +28,15 @@ export type Events = {
 export type FeedsOptions = {
   readonly client: Client;
   readonly clock: Clock;
-  /** The only one that is shown. */
+  /** If set, only this namespace is shown. */
   readonly namespace: string | undefined;
-  /** Something other than a key has changed what is shown. */
+  /** Called when new data needs a redraw. */
   readonly onChange: () => void;
 };
 
 type Feed = { readonly stamp: string; readonly over: AbortController; value: unknown };
 
-/**
- * What one place needs beyond the watch. Each is asked for when it is first drawn, and until the
- * place is left: nothing is fetched that nobody looks at.
- */
+/** Each feed starts when it is first drawn, and stops when the user leaves the screen. */
 export class Feeds {
   readonly #options: FeedsOptions;
   readonly #feeds = new Map<string, Feed>();
@@ -51,7 +50,7 @@ export class Feeds {
     this.#feeds.clear();
   }
 
-  /** Undefined until the first answer. With another `stamp` it is asked again at once. */
+  /** Undefined until the first response. A new `stamp` refetches at once. */
   polled<T>(
     name: string,
     ask: (client: Client, signal: AbortSignal) => Promise<T>,
@@ -72,26 +71,26 @@ export class Feeds {
     const { client, clock } = this.#options;
     const ask = (signal: AbortSignal) =>
       client.call("listFigures", { query: { ...query, of: query.of.join(",") }, signal });
-    const told = this.#feed<FigureIndex>("figures", "", (tell, signal) =>
+    const told = this.#feed<FigureIndex>("metrics", "", (tell, signal) =>
       pollFigures(ask, tell, { clock, signal }),
     );
     return told ?? new FigureIndex();
   }
 
-  /** What {@link figures} has told, in a place that asks for them. */
+  /** The latest metrics, if this screen requests any. */
   get knownFigures(): FigureIndex | undefined {
-    return this.#feeds.get("figures")?.value as FigureIndex | undefined;
+    return this.#feeds.get("metrics")?.value as FigureIndex | undefined;
   }
 
   history(object: string): FigureHistory | undefined {
     return this.polled(
-      "figures of the past",
+      "metric history",
       (client, signal) => client.call("figureHistory", { query: { object }, signal }),
       { everyMs: figuresEveryMs },
     )?.value;
   }
 
-  /** The newest first. */
+  /** Newest first. */
   events(object: string, limit: number): Polled<Events> | undefined {
     const { client, clock } = this.#options;
     return this.#feed<Polled<Events>>("events", "", (tell, signal) => {
@@ -105,14 +104,14 @@ export class Feeds {
           tell({ value: { all: events.all, unreachable: parcel.unreachable } });
         }
       };
-      // What is known stays: the head says that the line is broken.
+      // Keep the events already received. The title line shows the lost connection.
       const onEnd = (error: unknown) =>
         events.all.length === 0 && tell({ error: messageOf(error) });
       return keepTrying(attempt, onEnd, { clock, signal });
     });
   }
 
-  /** The last `tail` lines of each task that hold `match`, and all that come. */
+  /** Follows the lines that contain `match`, starting with the last `tail` of each task. */
   logs(place: LogsPlace, tail: number, match = ""): Logs {
     const { client, clock } = this.#options;
     const { objects, namespace = this.#options.namespace, container } = place;

@@ -1,7 +1,9 @@
+// The terminal UI's status marks, bars and sparklines, with ASCII fallbacks.
+
 import { type Mark, marks, mostMarks } from "../model/index.ts";
 import { type Line, quiet, type Span, span } from "./line.ts";
 
-/** A shape for each state, so that none needs its colour. */
+/** Each state has its own shape, so that none depends on colour. */
 const shapes: Readonly<Record<Mark, string>> = {
   runs: "■",
   older: "□",
@@ -13,7 +15,7 @@ const shapes: Readonly<Record<Mark, string>> = {
 
 const heights = "▁▂▃▄▅▆▇█";
 
-/** What stands for these signs where the locale is not UTF-8. */
+/** Used if the locale is not UTF-8. */
 const standIns: ReadonlyMap<string, string> = new Map(
   ["■#", "□o", "◧~", "✗X", "◌?", "·.", "▲!", "…~", "›>", "→>", "↑^", "─-", "│|", "▒=", "▸>"]
     .concat(["▁_", "▂.", "▃-", "▄:", "▅=", "▆+", "▇*", "█#"])
@@ -28,7 +30,7 @@ export function markOf(mark: Mark): Span {
   return span(shapes[mark], marks[mark].tone);
 }
 
-/** One for each task; of more than `room`, a count for each kind. */
+/** One mark per task, or a count per kind if there are more than `limit`. */
 export function marksLine(all: readonly Mark[], room: number = mostMarks): Line {
   if (all.length <= room) return all.map(markOf);
   return [...Map.groupBy(all, (mark) => mark)].flatMap(([mark, { length }], index) => [
@@ -41,7 +43,7 @@ export function severityMark(severity: "broken" | "warning"): Span {
   return span(severity === "broken" ? "✗" : "▲", severity);
 }
 
-/** Of a machine: what is used, what is reserved beyond that, and what is neither. */
+/** Draws a node's used, additionally reserved, and free capacity. */
 export function loadBar(
   load: { readonly used: number; readonly reserved: number; readonly capacity: number },
   width: number,
@@ -55,7 +57,7 @@ export function loadBar(
   ];
 }
 
-/** From 0 to the highest value. What is not known is a gap, and only 0 lies on the ground. */
+/** Scales from 0 to the maximum. Null is a gap, and only 0 gets the lowest bar. */
 export function sparkline(values: readonly (number | null)[]): string {
   const highest = Math.max(...values.map((value) => value ?? 0)) || 1;
   return values

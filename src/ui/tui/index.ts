@@ -1,6 +1,6 @@
 /**
- * The terminal view: the places of `views` as frames of text, and what keys do to them. The
- * terminal itself is in `io/`.
+ * The terminal UI: renders the screens of `ui/model` as text frames, and handles keys. Terminal IO
+ * is in `io/`.
  */
 
 export { runView } from "./run.ts";

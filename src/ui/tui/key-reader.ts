@@ -1,9 +1,11 @@
+// Decodes terminal input into keys, pastes and frame acknowledgements.
+
 export type Input =
-  /** A character as it is typed, or a name: `enter`, `ctrl-d`. */
+  /** A literal character, or a name such as `enter` or `ctrl-d`. */
   | { readonly kind: "key"; readonly key: string }
-  /** Text for a prompt, and never keys: pasted by accident it would do anything. */
+  /** Only prompts accept it, so that an accidental paste cannot trigger commands. */
   | { readonly kind: "paste"; readonly text: string }
-  /** The terminal has shown all that was sent before it was asked. */
+  /** The terminal has processed all output up to a status request. */
   | { readonly kind: "receipt" };
 
 const named: Readonly<Record<string, string>> = {
@@ -16,7 +18,7 @@ const named: Readonly<Record<string, string>> = {
   "\x1b": "esc",
 };
 
-/** By what follows `ESC [` or `ESC O`. */
+/** Keyed by what follows `ESC [` or `ESC O`. */
 const sequences: Readonly<Record<string, string>> = {
   ...{ A: "up", B: "down", C: "right", D: "left", H: "home", F: "end" },
   ...{ "1~": "home", "7~": "home", "4~": "end", "8~": "end", "5~": "pageup", "6~": "pagedown" },
@@ -25,12 +27,12 @@ const sequences: Readonly<Record<string, string>> = {
 const [pasteStart, pasteEnd] = ["\x1b[200~", "\x1b[201~"];
 const longestPaste = 1_000;
 
-/** Makes keys of what a terminal sends, in whatever parts that arrives. */
+/** An incremental decoder: input may be split anywhere. */
 export class KeyReader {
   #rest = "";
   #pasted: string | undefined;
 
-  /** Whether an escape has come that may be the key, or the start of a sequence. */
+  /** Whether a buffered ESC could be either the key or the start of a sequence. */
   get isUndecided(): boolean {
     return this.#rest !== "" && this.#pasted === undefined;
   }
@@ -46,7 +48,10 @@ export class KeyReader {
     return inputs;
   }
 
-  /** Nothing more has come: a lone escape was the key. A sequence that has begun is waited for. */
+  /**
+   * Called after a pause in the input. A lone ESC becomes the key; a partial sequence keeps
+   * waiting.
+   */
   decide(): readonly Input[] {
     if (!this.isUndecided || this.#rest !== "\x1b") return [];
     this.#rest = "";
@@ -66,7 +71,7 @@ export class KeyReader {
     return { kind: "key", key: named[sign] ?? (sign < " " ? control : sign) };
   }
 
-  /** One that is not known, such as a report of the mouse, is dropped whole. */
+  /** Drops unknown sequences, such as mouse reports. */
   #sequence(sequence: string): Input | undefined {
     if (this.#rest.startsWith(pasteStart)) this.#pasted = "";
     this.#rest = this.#rest.slice(1 + sequence.length);
@@ -77,7 +82,7 @@ export class KeyReader {
 
   #paste(before: string): Input | undefined {
     const end = this.#rest.indexOf(pasteEnd);
-    // Its end may have come in part.
+    // The end marker may have arrived only in part.
     const taken = end < 0 ? Math.max(0, this.#rest.length - pasteEnd.length) : end;
     const text = (before + this.#rest.slice(0, taken)).slice(0, longestPaste);
     this.#rest = this.#rest.slice(end < 0 ? taken : end + pasteEnd.length);
@@ -88,7 +93,7 @@ export class KeyReader {
 
 const longestText = 200;
 
-/** The text of a prompt after a key, with the ways to erase that a shell has. */
+/** Applies an input to a prompt's text, with the usual shell keys for erasing. */
 export function edited(text: string, input: Input): string {
   if (input.kind === "receipt") return text;
   if (input.kind === "paste") {

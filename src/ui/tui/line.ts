@@ -1,10 +1,12 @@
+// Styled lines of terminal text, with width-aware truncation, padding and wrapping.
+
 import type { Phrase, Tone } from "../model/index.ts";
 import { signsOf, widthOf, wrapped } from "./text-width.ts";
 
-/** Beside the tones, colours that only tell the sources of log lines apart. */
+/** The extra colours only distinguish log sources. */
 export type Colour = Tone | "cyan" | "magenta" | "blue";
 
-/** Made by {@link span}: its text takes so many columns, and steers nothing. */
+/** Created by {@link span}, so its text has no control characters. */
 export type Span = {
   readonly text: string;
   readonly colour: Colour;
@@ -13,10 +15,10 @@ export type Span = {
 
 export type Line = readonly Span[];
 
-/** Codes that steer a terminal or end a line, and marks that turn its order around. */
+/** Control characters, line separators and bidirectional overrides. */
 const steering = /[\p{Cc}\u2028-\u202e\u2066-\u2069]/gu;
 
-/** What would steer the terminal is shown as `\u001b`, as everywhere on the command line. */
+/** Escapes control characters as `\u001b`, like all CLI output. */
 export function span(
   text: string,
   colour: Colour = "plain",
@@ -42,7 +44,7 @@ export function lengthOf(line: Line): number {
   return line.reduce((sum, { text }) => sum + widthOf(text), 0);
 }
 
-/** In parts of at most `width` columns, broken anywhere. */
+/** Splits a line into parts of at most `width` columns, at any character. */
 export function chopped(line: Line, width: number): readonly Line[] {
   const parts: Span[][] = [[]];
   let used = 0;
@@ -63,7 +65,7 @@ export function chopped(line: Line, width: number): readonly Line[] {
   return parts;
 }
 
-/** With an ellipsis where it is longer. */
+/** Truncates with an ellipsis. */
 export function cut(line: Line, width: number): Line {
   if (lengthOf(line) <= width) return line;
   if (width < 1) return [];
@@ -71,27 +73,27 @@ export function cut(line: Line, width: number): Line {
   return [...(lengthOf(start) < width ? start : []), span("…", start.at(-1)?.colour)];
 }
 
-/** As {@link cut}, but before its last span, as long as that leaves a few columns. */
+/** Truncates before the last span, if that leaves enough columns. */
 export function cutBeforeEnd(line: Line, width: number): Line {
   const end = line.slice(-1);
   const room = width - lengthOf(end);
   return room < 6 ? cut(line, width) : [...cut(line.slice(0, -1), room), ...end];
 }
 
-/** Exactly so wide. */
+/** Pads or truncates to exactly `width`. */
 export function fitted(line: Line, width: number, side: "left" | "right" = "left"): Line {
   const kept = cut(line, width);
   const rest = blank(width - lengthOf(kept));
   return side === "left" ? [...kept, rest] : [rest, ...kept];
 }
 
-/** The second at the right edge; the first gives way. */
+/** Aligns `right` to the right edge, truncating `left` if needed. */
 export function apart(left: Line, right: Line, width: number): Line {
   const room = width - lengthOf(right);
   return room < 12 ? cut(left, width) : [...fitted(cut(left, room - 2), room), ...right];
 }
 
-/** As many of the parts as there is room for, in their order. */
+/** Joins as many leading parts as fit. */
 export function asManyAs(parts: readonly Line[], width: number, gap = 2): Line {
   let line: Line = [];
   for (const part of parts) {
@@ -102,7 +104,7 @@ export function asManyAs(parts: readonly Line[], width: number, gap = 2): Line {
   return line;
 }
 
-/** A sentence behind a lead, going on below itself. Nothing of it is lost. */
+/** Word-wraps a sentence after a prefix, with a hanging indent. */
 export function flowed(lead: Line, sentence: Span, width: number): readonly Line[] {
   const indent = lengthOf(lead);
   return wrapped(sentence.text, Math.max(8, width - indent)).map((text, index) => [

@@ -1,3 +1,5 @@
+// The terminal UI's scrollable log viewport.
+
 import { clockText } from "../../lib/time-text.ts";
 import type { LogLine, LogLines, Verb } from "../model/index.ts";
 import { type Colour, chopped, cut, type Line, lengthOf, quiet, span } from "./line.ts";
@@ -6,18 +8,18 @@ export type LogLook = {
   readonly width: number;
   readonly height: number;
   readonly nowMs: number;
-  /** How much of its task's name a line needs. */
+  /** How much of the task's name each line shows. */
   readonly names: "none" | "task" | "namespace";
-  /** Is made to stand out. */
+  /** Text to highlight. */
   readonly match: string;
 };
 
-/** A row of the window: which line, and which of its parts where it is wrapped. */
+/** A viewport row: the index of a line, and of its wrapped part. */
 type Position = { readonly index: number; readonly part: number };
 
 const colours: readonly Colour[] = ["cyan", "magenta", "blue", "good"];
 
-/** A window on log lines. At their end it follows; anywhere else it stays with its line. */
+/** Follows new lines when scrolled to the end. Otherwise stays anchored to its top line. */
 export class LogPane {
   isWrapped = true;
   hasTimes = true;
@@ -42,7 +44,7 @@ export class LogPane {
     return rows.slice(part, part + look.height);
   }
 
-  /** Whether the verb is one of its own. */
+  /** Returns false if the pane does not handle the action. */
   press(verb: Verb, lines: LogLines, look: LogLook): boolean {
     const page = Math.max(1, look.height - 1);
     const steps: Partial<Record<Verb, number>> = { up: -1, down: 1, pageUp: -page, pageDown: page };
@@ -67,12 +69,12 @@ export class LogPane {
     if (this.#top === undefined) return this.#end(lines, look);
     const { line, part } = this.#top;
     const index = lines.all.lastIndexOf(line, lines.placeAfter(line.time));
-    // It may have had to make room.
+    // The line may have been evicted.
     if (index < 0) return { index: 0, part: 0 };
     return { index, part: Math.min(part, this.#rowsOf(line, look).length - 1) };
   }
 
-  /** The top of the window that shows the last line. */
+  /** Returns the top position at which the last line is visible. */
   #end(lines: LogLines, look: LogLook): Position {
     for (const line of lines.all.slice(-look.height)) this.#nameOf(line, look);
     return this.#moved({ index: lines.all.length, part: 0 }, -look.height, lines, look);

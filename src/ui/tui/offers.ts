@@ -15,7 +15,7 @@ import {
 import { bold, type Line, quiet } from "./line.ts";
 import type { Offer, Stop } from "./sheet.ts";
 
-/** What the keys do to each kind of thing. Of two offers for one key the first counts. */
+/** The key commands for services, tasks, nodes and alerts. If two share a key, the first wins. */
 
 export function leadsTo(verb: Verb, stop: Stop): Offer {
   return { verb, label: bindings[verb].label, stop };
@@ -26,7 +26,7 @@ export function asksFor(change: Change): Offer {
   return { verb, label: label.toLowerCase(), change };
 }
 
-/** `w why`; an ellipsis says that it asks first. */
+/** Formats a hint such as `w why`. An ellipsis means that a confirmation follows. */
 export function hintOf(offer: Pick<Offer, "verb" | "label">): Line {
   const [key = ""] = bindings[offer.verb].keys;
   return [bold(key), quiet(` ${offer.label}${"change" in offer ? "…" : ""}`)];
@@ -35,7 +35,7 @@ export function hintOf(offer: Pick<Offer, "verb" | "label">): Line {
 export function shellIn(task: LiveTask, container?: string): Offer {
   const name = `${task.namespace}/${task.name}`;
   const base = { verb: "shell", label: "shell" } as const;
-  if (task.status !== "running") return { ...base, refusal: `${name} does not run.` };
+  if (task.status !== "running") return { ...base, refusal: `${name} is not running.` };
   const title = `${container === undefined ? "" : `${container} of `}${name} on ${task.node}`;
   return { ...base, shell: { taskId: task.id, title, ...(container && { container }) } };
 }
@@ -50,7 +50,7 @@ export function offersOfService(service: string, mirror: Mirror): readonly Offer
     leadsTo("logs", { kind: "logs", objects: [service] }),
     task
       ? shellIn(task)
-      : { verb: "shell", label: "shell", refusal: `No task of ${service} runs.` },
+      : { verb: "shell", label: "shell", refusal: `No task of ${service} is running.` },
     leadsTo("history", { kind: "history", service }),
     ...(live === undefined ? [] : changesOfService(live).map(asksFor)),
     leadsTo("events", { kind: "events", object: service }),
@@ -68,11 +68,11 @@ export function offersOfTask(task: LiveTask, mirror: Mirror): readonly Offer[] {
     shellIn(task),
     leadsTo("events", { kind: "events", object }),
     leadsTo("details", { kind: "details", object: `${service}/${task.id}` }),
-    // In k9s this key deletes the pod. Here it must not come to mean the whole service.
+    // In k9s this key deletes the pod, so it must not fall through to removing the service.
     {
       verb: "remove",
       label: "remove",
-      refusal: `A task is not removed by itself. r replaces all tasks of ${service}.`,
+      refusal: `A single task cannot be removed. Press r to replace all tasks of ${service}.`,
     },
     ...offersOfService(service, mirror),
   ];
@@ -89,7 +89,7 @@ export function offersOfMachine(node: LiveNode): readonly Offer[] {
   ];
 }
 
-/** Of `service/shop/web` or `node/n1`. */
+/** Takes `service/shop/web` or `node/n1`. */
 export function offersOfObject(object: string, mirror: Mirror): readonly Offer[] {
   if (object.startsWith("service/"))
     return offersOfService(object.slice("service/".length), mirror);
@@ -97,7 +97,7 @@ export function offersOfObject(object: string, mirror: Mirror): readonly Offer[]
   return node === undefined ? [leadsTo("open", { kind: "machines" })] : offersOfMachine(node);
 }
 
-/** Undefined for what only a command does. */
+/** Undefined for an action that needs the CLI. */
 export function offerOfAction(action: Action): Offer | undefined {
   const { change, place } = meaningOf(action);
   const label = action.label.toLowerCase();

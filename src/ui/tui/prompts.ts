@@ -3,11 +3,11 @@ import { edited, type Input } from "./key-reader.ts";
 import { apart, bold, fitted, type Line, quiet, restyled, span } from "./line.ts";
 import type { Visit } from "./visit.ts";
 
-/** What takes all keys for a while, at the foot of the screen. */
+/** A modal input at the bottom of the terminal UI, which receives all keys while it is open. */
 export interface Prompt {
   press(input: Input): void;
   draw(width: number, height: number): readonly Line[];
-  /** Ends what it has asked for. */
+  /** Cancels its requests. */
   stop?(): void;
 }
 
@@ -21,7 +21,7 @@ function isLeaving(input: Input, text: string): boolean {
   );
 }
 
-/** `/`: a list is narrowed with each key; logs are searched, on their machines, with enter. */
+/** The `/` prompt. Lists are filtered on each key; logs are searched on their nodes after Enter. */
 export function filterPrompt(visit: Visit, onEnd: () => void): Prompt {
   const isSearch = visit.stop.kind === "logs";
   let text = visit.filter;
@@ -34,12 +34,12 @@ export function filterPrompt(visit: Visit, onEnd: () => void): Prompt {
       if (isOver) onEnd();
     },
     draw: (width) => [
-      field("/", text, isSearch ? "enter searches on the machines" : "!not  this|that", width),
+      field("/", text, isSearch ? "enter searches on the nodes" : "!not  this|that", width),
     ],
   };
 }
 
-/** `:`. `onEnd` gets what was typed, and where it leads; nothing where it was left. */
+/** The `:` prompt. `onEnd` gets the text and its destination, or nothing if it was cancelled. */
 export function goToPrompt(
   mirror: Mirror,
   onEnd: (typed?: string, destination?: Destination) => void,

@@ -1,3 +1,5 @@
+// The terminal UI's main loop: reads keys, follows the cluster and paces the frames.
+
 import type { Whoami } from "../../api/contract/index.ts";
 import { codeOf, messageOf, Wakeup } from "../../lib/index.ts";
 import { Live } from "../model/index.ts";
@@ -7,30 +9,30 @@ import type { Input } from "./key-reader.ts";
 import { type Abilities, Screen, type Size } from "./screen.ts";
 import type { ShellTarget } from "./sheet.ts";
 
-/** The terminal, for as long as the view has it. */
+/** The terminal, as the main loop uses it. */
 export interface Display {
   readonly abilities: Abilities;
   size(): Size;
-  /** Whether the frames before have arrived, so that another would not wait behind them. */
+  /** Whether earlier frames have been displayed, so that a new one would not queue. */
   isReady(): boolean;
   show(frame: string): void;
-  /** `onLost`: what it shows is no longer known, as after a change of its size. */
+  /** `onLost` fires when the terminal's content is unknown, as after a resize. */
   listen(listener: { onInput(input: Input): void; onLost(): void }): void;
 }
 
 export type ViewOptions = Omit<AppOptions, "live" | "onChange" | "onShell" | "onQuit"> & {
   readonly display: Display;
-  /** Has the terminal until it ends. Resolves with what is to be said of that, if anything. */
+  /** Takes over the terminal until the shell exits. Resolves with an error message, if any. */
   readonly shell: (target: ShellTarget, signal: AbortSignal) => Promise<string | undefined>;
   readonly signal: AbortSignal;
 };
 
-/** What changes by itself is drawn at most so often; the answer to a key at once. */
+/** The minimum interval between frames. A key press is drawn at once. */
 const frameMs = 100;
-/** Ages count in seconds. */
+/** Ages change every second. */
 const tickMs = 1_000;
 
-/** Shows the cluster until somebody quits or `signal` aborts. */
+/** Runs until the user quits or `signal` aborts. */
 export async function runView(options: ViewOptions): Promise<void> {
   const { client, clock, display } = options;
   const over = new AbortController();
@@ -70,7 +72,7 @@ export async function runView(options: ViewOptions): Promise<void> {
   });
   let isBehind = false;
   const draw = () => {
-    // Frames that a slow line has no room for are never made.
+    // Skip frames while a slow link is still busy.
     isBehind = !display.isReady();
     if (!isBehind) display.show(screen.update(app.frame(display.size()), display.size()));
   };
@@ -102,6 +104,6 @@ async function roleOf(client: Client, signal: AbortSignal): Promise<Whoami["role
     return (await client.call("whoami", { signal })).role;
   } catch (error) {
     if (codeOf(error) !== "not_found") throw error;
-    throw new Error("The daemon that is asked is older than this view. Ask an upgraded one.");
+    throw new Error("This daemon is too old for the terminal UI. Connect to an upgraded node.");
   }
 }

@@ -1,3 +1,5 @@
+// Turns frames into terminal output, writing only the cells that changed.
+
 import { inAscii } from "./glyphs.ts";
 import type { Colour, Line, Span } from "./line.ts";
 import { signsOf, widthOf } from "./text-width.ts";
@@ -5,10 +7,10 @@ import { signsOf, widthOf } from "./text-width.ts";
 export type Size = { readonly columns: number; readonly rows: number };
 export type Abilities = { readonly hasColour: boolean; readonly hasUnicode: boolean };
 
-/** `sign` is empty in the second column of a wide character. */
+/** `glyph` is empty in the second column of a wide character. */
 type Cell = { readonly sign: string; readonly style: string };
 
-/** Of the terminal's own palette, which its user has chosen to be read on its background. */
+/** Uses the terminal's palette, which the user has matched to the background. */
 const colours: Readonly<Record<Colour, string>> = {
   plain: "",
   quiet: ";2",
@@ -26,10 +28,9 @@ const emphases: Readonly<Record<Span["emphasis"], string>> = {
 };
 
 const empty: Cell = { sign: " ", style: "" };
-/** Fewer cells than this are written again sooner than jumped over. */
+/** Rewriting fewer cells than this is cheaper than moving the cursor. */
 const shortestJump = 6;
 
-/** A terminal as a grid of cells: of a frame only those are written that differ from the last. */
 export class Screen {
   readonly #abilities: Abilities;
   #shown: readonly (readonly Cell[])[] | undefined;
@@ -39,12 +40,12 @@ export class Screen {
     this.#abilities = abilities;
   }
 
-  /** Nobody knows what the terminal shows: the next frame is written whole. */
+  /** Forces the next frame to be written in full. */
   forget(): void {
     this.#shown = undefined;
   }
 
-  /** What makes the terminal show these lines, as one synchronized update; empty if it does. */
+  /** Returns the output for a frame as one synchronized update, or "" if nothing changed. */
   update(lines: readonly Line[], { columns, rows }: Size): string {
     const next = Array.from({ length: rows }, (_, y) => this.#cellsOf(lines[y] ?? [], columns));
     const shown = this.#shown?.length === rows && this.#shown[0]?.length === columns && this.#shown;
@@ -79,7 +80,7 @@ export class Screen {
     };
     const end = cells.findLastIndex((cell) => cell !== empty) + 1;
     let text = "";
-    /** Where the cursor is known to be. */
+    /** The cursor's column, if known. */
     let at: number | undefined;
     const moveTo = (x: number) => (at === x ? "" : `\x1b[${y + 1};${x + 1}H`);
     for (let x = 0; x < end; x += 1) {
@@ -90,7 +91,7 @@ export class Screen {
       // A space looks the same in any colour.
       const style = cell === empty && !this.#style.endsWith(";7") ? this.#style : cell.style;
       text += moveTo(x) + this.#switchTo(style) + cell.sign;
-      // Terminals differ on the width of emoji: an error must not move what follows.
+      // Terminals disagree on the width of emoji, so reposition the cursor after one.
       at = cell.sign.length === 1 && cells[x + 1]?.sign !== "" ? x + 1 : undefined;
     }
     const isLonger = before.some((cell, x) => x >= end && cell !== empty);

@@ -1,7 +1,9 @@
+// The content of a terminal UI screen, as rows with key commands, and helpers that build it.
+
 import type { Change, Place, Polled, Verb } from "../model/index.ts";
 import { bold, flowed, type Line, quiet, type Span, span } from "./line.ts";
 
-/** The places of all views, and those that only a terminal has. */
+/** The shared routes, plus those of the terminal UI alone. */
 export type Stop =
   | Place
   | { readonly kind: "keys" }
@@ -15,39 +17,38 @@ export type ShellTarget = {
   readonly container?: string;
 };
 
-/** What a key does to a row. */
+/** A key's effect on a row or screen. */
 export type Offer = { readonly verb: Verb; readonly label: string } & (
   | { readonly stop: Stop }
   | { readonly change: Change }
   | { readonly shell: ShellTarget }
-  /** Why not, to who expects it to work. */
+  /** Explains why the key does not work here. */
   | { readonly refusal: string }
 );
 
-/** One line of what a place shows. Only those in the window are measured and drawn. */
+/** One line of a screen. Only visible rows are measured and drawn. */
 export type Row = {
   readonly draw: (isSelected: boolean) => Line;
-  /** Of what can be selected. Rows in a run that have the same are one thing. */
+  /** Makes the row selectable. Consecutive rows with the same key form one item. */
   readonly key?: string;
   readonly offers?: () => readonly Offer[];
-  /** Called for all rows in the window before any is drawn. */
+  /** Called for all visible rows before any is drawn. */
   readonly measure?: () => void;
-  /** Stays at the top while this row is the first. */
+  /** A sticky heading, shown when this row is at the top. */
   readonly heading?: Row;
-  /** In full, what there was no room for. */
+  /** Returns the full text, if the row was truncated. */
   readonly rest?: () => string | undefined;
-  /** By which it can be chosen for logs. */
+  /** The object name by which the row can be marked for logs. */
   readonly logs?: string;
 };
 
-/** What a place shows. */
 export type Sheet = {
   readonly rows: readonly Row[];
-  /** At the right of a wide terminal. */
+  /** A side panel, for wide terminals. */
   readonly aside?: readonly Row[];
-  /** Whichever row is selected. */
+  /** Commands that apply whichever row is selected. */
   readonly offers?: readonly Offer[];
-  /** Of a list: how many it shows, of how many. Only such a sheet can be filtered. */
+  /** The numbers of shown and total items. Only screens with a count can be filtered. */
   readonly count?: { readonly shown: number; readonly all: number };
 };
 
@@ -62,12 +63,12 @@ export function sentence(text: Span, width: number, indent = 0): readonly Row[] 
   return rowsOf(flowed([span(" ".repeat(indent))], text, width));
 }
 
-/** Below a gap and its title; nothing where there are no rows. */
+/** Prepends a blank row and a title, unless there are no rows. */
 export function section(title: string, rows: readonly Row[]): readonly Row[] {
   return rows.length === 0 ? [] : [gap, row(bold(title)), ...rows];
 }
 
-/** Names with their values; empty ones are left out. A sentence goes on below itself. */
+/** Renders names and values, omitting empty values and wrapping long ones. */
 export function facts(
   all: readonly (readonly [name: string, value: string | Span | Line])[],
   width: number,
@@ -82,13 +83,13 @@ export function facts(
   });
 }
 
-/** The rows of an answer, or why there are none. */
+/** Renders a polled value, or its loading or error state. */
 export function answered<T>(
   polled: Polled<T> | undefined,
   width: number,
   rows: (value: T) => readonly Row[],
 ): readonly Row[] {
-  if (polled === undefined) return [row(quiet("Asking…"))];
+  if (polled === undefined) return [row(quiet("Loading…"))];
   return polled.error === undefined
     ? rows(polled.value)
     : sentence(span(polled.error, "warning"), width);

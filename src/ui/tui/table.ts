@@ -1,3 +1,5 @@
+// Lays out tables for the terminal UI, shrinking and dropping columns to fit.
+
 import { blank, cut, fitted, type Line, lengthOf, quiet, textOf } from "./line.ts";
 import type { Row } from "./sheet.ts";
 
@@ -5,27 +7,27 @@ export type Column<T> = {
   readonly heading: string;
   readonly cell: (item: T) => Line;
   readonly side?: "right";
-  /** A narrow terminal goes without it, the lowest number first, and equal ones together. */
+  /** A narrow terminal drops columns in ascending order of this number, and equal ones together. */
   readonly spare?: number;
-  /** It is cut down to so many columns before any other is left out. */
+  /** The column shrinks to this width before any column is dropped. */
   readonly least?: number;
-  /** For a cell that is too long, where its end matters. */
+  /** Custom truncation, for cells whose end matters. */
   readonly cut?: typeof cut;
 };
 
 type TableOptions<T> = {
   readonly columns: readonly Column<T>[];
   readonly width: number;
-  /** By heading, the widest cell so far. A column never shrinks, so nothing jumps back and forth. */
+  /** The widest cell so far, by heading. Columns never shrink, which keeps the layout stable. */
   readonly widths: Map<string, number>;
   readonly about?: (item: T) => Omit<Row, "draw">;
 };
 
 const gap = 2;
-/** So many rows are measured wherever the window is. */
+/** This many rows are measured regardless of the scroll position. */
 const measuredAhead = 100;
 
-/** A row of headings, and one for each item. */
+/** Returns a heading row, and one row per item. */
 export function table<T>(items: readonly T[], options: TableOptions<T>): readonly Row[] {
   const { columns, width, widths, about } = options;
   const measure = (item: T) => {
@@ -62,7 +64,7 @@ export function table<T>(items: readonly T[], options: TableOptions<T>): readonl
   ];
 }
 
-/** The columns that are shown, with their room. One that has always been empty is not. */
+/** Returns the visible columns with their widths. Columns that were always empty are omitted. */
 function layOut<T>({ columns, width, widths }: TableOptions<T>): ReadonlyMap<Column<T>, number> {
   const wanted = ({ heading }: Column<T>) => Math.max(heading.length, widths.get(heading) ?? 0);
   const least = (column: Column<T>) => Math.min(wanted(column), column.least ?? width);
@@ -78,7 +80,7 @@ function layOut<T>({ columns, width, widths }: TableOptions<T>): ReadonlyMap<Col
   for (const [column, room] of rooms) {
     rooms.set(column, Math.min(wanted(column), room + Math.max(0, width - spanOf(rooms.values()))));
   }
-  // Still too wide: the widest gives way.
+  // Still too wide: shrink the widest column.
   for (let over = spanOf(rooms.values()) - width; over > 0; over -= 1) {
     const [widest, room] = [...rooms].reduce((most, each) => (each[1] > most[1] ? each : most));
     rooms.set(widest, Math.max(0, room - 1));

@@ -1,23 +1,24 @@
+// Measures and word-wraps text by its width in terminal columns.
+
 import { eastAsianWidth } from "get-east-asian-width";
 
-/** One column each: ASCII, dashes and dots, arrows, and what bars and marks are drawn with. */
+/** Characters that are one column wide: ASCII, dashes, dots, arrows, bars and marks. */
 const plain = /^[ -~\u00b7\u2010-\u2027\u203a\u2190-\u2193\u2500-\u25fc\u2717]*$/;
 /**
- * A command that a message gives is one word, so that it can be copied. A list breaks at commas,
- * and an image before its digest.
+ * A `skein` command counts as one word, so that it can be copied. Lists break at commas, and images
+ * before the digest.
  */
 const words = /\(?skein [a-z-](?:(?![,;.)] ).)*\S? *|.[^ ,@]*,* */g;
 
 let segmenter: Intl.Segmenter | undefined;
 
-/** What a reader takes for one character each. */
 export function signsOf(text: string): readonly string[] {
   if (plain.test(text)) return [...text];
   segmenter ??= new Intl.Segmenter();
   return Array.from(segmenter.segment(text), ({ segment }) => segment);
 }
 
-/** How many columns of a terminal a line takes. */
+/** Returns the width in terminal columns. */
 export function widthOf(text: string): number {
   if (plain.test(text)) return text.length;
   return signsOf(text).reduce((sum, sign) => sum + widthOfSign(sign), 0);
@@ -33,7 +34,7 @@ export function widestWord(text: string): number {
   return Math.max(0, ...(text.match(words) ?? []).map((word) => widthOf(word.trimEnd())));
 }
 
-/** Lines of at most that width, indented alike. A word is broken only if no line holds it. */
+/** Wraps to `width`, keeping the indentation. A word is broken only if it exceeds a line. */
 export function wrapped(text: string, width: number): readonly string[] {
   const fits = (part: string) => widthOf(part.trimEnd()) <= width;
   if (fits(text)) return [text.trimEnd()];

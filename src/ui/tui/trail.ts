@@ -1,11 +1,13 @@
+// The terminal UI's stack of open screens.
+
 import type { FeedsOptions } from "./feeds.ts";
 import type { Stop } from "./sheet.ts";
 import { Visit } from "./visit.ts";
 
-/** So far Esc leads back. */
+/** How many screens Esc can go back through. */
 const mostVisits = 30;
 
-/** The way that somebody has come, from the overview on. Only its last place fetches anything. */
+/** The overview is always at the bottom. Only the top screen fetches data. */
 export class Trail {
   readonly #options: FeedsOptions;
   readonly #visits: [Visit, ...Visit[]];
@@ -29,13 +31,13 @@ export class Trail {
     if (this.#visits.length > mostVisits) this.#visits.splice(1, 1);
   }
 
-  /** From there Esc leads to the overview. */
+  /** Replaces the stack, so that Esc returns to the overview. */
   goTo(stop: Stop): void {
     while (this.hasWayBack) this.#visits.pop()?.feeds.stop();
     if (stop.kind !== "overview") this.open(stop);
   }
 
-  /** First out of what narrows this place, then out of it. */
+  /** Clears the filter, then the marks, and only then leaves the screen. */
   back(): void {
     const { here } = this;
     if (here.filter !== "") here.narrow("");

@@ -4,13 +4,16 @@ import { Feeds, type FeedsOptions } from "./feeds.ts";
 import { LogPane } from "./log-pane.ts";
 import type { Offer, Stop } from "./sheet.ts";
 
-/** One place, as somebody has set it up. Who comes back finds it so. */
+/**
+ * The state of one open screen: cursor, filter, sort order and feeds. It is kept for when the user
+ * returns.
+ */
 export class Visit {
   readonly stop: Stop;
   readonly feeds: Feeds;
   readonly cursor: Cursor = new Cursor();
   readonly pane: LogPane = new LogPane();
-  /** What is chosen for logs. */
+  /** The objects marked for logs. */
   readonly chosen: Set<string> = new Set();
   filter = "";
   isTroubleOnly = false;
@@ -26,11 +29,11 @@ export class Visit {
     if (filter === this.filter) return;
     this.filter = filter;
     this.pane.follow();
-    // Who ends a filter stays on the row that it has found.
+    // Clearing the filter keeps the selected row.
     if (filter !== "") this.cursor.reset();
   }
 
-  /** Whether the verb is one that orders or narrows a list. */
+  /** Handles the sort and "problems only" actions. Returns false for others. */
   arrange(verb: Verb): boolean {
     const hasFigures = this.stop.kind !== "events" && this.stop.kind !== "namespaces";
     if (verb === "trouble") this.isTroubleOnly = !this.isTroubleOnly;
@@ -41,7 +44,7 @@ export class Visit {
     return true;
   }
 
-  /** Whether it would lead here. */
+  /** Whether the command would navigate to this screen. */
   isAt(offer: Offer): boolean {
     return "stop" in offer && JSON.stringify(offer.stop) === JSON.stringify(this.stop);
   }
@@ -52,7 +55,7 @@ export class Visit {
     return widths;
   }
 
-  /** What the filter and "only trouble" leave. */
+  /** Applies the text filter and "problems only". */
   kept<T>(
     items: readonly T[],
     textOf: (item: T) => string,
@@ -63,7 +66,7 @@ export class Visit {
     return this.filter === "" ? troubled : troubled.filter((item) => isSought(textOf(item)));
   }
 
-  /** The highest first, where a figure was asked for. */
+  /** Sorts by the chosen metric, highest first. */
   sorted<T>(
     items: readonly T[],
     figuresOf: (item: T) => Record<"cpuMillis" | "memoryBytes", number | null> | undefined,
@@ -76,22 +79,22 @@ export class Visit {
   }
 }
 
-/** What a command of the command line prints, for the places that show just that. */
+/** A screen that shows the output of a CLI command. */
 export type Report =
   | { readonly kind: "details"; readonly object: string }
   | { readonly kind: "then"; readonly object: string; readonly at: string }
   | { readonly kind: "doctor" };
 
-/** All that a sheet is made of. */
+/** The inputs for rendering a screen. */
 export type Scene = {
   readonly mirror: Mirror;
   readonly visit: Visit;
   readonly nowMs: number;
   readonly width: number;
   readonly height: number;
-  /** Whether this user may do that, here. */
+  /** Whether the user may run the command. */
   readonly allows: (offer: Offer) => boolean;
-  /** A message whose commands work as typed where this one was. */
+  /** Adds this invocation's connection flags to the `skein` commands in a message. */
   readonly typedHere: (text: string) => string;
   readonly report: (report: Report, signal: AbortSignal) => Promise<string>;
 };

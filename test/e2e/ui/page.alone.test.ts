@@ -12,7 +12,7 @@ import { eventually } from "../figures/pair.ts";
 import { shell, whyNoNode } from "../one-node.ts";
 import { Tab } from "./tab.ts";
 
-/** The main ways through the page, in a real browser, against two daemons with real containers. */
+/** The dashboard's main flows in a real browser, against two daemons with real containers. */
 
 const skip = whyNoBrowser || (await whyNoNode());
 const timeout = 240_000;
@@ -31,14 +31,14 @@ const web = {
   },
 };
 
-/** A host with a slow or a full disk needs somebody, whatever runs on it. */
+/** Tolerates other alerts, since the test host's disk may be slow or full. */
 async function allRun(tab: Tab): Promise<void> {
   await tab.page.getByText("2 of 2 tasks run").waitFor();
   await tab.page.locator(".needs li", { hasText: "shop/web" }).waitFor({ state: "detached" });
   await tab.at((await tab.page.locator(".needs").count()) === 0 ? "All is well" : /you$|well$/);
 }
 
-t.test("the page", { skip, timeout: 580_000 }, async (t) => {
+t.test("the dashboard", { skip, timeout: 580_000 }, async (t) => {
   const directory = shortDirectory(t);
   const nodes = [1, 2].map((number) => {
     const place = { name: `n${number}`, address: `127.0.222.${number}`, directory };
@@ -77,10 +77,10 @@ t.test("the page", { skip, timeout: 580_000 }, async (t) => {
     await tab.press("Enter");
   };
 
-  await t.test("an empty cluster says how to begin, in under 60 kB", { timeout }, async (t) => {
+  await t.test("an empty cluster shows how to start, and loads in under 60 kB", { timeout }, async (t) => {
     await page.getByText("skein up", { exact: true }).waitFor();
     await tab.at(/^(Nothing runs yet|\d things? needs? you)$/);
-    t.notMatch(page.url(), "ticket", "the address keeps no key");
+    t.notMatch(page.url(), "ticket", "the ticket is removed from the URL");
     const files = await page.evaluate<readonly number[]>(
       `performance.getEntries().filter((it) => /\\/assets\\/|#/.test(it.name)).map((it) => it.encodedBodySize)`,
     );
@@ -90,7 +90,7 @@ t.test("the page", { skip, timeout: 580_000 }, async (t) => {
     await late.page.getByText("This address was used already").waitFor();
   });
 
-  await t.test("the cluster is asked while the script is on its way", { timeout }, async (t) => {
+  await t.test("API requests start while the bundle is still loading", { timeout }, async (t) => {
     await using own = await Tab.open(browser, await relay.address());
     await own.page.getByText("live from n1").waitFor();
     const asked: string[] = [];
@@ -100,11 +100,11 @@ t.test("the page", { skip, timeout: 580_000 }, async (t) => {
     await own.page.reload();
     await own.page.getByText("live from n1").waitFor();
     const first = ["/session", "/v1/watch", "/v1/whoami"];
-    t.strictSame(asked.filter((path) => first.includes(path)).sort(), first, "each thing once");
+    t.strictSame(asked.filter((path) => first.includes(path)).sort(), first, "each request is sent once");
     t.strictSame(own.faults, []);
   });
 
-  await t.test("the command says what is wrong with its port", { timeout }, async (t) => {
+  await t.test("ui --web reports an invalid or occupied port", { timeout }, async (t) => {
     const { port } = new URL(firstAddress);
     const skein = n1.skein.bind(n1);
     const taken = await skein("ui", "--web", "--port", port);
@@ -112,7 +112,7 @@ t.test("the page", { skip, timeout: 580_000 }, async (t) => {
     t.match(await skein("ui", "--web", "--port", "65536"), { status: 2, stderr: /is no port/ });
   });
 
-  await t.test("[A8] find out why a task waits, and mend it", { timeout }, async (t) => {
+  await t.test("[A8] a user finds out why a task is pending, and fixes it", { timeout }, async (t) => {
     await up(web);
     await allRun(tab);
     await go("n2");
@@ -125,7 +125,7 @@ t.test("the page", { skip, timeout: 580_000 }, async (t) => {
     await tab.press("1");
     const thing = needs.getByRole("listitem").filter({ hasText: /of 3 tasks ha(s|ve) no place/ });
     await thing.waitFor();
-    // While the restart goes on, what is so may change between the two readings.
+    // The alert may change between the two reads while the restart continues.
     const { words } = await eventually(
       async () => ({
         words: await thing.locator(".cause, .remedy").allInnerTexts(),
@@ -133,7 +133,7 @@ t.test("the page", { skip, timeout: 580_000 }, async (t) => {
       }),
       ({ words, status }) => words.length > 0 && words.every((each) => status.includes(each)),
     );
-    t.equal(words.length, 2, "cause and remedy are as skein status says them");
+    t.equal(words.length, 2, "cause and remedy match skein status");
     t.strictSame(await tab.barriers(), []);
 
     await tab.press("3");
@@ -159,7 +159,7 @@ t.test("the page", { skip, timeout: 580_000 }, async (t) => {
     t.match(settled, { running: 2, desired: 2 });
   });
 
-  await t.test("roll back a bad update", { timeout }, async (t) => {
+  await t.test("a user rolls back a bad update", { timeout }, async (t) => {
     const { revision: good } = await service();
     await up({ ...web, environment: { GREETING: value, BAD: "1" } }, "-d");
     await needs.getByRole("link", { name: "shop/web" }).first().click();
@@ -167,16 +167,16 @@ t.test("the page", { skip, timeout: 580_000 }, async (t) => {
     await needs.getByRole("button", { name: "Roll back…" }).first().click();
     await tab.dialog.getByText("environment BAD removed").waitFor();
     t.strictSame(await tab.barriers(), []);
-    t.equal((await service()).revision, good + 1, "nothing is done before the yes");
+    t.equal((await service()).revision, good + 1, "nothing changes before the confirmation");
     t.match(await tab.agree("Roll back"), `skein rollback shop/web --to ${good}`);
     await needs.waitFor({ state: "detached" });
-    t.equal(await page.locator("main:focus").count(), 1, "the focus does not go with the button");
+    t.equal(await page.locator("main:focus").count(), 1, "the focus moves to main when the button disappears");
     await page.getByRole("img", { name: "runs: 2", exact: true }).waitFor();
     t.strictSame((await service()).spec.template.environment, web.environment);
   });
 
   await t.test(
-    "[M4] follow logs through a replacement, and search them",
+    "[M4] logs follow a task replacement, and can be searched",
     { timeout },
     async (t) => {
       await tab.press("l");
@@ -185,11 +185,11 @@ t.test("the page", { skip, timeout: 580_000 }, async (t) => {
       await hello.nth(1).waitFor();
       await up({ ...web, ...shell("echo the new one; seq 1500; exec sleep 1000") }, "-d");
       await lines.getByText("1500", { exact: true }).first().waitFor();
-      t.ok((await lines.count()) < 200, "only the rows in the window are in the page");
+      t.ok((await lines.count()) < 200, "only the visible rows are in the DOM");
       await tab.press("g");
       await hello.first().waitFor();
       await lines.getByText(markup).first().waitFor();
-      t.equal(await page.locator("#planted, main img").count(), 0, "markup stays text");
+      t.equal(await page.locator("#planted, main img").count(), 0, "markup is rendered as text");
 
       const asked = page.waitForRequest(/\/v1\/logs.*match=THE%20NEW/);
       await tab.press("/");
@@ -201,13 +201,13 @@ t.test("the page", { skip, timeout: 580_000 }, async (t) => {
     },
   );
 
-  await t.test("a task's charts mark where its predecessor's end", { timeout }, async (t) => {
+  await t.test("a task's charts mark its creation", { timeout }, async (t) => {
     await visit(page, "#/task/shop/web?name=web.2");
     const chart = page.getByRole("img", { name: /^Memory since/ });
     t.match(await chart.getAttribute("aria-label"), /; created$/);
   });
 
-  await t.test("values are hidden until they are asked for", { timeout }, async (t) => {
+  await t.test("values are masked until the user reveals them", { timeout }, async (t) => {
     await visit(page, "#/history/shop/web");
     await page.getByText("command changed").waitFor();
     await tab.press("d");
@@ -224,7 +224,7 @@ t.test("the page", { skip, timeout: 580_000 }, async (t) => {
       .waitFor();
   });
 
-  /** Types into a shell of `web.2`, and makes it larger. */
+  /** Types into a shell in `web.2`, then enlarges it. */
   async function useShell(of: Tab): Promise<readonly number[]> {
     await visit(of.page, "#/");
     await of.page.getByRole("img", { name: "runs: 2", exact: true }).waitFor();
@@ -234,7 +234,7 @@ t.test("the page", { skip, timeout: 580_000 }, async (t) => {
     await rows.getByText("#").first().waitFor();
     const heights: number[] = [];
     for (const mark of ["small", "large"]) {
-      // Until the size has come all the way to the container.
+      // Waits until the new size has reached the container.
       const wanted = await rows.count();
       await of.page.keyboard.insertText(
         `until stty size | grep -q '^${wanted} '; do sleep .1; done; echo ${mark}-$((6*7))`,
@@ -250,13 +250,13 @@ t.test("the page", { skip, timeout: 580_000 }, async (t) => {
     return heights;
   }
 
-  await t.test("[M3] a shell, with resize", { timeout }, async (t) => {
+  await t.test("[M3] a shell works and can be resized", { timeout }, async (t) => {
     const isLoaded = `performance.getEntries().some((it) => it.name.includes("/terminal-"))`;
-    t.notOk(await page.evaluate(isLoaded), "its code comes with the first");
+    t.notOk(await page.evaluate(isLoaded), "the terminal code is loaded lazily");
     const [small = 0, large = 0] = await useShell(tab);
     t.ok(small > 5 && large > small, `${small} rows, then ${large}`);
     const colour = `getComputedStyle(document.querySelector(".xterm-rows")).color`;
-    t.equal(await page.evaluate(colour), "rgb(232, 234, 237)", "its style passes the policy");
+    t.equal(await page.evaluate(colour), "rgb(232, 234, 237)", "its styles pass the CSP");
     t.strictSame(await tab.barriers(), []);
     await page.getByLabel("Screen reader").check();
     await page.locator(".xterm").click();
@@ -267,12 +267,12 @@ t.test("the page", { skip, timeout: 580_000 }, async (t) => {
       .waitFor({ state: "attached" });
     await page.keyboard.type("exit 3\n");
     await page.getByText("The shell has ended with code 3.").waitFor();
-    t.ok(await page.locator(".xterm").isVisible(), "what it has printed stays");
+    t.ok(await page.locator(".xterm").isVisible(), "the output stays visible after exit");
     await page.getByRole("button", { name: "Close" }).click();
   });
 
   await t.test(
-    "a shell that cannot open says why, and shows no terminal",
+    "a shell that cannot open shows the error and no terminal",
     { timeout },
     async (t) => {
       await using own = await Tab.open(browser, await relay.address());
@@ -289,13 +289,13 @@ t.test("the page", { skip, timeout: 580_000 }, async (t) => {
     },
   );
 
-  await t.test("a namespace has the sums of its services", { timeout }, async (t) => {
+  await t.test("a namespace row has the totals of its services", { timeout }, async (t) => {
     await visit(page, "#/namespaces");
     const row = page.getByRole("row", { name: /^shop .*\d[KM]$/ });
     t.match(await row.innerText(), /^shop\s+1\s+2 of 2\s/);
   });
 
-  await t.test("going back, the keys go on from the row that was left", { timeout }, async (t) => {
+  await t.test("going back restores the focused row", { timeout }, async (t) => {
     await visit(page, "#/machines");
     await tab.press("j", "j", "Enter");
     await tab.at("n2");
@@ -304,7 +304,7 @@ t.test("the page", { skip, timeout: 580_000 }, async (t) => {
     t.equal(await page.locator("tr a:focus").innerText(), "n2");
   });
 
-  await t.test("going back, the overview is scrolled as it was", { timeout }, async (t) => {
+  await t.test("going back restores the overview's scroll position", { timeout }, async (t) => {
     await using own = await Tab.open(browser, await relay.address());
     await own.page.setViewportSize({ width: 390, height: 300 });
     await own.page.locator(".room").waitFor();
@@ -327,7 +327,7 @@ t.test("the page", { skip, timeout: 580_000 }, async (t) => {
     t.ok((await page.evaluate<number>(below)) < 50);
   });
 
-  await t.test("a new row has no other styled anew", { timeout }, async (t) => {
+  await t.test("inserting a row does not restyle the others", { timeout }, async (t) => {
     await visit(page, "#/");
     await page.mouse.move(0, 0);
     for (const row of [".brief li", "tr[data-row]"]) {
@@ -336,7 +336,7 @@ t.test("the page", { skip, timeout: 580_000 }, async (t) => {
     }
   });
 
-  await t.test("a screen reader hears which events are warnings", { timeout }, async (t) => {
+  await t.test("screen readers can tell which events are warnings", { timeout }, async (t) => {
     await visit(page, "#/events");
     await page.getByLabel("Only trouble").check();
     await page.locator(".reason.warning").first().waitFor();
@@ -346,7 +346,7 @@ t.test("the page", { skip, timeout: 580_000 }, async (t) => {
     t.ok(nodes.some(({ ignored, name }) => !ignored && /^Warning:/.test(name?.value)));
   });
 
-  await t.test("axe finds nothing in any view, by day or by night", { timeout }, async (t) => {
+  await t.test("axe finds no violation on any screen, in light or dark mode", { timeout }, async (t) => {
     await n1.skein("node", "label", "n1", `note=${markup}`);
     const at = encodeURIComponent(new Date().toISOString());
     const views = [
@@ -359,7 +359,7 @@ t.test("the page", { skip, timeout: 580_000 }, async (t) => {
       t.strictSame(await tab.barriers(), [], view);
       if (!/^machine\/|img/.test(view)) continue;
       await page.getByText(markup).first().waitFor();
-      t.equal(await page.locator("#planted, main img").count(), 0, "markup stays text");
+      t.equal(await page.locator("#planted, main img").count(), 0, "markup is rendered as text");
     }
     await page.setViewportSize({ width: 360, height: 740 });
     for (const view of ["", "service/shop/web", "tasks", "machines"]) {
@@ -376,7 +376,7 @@ t.test("the page", { skip, timeout: 580_000 }, async (t) => {
     await page.setViewportSize({ width: 1280, height: 720 });
   });
 
-  await t.test("keys choose a row, and are about it", { timeout }, async (t) => {
+  await t.test("shortcuts select a row and act on it", { timeout }, async (t) => {
     await visit(page, "#/tasks");
     await tab.press("/");
     await page.keyboard.type("running web.2");
@@ -397,7 +397,7 @@ t.test("the page", { skip, timeout: 580_000 }, async (t) => {
   });
 
   await t.test(
-    "a hidden tab has no stream open, and goes on where it was",
+    "a hidden tab closes its watch, and resumes it when shown",
     { timeout },
     async (t) => {
       await visit(page, "#/");
@@ -419,7 +419,7 @@ t.test("the page", { skip, timeout: 580_000 }, async (t) => {
     });
   const door = `https://${n1.address}:7946/`;
 
-  await t.test("at a daemon one signs in by a token that is not sent", { timeout }, async (t) => {
+  await t.test("signing in at a daemon does not send the token", { timeout }, async (t) => {
     const { token } = await tokenOf("admin");
     const secret = String(JSON.parse(Buffer.from(token.slice(7), "base64url").toString())[3]);
     await using own = await Tab.open(browser, door);
@@ -435,7 +435,7 @@ t.test("the page", { skip, timeout: 580_000 }, async (t) => {
     const kept = JSON.stringify(await own.page.context().storageState());
     t.match(kept, /"httpOnly":true,"secure":true,"sameSite":"Strict"/);
     const all = [kept, ...(await Promise.all(sent))].join("\n");
-    t.notOk(all.includes(secret) || all.includes(token), "nor kept");
+    t.notOk(all.includes(secret) || all.includes(token), "the token is neither sent nor stored");
     await useShell(own);
     await own.page.getByText("admin", { exact: true }).click();
     await own.page.getByRole("button", { name: "Sign out" }).click();
@@ -445,7 +445,7 @@ t.test("the page", { skip, timeout: 580_000 }, async (t) => {
   });
 
   await t.test(
-    "a viewer is offered no change, until the token is revoked",
+    "a viewer is offered no changes, and is signed out on revocation",
     { timeout },
     async (t) => {
       const { token, id } = await tokenOf("viewer");
@@ -465,12 +465,12 @@ t.test("the page", { skip, timeout: 580_000 }, async (t) => {
       t.notMatch(await own.page.content(), "shop");
       await own.signIn(token);
       const refusal = own.page.getByRole("alert").filter({ hasText: "revoked" });
-      t.notMatch(await refusal.textContent(), "SKEIN_TOKEN", "which no browser goes by");
+      t.notMatch(await refusal.textContent(), "SKEIN_TOKEN", "the message has no CLI remedy");
       t.strictSame(own.faults, []);
     },
   );
 
-  await t.test("without its daemon the page says so, and comes back", { timeout }, async (t) => {
+  await t.test("the dashboard reports a lost daemon, and reconnects", { timeout }, async (t) => {
     await n1.stop("SIGKILL");
     await tab.at("Cut off");
     t.match(await page.getByRole("alert").textContent(), /as of \d\d:\d\d:\d\d, trying again/);
@@ -479,9 +479,9 @@ t.test("the page", { skip, timeout: 580_000 }, async (t) => {
     await page.getByText("live from n1").waitFor();
   });
 
-  t.strictSame(tab.faults, [], "no script has failed, and the policy has refused nothing");
+  t.strictSame(tab.faults, [], "no script errors and no CSP violations");
 
-  await t.test("a barrier and markup that are planted are found", { timeout }, async (t) => {
+  await t.test("the checks detect a planted accessibility violation and planted markup", { timeout }, async (t) => {
     await page.evaluate(`document.querySelector("main").append(document.createElement("button"))`);
     t.match((await tab.barriers()).join(), "button-name");
     const refused = page.waitForEvent("console", (said) => said.text().startsWith("refused:"));

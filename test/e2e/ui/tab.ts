@@ -1,10 +1,10 @@
 import axe from "axe-core";
 import type { Browser, Locator, Page } from "playwright-core";
 
-/** A browser of its own, as a person has it; it notes all that goes wrong in the page. */
+/** A browser tab in its own context, which records the dashboard's errors. */
 export class Tab implements AsyncDisposable {
   readonly page: Page;
-  /** Errors of scripts, what the policy has refused, and requests to anybody else. */
+  /** Script errors, CSP violations, and requests to other hosts. */
   readonly faults: string[] = [];
 
   private constructor(page: Page) {
@@ -12,7 +12,7 @@ export class Tab implements AsyncDisposable {
   }
 
   static async open(browser: Browser, address: string): Promise<Tab> {
-    // A daemon's certificate is its cluster's own.
+    // A daemon's certificate is signed by the cluster's own CA.
     const page = await browser.newPage({ ignoreHTTPSErrors: true });
     page.setDefaultTimeout(120_000);
     const tab = new Tab(page);
@@ -34,7 +34,7 @@ export class Tab implements AsyncDisposable {
     return this.page.getByRole("dialog");
   }
 
-  /** Waits for the view with this title. */
+  /** Waits for the screen with this title. */
   async at(name: string | RegExp): Promise<void> {
     await this.page.getByRole("heading", { level: 1, name, exact: true }).waitFor();
   }
@@ -43,7 +43,7 @@ export class Tab implements AsyncDisposable {
     for (const key of keys) await this.page.keyboard.press(key);
   }
 
-  /** Says yes to the question that is open; resolves with what it said. */
+  /** Confirms the open dialog, and returns its text. */
   async agree(label: string): Promise<string> {
     const button = this.dialog.getByRole("button", { name: label, exact: true, disabled: false });
     await button.waitFor();
@@ -58,7 +58,7 @@ export class Tab implements AsyncDisposable {
     await this.press("Enter");
   }
 
-  /** What axe finds in the view as it stands: all its rules by day, and the colours by night. */
+  /** Runs all axe rules in light mode, and the colour rules in dark mode. */
   async barriers(): Promise<readonly string[]> {
     const { page } = this;
     if (!(await page.evaluate("'axe' in window"))) await page.evaluate(axe.source);
@@ -68,7 +68,7 @@ export class Tab implements AsyncDisposable {
       ["light", {}],
     ] as const) {
       await page.emulateMedia({ colorScheme });
-      // It would fetch the style sheet once more, for a rule about turning the screen.
+      // Preloading would fetch the style sheet again, only for the orientation rule.
       const options = JSON.stringify({ ...only, preload: false, resultTypes: ["violations"] });
       const violations = await page.evaluate<axe.Result[]>(
         `axe.run(${options}).then((results) => results.violations)`,
@@ -80,7 +80,7 @@ export class Tab implements AsyncDisposable {
     return found;
   }
 
-  /** Puts a copy before a row for a moment, and counts by the browser's trace what is styled. */
+  /** Briefly inserts a copy of a row, and counts the restyled elements in the browser's trace. */
   async styledForCopyOf(selector: string) {
     const { page } = this;
     const browser = page.context().browser() as Browser;
@@ -111,7 +111,7 @@ export class Tab implements AsyncDisposable {
   }
 }
 
-/** Again where Chromium drops a request because a container has just got its address on the host. */
+/** Retries if Chromium drops a request because a new container changed the host's interfaces. */
 async function load(page: Page, address: string): Promise<void> {
   let drops = 0;
   const isDrop = (text = "") => text.includes("ERR_NETWORK_CHANGED");

@@ -7,7 +7,7 @@ export const whyNoTmux = existsSync("/usr/bin/tmux") ? false : "needs Debian's t
 
 const patienceMs = 90_000;
 
-/** A terminal of 80 by 24 with a shell in it, in a server of its own. */
+/** An 80 by 24 terminal with a shell, in its own tmux server. */
 export class Tmux implements AsyncDisposable {
   readonly #socket: string;
 
@@ -15,7 +15,7 @@ export class Tmux implements AsyncDisposable {
     this.#socket = join(directory, "tmux.sock");
   }
 
-  /** The shell is one that repairs nothing after a program. */
+  /** Uses a shell that does not reset the terminal after a program. */
   static async start(directory: string, host: string): Promise<Tmux> {
     const tmux = new Tmux(directory);
     const environment = [`SKEIN_HOST=${host}`, `PATH=${dirname(skein)}:${process.env["PATH"]}`];
@@ -29,7 +29,7 @@ export class Tmux implements AsyncDisposable {
     return tmux;
   }
 
-  /** By tmux's names: `j`, `Enter`, `C-d`; any other word is typed. */
+  /** Takes tmux key names such as `Enter` or `C-d`. Other words are typed literally. */
   async press(...keys: readonly string[]): Promise<void> {
     await this.#run("send-keys", ...keys);
   }
@@ -38,7 +38,7 @@ export class Tmux implements AsyncDisposable {
     await this.#run("resize-window", "-x", String(columns), "-y", String(rows));
   }
 
-  /** Resolves with the first screen that has it. A text may be broken over lines. */
+  /** Waits until the screen matches, and returns it. A string may span lines. */
   async shows(wanted: RegExp | string): Promise<string> {
     const words = (text: string) => text.replace(/\s+/g, " ");
     return await this.until(`the screen shows ${wanted}`, (screen) =>
@@ -51,12 +51,12 @@ export class Tmux implements AsyncDisposable {
     for (;;) {
       const screen = await this.#run("capture-pane", "-p");
       if (await test(screen)) return screen;
-      if (performance.now() > deadline) throw new Error(`still not: ${what}\n${screen}`);
+      if (performance.now() > deadline) throw new Error(`Timed out waiting until ${what}\n${screen}`);
       await sleep(50);
     }
   }
 
-  /** All that a program may have changed of the terminal. */
+  /** Returns every terminal setting that a program may have changed. */
   async modes(): Promise<string> {
     const flags =
       "other #{alternate_on} cursor #{cursor_flag} wrap #{wrap_flag} mouse #{mouse_any_flag}";

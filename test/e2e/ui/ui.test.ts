@@ -7,7 +7,7 @@ import { shortDirectory } from "../directory.ts";
 import { brief, OneNode, shell, whyNoNode } from "../one-node.ts";
 import { Tmux, whyNoTmux } from "./tmux.ts";
 
-/** The terminal view as a person uses it: in a real terminal, on one machine, about another. */
+/** The terminal UI in a real terminal, connected to one node while the tasks run on another. */
 
 const skip = whyNoTmux || (await whyNoNode());
 const onOther = { placement: { constraints: ["node.hostname == n2"] } };
@@ -17,7 +17,7 @@ function web(line: string) {
   return { web: { ...shell(line), deploy: { ...onOther, replicas: 2, update_config } } };
 }
 
-t.test("the terminal view of two machines", { skip, bail: true, timeout: 600_000 }, async (t) => {
+t.test("the terminal UI on two nodes", { skip, bail: true, timeout: 600_000 }, async (t) => {
   const directory = shortDirectory(t);
   await using one = await OneNode.start(join(directory, "n1"), "127.0.215.1");
   const { node } = one;
@@ -32,18 +32,18 @@ t.test("the terminal view of two machines", { skip, bail: true, timeout: 600_000
   const before = await tmux.modes();
   await tmux.press("skein ui", "Enter");
   await tmux.shows("In a folder with a Compose file: skein up");
-  // With what would clear the screen and set the title.
+  // Prints sequences that would clear the screen and set the title.
   const good = web("printf 'I am %s 注文\\033c\\033]2;mine\\007\\n' $(hostname); exec sleep 1000");
 
   await t.test(
-    "[M7] it tells why a task waits, in the words of status, and mends it",
+    "[M7] explains a pending task like skein status, and fixes it",
     async (t) => {
       await tmux.shows("n2 ready");
       await tmux.press(":n2", "Enter", "r");
       await tmux.shows("The same: skein node drain n2");
       await tmux.press("y");
       await tmux.shows("Draining n2.");
-      // The engine is shared: what other tests leave on it may need a person, too.
+      // Filter, since other tests share the engine and may cause alerts.
       await tmux.press("1", "/kinds/", "Enter");
       t.equal((await one.up(good, "-d")).status, 0);
       await tmux.shows(/needs? you.*✗ kinds\/web +for/s);
@@ -66,23 +66,23 @@ t.test("the terminal view of two machines", { skip, bail: true, timeout: 600_000
     },
   );
 
-  await t.test("[M4] [M7] logs of all replicas go on through their replacement", async (t) => {
+  await t.test("[M4] [M7] logs of all replicas continue after their replacement", async (t) => {
     const speakers = (screen: string) => new Set(screen.match(/web\.[12] n2 +I am \w+ 注文/g)).size;
     await tmux.press(":web", "Enter", "L");
     await tmux.until(
-      "both have spoken",
+      "both replicas have logged",
       (screen) => screen.includes("following") && speakers(screen) === 2,
     );
     t.equal((await node.skein("restart", "kinds/web")).status, 0);
-    const screen = await tmux.until("their successors have", (screen) => speakers(screen) === 4);
-    t.match(screen, "注文\\u001bc\n", "what would steer the terminal is shown, or left out");
+    const screen = await tmux.until("their replacements have logged", (screen) => speakers(screen) === 4);
+    t.match(screen, "注文\\u001bc\n", "control sequences are escaped or dropped");
     const name = /I am (\w+)/.exec(screen.slice(screen.lastIndexOf("I am")))?.[1] ?? "";
     await tmux.press("/", name.toUpperCase(), "Enter");
-    t.match(await tmux.until("one is found", (found) => speakers(found) === 1), `I am ${name}`);
+    t.match(await tmux.until("the search matches one replica", (found) => speakers(found) === 1), `I am ${name}`);
   });
 
   await t.test(
-    "[M3] [M7] a shell on another machine is resized, and the view comes back",
+    "[M3] [M7] a shell on another node is resized, and the UI resumes afterwards",
     async (t) => {
       await tmux.press(":web.2", "Enter", "S");
       await tmux.shows(/A shell in kinds\/web\.2 on n2.*#\s*$/s);
@@ -98,7 +98,7 @@ t.test("the terminal view of two machines", { skip, bail: true, timeout: 600_000
     },
   );
 
-  await t.test("[M7] a bad update is rolled back, after its difference was shown", async (t) => {
+  await t.test("[M7] a bad update is rolled back after its diff is shown", async (t) => {
     t.equal((await one.up(web("echo no database; exit 1"), "-d")).status, 0);
     await tmux.press("1");
     await tmux.shows(/kinds\/web .*u roll back.*\n.*The update to revision 3 is paused/);
@@ -112,7 +112,7 @@ t.test("the terminal view of two machines", { skip, bail: true, timeout: 600_000
     await tmux.shows(/^ {2}kinds\/web +■■ 2/m);
   });
 
-  await t.test("a view that only reads begins where it is told to, and asks nothing", async (t) => {
+  await t.test("read-only mode opens the given screen and refuses changes", async (t) => {
     await tmux.press("q");
     await tmux.shows(/ready>\s*$/);
     await tmux.press("LC_ALL=C NO_COLOR=1 skein ui --read-only -n kinds tasks", "Enter");
@@ -125,7 +125,7 @@ t.test("the terminal view of two machines", { skip, bail: true, timeout: 600_000
   });
 });
 
-t.test("the terminal is left as it was", { skip: whyNoTmux, timeout: 600_000 }, async (t) => {
+t.test("the terminal is restored however the process ends", { skip: whyNoTmux, timeout: 600_000 }, async (t) => {
   const directory = shortDirectory(t);
   writeFileSync(
     join(directory, "fault.mjs"),
@@ -144,15 +144,15 @@ t.test("the terminal is left as it was", { skip: whyNoTmux, timeout: 600_000 }, 
     t.not(await tmux.modes(), before);
     if (end === "C-c") await tmux.press(end);
     else process.kill(Number(readFileSync(join(directory, "pid"), "utf8")), end);
-    await tmux.until(`it is so after ${end}`, async () => (await tmux.modes()) === before);
-    // After a kill, the shell may have been quicker than the screen's way back.
+    await tmux.until(`the modes are restored after ${end}`, async () => (await tmux.modes()) === before);
+    // After SIGKILL, the shell may print before the normal screen is restored.
     await tmux.press(`echo ${end} $(cat ${end}.status)`, "Enter");
     const screen = await tmux.shows(new RegExp(`${end} \\d+`));
     t.match(screen, `${end} ${status}`);
-    if (end === "SIGUSR2") t.match(screen, "Error: a fault", "a crash can be read");
+    if (end === "SIGUSR2") t.match(screen, "Error: a fault", "the crash output is visible");
   }
 });
 
-t.test("without a terminal it says what to type", async (t) => {
+t.test("without a terminal, skein ui suggests skein status", async (t) => {
   t.match(await capture(skein, ["ui"]), { status: 2, stderr: /no terminal here.*skein status\n$/ });
 });

@@ -2,7 +2,7 @@ import t from "tap";
 import { addressOf, placeOf } from "../../../src/ui/dashboard/address.ts";
 import type { Place } from "../../../src/ui/model/index.ts";
 
-t.test("every place has an address that leads back to it", async (t) => {
+t.test("every route survives a round trip through its URL", async (t) => {
   const odd = "a b+c?d#e%f&g=<h>ü";
   const places: readonly Place[] = [
     { kind: "overview" },
@@ -18,14 +18,14 @@ t.test("every place has an address that leads back to it", async (t) => {
     { kind: "why", service: "shop/web", task: "web.1", at: "2030-01-01T00:00:00+01:00" },
   ];
   for (const place of places) {
-    // As a browser hands it back.
+    // Normalized as a browser would.
     const { hash } = new URL(addressOf(place), "http://127.0.0.1/");
     t.strictSame(placeOf(hash), place, hash);
   }
   t.equal(addressOf({ kind: "service", service: "shop/web" }), "#/service/shop/web");
 });
 
-t.test("an address that is mistyped or cut off leads somewhere", async (t) => {
+t.test("a mistyped or truncated URL falls back to a valid route", async (t) => {
   const lost = [
     "",
     "#",

@@ -12,7 +12,7 @@ const spec = {
   healthCheck: { test: { argv: ["third"] } },
 };
 
-t.test("settings are told in words and units, and what is not set is left out", async (t) => {
+t.test("settings are flattened with readable names and units, omitting unset ones", async (t) => {
   t.strictSame(settingsOf(spec, true), [
     ["image", "web:1"],
     ["limits memory", "512M"],
@@ -25,7 +25,7 @@ t.test("settings are told in words and units, and what is not set is left out", 
   ]);
 });
 
-t.test("what people write freely is hidden until it is asked for, however deep", async (t) => {
+t.test("free-text values are masked by default, at any depth", async (t) => {
   const hidden = JSON.stringify(settingsOf(spec, false));
   t.notMatch(hidden, /first|second|third/);
   t.match(hidden, "environment timeoutMs");

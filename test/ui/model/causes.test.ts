@@ -5,7 +5,7 @@ import { asRemedied, mergedFindings, needsOf, shownState } from "../../../src/ui
 import { attention, mirrorOf, put, task } from "./rows.ts";
 
 t.test(
-  "what needs a person about a service includes why its tasks are not heard from",
+  "a service's alerts include those of its tasks' unreachable nodes",
   async (t) => {
     const tasks = put(
       task("web.1"),
@@ -22,14 +22,14 @@ t.test(
   },
 );
 
-t.test("a port that a machine cannot open is told with its service", async (t) => {
+t.test("a service's alerts include its closed ports", async (t) => {
   const closed = (node: string, service: string) =>
     attention(node, { reason: "port_closed", id: `${node}:port_closed:port:80/tcp:${service}` });
   const all = [closed("node/n1", "shop/web"), closed("node/n2", "workshop/web")];
   t.strictSame(needsOf("shop/web", mirrorOf({ attention: put(...all) })), all.slice(0, 1));
 });
 
-t.test("findings that differ only by their machine are told once", async (t) => {
+t.test("findings that differ only by node are merged", async (t) => {
   const findings = [
     ...["n1", "n2", "n10"].map((name) => `Names are off on ${name}.`),
     "The disk of n1 takes 80 ms.",
@@ -45,17 +45,17 @@ t.test("findings that differ only by their machine are told once", async (t) => 
   );
 });
 
-t.test("a task that waits for its port starts, until that needs a person", async (t) => {
+t.test("a task that awaits its port is starting, and failing once it has an alert", async (t) => {
   const waiting = task("web.1", { health: "starting", message: "Nothing listens on port 80." });
   const all = [waiting, task("web.2"), { ...waiting, service: "db" }];
   const marksWith = (...needs: Attention[]) =>
     all.map((each) => shownState(each, mirrorOf({ attention: put(...needs) })).mark);
   t.strictSame(marksWith(), ["starts", "runs", "starts"]);
-  const told = attention("service/shop/web", { reason: "not_listening" });
-  t.strictSame(marksWith(told), ["fails", "runs", "starts"]);
+  const notListening = attention("service/shop/web", { reason: "not_listening" });
+  t.strictSame(marksWith(notListening), ["fails", "runs", "starts"]);
 });
 
-t.test("a scale proposes the number that a remedy of that service names", async (t) => {
+t.test("scaling presets the count that the service's own alert suggests", async (t) => {
   const change = { kind: "scale", service: "shop/web", replicas: 4 } as const;
   const proposed = (...actions: Attention["actions"]) =>
     asRemedied(change, mirrorOf({ attention: put(attention("service/shop/web", { actions })) }));

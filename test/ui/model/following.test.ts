@@ -41,7 +41,7 @@ function watching(t: Test, startMs?: number) {
 
 const textsOf = ({ all }: LogLines) => all.map(({ text }) => text);
 
-t.test("the title is the answer, and never an old one", async (t) => {
+t.test("the title summarizes the current health, never a stale one", async (t) => {
   const { live, send } = watching(t);
   const said = () => `${live.condition}: ${titleOf(live).text}`;
   t.equal(said(), "connecting: Connecting");
@@ -57,10 +57,10 @@ t.test("the title is the answer, and never an old one", async (t) => {
   t.equal(linkText(live).text, "changes wait; what runs goes on");
   await send(new Error("reset"));
   t.equal(said(), "cut_off: Cut off");
-  t.equal(live.mirror.services.all.length, 1, "what was known is still shown");
+  t.equal(live.mirror.services.all.length, 1, "the last rows are kept");
 });
 
-t.test("a broken watch goes on from its index, after pauses that double", async (t) => {
+t.test("a broken watch resumes from its index, with exponential backoff", async (t) => {
   const { live, clock, opened, send } = watching(t);
   await send(document("snapshot", { index: "41" }), ...Array<Error>(7).fill(new Error("refused")));
   await clock.advance(24_000);
@@ -71,7 +71,7 @@ t.test("a broken watch goes on from its index, after pauses that double", async 
   t.equal(live.link.kind, "live");
 });
 
-t.test("a line on which nothing comes is given up, one with signs of life is not", async (t) => {
+t.test("a watch times out without heartbeats, and not with them", async (t) => {
   const { live, clock, opened, send } = watching(t);
   await send(document("snapshot"));
   for (let sign = 0; sign < 6; sign += 1) {
@@ -85,13 +85,13 @@ t.test("a line on which nothing comes is given up, one with signs of life is not
   t.ok(opened[0]?.signal.aborted);
 });
 
-t.test("ages go by the cluster's clock", async (t) => {
+t.test("ages use the cluster's clock", async (t) => {
   const { live, send } = watching(t, Date.parse(ago(3_600)));
   await send(document("snapshot"));
   t.equal(live.now(), Date.parse(now));
 });
 
-t.test("figures that cannot be had are unknown, not the last ones", async (t) => {
+t.test("a failed poll clears the metrics", async (t) => {
   const { clock, signal } = lasting(t);
   const view: unknown = { time: now, rows: [{ object: "node/n1", cpuMillis: 5 }], unreachable: [] };
   const told: unknown[] = [];
@@ -104,7 +104,7 @@ t.test("figures that cannot be had are unknown, not the last ones", async (t) =>
   t.strictSame(told, [5, undefined, 5]);
 });
 
-t.test("figures are asked for a second after the cluster has measured them", async (t) => {
+t.test("metrics are polled one second after each sample", async (t) => {
   const { clock, signal } = lasting(t);
   const asked: string[] = [];
   const ask = async () => {
@@ -114,10 +114,10 @@ t.test("figures are asked for a second after the cluster has measured them", asy
   };
   void pollFigures(ask, () => undefined, { clock, signal });
   await clock.advance(30_000);
-  t.strictSame(asked, ["03.5", "11.0", "21.0", "31.0"], "by its clock, not by that of the reader");
+  t.strictSame(asked, ["03.5", "11.0", "21.0", "31.0"], "by the cluster's clock, not the client's");
 });
 
-t.test("logs go on after a break, with no line twice", async (t) => {
+t.test("logs resume after an interruption, without duplicates", async (t) => {
   const { clock, signal } = lasting(t);
   const [pipe, lines, asked] = [new Pipe<LogEntry>(), new LogLines(), [] as unknown[]];
   const open: LogsPort = ({ since }) => {
@@ -132,7 +132,7 @@ t.test("logs go on after a break, with no line twice", async (t) => {
   t.strictSame(textsOf(lines), ["a", "b", "other", "c"]);
 });
 
-t.test("logs that are refused are not asked for again", async (t) => {
+t.test("forbidden logs are not retried", async (t) => {
   const { clock, signal } = lasting(t);
   const [pipe, told] = [new Pipe<LogEntry>(), [] as unknown[]];
   void followLogs(
@@ -149,7 +149,7 @@ t.test("logs that are refused are not asked for again", async (t) => {
   ]);
 });
 
-t.test("log lines are in the order of time, without colours, and bounded", async (t) => {
+t.test("the log buffer sorts by time, strips escapes and is bounded", async (t) => {
   const lines = new LogLines(100);
   lines.add(logged("\x1b[1;31mlate\x1b[0m\x1b]0;title\x07\r", 2));
   lines.add(logged("x".repeat(5_000), 1));

@@ -3,7 +3,7 @@ import type { LiveTask } from "../../../src/api/contract/index.ts";
 import { randomBelow, seededRandom } from "../../../src/lib/index.ts";
 import { attention, document, mirrorOf, node, put, service, task } from "./rows.ts";
 
-t.test("after any changes a mirror is that of a snapshot of their outcome", async (t) => {
+t.test("a mirror after random changes equals a snapshot of the result", async (t) => {
   const random = seededRandom(23);
   const below = (limit: number) => randomBelow(random, limit);
   const mirror = mirrorOf({});
@@ -33,7 +33,7 @@ t.test("after any changes a mirror is that of a snapshot of their outcome", asyn
   );
 });
 
-t.test("a change looks at a few of 5,000 tasks", async (t) => {
+t.test("a change touches only a few of 5,000 tasks", async (t) => {
   const seen = new Set<string>();
   const tasks = Array.from({ length: 5_000 }, (_, index) => {
     const row = task(`s${index % 50}.${index}`, { node: `n${index % 100}` });
@@ -46,7 +46,7 @@ t.test("a change looks at a few of 5,000 tasks", async (t) => {
   t.equal(mirror.tasks.get("id-s7.107")?.restarts, 1);
 });
 
-t.test("a list is another one exactly when a row of it differs", async (t) => {
+t.test("a list gets a new identity exactly when one of its rows changes", async (t) => {
   const mirror = mirrorOf({ tasks: put(task("web.1"), task("api.1", { node: "n2" })) });
   const lists = () => ({
     tasks: mirror.tasks.all,
@@ -68,7 +68,7 @@ t.test("a list is another one exactly when a row of it differs", async (t) => {
   t.strictSame(differAfter({ nodes: put(node("n1")) }), []);
 });
 
-t.test("rows are in the order in which people count, the broken first", async (t) => {
+t.test("rows are in natural order, and alerts by severity", async (t) => {
   const mirror = mirrorOf({
     nodes: put(node("n10"), node("n2")),
     tasks: put(task("web.10"), task("web.2")),
@@ -80,14 +80,14 @@ t.test("rows are in the order in which people count, the broken first", async (t
   t.strictSame(ids, ["id-n2 id-n10", "id-web.2 id-web.10", "node/z node/a"]);
 });
 
-t.test("a snapshot leaves nothing of what was before", async (t) => {
+t.test("a snapshot replaces all rows", async (t) => {
   const mirror = mirrorOf({ services: put(service("web")), tasks: put(task("web.1")) });
   mirror.apply(document("snapshot", { services: put(service("api")) }));
   t.strictSame(mirror.services.all, [service("api")]);
   t.strictSame([mirror.tasks.all, mirror.tasksOf("shop/web"), mirror.tasksOn("n1")], [[], [], []]);
 });
 
-t.test("numbers in names count, in whichever order the rows come", async (t) => {
+t.test("natural order does not depend on insertion order", async (t) => {
   const names = ["s", "s-1", "s5", "s5-b9", "s5-b10", "s5a", "s49", "s50", "s100", "sa"];
   const random = seededRandom(5);
   for (let round = 0; round < 20; round += 1) {

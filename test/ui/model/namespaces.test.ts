@@ -2,7 +2,7 @@ import t from "tap";
 import { namespaceRows } from "../../../src/ui/model/index.ts";
 import { attention, mirrorOf, put, service } from "./rows.ts";
 
-t.test("a namespace counts its own services, tasks and needs", async (t) => {
+t.test("a namespace row counts its own services, tasks and alerts", async (t) => {
   const mirror = mirrorOf({
     services: put(
       service("web", { running: 3 }),

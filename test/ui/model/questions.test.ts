@@ -35,7 +35,7 @@ const history = [
   { revision: 1, status: "kept", hasFailed: false, changesBack: ["image web:4 -> web:1"] },
 ];
 
-t.test("a question changes nothing, and its yes names the version that was seen", async (t) => {
+t.test("a preview changes nothing, and confirming sends the previewed version", async (t) => {
   const web = { service: "shop/web" };
   const cases: readonly [Change, string, string][] = [
     [{ kind: "scale", ...web, replicas: 5 }, "scaleService", "skein scale shop/web=5"],
@@ -61,7 +61,7 @@ t.test("a question changes nothing, and its yes names the version that was seen"
   }
 });
 
-t.test("the effect tells where tasks go, and of others' troubles nothing", async (t) => {
+t.test("the effect lists task moves, and omits unrelated pending tasks", async (t) => {
   const homeless = (of: string) => ({ service: of, cause: "unplaceable", wouldHelp: "a machine" });
   const moves = ["n2", "n3", null].map((to) => ({ from: "n1", to }));
   const pending = [homeless("shop/web"), homeless("blog/db")];
@@ -80,7 +80,7 @@ t.test("the effect tells where tasks go, and of others' troubles nothing", async
   );
 });
 
-t.test("the effect leaves out what happens without the change, too", async (t) => {
+t.test("the effect omits moves that would happen anyway", async (t) => {
   const move = (slot: number, from: string | null, to: string | null) => ({ slot, from, to });
   const planWith = (web: readonly object[], updatedOn: string, jobs: readonly object[]) => ({
     ...nothingWouldChange,
@@ -100,11 +100,11 @@ t.test("the effect leaves out what happens without the change, too", async (t) =
   t.strictSame(
     effect.map(({ text }) => text),
     ["shop/jobs: 1 task starts on n3.", "shop/web: 1 task stops on n5."],
-    "what gets the freed room is told; an update and a lost machine are not",
+    "a task that gets the freed capacity is listed; an update and a lost node are not",
   );
 });
 
-t.test("a question warns of a change of the same service that waits", async (t) => {
+t.test("a preview warns of a queued change to the same service", async (t) => {
   const waiting = (number: number, of: string) => ({
     ...{ id: String(number), number, node: "n1", change: `scale ${of}=8`, services: [of] },
     ...{ author: "local", takenAt: now, state: "waiting" as const, message: "" },
@@ -121,7 +121,7 @@ t.test("a question warns of a change of the same service that waits", async (t) 
   );
 });
 
-t.test("what cannot be done is refused before it is asked", async (t) => {
+t.test("an impossible change is rejected before the confirmation", async (t) => {
   const { ask } = asking({ serviceHistory: history });
   await t.rejects(ask({ kind: "rollback", service: "shop/web", revision: 2 }), /runs already/);
   await t.rejects(ask({ kind: "rollback", service: "shop/web", revision: 9 }), /no revision 9/);
@@ -129,7 +129,7 @@ t.test("what cannot be done is refused before it is asked", async (t) => {
   await t.rejects(ask({ kind: "stop", service: "shop/gone" }), /no service shop\/gone any more/);
 });
 
-t.test("a change that is kept for a quorum is no failure; a conflict is one", async (t) => {
+t.test("a queued change resolves, and a conflict rejects", async (t) => {
   const performed = async (error: ApiError) => {
     const question = await asking({ steerService: error }).ask({
       kind: "stop",

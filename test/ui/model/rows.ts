@@ -10,7 +10,7 @@ import type {
 import { Wakeup } from "../../../src/lib/index.ts";
 import { Mirror } from "../../../src/ui/model/index.ts";
 
-/** Rows of the watch with good defaults, and a daemon that says what a test gives it. */
+/** Watch row fixtures, and a scripted daemon. */
 
 export const now = "2026-03-01T12:00:00.000Z";
 export const ago = (seconds: number) => new Date(Date.parse(now) - seconds * 1_000).toISOString();
@@ -80,7 +80,7 @@ export function mirrorOf(snapshot: Partial<WatchDocument>): Mirror {
   return mirror;
 }
 
-/** A stream to which a test writes. An error that is written ends it. */
+/** A stream that a test writes to. Writing an error ends it. */
 export class Pipe<T> {
   readonly #waiting: (T | Error)[] = [];
   readonly #wakeup = new Wakeup();
@@ -107,7 +107,7 @@ export class Pipe<T> {
 
 type Asked = { params?: object; query?: object; body?: object; signal: AbortSignal };
 
-/** Answers by route, and keeps what it was asked. A stream's reader gets a pipe of its own. */
+/** Responds by route and records the requests. Each stream gets its own pipe. */
 export class ScriptedDaemon {
   readonly asked: (Asked & { readonly route: string })[] = [];
   readonly answers: Record<string, unknown> = {};
@@ -116,7 +116,7 @@ export class ScriptedDaemon {
   readonly client = {
     call: async (route: string, asked: Asked) => {
       this.asked.push({ route, ...asked });
-      const answer = this.answers[route] ?? new Error(`no answer to ${route}`);
+      const answer = this.answers[route] ?? new Error(`no response for ${route}`);
       if (answer instanceof Error) throw answer;
       return await answer;
     },
@@ -128,10 +128,10 @@ export class ScriptedDaemon {
     },
   } as unknown as Pick<ApiClient, "call" | "stream">;
 
-  /** To the newest reader of that route. */
+  /** Sends to the route's newest stream. */
   send(route: string, ...documents: unknown[]): void {
     const pipe = this.#pipes.get(route);
-    if (pipe === undefined) throw new Error(`nobody reads ${route}`);
+    if (pipe === undefined) throw new Error(`no open stream for ${route}`);
     pipe.write(...documents);
   }
 

@@ -23,7 +23,7 @@ import {
 } from "../../../src/ui/model/index.ts";
 import { attention, mirrorOf, node, put, service, task } from "./rows.ts";
 
-t.test("figures are short, and what is not known is a dash", async (t) => {
+t.test("metrics are formatted compactly, and missing values as a dash", async (t) => {
   const sizes = [null, 0, 999, 1_000, 1_536, 96 * 2 ** 20, 1_023 * 2 ** 20, 2 ** 42];
   t.equal(sizes.map(sizeText).join(" "), "- 0B 999B 1000B 1.5K 96M 1023M 4T");
   t.equal([undefined, 0, 20, 1_500, 12_000].map(cpuText).join(" "), "- 0.00 0.02 1.50 12.0");
@@ -35,7 +35,7 @@ t.test("figures are short, and what is not known is a dash", async (t) => {
   t.equal(imageText(`host:5000/web${digest}`), "host:5000/web@sha256:aaaaaaaaaaaa");
 });
 
-t.test("a task has a mark and a word", async (t) => {
+t.test("each task state has a mark and a label", async (t) => {
   const updating = service("web", { revision: 2, updated: 1 });
   const cases: readonly [Partial<LiveTask>, string][] = [
     [{ revision: 2 }, "runs running"],
@@ -55,7 +55,7 @@ t.test("a task has a mark and a word", async (t) => {
     t.equal(`${mark} ${text}`, expected);
   }
   const rolledBack = service("web", { revision: 3 });
-  t.equal(taskState(task("web.1"), rolledBack).mark, "runs", "a roll-back makes it current again");
+  t.equal(taskState(task("web.1"), rolledBack).mark, "runs", "a rollback makes the task current again");
   const tasks = [task("web.1"), task("web.2", { desired: "stopped" })];
   t.strictSame(marksOf(service("web", { unplaced: 2 }), mirrorOf({ tasks: put(...tasks) })), [
     "runs",
@@ -80,7 +80,7 @@ t.test("a service's state is a count and a note", async (t) => {
   }
 });
 
-t.test("of a task on a silent machine it is not said that it does not run", async (t) => {
+t.test("tasks on unreachable nodes are not labelled as not running", async (t) => {
   const said = (...statuses: LiveTask["status"][]) => {
     const tasks = statuses.map((status, at) => task(`web.${at + 1}`, { status }));
     const running = statuses.filter((status) => status === "running").length;
@@ -95,7 +95,7 @@ t.test("of a task on a silent machine it is not said that it does not run", asyn
   t.equal(said("preparing", "preparing"), "warning: 2 not running");
 });
 
-t.test("a service that is broken does not look well while its tasks run", async (t) => {
+t.test("a service with an alert is shown as broken even while its tasks run", async (t) => {
   const web = service("web");
   const broken = (reason: "crash_loop" | "certificate") =>
     mirrorOf({
@@ -114,11 +114,11 @@ t.test("a service that is broken does not look well while its tasks run", async 
     count: { text: /^2$/ },
     note: { text: "needs you", tone: "broken" },
   });
-  t.equal(totalsOf(mirrorOf({}))[0]?.what, "machines answer", "no tasks, no total of them");
+  t.equal(totalsOf(mirrorOf({}))[0]?.what, "machines answer", "the task total is omitted without tasks");
 });
 
 t.test(
-  "tasks that are not meant to run come last, and those given up are counted apart",
+  "stopping tasks sort last, and lost tasks are counted separately",
   async (t) => {
     const mirror = mirrorOf({
       tasks: put(
@@ -138,7 +138,7 @@ t.test(
   },
 );
 
-t.test("a filter wants every word, in any case, and none with a !", async (t) => {
+t.test("a filter requires every word, ignores case, and excludes words with !", async (t) => {
   const rows = ["shop/web n1", "shop/api n2", "blog/web (n2)"];
   const kept = (typed: string) => rows.filter(filterOf(typed)).join(", ");
   t.equal(kept("WEB n2"), "blog/web (n2)");
@@ -148,7 +148,7 @@ t.test("a filter wants every word, in any case, and none with a !", async (t) =>
   t.equal(kept("! |"), rows.join(", "));
 });
 
-t.test("go to takes the words of k9s, and names", async (t) => {
+t.test("the go-to prompt accepts k9s aliases and object names", async (t) => {
   const mirror = mirrorOf({
     services: put(service("web"), service("webhooks"), service("postgres")),
     tasks: put(task("web.2")),
@@ -178,7 +178,7 @@ t.test("go to takes the words of k9s, and names", async (t) => {
   });
 });
 
-t.test("no key has two meanings, but for w in logs", async (t) => {
+t.test("no key is bound twice, except w in logs", async (t) => {
   const keys = Object.values(bindings).flatMap((binding) => binding.keys);
   t.strictSame(
     keys.filter((key, index) => keys.indexOf(key) !== index),
@@ -188,7 +188,7 @@ t.test("no key has two meanings, but for w in logs", async (t) => {
   t.equal(verbOf("w", { kind: "logs", objects: [] }), "wrap");
 });
 
-t.test("what needs a person shows in the rows of its machine and its service", async (t) => {
+t.test("an alert shows in the rows of its node and its service", async (t) => {
   const [web, db] = [service("web"), service("db")];
   const mirror = mirrorOf({
     services: put(web, db),

@@ -20,7 +20,7 @@ import { fakeHandlers } from "../../api/handlers.ts";
 
 type Headers = Readonly<Record<string, string>>;
 
-/** An API whose consoles echo, and which knows one token until that is revoked. */
+/** An API whose exec sessions echo, and which accepts one token until it is revoked. */
 async function startApi(t: Test, { hasDoor }: { readonly hasDoor: boolean }) {
   const directory = mkdtempSync(join(tmpdir(), "skein-web-"));
   const socketPath = join(directory, "api.sock");
@@ -37,7 +37,7 @@ async function startApi(t: Test, { hasDoor }: { readonly hasDoor: boolean }) {
   });
   const server = await startApiServer({
     ...{ handlers, socketPath, logger: silentLogger },
-    // A role alone is judged without them.
+    // Role checks do not read the facts.
     facts: () => ({}) as Facts,
     ...(hasDoor && {
       access: { refusalOf, grantOf: () => ({ role: "admin" }), watch: () => () => undefined },
@@ -62,7 +62,7 @@ async function startApi(t: Test, { hasDoor }: { readonly hasDoor: boolean }) {
   return { socketPath, good };
 }
 
-/** What a browser does at one door. */
+/** Simulates a browser against one server. */
 function visitor(place: RequestOptions, origin: string, consoleUrl: string) {
   const { host } = new URL(origin);
   const open = async (method: string, path: string, headers: Headers = {}) => {
@@ -84,7 +84,7 @@ function visitor(place: RequestOptions, origin: string, consoleUrl: string) {
       const key = String(JSON.parse(answer.text).key);
       return { setCookie, session: { cookie: setCookie.split(";")[0] ?? "", "skein-key": key } };
     },
-    /** What comes back of a word that is typed. */
+    /** Sends a word through an exec session, and returns the reply. */
     echo: async ({ "skein-key": key, ...headers }: Headers) => {
       const protocols = ["skein-console.1", `skein-key.${key}`];
       const socket = new WebSocket(consoleUrl, protocols, { headers: { host, ...headers } });
@@ -106,7 +106,7 @@ async function atDaemon(t: Test) {
 }
 
 async function atRelay(t: Test, { isReadOnly = false, isRefused = false } = {}) {
-  // The relay has no token for an API that wants one.
+  // With authentication on, the API rejects the relay, which has no token.
   const { socketPath } = await startApi(t, { hasDoor: isRefused });
   let refusals = 0;
   const onRefused = () => {
@@ -124,7 +124,7 @@ async function atRelay(t: Test, { isReadOnly = false, isRefused = false } = {}) 
 }
 
 for (const [name, start] of Object.entries({ "a daemon": atDaemon, "the relay": atRelay })) {
-  t.test(`${name} takes cookie and key together, and from its own page only`, async (t) => {
+  t.test(`${name} requires both cookie and key, from its own origin`, async (t) => {
     const { ask, signIn, echo, origin, pass } = await start(t);
     const elsewhere = { origin: origin.replace(/\d+$/, "81") };
     const authorization = `Bearer ${pass()}`;
@@ -135,15 +135,15 @@ for (const [name, start] of Object.entries({ "a daemon": atDaemon, "the relay": 
     t.match(setCookie, /; HttpOnly; SameSite=Strict/);
     const status = async (headers: Headers) => (await ask("GET", "/v1/tokens", headers)).status;
     t.equal(await status(session), 200);
-    t.equal(await status({ cookie: session.cookie }), 401, "what another port is sent");
-    t.equal(await status({ "skein-key": session["skein-key"] }), 401, "what a script can read");
+    t.equal(await status({ cookie: session.cookie }), 401, "the cookie alone is rejected");
+    t.equal(await status({ "skein-key": session["skein-key"] }), 401, "the key alone is rejected");
     t.equal(await status({ ...session, ...elsewhere }), 401);
     t.equal(await echo({ ...session, origin }), "hello");
     await t.rejects(echo({ ...session, ...elsewhere }), /401/);
     await t.rejects(echo({ ...session, origin, "skein-key": "other" }), /401/);
   });
 
-  t.test(`signing out of ${name} ends the session, and what it has open`, async (t) => {
+  t.test(`signing out of ${name} ends the session and its open streams`, async (t) => {
     const { ask, open, signIn, pass } = await start(t);
     const [{ session }, { session: other }] = [await signIn(pass()), await signIn(pass())];
     const ended = t.rejects(buffer(await open("GET", "/v1/watch/events", session)), /aborted/);
@@ -154,7 +154,7 @@ for (const [name, start] of Object.entries({ "a daemon": atDaemon, "the relay": 
   });
 }
 
-t.test("a session at a daemon is its token's, and good for as long as that", async (t) => {
+t.test("a daemon session acts as its token, and ends with it", async (t) => {
   const { ask, signIn, good } = await atDaemon(t);
   const { session, setCookie } = await signIn("a1.proof");
   t.match(setCookie, /^__Host-skein-7946=[\w-]{43}; Path=\/;.*; Secure$/);
@@ -174,7 +174,7 @@ t.test("the seventeenth session of a token ends its first", async (t) => {
   );
 });
 
-t.test("the relay takes a ticket once, and answers to no name but loopback's", async (t) => {
+t.test("the relay accepts a ticket once, and only loopback host names", async (t) => {
   const { ask, signIn, origin, pass } = await atRelay(t);
   const ticket = pass();
   const { session } = await signIn(ticket);
@@ -186,7 +186,7 @@ t.test("the relay takes a ticket once, and answers to no name but loopback's", a
   }
 });
 
-t.test("the relay tells its command when the cluster refuses that one's token", async (t) => {
+t.test("the relay reports when the cluster rejects its token", async (t) => {
   const { ask, signIn, pass, refusals } = await atRelay(t, { isRefused: true });
   await ask("GET", "/v1/tokens");
   t.equal(refusals(), 0, "not for a browser without a session");
@@ -195,7 +195,7 @@ t.test("the relay tells its command when the cluster refuses that one's token", 
 });
 
 t.test(
-  "a relay that only reads asks as a viewer, and passes on no change and no console",
+  "a read-only relay acts as a viewer, and blocks changes and exec sessions",
   async (t) => {
     const { ask, signIn, echo, origin, pass } = await atRelay(t, { isReadOnly: true });
     const { session } = await signIn(pass());
@@ -207,7 +207,7 @@ t.test(
   },
 );
 
-t.test("the page's files need no token, are compressed, and can be kept", async (t) => {
+t.test("dashboard files need no token, and are compressed and cacheable", async (t) => {
   const { ask } = await atDaemon(t);
   const page = await ask("GET", "/");
   t.match(page.headers, {
@@ -219,7 +219,7 @@ t.test("the page's files need no token, are compressed, and can be kept", async 
     const allowed = `${page.headers["content-security-policy"]}`.split("; ");
     const digest = `'sha256-${hash("sha256", text, "base64")}'`;
     const own = tag === "script" ? "'self' " : "";
-    t.ok(allowed.includes(`${tag}-src ${own}${digest}`), `its own ${tag} is allowed, and no other`);
+    t.ok(allowed.includes(`${tag}-src ${own}${digest}`), `the CSP allows only the dashboard's own ${tag}`);
   }
   t.equal((await ask("GET", "/", { "if-none-match": page.headers.etag ?? "" })).status, 304);
   const script = /src="([^"]+)"/.exec(page.text)?.[1] ?? "";

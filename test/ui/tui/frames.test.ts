@@ -80,7 +80,7 @@ const changes = ({ daemon }: Viewer) =>
     .map(({ route }) => route)
     .filter((route) => /^(?:scale|steer|roll|remove|set)/.test(route));
 
-t.test("the overview begins with what needs you", async (t) => {
+t.test("the overview starts with the alerts", async (t) => {
   const viewer = await before(t);
   t.equal(
     await viewer.look(),
@@ -106,7 +106,7 @@ w why  = scale to 1…  enter open  l logs  s shell  h history  r restart…  ? 
 });
 
 t.test(
-  "a narrow terminal drops figures first and WHY last; what is cut is told below",
+  "a narrow terminal drops metrics first and WHY last, and shows truncated text below",
   async (t) => {
     const viewer = await before(t);
     t.equal(
@@ -129,7 +129,7 @@ enter open  w why  l logs  s shell  e events  d details  h history        ? keys
   },
 );
 
-t.test("a service shows its past as sparklines, with the moment of its change", async (t) => {
+t.test("a service shows its history as sparklines, with its last change marked", async (t) => {
   const viewer = await before(t);
   const series = {
     requestsPerSecond: [null, 10, 20, 40, 80, 70],
@@ -147,7 +147,7 @@ t.test("a service shows its past as sparklines, with the moment of its change", 
   );
 });
 
-t.test("all is not well while requests fail, and only trouble keeps that service", async (t) => {
+t.test("failing requests show in the title and in the problems filter", async (t) => {
   const viewer = new Viewer(t);
   const rows = Object.entries({ api: 0.5, web: 9 }).map(([name, failuresPerSecond]) => ({
     ...{ object: `service/shop/${name}`, requestsPerSecond: 100, failuresPerSecond },
@@ -160,7 +160,7 @@ t.test("all is not well while requests fail, and only trouble keeps that service
   t.notMatch(troubled, "shop/api");
 });
 
-t.test("logs that cannot be reached are not called empty", async (t) => {
+t.test("unreachable logs are not shown as empty", async (t) => {
   const viewer = await before(t);
   t.match(await viewer.type("6"), "No line so far.");
   viewer.daemon.send("logs", logged("", 1, { stream: "missing", node: "n2" }));
@@ -168,7 +168,7 @@ t.test("logs that cannot be reached are not called empty", async (t) => {
   t.notMatch(await viewer.look(), "No line");
 });
 
-t.test("before an answer, without one, and cut off, the view says so", async (t) => {
+t.test("the title shows the connecting, unreachable and disconnected states", async (t) => {
   const viewer = new Viewer(t);
   t.match(await viewer.look(), /^skein {2}Connecting/);
   viewer.daemon.send("watch", new Error("No daemon answers."));
@@ -183,7 +183,7 @@ t.test("before an answer, without one, and cut off, the view says so", async (t)
   );
 });
 
-t.test("the selection stays with its row while others come and go", async (t) => {
+t.test("the selection follows its row when others are added or removed", async (t) => {
   const viewer = await before(t);
   await viewer.type("3jj");
   t.match(viewer.selected, /^■ shop\/web\.1/);
@@ -194,7 +194,7 @@ t.test("the selection stays with its row while others come and go", async (t) =>
 });
 
 t.test(
-  "a long list scrolls below its headings, and is filtered, sorted and narrowed",
+  "a long list scrolls under its heading, and can be filtered and sorted",
   async (t) => {
     const viewer = await before(t);
     await viewer.tell("changes", {
@@ -213,7 +213,7 @@ t.test(
   },
 );
 
-t.test("no key changes anything: only a yes to a question that was on the screen", async (t) => {
+t.test("a change is submitted only by confirming a dialog that was drawn", async (t) => {
   const viewer = await before(t);
   viewer.daemon.answers["steerService"] = {};
   t.match(await viewer.type(":web\rxy"), "Stop shop/web?\n  It ends 2 running tasks.");
@@ -223,7 +223,7 @@ t.test("no key changes anything: only a yes to a question that was on the screen
   t.strictSame(changes(viewer), ["steerService"]);
 });
 
-t.test("a removal wants the name, and on a task does not mean its service", async (t) => {
+t.test("removal requires the name, and on a task does not remove its service", async (t) => {
   const viewer = await before(t);
   viewer.daemon.answers["removeService"] = new ApiError("conflict", "shop/web was changed since.");
   t.match(await viewer.type(":web\rj\x04"), "A task is not removed by itself.");
@@ -233,7 +233,7 @@ t.test("a removal wants the name, and on a task does not mean its service", asyn
   t.match(await viewer.type("b\r"), "shop/web was changed since.");
 });
 
-t.test("a scale is made to the number whose effect was shown", async (t) => {
+t.test("scaling submits the count whose effect was shown", async (t) => {
   const viewer = await before(t);
   viewer.daemon.answers["scaleService"] = {};
   t.match(await viewer.type("="), "Scale shop/search from 3 to 1?");
@@ -246,7 +246,7 @@ t.test("a scale is made to the number whose effect was shown", async (t) => {
   );
 });
 
-t.test("what somebody may not do is not offered, and its key says why", async (t) => {
+t.test("forbidden actions are hidden, and their keys explain why", async (t) => {
   const readOnly = await before(t, { isReadOnly: true });
   t.match(await readOnly.look(), "Scale to 1: skein scale shop/search=1");
   t.notMatch(await readOnly.look(), /shell|restart|…/);
@@ -262,7 +262,7 @@ t.test("what somebody may not do is not offered, and its key says why", async (t
 });
 
 t.test(
-  "logs of chosen tasks follow, hold still, wrap, and are searched on the machines",
+  "logs of marked tasks follow, pause, wrap, and are searched on the nodes",
   async (t) => {
     const viewer = await before(t);
     const { daemon } = viewer;
@@ -286,13 +286,13 @@ t.test(
     await viewer.type(`${esc}${esc}`);
     t.ok(
       daemon.requests("logs").every(({ signal }) => signal.aborted),
-      "nothing is read once left",
+      "leaving the screen closes the streams",
     );
   },
 );
 
 t.test(
-  "any keys at any size make a frame that fits, and change nothing without a yes",
+  "random keys and sizes give frames that fit, and submit no change",
   async (t) => {
     const viewer = await before(t);
     const random = seededRandom(7);
@@ -313,7 +313,7 @@ t.test(
   },
 );
 
-t.test("a task's name that is too long is cut before its number", async (t) => {
+t.test("a long task name is truncated before its slot number", async (t) => {
   const viewer = await before(t);
   const name = "long-".repeat(12);
   await viewer.tell("changes", { tasks: put(task(`${name}.1`), task(`${name}.12`)) });

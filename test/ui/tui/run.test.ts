@@ -32,7 +32,7 @@ function running(whoami: unknown) {
   return { daemon, clock, line, quit, receipt: () => listener?.onInput({ kind: "receipt" }) };
 }
 
-t.test("the first frame waits for no answer, and nothing is asked after the end", async (t) => {
+t.test("the first frame does not wait for the daemon, and quitting aborts all requests", async (t) => {
   const { daemon, line, quit } = running(new Promise(() => undefined));
   t.match(line.frames[0], "Connecting");
   await quit();
@@ -42,7 +42,7 @@ t.test("the first frame waits for no answer, and nothing is asked after the end"
   );
 });
 
-t.test("a slow line gets the newest frame, and none of those between", async (t) => {
+t.test("a slow link gets only the newest frame", async (t) => {
   const { daemon, clock, line, quit, receipt } = running({ role: "admin" });
   await clock.advance(0);
   line.isFree = false;
@@ -58,7 +58,7 @@ t.test("a slow line gets the newest frame, and none of those between", async (t)
   await quit();
 });
 
-t.test("a daemon of before the watch is told as such", async (t) => {
+t.test("a daemon without the watch API is reported as too old", async (t) => {
   const { clock, line, quit } = running(new ApiError("not_found", "There is no such route."));
   await clock.advance(100);
   t.match(line.frames.join(""), "older than this view");

@@ -9,7 +9,7 @@ const size = { columns: 20, rows: 2 };
 const able = { hasColour: true, hasUnicode: true };
 const update = (text: string) => `\x1b[?2026h${text}\x1b[?2026l`;
 
-t.test("only what differs is written, as one update", async (t) => {
+t.test("only changed cells are written, as one synchronized update", async (t) => {
   const screen = new Screen(able);
   const frame = (age: string) => [[span("web")], [span("db running for "), span(age, "broken")]];
   t.equal(
@@ -19,7 +19,7 @@ t.test("only what differs is written, as one update", async (t) => {
   t.equal(screen.update(frame("19s"), size), "");
   t.equal(screen.update(frame("20s"), size), update("\x1b[2;16H20"));
   t.equal(screen.update(frame("2m"), size), update("\x1b[2;17Hm\x1b[0m\x1b[K"));
-  t.match(screen.update(frame("2m"), { columns: 30, rows: 2 }), "\x1b[2J", "all, at another size");
+  t.match(screen.update(frame("2m"), { columns: 30, rows: 2 }), "\x1b[2J", "a resize redraws everything");
 });
 
 t.test("a wide character takes two columns, and is never cut in half", async (t) => {
@@ -33,24 +33,24 @@ t.test("a wide character takes two columns, and is never cut in half", async (t)
   t.equal(written, update("\x1b[0m\x1b[2J\x1b[1;1Ha注\x1b[1;4Hb"));
 });
 
-t.test("nothing in a text steers the terminal", async (t) => {
+t.test("control characters are escaped", async (t) => {
   const { text } = span("a\x1b[2J\x07\x9b\u202e\r\n\tb");
   t.equal(text, "a\\u001b[2J\\u0007\\u009b\\u202e\\u000d   b");
 });
 
-t.test("without colour and UTF-8 the same is said in ASCII", async (t) => {
+t.test("without colour and UTF-8, glyphs fall back to ASCII", async (t) => {
   const abilities = abilitiesOf({ NO_COLOR: "1", LANG: "en_US.UTF-8", LC_ALL: "C" });
   const written = new Screen(abilities).update([[span("✗◌ é注…", "broken", "bold")]], size);
   t.equal(written, update("\x1b[0m\x1b[2J\x1b[1;1H\x1b[0;1mX? ???\x1b[1;7H~"));
   t.strictSame(abilitiesOf({ NO_COLOR: "", LANG: "de_DE.utf8" }), able);
 });
 
-t.test("a sparkline has a gap for the unknown, and only 0 on the ground", async (t) => {
+t.test("a sparkline has gaps for null, and the lowest bar only for 0", async (t) => {
   t.equal(sparkline([0, 1, null, 50, 100]), "▁▂ ▅█");
   t.equal(sparkline([0, 0]), "▁▁");
 });
 
-t.test("keys are the same in whatever parts they arrive", async (t) => {
+t.test("keys decode the same however the input is split", async (t) => {
   const sent = "j\x1b[B\x1bOA\x1b[6~\x04\r注😀\x1b[<0;10;5M\x1b[200~x\ry\x1b[201~\x1b[0n\x1bq";
   const expected = "j down up pagedown ctrl-d enter 注 😀 paste:x\ry receipt esc q";
   const signs = [...sent];
@@ -66,7 +66,7 @@ t.test("keys are the same in whatever parts they arrive", async (t) => {
   }
 });
 
-t.test("an escape is the key when nothing follows it", async (t) => {
+t.test("a lone ESC is the escape key", async (t) => {
   const reader = new KeyReader();
   t.strictSame([reader.read("\x1b"), reader.isUndecided], [[], true]);
   t.strictSame(reader.decide(), [{ kind: "key", key: "esc" }]);

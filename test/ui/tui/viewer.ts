@@ -8,10 +8,10 @@ import type { ShellTarget } from "../../../src/ui/tui/sheet.ts";
 import { VirtualClock } from "../../agent/virtual-clock.ts";
 import { document, now, ScriptedDaemon } from "../model/rows.ts";
 
-// Times of day are those of the reader's zone.
+// Times are shown in the local time zone.
 process.env["TZ"] = "UTC";
 
-/** Somebody before the view, with a daemon that says what the test gives it. */
+/** Drives the terminal UI against a scripted daemon. */
 export class Viewer {
   readonly daemon = new ScriptedDaemon();
   readonly clock = new VirtualClock(Date.parse(now));
@@ -48,14 +48,14 @@ export class Viewer {
     return await this.look();
   }
 
-  /** As a terminal sends them, all at once; then a look. */
+  /** Sends the keys in one chunk, then renders. */
   async type(keys: string): Promise<string> {
     const reader = new KeyReader();
     for (const input of [...reader.read(keys), ...reader.decide()]) this.app.press(input);
     return await this.look();
   }
 
-  /** The frame once all that it asks for is answered, without runs of empty lines. */
+  /** Renders the frame after its requests have completed, collapsing runs of empty lines. */
   async look(): Promise<string> {
     await this.clock.advance(0);
     this.app.frame(this.size);

@@ -6,7 +6,10 @@ import { Answered, Facts } from "../parts/bits.tsx";
 import { settingsOf } from "../settings.ts";
 import { CloseButton, Dialog } from "./dialog.tsx";
 
-/** All that a service is set to. Others may see the screen: values are hidden until asked for. */
+/**
+ * A dialog with a service's full spec. Values are masked until requested, since others may see the
+ * screen.
+ */
 export function Details({ service }: { readonly service: string }) {
   const { role } = usePage();
   const [hasValues, setValues] = useState(false);

@@ -9,7 +9,7 @@ type DialogProps = {
   readonly children: ComponentChildren;
 };
 
-/** The browser's own: it keeps the focus inside, closes on Esc, and gives the focus back. */
+/** A native modal dialog, which traps the focus, closes on Esc and then restores the focus. */
 export function Dialog(props: DialogProps) {
   const page = usePage();
   const element = useRef<HTMLDialogElement>(null);
@@ -38,7 +38,7 @@ export function Dialog(props: DialogProps) {
   );
 }
 
-/** Where there is nothing to type it has the focus, so that a key too many does no harm. */
+/** Focused by default in dialogs without input, so that a stray key press is harmless. */
 export function CloseButton({ label }: { readonly label?: string }) {
   const page = usePage();
   return (

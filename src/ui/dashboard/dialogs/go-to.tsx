@@ -1,3 +1,5 @@
+// The "Go to" dialog, which searches screens, services, tasks and nodes by name.
+
 import { useState } from "preact/hooks";
 import { destinations, type Place } from "../../model/index.ts";
 import { useLive } from "../hooks.ts";
@@ -26,11 +28,11 @@ export function GoTo() {
     <Dialog title="Go to" class="go-to">
       <input
         role="combobox"
-        aria-label="A view, a service, a task or a machine"
+        aria-label="A view, service, task or node"
         aria-expanded={found.length > 0}
         aria-controls="destinations"
         aria-activedescendant={found[at] && `destination-${at}`}
-        placeholder="A view, a service, a task or a machine; or: logs web"
+        placeholder="A view, service, task or node; or: logs web"
         autocomplete="off"
         autocapitalize="off"
         spellcheck={false}
@@ -38,7 +40,7 @@ export function GoTo() {
         onInput={(event) => setState({ typed: event.currentTarget.value, at: 0 })}
         onKeyDown={onKeyDown}
       />
-      <div id="destinations" role="listbox" aria-label="Found" hidden={found.length === 0}>
+      <div id="destinations" role="listbox" aria-label="Results" hidden={found.length === 0}>
         {found.map(({ text, what, place }, index) => (
           <button
             key={`${what} ${text} ${index}`}
@@ -53,7 +55,7 @@ export function GoTo() {
           </button>
         ))}
       </div>
-      {found.length === 0 && <Nothing>Nothing is called so.</Nothing>}
+      {found.length === 0 && <Nothing>No matches.</Nothing>}
     </Dialog>
   );
 }

@@ -1,3 +1,5 @@
+// Renders the dialog that is currently open, including the list of shortcuts.
+
 import { bindings } from "../../model/index.ts";
 import { browsersOwn } from "../keyboard.ts";
 import { usePage } from "../page.ts";
@@ -24,7 +26,7 @@ export function Overlays() {
     case "command":
       return (
         <Dialog title={overlay.label}>
-          <p>This takes a terminal:</p>
+          <p>Run this in a terminal:</p>
           <Command text={overlay.command} />
           <div class="acts">
             <CloseButton />
@@ -36,10 +38,10 @@ export function Overlays() {
 
 const groupTitles = {
   move: "Move",
-  look: "Look",
+  look: "Inspect",
   views: "Views",
   logs: "In logs",
-  change: "Change, after a question",
+  change: "Change (with confirmation)",
 };
 
 function Keys() {
@@ -50,7 +52,7 @@ function Keys() {
       !(isViewer && (group === "change" || verb === "shell")),
   );
   return (
-    <Dialog title="Keys" class="broad">
+    <Dialog title="Shortcuts" class="broad">
       <div class="keys">
         {[...Map.groupBy(offered, ([, { group }]) => group)].map(([group, all]) => (
           <section key={group}>
@@ -69,7 +71,7 @@ function Keys() {
         ))}
       </div>
       <div class="acts">
-        <Toggle label="Single letters are keys" of="hasKeys" />
+        <Toggle label="Single-letter shortcuts" of="hasKeys" />
         <CloseButton />
       </div>
     </Dialog>

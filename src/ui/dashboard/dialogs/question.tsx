@@ -12,7 +12,7 @@ import { update, usePage } from "../page.ts";
 import { Answered, Command, Difference } from "../parts/bits.tsx";
 import { CloseButton, Dialog } from "./dialog.tsx";
 
-/** Every change goes through here: its effect first, and the command that does the same. */
+/** The confirmation dialog for every change. Shows its effect and the equivalent CLI command. */
 export function Ask({ change }: { readonly change: Change }) {
   const page = usePage();
   const [replicas, setReplicas] = useState(change.kind === "scale" ? change.replicas : 0);
@@ -28,12 +28,12 @@ export function Ask({ change }: { readonly change: Change }) {
         settled,
       };
     },
-    // A refusal may be because the service has changed: what would happen now is shown then.
+    // Refetch the preview after a rejection, since the service may have changed.
     [settled, refusals],
     seldomMs,
   );
   const question = answer?.value;
-  // What is done is what was shown.
+  // Submit only what the preview shows.
   const isReady =
     question?.settled === replicas &&
     name === (question.nameToType ?? "") &&
@@ -62,7 +62,7 @@ export function Ask({ change }: { readonly change: Change }) {
         {question?.nameToType && (
           <label class="field">
             <span>
-              To go on, type <b>{question.nameToType}</b>
+              To confirm, type <b>{question.nameToType}</b>
             </span>
             <input
               autocomplete="off"
@@ -119,7 +119,7 @@ function Effect({ question }: { readonly question: Question }) {
           </li>
         ))}
       </ul>
-      <h3>The same in a terminal</h3>
+      <h3>CLI equivalent</h3>
       <Command text={question.command} />
     </>
   );

@@ -1,6 +1,8 @@
+// The `Clock` implementation for browsers.
+
 import type { Clock } from "../../../lib/index.ts";
 
-/** A longer timer would end at once; no view waits for weeks. */
+/** A longer timeout would overflow and fire immediately. */
 const longestMs = 2 ** 31 - 1;
 
 export const browserClock: Clock = {

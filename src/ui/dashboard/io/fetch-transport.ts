@@ -9,7 +9,7 @@ type Asked = {
   readonly signal: AbortSignal;
 };
 
-/** The API of the server that the page came from. */
+/** An API transport over `fetch`, to the server that served the dashboard. */
 export function fetchTransport(key: string, ahead = new Map<string, AskedAhead>()): ApiTransport {
   const takeAhead = ({ method, path, signal }: Asked) => {
     const asked = ahead.get(path);
@@ -40,7 +40,7 @@ export function fetchWithKey(key: string, request: Asked): Promise<Response> {
 function failure(signal: AbortSignal): (cause: unknown) => never {
   return (cause) => {
     signal.throwIfAborted();
-    throw new ApiError("unreachable", `${location.host} does not answer.`, { cause });
+    throw new ApiError("unreachable", `${location.host} is not responding.`, { cause });
   };
 }
 

@@ -1,16 +1,18 @@
+// The data that the inline bootstrap script passes to the main bundle.
+
 import type { Door } from "../../../api/contract/index.ts";
 
-/** A request that is under way before the page has asked for it. */
+/** A request that was started before the main bundle loaded. */
 export type AskedAhead = { readonly answer: Promise<Response>; readonly over: AbortController };
 
-/** What the document's own script (`opening.ts`) hands to the page's. The two share no module. */
+/** Passed through a global, because `bootstrap.ts` and the main bundle share no module. */
 export type HeadStart = {
-  /** Of the session; undefined where there is none. */
+  /** The session key, if there is a session. */
   readonly key: string | undefined;
-  /** Why the ticket in the address has not let this browser in; else empty. */
+  /** Why the ticket in the URL was rejected, or empty. */
   readonly refusal: string;
   readonly door: Promise<Door>;
-  /** `GET`s with that key, by their path. Each is taken once. */
+  /** GET requests made with that key, by path. Each is consumed once. */
   readonly asked: Map<string, AskedAhead>;
 };
 

@@ -13,7 +13,7 @@ import { fetchTransport } from "./fetch-transport.ts";
 import type { HeadStart } from "./head-start.ts";
 import { findDoor, signInWithToken, signOut } from "./session.ts";
 
-/** Where the page begins: plugs the browser into the views. */
+/** The dashboard's entry point: signs in, connects to the cluster and renders the app. */
 
 const isSeen = new Cell(!document.hidden);
 document.addEventListener("visibilitychange", () => isSeen.set(!document.hidden));
@@ -43,7 +43,7 @@ addEventListener("click", ({ target }) => {
     if (!menu.firstElementChild?.contains(target as Node)) menu.removeAttribute("open");
   }
 });
-// Another tab has signed in, or out.
+// Another tab signed in or out.
 addEventListener("storage", ({ key }) => key === "skein-key" && location.reload());
 
 async function start(key: string, ahead?: HeadStart): Promise<void> {
@@ -52,13 +52,13 @@ async function start(key: string, ahead?: HeadStart): Promise<void> {
     ({ after, signal }) => client.stream("watch", { query: { after }, signal }),
     clock,
   );
-  // At once: the first view waits for nothing as long as for the snapshot.
+  // Started first, because the snapshot is the slowest dependency of the first render.
   const unfollow = followWhileSeen(live);
   const failed = new AbortController();
   const [door, { role: granted, namespaces }] = await Promise.all([
     ahead?.door ?? findDoor(),
     client.call("whoami", { signal: AbortSignal.timeout(30_000) }),
-    // A frame without the cluster would only hold up the one with it.
+    // Rendering an empty frame first would only delay the real one.
     whenCell(live.changes, () => live.link.kind !== "connecting", failed),
   ]).catch((error: unknown) => {
     failed.abort();
@@ -89,18 +89,18 @@ async function start(key: string, ahead?: HeadStart): Promise<void> {
         <App />
       </PageContext.Provider>,
     );
-  // From the top: Preact holds the tree that it was last handed, with all rows of that moment.
+  // Render from the root, since Preact retains the last root tree and all the rows in it.
   page.figures.subscribe(draw);
   draw();
 }
 
-/** In place of the document's own words, for which the browser has loaded its fonts meanwhile. */
+/** Replaces the placeholder text, which has made the browser load its fonts. */
 function show(all: VNode): void {
   document.getElementById("before")?.remove();
   render(all, document.body);
 }
 
-/** One watch for a tab, and none while it is hidden. Returns what ends it. */
+/** Keeps one watch open while the tab is visible. Returns a function that stops it. */
 function followWhileSeen(live: Live): () => void {
   let over = new AbortController();
   const follow = () => {
@@ -116,13 +116,13 @@ function followWhileSeen(live: Live): () => void {
   };
 }
 
-const sessionEnded = "The session is over: its token has ended, or what served it was restarted.";
+const sessionEnded = "The session has ended: its token is no longer valid, or the server was restarted.";
 
 async function askToSignIn(reason: string): Promise<void> {
   document.title = "Sign in · Skein";
   update({ screen }, { overlay: undefined, shell: undefined });
   const door = await findDoor();
-  // What has ended a session may have been an upgrade, with another page.
+  // The session may have ended in an upgrade, so reload to get the new bundle.
   const goOn = reason === "" ? start : () => location.reload();
   const signIn =
     door.takes === "token"
@@ -134,7 +134,7 @@ async function askToSignIn(reason: string): Promise<void> {
 function showFailure(error: unknown): void {
   show(
     <main class="sign-in">
-      <h1>No answer</h1>
+      <h1>Cannot connect</h1>
       <p role="alert">{messageOf(error)}</p>
       <button type="button" class="act" onClick={() => location.reload()}>
         Try again

@@ -4,8 +4,8 @@ import type { AskedAhead, HeadStart } from "./head-start.ts";
 import { findDoor, signInWithTicket, storedKey } from "./session.ts";
 
 /**
- * Stands in the document. It signs in and asks for what the first view needs, two rounds of
- * requests, while the browser fetches and compiles the page's script.
+ * The inline bootstrap script. It signs in and prefetches the first screen's data, two round trips,
+ * while the browser downloads and compiles the main bundle.
  */
 
 async function open(): Promise<HeadStart> {
@@ -14,7 +14,7 @@ async function open(): Promise<HeadStart> {
     (error: unknown) => ({ key: undefined, refusal: messageOf(error) }),
   );
   const door = forLater(findDoor());
-  // An address that is opened twice does not sign anybody out.
+  // Opening a used ticket URL again keeps the existing session.
   const before = storedKey();
   const { key = before, refusal } = await signingIn;
   return { key, refusal, door, asked: key === undefined ? new Map() : askAhead(key) };
@@ -27,7 +27,7 @@ function askAhead(key: string): Map<string, AskedAhead> {
     const answer = forLater(fetchWithKey(key, { method: "GET", path, signal: over.signal }));
     asked.set(path, { answer, over });
   };
-  // A hidden tab has no watch.
+  // A hidden tab opens no watch.
   const watch = "/v1/watch";
   if (!document.hidden) ask(watch);
   const giveUp = () => {
@@ -39,7 +39,7 @@ function askAhead(key: string): Map<string, AskedAhead> {
   return asked;
 }
 
-/** Its failure is told by whoever takes it, and not as unhandled before. */
+/** Prevents an unhandled rejection. The eventual consumer still gets the error. */
 function forLater<T>(answer: Promise<T>): Promise<T> {
   answer.catch(() => undefined);
   return answer;

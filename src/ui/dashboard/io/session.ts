@@ -1,3 +1,5 @@
+// Signs the browser in with a ticket or a token, and stores the session key.
+
 import {
   ApiError,
   type Door,
@@ -7,7 +9,9 @@ import {
   sessionPath,
 } from "../../../api/contract/index.ts";
 
-/** Of the page's origin, port included. The key is half of a session; a cookie is the other. */
+/**
+ * Local storage is scoped to the origin, including the port. A session needs this key and a cookie.
+ */
 const keyName = "skein-key";
 
 export function storedKey(): string | undefined {
@@ -19,8 +23,8 @@ export async function findDoor(): Promise<Door> {
 }
 
 /**
- * With what ends the address that `skein ui --web` prints. It is taken out of the address first.
- * Resolves with the session's key; undefined where the address has no ticket.
+ * Signs in with the ticket in a `skein ui --web` URL, after removing it from the address bar.
+ * Resolves with the session key, or undefined if there is no ticket.
  */
 export async function signInWithTicket(): Promise<string | undefined> {
   const ticket = /^#ticket=([\w-]+)$/.exec(location.hash)?.[1];
@@ -29,10 +33,12 @@ export async function signInWithTicket(): Promise<string | undefined> {
   return await signIn(ticket);
 }
 
-/** The token stays in the browser, and is not kept: the machine gets a proof of it (decision 16). */
+/**
+ * The token is neither sent nor stored: the node receives a signature made with it (decision 16).
+ */
 export async function signInWithToken(text: string, nodeId: string): Promise<string> {
   const { tokenId, secret } = read(text.trim());
-  // Tokens of older clusters are known by their hash alone: they have to be told.
+  // Older clusters know a token only by its hash, so its secret has to be sent.
   const isKey = secret.length === 43;
   const proof = isKey ? await sign(secret, proofText(tokenId, nodeId)) : secret;
   return await signIn(`${tokenId}.${proof}`);
@@ -41,7 +47,7 @@ export async function signInWithToken(text: string, nodeId: string): Promise<str
 export async function signOut(): Promise<void> {
   const key = storedKey() ?? "";
   localStorage.removeItem(keyName);
-  // Without the key, the cookie opens nothing: it is over also where the machine does not answer.
+  // The cookie is useless without the key, so the session ends even if this request fails.
   await ask("DELETE", { [keyHeader]: key }).catch(() => undefined);
 }
 
@@ -53,30 +59,30 @@ async function signIn(bearer: string): Promise<string> {
 
 async function ask<Answer>(method: string, headers: Record<string, string>): Promise<Answer> {
   const response = await fetch(sessionPath, { method, headers }).catch((cause: unknown) => {
-    throw new ApiError("unreachable", `${location.host} does not answer.`, { cause });
+    throw new ApiError("unreachable", `${location.host} is not responding.`, { cause });
   });
   if (!response.ok) throw problemFrom(response.status, await response.text());
   return (await response.json()) as Answer;
 }
 
-/** As `transport/token.ts` writes it. */
+/** Parses the format of `transport/token.ts`. */
 function read(text: string): { readonly tokenId: string; readonly secret: string } {
   try {
     const [, encoded = ""] = /^skein1_([\w-]+)$/.exec(text) ?? [];
     const [, , tokenId, secret] = JSON.parse(decoded(encoded)) as readonly unknown[];
     if (typeof tokenId === "string" && typeof secret === "string") return { tokenId, secret };
   } catch {
-    // Told below.
+    // Reported below.
   }
   throw new ApiError(
     "invalid",
-    "This is not a whole token. One begins with skein1_ and has no spaces: copy it again.",
+    "The token is incomplete or malformed. Copy it again: it starts with skein1_ and has no spaces.",
   );
 }
 
 async function sign(secret: string, text: string): Promise<string> {
   const { subtle } = crypto;
-  // RFC 8410: an Ed25519 private key follows.
+  // The PKCS #8 prefix of an Ed25519 private key (RFC 8410).
   const pkcs8 = decoded("MC4CAQAwBQYDK2VwBCIEIA") + decoded(secret);
   const bytes = Uint8Array.from(pkcs8, (each) => each.charCodeAt(0));
   const key = await subtle.importKey("pkcs8", bytes, "Ed25519", false, ["sign"]);
@@ -85,7 +91,7 @@ async function sign(secret: string, text: string): Promise<string> {
   return base64.replaceAll("+", "-").replaceAll("/", "_").replaceAll("=", "");
 }
 
-/** One character for each octet. */
+/** Returns one character per byte. */
 function decoded(base64url: string): string {
   return atob(base64url.replaceAll("-", "+").replaceAll("_", "/"));
 }

@@ -11,11 +11,14 @@ import { consolePath, consoleSubprotocol, keySubprotocol } from "../../../api/co
 import { taskId } from "../../../lib/index.ts";
 import type { RunShell, Shell } from "../page.ts";
 
-/** Loaded with the first shell: it is larger than all the rest of the page. */
+/**
+ * Connects xterm.js to an exec session over a WebSocket. Loaded with the first shell, since it is
+ * larger than the rest of the dashboard.
+ */
 
 const bestShell = ["sh", "-c", "command -v bash >/dev/null && exec bash; exec sh"];
 
-/** A browser cannot make a WebSocket wait: past so much that is not shown yet, output is dropped. */
+/** Browser WebSockets have no backpressure, so output is dropped beyond this backlog. */
 const maxUnshownBytes = 8 * 1024 * 1024;
 
 export async function runShell(
@@ -57,7 +60,7 @@ export async function runShell(
   return await join(socket, terminal, shell).finally(() => socket.close());
 }
 
-/** Until the shell ends; resolves with a sentence on how. */
+/** Pipes data both ways until the shell ends. Resolves with a status message. */
 function join(socket: WebSocket, terminal: Terminal, { task, container }: Shell): Promise<string> {
   const { promise, resolve } = Promise.withResolvers<string>();
   const send = (frame: ConsoleFrame) => {
@@ -76,12 +79,12 @@ function join(socket: WebSocket, terminal: Terminal, { task, container }: Shell)
     const how = { command: bestShell, environment: { TERM: "xterm-256color" }, tty: true };
     send({ kind: "request", request: { kind: "exec", ...target, ...how } });
   };
-  socket.onclose = () => resolve("The connection was refused, or broke.");
+  socket.onclose = () => resolve("The connection was refused or lost.");
 
   let unshownBytes = 0;
   let saidAliveMs = 0;
   socket.onmessage = ({ data, timeStamp }: MessageEvent<ArrayBuffer>) => {
-    // In answer, as the timers of a hidden tab run once a minute.
+    // Heartbeats are sent on receipt, because a hidden tab's timers run only once a minute.
     if (timeStamp - saidAliveMs > consoleTiming.aliveEveryMs / 2) {
       saidAliveMs = timeStamp;
       send({ kind: "alive" });
@@ -89,22 +92,22 @@ function join(socket: WebSocket, terminal: Terminal, { task, container }: Shell)
     const view = new DataView(data);
     const octet = view.getUint8(0);
     const body = new Uint8Array(data, 1);
-    if (octet === octetOf.exited) resolve(`The shell has ended with code ${view.getInt32(1)}.`);
+    if (octet === octetOf.exited) resolve(`The shell exited with code ${view.getInt32(1)}.`);
     if (octet === octetOf.error) resolve(JSON.parse(new TextDecoder().decode(body)).message);
     if ((octet === octetOf.stdout || octet === octetOf.stderr) && unshownBytes < maxUnshownBytes) {
       unshownBytes += body.byteLength;
       terminal.write(body, () => {
         unshownBytes -= body.byteLength;
       });
-      if (unshownBytes >= maxUnshownBytes) terminal.write("\r\n[too fast: some is left out]\r\n");
+      if (unshownBytes >= maxUnshownBytes) terminal.write("\r\n[output too fast: some was dropped]\r\n");
     }
   };
   return promise;
 }
 
 /**
- * xterm.js keeps its colours and sizes in `<style>` elements, which the page's policy refuses.
- * While `work` runs it gets inert elements instead, whose text goes into sheets made by script.
+ * xterm.js creates `<style>` elements, which the Content Security Policy blocks. While `work` runs,
+ * it gets inert elements whose text goes into constructed style sheets.
  */
 function withoutStyleElements(work: () => void): ReadonlySet<CSSStyleSheet> {
   const sheets = new Set<CSSStyleSheet>();

@@ -9,23 +9,23 @@ import { Age, Icon, Link, Name } from "./bits.tsx";
 
 const mostAtFirst = 6;
 
-/** What needs a person, in the daemon's own words. Nothing at all when nothing does. */
+/** Lists alerts with their suggested actions. Renders nothing if there are none. */
 export function Needs(props: {
   readonly all: readonly Attention[];
-  /** More on the first of them. */
+  /** Extra detail for the first alert. */
   readonly children?: ComponentChildren;
 }) {
   const [most, setMost] = useState(mostAtFirst);
   const { all } = props;
   const box = useRef<HTMLElement>(null);
   const hadFocus = box.current?.contains(document.activeElement);
-  // A remedy that helps takes its own button away.
+  // A successful action removes its alert, and with it the focused button.
   useLayoutEffect(() => {
     if (hadFocus && document.activeElement === document.body) focusView();
   });
   if (all.length === 0) return null;
   return (
-    <section ref={box} class="needs" aria-label="What needs you">
+    <section ref={box} class="needs" aria-label="Alerts">
       <ul>
         {all.slice(0, most).map(({ id, severity, object, since, cause, remedy, actions }, at) => (
           <li key={id} class={`is-${severity}`} data-row>

@@ -7,12 +7,12 @@ import { addressOf } from "../address.ts";
 import { useParts } from "../hooks.ts";
 import { usePage } from "../page.ts";
 
-/** The small things that every view is made of. */
+/** Small components shared by all screens: icons, links, times, sections and placeholders. */
 
 type Parent = { readonly children?: ComponentChildren };
 
 const disc = "M8 0a8 8 0 1 0 0 16A8 8 0 0 0 8 0";
-/** A shape, and strokes on it. */
+/** Each icon is a filled path and a stroked path. */
 const icons = {
   good: [disc, "m4.7 8.3 2.3 2.3 4.3-4.9"],
   broken: [disc, "m5.3 5.3 5.4 5.4m0-5.4-5.4 5.4"],
@@ -38,7 +38,7 @@ export function Link(
     readonly to: Place;
     readonly class?: string;
     readonly isCurrent?: boolean;
-    /** For a screen reader, where it would hear the text in pieces. */
+    /** The accessible name, for text that a screen reader would read in fragments. */
     readonly label?: string;
   },
 ) {
@@ -54,7 +54,7 @@ export function Link(
   );
 }
 
-/** `shop/web`, the namespace in the background. */
+/** Renders `shop/web` with the namespace dimmed. */
 export function Name({ of }: { readonly of: string }) {
   const at = of.indexOf("/") + 1;
   return (
@@ -73,14 +73,14 @@ export function Time({ of }: { readonly of: string }) {
   return <time dateTime={of}>{clockText(of, usePage().live.now())}</time>;
 }
 
-/** It grows older by itself. */
+/** An age that updates every second. */
 export function Age({ since }: { readonly since: string | null }) {
   const { live, seconds } = usePage();
   const [text] = useParts(seconds, () => [ageText(since, live.now())]);
   return text;
 }
 
-/** The key that does the same. */
+/** A keyboard shortcut hint. */
 export function Key({ children }: Parent) {
   return (
     <span class="key" aria-hidden="true">
@@ -103,7 +103,7 @@ export function Section(
   );
 }
 
-/** Names with their values; those without one are left out. */
+/** A definition list that omits empty values. */
 export function Facts({ of }: { readonly of: readonly (readonly [string, ComponentChildren])[] }) {
   return (
     <dl class="facts">
@@ -139,12 +139,12 @@ export function Command({ text }: { readonly text: string }) {
 export function Nothing({ children, isAsking }: Parent & { readonly isAsking?: boolean }) {
   return (
     <p class="nothing" aria-busy={isAsking}>
-      {isAsking ? "Asking…" : children}
+      {isAsking ? "Loading…" : children}
     </p>
   );
 }
 
-/** What is made of an answer, once there is one; else why not. */
+/** Renders a polled value, or its loading or error state. */
 export function Answered<T>(props: {
   readonly answer: Polled<T> | undefined;
   readonly children: (value: T) => ComponentChildren;
@@ -154,15 +154,15 @@ export function Answered<T>(props: {
   return <Nothing isAsking={answer === undefined}>{answer?.error}</Nothing>;
 }
 
-/** Whose share of an answer is missing. */
+/** Warns that the data of unreachable nodes is missing. */
 export function Silent({ nodes }: { readonly nodes: Iterable<string> }) {
   const names = namesText(nodes);
   return names ? (
-    <p class="warning note">No answer from {names}: what is kept there is missing here.</p>
+    <p class="warning note">No response from {names}: the data shown is incomplete.</p>
   ) : null;
 }
 
-/** `image web:1 -> web:2`, with what goes and what comes set off. */
+/** Renders `image web:1 -> web:2` with the old and new values highlighted. */
 export function Difference({ text, change }: ChangeLine) {
   if (change === undefined) return <>{text}</>;
   const { field, kind, before, after } = change;

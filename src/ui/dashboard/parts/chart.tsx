@@ -1,3 +1,5 @@
+// An SVG line chart of one metric over time.
+
 import { useState } from "preact/hooks";
 import { clockText } from "../../../lib/time-text.ts";
 import { usePage } from "../page.ts";
@@ -6,23 +8,23 @@ export type Moment = { readonly atMs: number; readonly label: string };
 
 export type ChartProps = {
   readonly title: string;
-  /** The oldest first; null where nothing is known, which is a gap and not a 0. */
+  /** Oldest first. Null is drawn as a gap, not as zero. */
   readonly values: readonly (number | null)[];
-  /** As the tables have it: the last of the values is the mean of a step. */
+  /** The current value, as in the tables. The last of `values` is an average over a step. */
   readonly now: number | null | undefined;
   readonly fromMs: number;
   readonly stepMs: number;
   readonly format: (value: number | null | undefined) => string;
-  /** The top of the scale where there is a natural one; else the least that it shows. */
+  /** A fixed top for the scale. Without it, the scale reaches at least `minTop`. */
   readonly top?: number;
   readonly least?: number;
-  /** A level to compare with. */
+  /** A reference line. */
   readonly level?: { readonly value: number; readonly label: string };
   readonly moments?: readonly Moment[];
   readonly isBad?: boolean;
 };
 
-/** One figure over time. The caption has the newest value, or the one that is pointed at. */
+/** The caption shows the current value, or the one under the pointer. */
 export function Chart(props: ChartProps) {
   const { title, values, fromMs, stepMs, format, level, moments = [] } = props;
   const nowMs = usePage().live.now();
@@ -42,7 +44,7 @@ export function Chart(props: ChartProps) {
     setPointed(Math.round((last * offsetX) / (currentTarget as Element).clientWidth));
   const shown = format(pointed === undefined ? props.now : values[pointed]);
   const range = `from ${format(Math.min(...known))} to ${format(highest)}`;
-  const told = [known.length > 0 ? range : "not known", ...marked.map(({ label }) => label)];
+  const told = [known.length > 0 ? range : "no data", ...marked.map(({ label }) => label)];
   return (
     <figure class={props.isBad && highest > 0 ? "chart bad" : "chart"}>
       <figcaption>
@@ -92,13 +94,13 @@ export function Chart(props: ChartProps) {
   );
 }
 
-/** To a number with one digit and zeros. */
+/** Rounds up to one significant digit. */
 function roundedUp(value: number): number {
   const power = 10 ** Math.floor(Math.log10(value));
   return ([1, 2, 3, 4, 6, 8].find((step) => step * power >= value) ?? 10) * power;
 }
 
-/** The stretches without a gap: where each begins, and its points. */
+/** Splits the values into segments without gaps. */
 function runsOf(
   values: ChartProps["values"],
   pointOf: (value: number, at: number) => readonly [number, number],

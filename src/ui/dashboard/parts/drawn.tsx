@@ -2,7 +2,7 @@ import { Fragment, type VNode } from "preact";
 import { useRef } from "preact/hooks";
 import { areSame } from "../hooks.ts";
 
-/** The very same component as before where a row's keys are the same: Preact then passes it by. */
+/** Reuses a row's element while its keys are unchanged, so that Preact skips it. */
 export function useDrawn<Row extends { readonly id: string }>(
   rows: readonly Row[],
   keysOf: (row: Row, at: number) => readonly unknown[],

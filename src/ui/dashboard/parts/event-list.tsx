@@ -9,7 +9,7 @@ import { useWindow } from "./window.ts";
 
 type EventsProps = { readonly events: readonly EventView[] };
 
-/** In the order given. A time leads to what was decided then. */
+/** A virtualized list of events. Each timestamp links to the service's state at that time. */
 export function EventList({ events }: EventsProps) {
   const nowMs = usePage().live.now();
   const { holder, shown, first, before, after } = useWindow<EventView, HTMLOListElement>(events, {
@@ -29,12 +29,12 @@ export function EventList({ events }: EventsProps) {
   );
 }
 
-/** A few, in a narrow column. */
+/** A short event list for a narrow column. */
 export function BriefEvents({ events }: EventsProps) {
   const nowMs = usePage().live.now();
   const drawn = useDrawn(
     events,
-    // A time gets its date once it is long past: that is looked into each minute.
+    // Re-render every minute, because old timestamps gain a date.
     () => [Math.floor(nowMs / 60_000)],
     (event) => {
       const text = inShort(event.message);
@@ -51,7 +51,7 @@ export function BriefEvents({ events }: EventsProps) {
 /** About three lines of a narrow column. */
 const mostBrief = 150;
 
-/** Cut after a word, where there is one near the end. */
+/** Truncates at a word boundary, if there is one near the limit. */
 function inShort(message: string): string {
   if (message.length <= mostBrief) return message;
   return `${message.slice(0, mostBrief).replace(/\s\S{0,20}$|\p{Surrogate}$/u, "")}…`;
@@ -59,7 +59,7 @@ function inShort(message: string): string {
 
 type ToldProps = { readonly event: EventView; readonly text: string; readonly when: string };
 
-/** Of bare elements: each component is a part of what every new event costs. */
+/** Uses plain elements, since nested components add to the cost of every new event. */
 function Told({ event, text, when }: ToldProps) {
   const { object, time, type, reason } = event;
   const place = placeOfObject(object);
@@ -85,7 +85,7 @@ function Told({ event, text, when }: ToldProps) {
 const mostLately = 6;
 const routine = new Set(["Placed", "Started", "Healthy", "Stopping", "Stopped"]);
 
-/** The first few that say more than that a task has started as it should; each kind once. */
+/** Picks the first few events that are not routine, one per object and reason. */
 export function notable(events: readonly EventView[]): readonly EventView[] {
   const hasOthers = events.some(({ reason }) => !routine.has(reason));
   const found: EventView[] = [];

@@ -1,3 +1,5 @@
+// Fetches the metric history of a service, task or node, and charts it.
+
 import { useMemo } from "preact/hooks";
 import type { FigureHistory, Figures, LiveNode } from "../../../api/contract/index.ts";
 import {
@@ -15,7 +17,7 @@ import { usePage } from "../page.ts";
 import { Answered, Silent } from "./bits.tsx";
 import { Chart, type ChartProps, type Moment } from "./chart.tsx";
 
-/** The time axis begins with the first known figure, but has at least so many steps. */
+/** The time axis starts at the first known value, but spans at least this many steps. */
 const leastSteps = 18;
 
 type SeriesOf = (name: keyof Figures) => Pick<ChartProps, "values" | "now">;
@@ -24,15 +26,15 @@ type Drawn = Omit<ChartProps, "fromMs" | "stepMs">;
 type ChartsProps = {
   /** `service/shop/web`, `task/shop/web.2` or `node/n1`. */
   readonly object: string;
-  /** Of a task: during an update two have one name. */
+  /** Needed for a task, since two share a name during an update. */
   readonly taskId?: string;
   readonly moments?: readonly Moment[];
-  /** Not one of many, each of which would say whose share is missing. */
+  /** Shows the note about unreachable nodes. Off where several charts would repeat it. */
   readonly isAlone?: boolean;
   readonly charts: (seriesOf: SeriesOf) => readonly Drawn[];
 };
 
-/** The last hour of an object. */
+/** Charts the last hour of an object. */
 export function Charts({ object, taskId, moments = [], isAlone, charts }: ChartsProps) {
   const figures = usePage().figures.get();
   const now = taskId === undefined ? figures.of(object) : figures.ofTask({ id: taskId });
@@ -41,7 +43,7 @@ export function Charts({ object, taskId, moments = [], isAlone, charts }: Charts
     [object],
     figuresEveryMs,
   );
-  // A view is drawn far more often than figures come.
+  // Screens render far more often than metrics arrive.
   return useMemo(
     () => (
       <Answered answer={answer}>
@@ -76,7 +78,7 @@ function trimmed({ series, from, stepMs }: FigureHistory, now: Figures | undefin
   return { seriesOf, fromMs: msOf(from) + start * stepMs, stepMs };
 }
 
-/** Requests where there are any, and what it uses. */
+/** CPU and memory charts, preceded by request charts if there is traffic. */
 export function workCharts(seriesOf: SeriesOf): readonly Drawn[] {
   const requests = seriesOf("requestsPerSecond");
   const failures = seriesOf("failuresPerSecond");
@@ -87,9 +89,9 @@ export function workCharts(seriesOf: SeriesOf): readonly Drawn[] {
   const memory = seriesOf("memoryBytes");
   const most = Math.max(2 ** 20, ...memory.values.map((bytes) => bytes ?? 0));
   const traffic: readonly Drawn[] = [
-    { title: "Requests a second", ...requests, format: rateText },
+    { title: "Requests per second", ...requests, format: rateText },
     { title: "Failed", ...failed, format: percentText, least: 5, isBad: true },
-    { title: "Slowest 5%", ...seriesOf("p95Ms"), format: latencyText },
+    { title: "Latency (p95)", ...seriesOf("p95Ms"), format: latencyText },
   ];
   return [
     ...(requests.values.some((rate) => rate) ? traffic : []),
@@ -107,7 +109,7 @@ export function requestChart(title: string): ChartsProps["charts"] {
   return (seriesOf) => [{ title, ...seriesOf("requestsPerSecond"), format: rateText }];
 }
 
-/** Against what the machine has, and what is reserved of it. */
+/** CPU and memory charts, scaled to the node's capacity and showing its reservations. */
 export function machineCharts({ cpu, memory }: LiveNode): ChartsProps["charts"] {
   return (seriesOf) => [
     {

@@ -1,3 +1,5 @@
+// The header of a screen: breadcrumbs, title, status line and action buttons.
+
 import type { ComponentChildren } from "preact";
 import { bindings, type Change, changeKinds, type Place } from "../../model/index.ts";
 import { update, usePage } from "../page.ts";
@@ -5,12 +7,11 @@ import { changesOf, perform, shellTask } from "../verbs.ts";
 import { Key, Link, Nothing } from "./bits.tsx";
 
 type HeadingProps = {
-  /** The way to it. */
   readonly above?: readonly (readonly [string, Place])[];
   readonly title: ComponentChildren;
-  /** Its state, in a line. */
+  /** A one-line status. */
   readonly line?: ComponentChildren;
-  /** What can be done here. */
+  /** Actions and tools. */
   readonly children?: ComponentChildren;
 };
 
@@ -19,7 +20,7 @@ export function Heading({ above, title, line, children }: HeadingProps) {
     <div class="heading">
       <div>
         {above && (
-          <nav aria-label="The way here" class="crumbs">
+          <nav aria-label="Breadcrumbs" class="crumbs">
             {above.map(([text, to]) => (
               <Link key={`${to.kind} ${text}`} to={to}>
                 {text}
@@ -35,13 +36,13 @@ export function Heading({ above, title, line, children }: HeadingProps) {
   );
 }
 
-/** Of what an address names, and the cluster does not have. */
+/** Shown when the URL names an object that does not exist. */
 export function Gone({ what, among }: { readonly what: string; readonly among: Place }) {
   return (
     <>
-      <Heading title="Not there" />
+      <Heading title="Not found" />
       <Nothing>
-        There is no {what} now. <Link to={among}>See what there is.</Link>
+        The {what} does not exist. <Link to={among}>Back to the list.</Link>
       </Nothing>
     </>
   );
@@ -49,7 +50,7 @@ export function Gone({ what, among }: { readonly what: string; readonly among: P
 
 const inMenu: readonly Change["kind"][] = ["restart", "stop", "remove"];
 
-/** The shell and the changes of a place; the rarer ones in a menu. */
+/** Buttons for the shell and the allowed changes. Rare changes are in a menu. */
 export function Actions({ of }: { readonly of: Place }) {
   const page = usePage();
   const changes = changesOf(page, of);
@@ -78,7 +79,7 @@ export function Actions({ of }: { readonly of: Place }) {
   );
 }
 
-/** With an ellipsis, as it asks first. */
+/** The ellipsis signals that a confirmation follows. */
 export function ChangeButton(props: { readonly change: Change; readonly label?: string }) {
   const page = usePage();
   const { change } = props;

@@ -1,3 +1,5 @@
+// The section with the recent events of one service, task or node.
+
 import type { EventView } from "../../../api/contract/index.ts";
 import { newestFirst } from "../../model/index.ts";
 import { useAnswer, useLive, useSettled } from "../hooks.ts";
@@ -7,11 +9,10 @@ import { BriefEvents, notable } from "./event-list.tsx";
 type LatelyProps = {
   /** `shop/web`, `shop/web.2` or `node/n1`. */
   readonly object: string;
-  /** Which are shown. By the cluster's newest events it also tells when to ask again. */
+  /** Filters the events. A matching event in the watch stream also triggers a refetch. */
   readonly isOwn: (event: EventView) => boolean;
 };
 
-/** The last events of one object. */
 export function Lately({ object, isOwn }: LatelyProps) {
   const [newest] = useLive(({ mirror }) => [mirror.events.all.find(isOwn)?.id]);
   const query = { object, reason: "", limit: 50 };
@@ -21,7 +22,7 @@ export function Lately({ object, isOwn }: LatelyProps) {
     15_000,
   );
   return (
-    <Section title="Lately" beside={<Link to={{ kind: "events", object }}>All events</Link>}>
+    <Section title="Recent events" beside={<Link to={{ kind: "events", object }}>All events</Link>}>
       <Answered answer={answer}>
         {({ events }) => <BriefEvents events={notable(events.filter(isOwn).sort(newestFirst))} />}
       </Answered>

@@ -1,3 +1,5 @@
+// A virtualized, live view of task logs.
+
 import { useLayoutEffect, useMemo, useRef, useState } from "preact/hooks";
 import { counted } from "../../../lib/index.ts";
 import {
@@ -16,16 +18,16 @@ import { useWindow } from "./window.ts";
 type LogBoxProps = {
   readonly objects: readonly string[];
   readonly namespace?: string | undefined;
-  /** Sought by each machine in all that it has. */
+  /** Text that each node searches for in its full logs. */
   readonly match?: string;
   readonly container?: string | undefined;
-  /** A machine that is known not to answer, before asking it has failed. */
+  /** A node that is already known to be unreachable. */
   readonly silent?: string | undefined;
-  /** At first, of each task. */
+  /** The initial number of lines per task. */
   readonly tail: number;
 };
 
-/** The lines of many tasks in one stream. It follows until somebody scrolls up. */
+/** Merges the logs of many tasks, and follows them until the user scrolls up. */
 export function LogBox(props: LogBoxProps) {
   const { wraps, hasTimes } = usePage().screen.get();
   const { lines, broken } = useLines(props);
@@ -69,8 +71,8 @@ export function LogBox(props: LogBoxProps) {
         class={wraps ? "log wraps" : "log"}
         role="log"
         aria-live="off"
-        aria-label="Lines"
-        // biome-ignore lint/a11y/noNoninteractiveTabindex: it scrolls, also by keys
+        aria-label="Log lines"
+        // biome-ignore lint/a11y/noNoninteractiveTabindex: scrollable by keyboard
         tabIndex={0}
         ref={box}
         onScroll={onScroll}
@@ -98,7 +100,7 @@ export function LogBox(props: LogBoxProps) {
       )}
       {broken && (
         <p class="warning note">
-          {broken.reason} {!broken.isRefused && "Trying again."}
+          {broken.reason} {!broken.isRefused && "Retrying."}
         </p>
       )}
       {all.length > 0 && <Silent nodes={lines.missing} />}
@@ -111,11 +113,11 @@ function whyNone(
   { missing }: LogLines,
   broken?: LogsBreak,
 ): string {
-  if (broken?.isRefused) return "You may not read these logs.";
+  if (broken?.isRefused) return "You are not allowed to read these logs.";
   const names = namesText(missing) || silent;
-  if (names) return `No answer from ${names}: the logs there cannot be reached.`;
-  if (broken) return "The logs cannot be reached.";
-  return match ? "No line has this so far." : "No lines so far.";
+  if (names) return `No response from ${names}: the logs there are unavailable.`;
+  if (broken) return "The logs are unavailable.";
+  return match ? "No matching lines yet." : "No log lines yet.";
 }
 
 function useLines({ objects, namespace, match, container, tail }: LogBoxProps) {
@@ -132,7 +134,7 @@ function useLines({ objects, namespace, match, container, tail }: LogBoxProps) {
         const query = { ...asked, since, tail: since ? 10_000 : tail, follow: "true" } as const;
         return client.stream("logs", { query, signal });
       };
-      // Once a frame, however many lines come.
+      // Re-render at most once per frame.
       let isDue = false;
       const tell = (broken?: LogsBreak) => {
         state.broken = broken;
@@ -150,7 +152,7 @@ function useLines({ objects, namespace, match, container, tail }: LogBoxProps) {
   return state;
 }
 
-/** Neighbours in a service differ. */
+/** Gives adjacent slots different colours. */
 function hueOf(task: string): number {
   return [...task].reduce((sum, sign) => sum + sign.charCodeAt(0), 0) % 6;
 }

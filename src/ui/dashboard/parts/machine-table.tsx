@@ -1,3 +1,5 @@
+// The table of nodes, with their status and their CPU and memory gauges.
+
 import type { LiveNode } from "../../../api/contract/index.ts";
 import { coresText, cpuUseText, machineState, sizeText, unknown } from "../../model/index.ts";
 import { usePage } from "../page.ts";
@@ -11,7 +13,7 @@ export function MachineTable({ nodes }: { readonly nodes: readonly LiveNode[] })
   return (
     <div class="machines">
       <Table
-        label="Machines"
+        label="Nodes"
         rows={nodes}
         besideOf={(node) => [figuresOf(node), live.mirror.attentionOf(`node/${node.name}`)]}
         columns={[
@@ -64,7 +66,7 @@ export function MachineTable({ nodes }: { readonly nodes: readonly LiveNode[] })
           { title: "Labels", class: "word widest quiet", cell: labelsText },
         ]}
       />
-      <ul class="legend" aria-label="Bars">
+      <ul class="legend" aria-label="Gauge legend">
         <li>
           <Bar used="60%" reserved="0" /> in use
         </li>
@@ -84,7 +86,7 @@ export function labelsText({ labels }: LiveNode): string {
 
 function Named({ node }: { readonly node: LiveNode }) {
   const { tone } = machineState(node, usePage().live.mirror);
-  const note = node.eligibility === "drain" ? "drain" : node.role === "leader" && "leads";
+  const note = node.eligibility === "drain" ? "drain" : node.role === "leader" && "leader";
   return (
     <>
       <Link to={{ kind: "machine", name: node.name }}>
@@ -98,12 +100,12 @@ function Named({ node }: { readonly node: LiveNode }) {
 
 type Format = (figure: number | null | undefined) => string;
 
-/** Reserved and used are two figures: a machine that idles can still be full. */
+/** Shows both used and reserved amounts, since an idle node can be fully reserved. */
 function Load(props: {
   readonly all: number;
   readonly reserved: number;
   readonly used: number | null | undefined;
-  /** Of what is measured, and of what is set. */
+  /** Formatters for the measured and for the configured amounts. */
   readonly texts: readonly [Format, Format];
 }) {
   const { all, reserved, used, texts } = props;

@@ -6,7 +6,7 @@ import { Said } from "./bits.tsx";
 
 const kinds = Object.keys(marks) as Mark[];
 
-/** A mark for each task, or a bar for many; then the same in words. */
+/** Shows a service's status: a mark per task, or a bar if there are many, followed by text. */
 export function ServiceMarks({ service }: { readonly service: LiveService }) {
   const { live } = usePage();
   const { mirror } = live;
@@ -33,12 +33,12 @@ export function ServiceMarks({ service }: { readonly service: LiveService }) {
   );
 }
 
-/** One for all times, which is never drawn again. */
+/** A shared element, which is never re-rendered. */
 export const legend = <Legend />;
 
 function Legend() {
   return (
-    <ul class="legend" aria-label="Marks of tasks">
+    <ul class="legend" aria-label="Task status legend">
       {kinds.map((mark) => (
         <li key={mark}>
           <i class={`mark ${mark}`} />

@@ -1,3 +1,5 @@
+// The table of services, with their status, traffic and resource usage.
+
 import type { Figures, LiveService } from "../../../api/contract/index.ts";
 import {
   failedShare,
@@ -18,7 +20,7 @@ export function ServiceTable({ services }: { readonly services: readonly LiveSer
   const { live, figures, screen } = usePage();
   const figuresOf = ({ id }: LiveService) => figures.get().of(`service/${id}`);
   const { failing } = figures.get();
-  // That of a job names the day of its next run, until this is near.
+  // A job's note depends on the time: it includes the date until the next run is near.
   const noteOf = (service: LiveService) => serviceState(service, live.mirror, live.now()).note.text;
   const rows = narrowed(services, screen.get(), {
     textOf: (service) => searched.service(service, live.mirror),
@@ -45,7 +47,7 @@ export function ServiceTable({ services }: { readonly services: readonly LiveSer
             cell: (service) => (
               <>
                 <ServiceMarks service={service} />
-                {/* It stands in for its column where that has no room. */}
+                {/* Replaces the "Failed" column on narrow screens. */}
                 {failing.has(service.id) && (
                   <span class="narrow failing broken">{failing.get(service.id)}</span>
                 )}
@@ -57,7 +59,7 @@ export function ServiceTable({ services }: { readonly services: readonly LiveSer
             cell: ({ image }) => <code title={image}>{lastPart(imageText(image))}</code>,
           },
           {
-            ...{ title: "Reached at", class: "text widest quiet" },
+            ...{ title: "Endpoints", class: "text widest quiet" },
             cell: ({ endpoints }) => endpoints.join(" ").replaceAll(/https?:\/\//g, ""),
           },
           {
@@ -78,7 +80,7 @@ export function ServiceTable({ services }: { readonly services: readonly LiveSer
           },
           ...usageColumns(figuresOf),
           {
-            ...{ title: "Changed", class: "figure roomy quiet" },
+            ...{ title: "Updated", class: "figure roomy quiet" },
             cell: ({ updatedAt }) => <Age since={updatedAt} />,
           },
         ]}
@@ -92,7 +94,7 @@ function failedText(figures: Figures | undefined): string {
   return percentText(failedShare(figures?.failuresPerSecond, figures?.requestsPerSecond));
 }
 
-/** The end of an image's name says most, and a narrow column would cut it off. */
+/** Keeps the last path segment of an image, which a narrow column would cut off. */
 function lastPart(image: string): string {
   return image.slice(image.lastIndexOf("/") + 1);
 }

@@ -1,3 +1,5 @@
+// A virtualized table, with its sorting, filter and toggle controls.
+
 import type { ComponentChildren } from "preact";
 import { useMemo } from "preact/hooks";
 import type { Figures } from "../../../api/contract/index.ts";
@@ -10,7 +12,7 @@ import { useWindow } from "./window.ts";
 export type Column<Row> = {
   readonly title: string;
   readonly cell: (row: Row) => ComponentChildren;
-  /** Its width and alignment; with `roomy` or `wide` it is left out where there is no room. */
+  /** Sets width and alignment. `roomy` and `wide` columns are hidden on narrow screens. */
   readonly class?: string;
   readonly order?: Screen["order"];
 };
@@ -19,11 +21,11 @@ type TableProps<Row> = {
   readonly label: string;
   readonly columns: readonly (Column<Row> | false)[];
   readonly rows: readonly Row[];
-  /** All that a row shows beside itself and the screen. It is drawn when one of these differs. */
+  /** A row's render dependencies, besides the row itself and the UI state. */
   readonly besideOf?: (row: Row) => readonly unknown[];
 };
 
-/** Only the rows in the window are in the page. Keys are about the first link of a row. */
+/** Renders only the rows near the viewport. Shortcuts act on a row's first link. */
 export function Table<Row extends { readonly id: string }>(props: TableProps<Row>) {
   const { label, rows } = props;
   const columns = props.columns.filter((column) => column !== false);
@@ -50,7 +52,7 @@ export function Table<Row extends { readonly id: string }>(props: TableProps<Row
     [screen.get().order, columns.map(({ title }) => title).join()],
   );
   if (rows.length === 0) {
-    return <Nothing>{filter || isTroubleOnly ? "None of this kind." : "None."}</Nothing>;
+    return <Nothing>{filter || isTroubleOnly ? "No matches." : "None."}</Nothing>;
   }
   return (
     <div class="table">
@@ -119,7 +121,7 @@ export function usageColumns<Row>(figuresOf: FiguresOf<Row>): readonly Column<Ro
   ];
 }
 
-/** Those that the filter leaves, in the chosen order. */
+/** Applies the user's filter and sort order. */
 export function narrowed<Row>(
   rows: readonly Row[],
   { filter, isTroubleOnly, order }: Screen,
@@ -140,7 +142,7 @@ export function narrowed<Row>(
     .map(({ row }) => row);
 }
 
-/** The filter of a view, which has one. */
+/** The filter input. A screen has at most one. */
 export function Filter({
   label,
   maxLength,
@@ -188,7 +190,7 @@ export function ListTools({ children }: { readonly children?: ComponentChildren 
   return (
     <div class="tools">
       {children}
-      <Toggle label="Only trouble" of="isTroubleOnly" />
+      <Toggle label="Problems only" of="isTroubleOnly" />
       <Filter label="Filter" />
     </div>
   );

@@ -1,3 +1,5 @@
+// The table of tasks, with checkboxes that select them for logs.
+
 import type { LiveService, LiveTask } from "../../../api/contract/index.ts";
 import {
   filterOf,
@@ -17,13 +19,13 @@ import { narrowed, Table, usageColumns } from "./table.tsx";
 
 type TaskTableProps = {
   readonly tasks: readonly LiveTask[];
-  /** What all of them have in common, which is not said in each row. */
+  /** What all the tasks share, and the rows therefore omit. */
   readonly of?: "service" | "machine";
 };
 
 export function TaskTable({ tasks, of }: TaskTableProps) {
   const { live, figures, screen } = usePage();
-  // The mark of a task is also by the revision and the needs of its service.
+  // A task's mark also depends on its service's revision and alerts.
   useLive(({ mirror }) => [mirror.services.all, mirror.attention.all]);
   const figuresOf = (task: LiveTask) => figures.get().ofTask(task);
   const stateOf = (task: LiveTask) => shownState(task, live.mirror);
@@ -49,7 +51,7 @@ export function TaskTable({ tasks, of }: TaskTableProps) {
         },
         { title: "State", class: "short", cell: (task) => <Said phrase={stateOf(task)} /> },
         of !== "machine" && {
-          ...{ title: "Machine", class: "short" },
+          ...{ title: "Node", class: "short" },
           cell: ({ node }) => <Link to={{ kind: "machine", name: node }}>{node}</Link>,
         },
         { title: "Revision", class: "figure roomy", cell: ({ revision }) => revision },
@@ -68,7 +70,7 @@ export function TaskTable({ tasks, of }: TaskTableProps) {
           cell: ({ createdAt }) => <Age since={createdAt} />,
         },
         {
-          ...{ title: "Says", class: "rest wide quiet" },
+          ...{ title: "Message", class: "rest wide quiet" },
           cell: ({ message }) => <span title={message}>{message}</span>,
         },
       ]}
@@ -76,10 +78,10 @@ export function TaskTable({ tasks, of }: TaskTableProps) {
   );
 }
 
-/** So many fit the narrowest column. */
+/** The number of characters that fit the narrowest column. */
 const mostUncut = 12;
 
-/** What is too long is cut before its number, by which alone it differs from its neighbours. */
+/** Truncates a long name before the slot number, which distinguishes it from its neighbours. */
 function TaskName({ of }: { readonly of: string }) {
   const at = of.lastIndexOf(".");
   if (at < 0 || of.length <= mostUncut) return <Name of={of} />;
@@ -93,7 +95,7 @@ function TaskName({ of }: { readonly of: string }) {
   );
 }
 
-/** Tasks without a place have no row: a line for each service that has some. */
+/** Pending tasks have no rows, so this renders a line for each service that has any. */
 export function Unplaced({ services }: { readonly services: readonly LiveService[] }) {
   const matches = filterOf(usePage().screen.get().filter);
   return services
@@ -115,20 +117,20 @@ function Choice({ task }: { readonly task: LiveTask }) {
     <input
       type="checkbox"
       tabIndex={-1}
-      aria-label={`Choose ${task.name} for logs`}
+      aria-label={`Select ${task.name} for logs`}
       checked={chosen.includes(logObject(task))}
       onChange={() => update(page, { chosen: toggled(chosen, logObject(task)) })}
     />
   );
 }
 
-/** Nothing while none is chosen. */
+/** Links to the logs of the selected tasks, if there are any. */
 export function ChosenLogs() {
   const { chosen } = usePage().screen.get();
   if (chosen.length === 0) return null;
   return (
     <Link to={{ kind: "logs", objects: chosen }} class="act main">
-      Logs of {chosen.length} chosen <Key>l</Key>
+      Logs of {chosen.length} selected <Key>l</Key>
     </Link>
   );
 }

@@ -1,15 +1,17 @@
+// List virtualization for rows of variable height.
+
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import { useRedraw } from "../hooks.ts";
 
-/** Shorter lists are in the page as a whole, where the browser's own search finds them. */
+/** Shorter lists are rendered in full, so that the browser's search works. */
 const mostWhole = 50;
-/** The window moves by such steps, and reaches at least so far beyond what is seen. */
+/** The rendered range moves in steps of this size, and overscans by at least one step. */
 const stepPx = 160;
 
 /**
- * The rows of a list that are in or near the browser's window, and the room that the others take.
- * A row that was never shown counts as `leastPx` high. The children of `holder` are the shown
- * rows, but for those that are `aria-hidden`.
+ * Returns the rows in or near the viewport, and the padding that replaces the others. An unmeasured
+ * row counts as `minRowPx`. The children of `containerRef` must be the shown rows, apart from
+ * `aria-hidden` ones.
  */
 export function useWindow<Row extends { readonly id: string | number }, Holder extends HTMLElement>(
   rows: readonly Row[],
@@ -21,7 +23,7 @@ export function useWindow<Row extends { readonly id: string | number }, Holder e
   const redraw = useRedraw();
   const isWhole = rows.length <= mostWhole;
   const heightOf = ({ id }: Row) => heights.get(id) ?? leastPx;
-  // In a table all are as high: then no row outside the window is looked at.
+  // Fast path for tables: with equal heights, rows outside the viewport are not visited.
   const isEven = heights.size === 0;
   const totalPx = isEven
     ? rows.length * leastPx
@@ -50,11 +52,11 @@ export function useWindow<Row extends { readonly id: string | number }, Holder e
         : { topPx: nowPx, heightPx: innerHeight, widthPx: innerWidth },
     );
   };
-  // In another width, lines break elsewhere.
+  // A new width changes the line wrapping.
   useLayoutEffect(() => heights.clear(), [seen.widthPx]);
   useLayoutEffect(() => {
     if (isWhole) return;
-    // Rows come and go for as long as the page is open.
+    // Bound the cache, since rows come and go.
     if (heights.size > 2 * rows.length) heights.clear();
     const elements = [...(holder.current?.children ?? [])].filter((each) => !each.ariaHidden);
     shown.forEach(({ id }, at) => {
@@ -63,7 +65,7 @@ export function useWindow<Row extends { readonly id: string | number }, Holder e
       else heights.set(id, height);
     });
     follow();
-    // With other heights than were counted on, other rows are in the window.
+    // The measured heights may put other rows in the viewport.
     if (rows.reduce((sum, row) => sum + heightOf(row), 0) !== totalPx) redraw();
   }, [isWhole, shown[0]?.id, shown.at(-1)?.id, shown.length, seen]);
   useLayoutEffect(() => {

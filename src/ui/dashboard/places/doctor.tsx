@@ -6,14 +6,14 @@ import { Answered, Icon, Link, Section } from "../parts/bits.tsx";
 import { Heading } from "../parts/heading.tsx";
 import { Table } from "../parts/table.tsx";
 
-/** Tests the machines and the links between them, when somebody comes here. */
+/** The doctor screen. Opening it checks all nodes and the links between them. */
 export function Doctor() {
   const [round, setRound] = useState(0);
   return (
     <>
-      <Heading above={[["Machines", { kind: "machines" }]]} title="Doctor">
+      <Heading above={[["Nodes", { kind: "machines" }]]} title="Doctor">
         <button type="button" class="act" onClick={() => setRound(round + 1)}>
-          Test again
+          Run again
         </button>
       </Heading>
       <Examination key={round} />
@@ -37,20 +37,20 @@ function Examination() {
                 <div>
                   <p>{message}</p>
                   <p class="remedy">{remedy}</p>
-                  {alsoOn.length > 0 && <p>The same for {namesText(alsoOn)}.</p>}
+                  {alsoOn.length > 0 && <p>Also on {namesText(alsoOn)}.</p>}
                 </div>
               </li>
             ))}
             {view.findings.length === 0 && (
               <li>
-                <Icon name="good" /> Nothing is wrong.
+                <Icon name="good" /> No problems found.
               </li>
             )}
           </ul>
-          <Section title="Machines">
+          <Section title="Nodes">
             <Examined nodes={view.nodes} />
           </Section>
-          <Section title="There and back, from each machine to each">
+          <Section title="Round-trip times between nodes">
             <Links view={view} />
           </Section>
         </div>
@@ -63,7 +63,7 @@ function Examined({ nodes }: { readonly nodes: readonly DoctorNode[] }) {
   const ahead = (ms: number | null) => (ms === null ? unknown : `${Math.round(ms)}ms`);
   return (
     <Table
-      label="Examined machines"
+      label="Checked nodes"
       rows={nodes.map((node) => ({ ...node, id: node.name }))}
       columns={[
         {
@@ -73,17 +73,17 @@ function Examined({ nodes }: { readonly nodes: readonly DoctorNode[] }) {
         {
           title: "Engine",
           cell: ({ error, engine }) =>
-            error === null && engine ? engine : <span class="broken">no answer</span>,
+            error === null && engine ? engine : <span class="broken">no response</span>,
         },
         { title: "Version", class: "short roomy", cell: ({ version }) => version || unknown },
-        { title: "Names", class: "short roomy", cell: ({ names }) => names?.way ?? unknown },
+        { title: "Discovery", class: "short roomy", cell: ({ names }) => names?.way ?? unknown },
         { title: "Disk sync", class: "short figure", cell: (it) => latencyText(it.diskSyncMs) },
         {
           title: "Disk free",
           class: "short figure roomy",
           cell: (it) => sizeText(it.diskFreeBytes),
         },
-        { title: "Clock ahead", class: "short figure roomy", cell: (it) => ahead(it.clockAheadMs) },
+        { title: "Clock offset", class: "short figure roomy", cell: (it) => ahead(it.clockAheadMs) },
       ]}
     />
   );
@@ -92,7 +92,7 @@ function Examined({ nodes }: { readonly nodes: readonly DoctorNode[] }) {
 function Links({ view: { nodes, links } }: { readonly view: DoctorView }) {
   const byEnds = new Map(links.map((link) => [`${link.from} ${link.to}`, link]));
   return (
-    // biome-ignore lint/a11y/noNoninteractiveTabindex: it scrolls, also by keys
+    // biome-ignore lint/a11y/noNoninteractiveTabindex: scrollable by keyboard
     <section class="matrix" aria-label="Links" tabIndex={0}>
       <table>
         <thead>

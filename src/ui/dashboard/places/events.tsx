@@ -1,3 +1,5 @@
+// The events screen: a live, filterable list for the cluster or one object.
+
 import { useMemo, useState } from "preact/hooks";
 import type { EventView } from "../../../api/contract/index.ts";
 import { counted, messageOf } from "../../../lib/index.ts";
@@ -12,7 +14,7 @@ import { ListTools, narrowed } from "../parts/table.tsx";
 
 const mostEvents = 1_000;
 
-const spans = { "All that is kept": 0, "Last 15 minutes": 15, "Last hour": 60, "Last day": 1_440 };
+const spans = { "All time": 0, "Last 15 minutes": 15, "Last hour": 60, "Last day": 1_440 };
 
 type Told = {
   readonly events: readonly EventView[];
@@ -39,7 +41,7 @@ export function Events({ object }: { readonly object: string | undefined }) {
               {counted(events.length, "event")}
               {isCut && ` of the newest ${mostEvents}`}
             </span>
-            <span>Choose a time to see how its service stood then</span>
+            <span>Select a timestamp to see the service at that time</span>
             {object && <Link to={{ kind: "events" }}>All events</Link>}
           </>
         }
@@ -64,7 +66,7 @@ export function Events({ object }: { readonly object: string | undefined }) {
   );
 }
 
-/** The newest first. Each connection begins with what there is. */
+/** Follows events, newest first. Each connection starts with the stored events. */
 function useEvents(object: string, minutes: number, isTroubleOnly: boolean): Told | undefined {
   const { client, live } = usePage();
   const [told, setTold] = useState<Told>();

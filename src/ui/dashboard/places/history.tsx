@@ -1,3 +1,5 @@
+// The revision history of a service, with diffs and rollback buttons.
+
 import { useState } from "preact/hooks";
 import type { LiveService, RevisionView } from "../../../api/contract/index.ts";
 import { pairChangeLines } from "../../../model/reasons/legacy/change-lines.ts";
@@ -7,7 +9,7 @@ import { usePage } from "../page.ts";
 import { Answered, Difference, Section, Time } from "../parts/bits.tsx";
 import { ChangeButton } from "../parts/heading.tsx";
 
-/** The newest first. Values are not even fetched until they are asked for. */
+/** Polls the revisions, newest first. Values are fetched only when the user reveals them. */
 export function useHistory({ id, version, rollout }: LiveService, hasValues: boolean) {
   const asked = { params: paramsOf(id), query: { values: hasValues ? "true" : "false" } } as const;
   return useAnswer(
@@ -19,9 +21,9 @@ export function useHistory({ id, version, rollout }: LiveService, hasValues: boo
 
 const causes: Readonly<Record<RevisionView["by"], string>> = {
   submitted: "submitted",
-  restart: "a restart",
-  rollback: "a roll-back",
-  failed: "put back, as the one before had failed",
+  restart: "restart",
+  rollback: "rollback",
+  failed: "automatic rollback",
 };
 
 export function History({ service }: { readonly service: LiveService }) {
@@ -34,7 +36,7 @@ export function History({ service }: { readonly service: LiveService }) {
     </button>
   );
   return (
-    <Section title="Revisions, each against the one before" beside={toggle}>
+    <Section title="Revisions and their changes" beside={toggle}>
       <Answered answer={history}>
         {(revisions) => (
           <ol class="history">
@@ -57,7 +59,7 @@ export function History({ service }: { readonly service: LiveService }) {
                   ))}
                   {lines.changes.length === 0 && (
                     <li class="quiet">
-                      {image ? `image ${imageText(image)}` : "not kept any more"}
+                      {image ? `image ${imageText(image)}` : "no longer stored"}
                     </li>
                   )}
                 </ul>

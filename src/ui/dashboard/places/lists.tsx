@@ -1,3 +1,5 @@
+// The list screens for services, tasks and queued changes.
+
 import { counted } from "../../../lib/index.ts";
 import { namespacesOf, tasksText } from "../../model/index.ts";
 import { seldomMs, useAnswer, useLive } from "../hooks.ts";
@@ -77,7 +79,7 @@ function NamespaceChoice({ kind, namespace }: Within & { readonly kind: "service
   );
 }
 
-/** Changes that the answering machine keeps until there is a quorum. */
+/** Lists the changes that the serving node has queued until there is a quorum. */
 export function Waiting() {
   const page = usePage();
   const { live } = page;
@@ -95,12 +97,12 @@ export function Waiting() {
   return (
     <>
       <Heading
-        title="Waiting changes"
-        line={intents.length > 0 && `Kept by ${live.mirror.cluster?.node}, in this order`}
+        title="Queued changes"
+        line={intents.length > 0 && `Queued on ${live.mirror.cluster?.node}, in this order`}
       />
       {intents.length === 0 ? (
         <Nothing>
-          No change waits. One that is made without a quorum stays here until there is one.
+          No queued changes. A change made without a quorum waits here until there is one.
         </Nothing>
       ) : (
         <ol class="needs">

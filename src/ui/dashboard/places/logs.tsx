@@ -1,3 +1,5 @@
+// The logs screen, which merges and searches the logs of any set of tasks.
+
 import { maxMatchLength } from "../../../api/contract/index.ts";
 import { logObject, namespacesOf, type Place } from "../../model/index.ts";
 import { useLive, useSettled } from "../hooks.ts";
@@ -9,12 +11,11 @@ import { Filter, Toggle } from "../parts/table.tsx";
 
 type LogsPlace = Extract<Place, { readonly kind: "logs" }>;
 
-/** So many lines are asked for at first, shared among the tasks. */
+/** The initial number of lines, divided among the tasks. */
 const firstLines = 2_000;
-/** What is sought may all be in one of them. */
+/** The minimum per task when searching, since all matches may be in one task. */
 const leastFound = 500;
 
-/** Any choice of tasks in one stream. */
 export function Logs({ place }: { readonly place: LogsPlace }) {
   const { screen, live } = usePage();
   const { objects, namespace, container } = place;
@@ -40,7 +41,7 @@ export function Logs({ place }: { readonly place: LogsPlace }) {
   );
 }
 
-/** What is chosen, each to be taken away; and what can be added. */
+/** Shows the selected sources as removable chips, with a menu to add more. */
 function Sources({ place: { objects, namespace } }: { readonly place: LogsPlace }) {
   const { live, go } = usePage();
   const { mirror } = live;
@@ -55,7 +56,7 @@ function Sources({ place: { objects, namespace } }: { readonly place: LogsPlace 
     Namespaces: namespacesOf(mirror),
   };
   const add = (object: string) => {
-    // A task takes the place of its service, and a service that of its tasks.
+    // A task replaces its service in the selection, and a service its tasks.
     const others = objects.filter(
       (each) => each !== serviceOf(object) && serviceOf(each) !== object,
     );
@@ -68,19 +69,19 @@ function Sources({ place: { objects, namespace } }: { readonly place: LogsPlace 
   const chosen = objects.length === 0 && namespace ? [namespace] : objects;
   return (
     <span class="chips">
-      {chosen.length === 0 && <span>Of all tasks</span>}
+      {chosen.length === 0 && <span>All tasks</span>}
       {chosen.map((object) => (
         <Link
           key={object}
           class="chip"
           to={{ kind: "logs", objects: objects.filter((each) => each !== object) }}
         >
-          <span class="unseen">Leave out </span>
+          <span class="unseen">Remove </span>
           {object} <span aria-hidden="true">×</span>
         </Link>
       ))}
       <select
-        aria-label="Add to the choice"
+        aria-label="Add a source"
         value=""
         onChange={(event) => add(event.currentTarget.value)}
       >

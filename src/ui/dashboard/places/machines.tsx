@@ -1,3 +1,5 @@
+// The node list screen, and the detail screen of one node.
+
 import type { LiveNode, NodeDetail } from "../../../api/contract/index.ts";
 import { counted } from "../../../lib/index.ts";
 import {
@@ -20,7 +22,7 @@ import { labelsText, MachineTable } from "../parts/machine-table.tsx";
 import { ListTools, narrowed } from "../parts/table.tsx";
 import { ChosenLogs, TaskTable } from "../parts/task-table.tsx";
 
-/** Each takes a request every ten seconds. */
+/** Each charted node costs a request every ten seconds. */
 const mostCharted = 6;
 
 export function Machines() {
@@ -37,14 +39,14 @@ export function Machines() {
   return (
     <>
       <Heading
-        title="Machines"
+        title="Nodes"
         line={
           <>
-            <span>{counted(mirror.nodes.all.length, "machine")}</span>
+            <span>{counted(mirror.nodes.all.length, "node")}</span>
             <span>
-              {quorum?.votersAlive} of {quorum?.voters} voters answer
+              {quorum?.votersAlive} of {quorum?.voters} voters reachable
             </span>
-            <span>{leader ? `${leader} leads` : "none leads"}</span>
+            <span>{leader ? `leader ${leader}` : "no leader"}</span>
           </>
         }
       >
@@ -89,13 +91,13 @@ export function Machine({
     [useSettled(node)],
     10_000,
   );
-  if (node === undefined) return <Gone what={`machine ${name}`} among={{ kind: "machines" }} />;
+  if (node === undefined) return <Gone what={`node ${name}`} among={{ kind: "machines" }} />;
   const state = machineState(node, mirror);
   const pending = detail?.value?.pending ?? [];
   return (
     <>
       <Heading
-        above={[["Machines", { kind: "machines" }]]}
+        above={[["Nodes", { kind: "machines" }]]}
         title={name}
         line={
           <>
@@ -116,7 +118,7 @@ export function Machine({
       <div class="columns">
         <div class="column">
           {pending.length > 0 && (
-            <Section title="Why it is not empty yet">
+            <Section title="Why the drain is not finished">
               {pending.map((sentence) => (
                 <p key={sentence}>{sentence}</p>
               ))}
@@ -156,8 +158,8 @@ function Details({ node, detail }: { readonly node: LiveNode; readonly detail: N
         ["Labels", labelsText(node)],
         ["Version", node.version],
         ["Runtime", [detail.runtime, detail.platform].filter(Boolean).join(", ")],
-        ["Log from", detail.feeder],
-        ["Reached", detail.isDialOutOnly && "only over connections that it opens"],
+        ["Replicates from", detail.feeder],
+        ["Connectivity", detail.isDialOutOnly && "outbound connections only"],
         ["In this state since", node.status !== "ready" && lastSeenAt && <Time of={lastSeenAt} />],
         ["Joined", <Time key="joined" of={detail.admittedAt} />],
       ]}

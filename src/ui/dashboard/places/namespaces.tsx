@@ -13,7 +13,7 @@ import { Link } from "../parts/bits.tsx";
 import { Heading } from "../parts/heading.tsx";
 import { type Column, Table } from "../parts/table.tsx";
 
-/** Each with the sums of its services. */
+/** The namespaces screen, with totals over each one's services. */
 export function Namespaces() {
   const { live, figures } = usePage();
   useLive(({ mirror }) => [mirror.services.all, mirror.attention.all]);
@@ -39,7 +39,7 @@ export function Namespaces() {
           },
           { title: "Services", class: "short roomy", cell: ({ services }) => services.length },
           {
-            ...{ title: "Tasks run", class: "short" },
+            ...{ title: "Running", class: "short" },
             cell: ({ running, desired }) => (
               <span class={running === desired ? undefined : running > 0 ? "warning" : "broken"}>
                 {running} of {desired}
@@ -47,9 +47,9 @@ export function Namespaces() {
             ),
           },
           {
-            title: "Needs you",
+            title: "Alerts",
             cell: ({ needs: { length, 0: worst } }) =>
-              worst && <span class={worst.severity}>{counted(length, "thing")}</span>,
+              worst && <span class={worst.severity}>{counted(length, "alert")}</span>,
           },
           summed("Req/s", "requestsPerSecond", rateText),
           summed("CPU", "cpuMillis", cpuUseText),

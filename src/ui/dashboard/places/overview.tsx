@@ -15,7 +15,7 @@ const mostMachines = 10;
 const mostBusiest = 4;
 const mostFailing = 3;
 
-/** The title is the answer. Below it, what needs a person; then all else, quietly. */
+/** The overview screen: cluster health as the title, then alerts, services, nodes and events. */
 export function Overview() {
   const [attention] = useLive(({ mirror }) => [mirror.attention.all]);
   return (
@@ -26,7 +26,7 @@ export function Overview() {
         <Services />
         <div class="column">
           <Machines />
-          <Section title="Lately" beside={<Link to={{ kind: "events" }}>All events</Link>}>
+          <Section title="Recent events" beside={<Link to={{ kind: "events" }}>All events</Link>}>
             <Room>
               <Newest />
             </Room>
@@ -94,12 +94,12 @@ function Machines() {
   const { mirror } = usePage().live;
   const [nodes] = useLive(() => [mirror.nodes.all]);
   if (nodes.length === 0) return null;
-  // Of many, those in trouble have a seat; the order stays that of the names.
+  // If not all nodes fit, those with problems are preferred. The order stays by name.
   const troubled = nodes.filter((node) => isMachineTroubled(node, mirror));
   const seated = new Set([...new Set([...troubled, ...nodes])].slice(0, mostMachines));
-  const all = `All ${nodes.length > mostMachines ? nodes.length : "machines"}`;
+  const all = `All ${nodes.length > mostMachines ? nodes.length : "nodes"}`;
   return (
-    <Section title="Machines" beside={<Link to={{ kind: "machines" }}>{all}</Link>}>
+    <Section title="Nodes" beside={<Link to={{ kind: "machines" }}>{all}</Link>}>
       <MachineTable nodes={nodes.filter((node) => seated.has(node))} />
     </Section>
   );
@@ -109,7 +109,7 @@ function Newest() {
   return <BriefEvents events={usePaced(({ mirror }) => notable(mirror.events.all))} />;
 }
 
-/** In the order of their names, which does not jump. */
+/** Charts the busiest services, sorted by name so that the order is stable. */
 function Busiest() {
   const { live, figures } = usePage();
   const busiest = live.mirror.services.all
@@ -121,7 +121,7 @@ function Busiest() {
     .sort(byName);
   if (busiest.length === 0) return null;
   return (
-    <Section title="Busiest services, in requests a second">
+    <Section title="Busiest services, in requests per second">
       <div class="busiest">
         {busiest.map((id) => (
           <Charts key={id} object={`service/${id}`} charts={requestChart(id)} />

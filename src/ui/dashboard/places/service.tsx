@@ -1,3 +1,5 @@
+// The detail screen of a service.
+
 import type { ComponentChildren } from "preact";
 import type { LiveService, RevisionView } from "../../../api/contract/index.ts";
 import { type ChangeLine, pairChangeLines } from "../../../model/reasons/legacy/change-lines.ts";
@@ -20,7 +22,10 @@ type FrameProps = {
   readonly children: (service: LiveService) => ComponentChildren;
 };
 
-/** What all views of one service have above them. With it they follow its tasks and its needs. */
+/**
+ * The header and tabs that all screens of a service share. Re-renders them when its tasks or alerts
+ * change.
+ */
 export function ServiceFrame({ place, children }: FrameProps) {
   const page = usePage();
   const { service: id } = place;
@@ -32,7 +37,7 @@ export function ServiceFrame({ place, children }: FrameProps) {
   if (service === undefined) return <Gone what={`service ${id}`} among={{ kind: "services" }} />;
   const { namespace, name, revision, image, endpoints } = service;
   const tabs: readonly (readonly [string, string, Place])[] = [
-    ["Now", "", { kind: "service", service: id }],
+    ["Status", "", { kind: "service", service: id }],
     ["Why", "w", { kind: "why", service: id }],
     ["History", "h", { kind: "history", service: id }],
     ["Logs", "l", { kind: "logs", objects: [id] }],
@@ -63,7 +68,7 @@ export function ServiceFrame({ place, children }: FrameProps) {
       >
         <Actions of={place} />
       </Heading>
-      <nav class="tabs" aria-label="Views of the service">
+      <nav class="tabs" aria-label="Service views">
         {tabs.map(([label, key, to]) => (
           <Link key={label} to={to} isCurrent={to.kind === place.kind}>
             {label} {key && <Key>{key}</Key>}

@@ -21,7 +21,7 @@ import { Lately } from "../parts/lately.tsx";
 import { LogBox } from "../parts/log-box.tsx";
 import { reasonsOf, useWhy } from "./why.tsx";
 
-/** Once the task is replaced, its successor. */
+/** The detail screen of a task. When the task is replaced, it shows the replacement. */
 export function Task({ place }: { readonly place: Extract<Place, { readonly kind: "task" }> }) {
   const { service } = place;
   const { mirror } = usePage().live;
@@ -37,7 +37,7 @@ export function Task({ place }: { readonly place: Extract<Place, { readonly kind
   const state = shownState(task, mirror);
   const whole = why?.value?.tasks.find(({ id }) => id === task.id);
   const objects = [logObject(task)];
-  // The curves are those of its name, and begin with the tasks that it has replaced.
+  // The history is kept by task name, so it includes the tasks that this one replaced.
   const moments = [{ atMs: msOf(task.createdAt), label: "created" }];
   const silent = task.status === "unknown" ? task.node : undefined;
   return (
@@ -56,7 +56,7 @@ export function Task({ place }: { readonly place: Extract<Place, { readonly kind
             </span>
             <span>
               on <Link to={{ kind: "machine", name: task.node }}>{task.node}</Link>
-              {silent && ", which does not answer"}
+              {silent && ", which is unreachable"}
             </span>
             <span>
               created <Age since={task.createdAt} /> ago
@@ -69,17 +69,17 @@ export function Task({ place }: { readonly place: Extract<Place, { readonly kind
       >
         <Actions of={place} />
       </Heading>
-      {/* Also in the moments in which a task that keeps ending runs. */}
+      {/* Also shown while a crash-looping task is briefly running. */}
       {(state.mark === "fails" || task.restarts > 0) && (
         <Needs all={needsOf(service, mirror, [task])} />
       )}
-      {/* Its figures are kept on its machine. */}
+      {/* Its metrics are stored on its node. */}
       {!silent && (
         <Charts object={taskObject(task)} taskId={task.id} moments={moments} charts={workCharts} />
       )}
       <div class="columns">
         <div class="column">
-          <Section title="Why it is here">
+          <Section title="Placement">
             <Answered answer={why}>{() => whole && <Facts of={reasonsOf(whole)} />}</Answered>
           </Section>
           {whole && whole.containers.length > 0 && (
@@ -107,7 +107,7 @@ export function Task({ place }: { readonly place: Extract<Place, { readonly kind
 }
 
 function Details({ task }: { readonly task: TaskView }) {
-  // What a machine said last is not told as true now.
+  // The last report of an unreachable node may be stale.
   const health = task.status === "unknown" ? task.status : task.health;
   const code = (text?: string | null) => text && <code>{text}</code>;
   return (
@@ -127,7 +127,7 @@ function Details({ task }: { readonly task: TaskView }) {
   );
 }
 
-/** Of a pod. */
+/** Lists the containers of a pod. */
 function Containers(props: {
   readonly task: LiveTask;
   readonly containers: TaskView["containers"];

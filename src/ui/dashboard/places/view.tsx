@@ -1,3 +1,5 @@
+// Renders the screen for a route.
+
 import type { Place } from "../../model/index.ts";
 import { Doctor } from "./doctor.tsx";
 import { Events } from "./events.tsx";

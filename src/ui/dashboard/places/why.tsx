@@ -1,3 +1,5 @@
+// The screens that explain a service's placement, now or at a past time.
+
 import { useMemo } from "preact/hooks";
 import type { LiveService, PendingView, WhyView } from "../../../api/contract/index.ts";
 import { counted } from "../../../lib/index.ts";
@@ -21,7 +23,7 @@ type WhyTask = WhyView["tasks"][number];
 
 const mostTasks = 30;
 
-/** Asked again soon after `row` has changed. */
+/** Polls the explanation, and refetches soon after `row` changes. */
 export function useWhy(service: string, row: unknown) {
   return useAnswer(
     (client, signal) => client.call("why", { params: paramsOf(service), signal }),
@@ -30,11 +32,11 @@ export function useWhy(service: string, row: unknown) {
   );
 }
 
-/** Why the tasks of a service are where they are, or nowhere. */
+/** Explains where each task of a service runs, and why any are pending. */
 export function Why(props: { readonly service: LiveService; readonly task: string | undefined }) {
   const { service, task } = props;
   const { mirror } = usePage().live;
-  // A task can get its place, or lose it, while the counts of its service stay the same.
+  // A task can be scheduled or become pending without changing its service's counts.
   const rows = [service, mirror.tasksOf(service.id), mirror.attentionOf(`service/${service.id}`)];
   const version = useMemo(() => ({}), rows);
   const why = useWhy(service.id, version);
@@ -50,30 +52,30 @@ export function Why(props: { readonly service: LiveService; readonly task: strin
             <div class="columns">
               <div class="column">
                 {rollout && (
-                  <Section title="The last update">{rollout.replace(/^the/, "The")}.</Section>
+                  <Section title="Last update">{rollout.replace(/^the/, "The")}.</Section>
                 )}
                 <Pending all={pending} />
                 {scaling && (
-                  <Section title={`It scales by itself: ${counted(scaling.replicas, "replica")}`}>
+                  <Section title={`Autoscaling: ${counted(scaling.replicas, "replica")}`}>
                     <Facts
                       of={[
                         ["Rule", scaling.rule],
-                        ["Because", scaling.because],
+                        ["Reason", scaling.because],
                         ["Now", scaling.now],
                       ]}
                     />
                   </Section>
                 )}
-                <Section title="Why each task is where it is">
+                <Section title="Task placement">
                   <ul class="reasons">
                     {asked.slice(0, mostTasks).map((each) => (
                       <TaskReasons key={each.id} task={each} />
                     ))}
                   </ul>
-                  {asked.length === 0 && <Nothing>No task has a place.</Nothing>}
+                  {asked.length === 0 && <Nothing>No task is scheduled.</Nothing>}
                   {asked.length > mostTasks && (
                     <Nothing>
-                      {asked.length - mostTasks} more: each tells it in its own view.
+                      {asked.length - mostTasks} more: open a task to see its placement.
                     </Nothing>
                   )}
                 </Section>
@@ -84,7 +86,7 @@ export function Why(props: { readonly service: LiveService; readonly task: strin
                     <Verdicts nodes={nodes} />
                   </Section>
                 )}
-                <Section title="Lately">
+                <Section title="Recent events">
                   <BriefEvents events={notable(events.toSorted(newestFirst))} />
                 </Section>
               </div>
@@ -96,13 +98,13 @@ export function Why(props: { readonly service: LiveService; readonly task: strin
   );
 }
 
-/** Those that wait for the same reason as one. */
+/** Groups the pending tasks by reason. */
 function Pending({ all }: { readonly all: readonly PendingView[] }) {
   const groups = Map.groupBy(all, ({ nodes, message }) =>
     nodes.length === 0 ? message : JSON.stringify(nodes),
   );
   return [...groups].slice(0, mostTasks).map(([key, { length, 0: first }]) => (
-    <Section key={key} title={length === 1 ? "1 task waits" : `${length} tasks wait`}>
+    <Section key={key} title={length === 1 ? "1 task is pending" : `${length} tasks are pending`}>
       {first?.nodes.length ? <Verdicts nodes={first.nodes} /> : <p>{first?.message}</p>}
       {first?.wouldHelp && (
         <p class="note">
@@ -148,7 +150,7 @@ function TaskReasons({ task }: { readonly task: WhyTask }) {
 export function reasonsOf(task: WhyTask): readonly (readonly [string, string])[] {
   const { reason, placement, restarts, message, throttledPercent: held, stopReason } = task;
   return [
-    [restarts === 0 ? "Says" : counted(restarts, "restart"), message],
+    [restarts === 0 ? "Message" : counted(restarts, "restart"), message],
     ["Started", reason],
     ["Placed", placement],
     ["Throttled", held === undefined ? "" : `${held}% of the time, by its CPU limit`],
@@ -156,7 +158,7 @@ export function reasonsOf(task: WhyTask): readonly (readonly [string, string])[]
   ];
 }
 
-/** Out of the history, so also of a service that is no more. */
+/** Built from events, so it also works for a removed service. */
 export function WhyThen({ service, at }: { readonly service: string; readonly at: string }) {
   const past = useAnswer(
     (client, signal) => client.call("whyThen", { query: { object: service, at }, signal }),
@@ -172,16 +174,16 @@ export function WhyThen({ service, at }: { readonly service: string; readonly at
         ]}
         title={
           <>
-            What was decided by <Time of={at} />
+            State at <Time of={at} />
           </>
         }
-        line={<Link to={{ kind: "why", service }}>See how it is now</Link>}
+        line={<Link to={{ kind: "why", service }}>Show the current state</Link>}
       />
       <Answered answer={past}>
         {({ tasks, pending, service: own, unreachable }) => (
           <div class="column">
             <Silent nodes={unreachable} />
-            <Section title="The service, and what waited">
+            <Section title="Service events and pending tasks">
               <EventList events={[...own, ...pending].sort(newestFirst)} />
             </Section>
             {tasks

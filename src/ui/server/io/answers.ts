@@ -1,7 +1,9 @@
+// Writes JSON and error responses for browsers.
+
 import type { ServerResponse } from "node:http";
 import { type ProblemCode, problemOf } from "../../../api/contract/index.ts";
 
-/** Of what the API says: kept nowhere, and never taken for a page. */
+/** API responses must never be cached, or sniffed as HTML. */
 export const dataHeaders = {
   "content-type": "application/json",
   "cache-control": "no-store",

@@ -1,3 +1,5 @@
+// Serves the dashboard's files, and signs browsers in and out.
+
 import { hash, randomBytes } from "node:crypto";
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { type Door, keyHeader, keySubprotocol, sessionPath } from "../../../api/contract/index.ts";
@@ -7,16 +9,14 @@ import { isPagePath, sendPageFile } from "./page-files.ts";
 
 type DoorOptions = {
   readonly door: Door;
-  /** Why one cannot sign in with this; undefined when one can. */
+  /** Returns why a credential is rejected, or undefined if it is valid. */
   readonly refusalOf: (bearer: string | undefined) => string | undefined;
-  /** Somebody has. */
   readonly onSignIn?: () => void;
 };
 
 /**
- * Hands out the page, and signs browsers in and out. A session takes two secrets. The cookie is
- * sent to every port of the host, also to a container that is published there; the key is kept by
- * the page, where a fault in it could give it away. Neither opens anything alone.
+ * A session needs two secrets, since either can leak. Browsers send the cookie to every port of the
+ * host, including published container ports. The key is readable by the dashboard's script.
  */
 export class BrowserDoor {
   readonly #options: DoorOptions;
@@ -26,7 +26,7 @@ export class BrowserDoor {
     this.#options = options;
   }
 
-  /** Whether the request was for the page or its session, and is answered. */
+  /** Handles requests for dashboard files and the session. Returns false for any other. */
   async answer(request: IncomingMessage, response: ServerResponse): Promise<boolean> {
     const { method, url = "" } = request;
     const [path = ""] = url.split("?");
@@ -40,17 +40,17 @@ export class BrowserDoor {
     return true;
   }
 
-  /** Gives a request of a signed-in browser the `Authorization` with which that signed in. */
+  /** Sets a signed-in browser's `Authorization` header to the credential that it signed in with. */
   vouch(request: IncomingMessage): void {
     const session = this.sessionOf(request);
     if (session !== undefined) request.headers.authorization = `Bearer ${session.bearer}`;
   }
 
-  /** Its connection ends with the session. */
+  /** Finds the request's session, and arranges to close the connection when the session ends. */
   sessionOf(request: IncomingMessage): Session | undefined {
     const digest = this.#digestOf(request);
     const session = digest === undefined ? undefined : this.#sessions.find(digest);
-    // Browsers say it but for a page's reading from its own server.
+    // Browsers send Origin except on same-origin reads.
     const { origin = session?.origin } = request.headers;
     if (session === undefined || origin !== session.origin) return undefined;
     endWith(session, request);
@@ -62,7 +62,7 @@ export class BrowserDoor {
     const { origin = "", host, authorization = "" } = request.headers;
     const own = `${door.takes === "token" ? "https" : "http"}://${host}`;
     if (origin !== own) {
-      const detail = `Only the page at ${own} may sign in here, not "${origin}". A proxy in between has to pass on the Host header.`;
+      const detail = `Only the dashboard at ${own} may sign in here, not "${origin}". A reverse proxy must forward the Host header.`;
       sendProblem(response, "forbidden", detail);
       return;
     }
@@ -84,7 +84,7 @@ export class BrowserDoor {
     const digest = this.#digestOf(request);
     if (digest !== undefined) {
       response.setHeader("set-cookie", `${this.#cookie(request, "")}; Max-Age=0`);
-      // Not before: this connection may be one of those that end with it.
+      // Deferred, because ending the session may close this connection.
       response.once("close", () => this.#sessions.end(digest));
     }
     sendJson(response, {});
@@ -99,12 +99,12 @@ export class BrowserDoor {
   }
 
   #cookie(request: IncomingMessage, value: string): string {
-    // Not every browser keeps a secure cookie of plain HTTP on loopback.
+    // Some browsers reject Secure cookies over plain HTTP on loopback.
     const secure = this.#options.door.takes === "token" ? "; Secure" : "";
     return `${this.#cookieName(request)}=${value}; Path=/; HttpOnly; SameSite=Strict${secure}`;
   }
 
-  /** With the port, or two doors on one host would take each other's. */
+  /** Includes the port, so that two servers on one host do not overwrite each other's cookie. */
   #cookieName({ headers }: IncomingMessage): string {
     const port = /:(\d+)$/.exec(headers.host ?? "")?.[1] ?? "443";
     return `${this.#options.door.takes === "token" ? "__Host-" : ""}skein-${port}`;
@@ -132,7 +132,7 @@ const tied = new WeakMap<object, Session>();
 function endWith(session: Session, { socket }: IncomingMessage): void {
   if (tied.get(socket) === session) return;
   tied.set(socket, session);
-  // It may have gone on to carry the requests of another.
+  // The socket may have been reused for another session.
   const end = () => tied.get(socket) === session && socket.destroy();
   session.signal.addEventListener("abort", end, { once: true });
   socket.once("close", () => session.signal.removeEventListener("abort", end));

@@ -1,7 +1,11 @@
+// Serves the dashboard's static files, with caching and security headers.
+
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { sendProblem } from "./answers.ts";
 
-/** The page may load its own files and ask its own server. No text becomes markup or code. */
+/**
+ * Allows only same-origin files and requests. Trusted Types keep text from becoming markup or code.
+ */
 function policyFor(digests: { readonly script: string; readonly style: string }): string {
   return [
     "default-src 'none'",
@@ -20,7 +24,7 @@ function policyFor(digests: { readonly script: string; readonly style: string })
 const guards = {
   "cross-origin-opener-policy": "same-origin",
   "cross-origin-resource-policy": "same-origin",
-  // With `no-referrer`, browsers would not tell the page's origin to its own server either.
+  // With `no-referrer`, browsers would also hide the origin from the dashboard's own server.
   "referrer-policy": "same-origin",
   "x-content-type-options": "nosniff",
 };
@@ -35,7 +39,7 @@ export function isPagePath(path: string): boolean {
   return path === "/" || path.startsWith("/assets/");
 }
 
-/** They hold no secret, and need no token. Nothing of them is in memory before the first is asked for. */
+/** The files hold no secrets and need no token. They are loaded on the first request. */
 export async function sendPageFile(
   path: string,
   { headers }: IncomingMessage,
@@ -48,7 +52,7 @@ export async function sendPageFile(
   const { files, policy } = await loading;
   const file = files.get(path);
   if (file === undefined) {
-    sendProblem(response, "not_found", `The page has no ${path} in this version. Load it anew.`);
+    sendProblem(response, "not_found", `This version of the dashboard has no ${path}. Reload the page.`);
     return;
   }
   const about = {
@@ -56,7 +60,7 @@ export async function sendPageFile(
     "content-security-policy": policy,
     etag: file.tag,
     vary: "accept-encoding",
-    // The names of the others change with what is in them.
+    // The other files have content hashes in their names.
     "cache-control": path === "/" ? "no-cache" : "public, max-age=31536000, immutable",
   };
   if (headers["if-none-match"] === file.tag) {

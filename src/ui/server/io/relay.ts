@@ -1,3 +1,6 @@
+// The server of `skein ui --web`: serves the dashboard on loopback, and forwards its API requests
+// over the CLI's connection.
+
 import { hash, randomBytes } from "node:crypto";
 import { once } from "node:events";
 import type { IncomingMessage, ServerResponse } from "node:http";
@@ -19,19 +22,18 @@ import { BrowserDoor } from "./browser-door.ts";
 
 type RelayOptions = {
   readonly transport: ApiTransport;
-  /** 0: any that is free. */
+  /** 0 picks a free port. */
   readonly port: number;
-  /** Passes on no change, no console and no value, whatever the connection would allow. */
+  /** Blocks changes, exec sessions and secret values, whatever the connection's role. */
   readonly isReadOnly: boolean;
-  /** Told the address with which one browser can sign in; and the next, when one has. */
+  /** Called with a one-time sign-in URL, and with a new one after each sign-in. */
   readonly onAddress: (address: string) => void;
-  /** The cluster has refused the connection's token. */
+  /** Called when the cluster rejects the connection's token. */
   readonly onRefused?: () => void;
 };
 
-const signInAgain = "Open the newest address that the command has printed.";
+const signInAgain = "Open the newest URL that the command printed.";
 
-/** Serves the page on loopback, and passes what it asks on over a command's own connection. */
 export async function startRelay(options: RelayOptions): Promise<AsyncDisposable> {
   const { transport, isReadOnly, onAddress } = options;
   let ticketDigest = "";
@@ -45,16 +47,16 @@ export async function startRelay(options: RelayOptions): Promise<AsyncDisposable
     refusalOf: (ticket = "") =>
       hash("sha256", ticket) === ticketDigest
         ? undefined
-        : `This address was used already. ${signInAgain}`,
+        : `This URL has already been used. ${signInAgain}`,
     onSignIn: nextTicket,
   });
   const admit = (request: IncomingMessage) => {
     if (door.sessionOf(request) === undefined) throw new ApiError("unauthorized", signInAgain);
     if (isReadOnly && !isReading(request)) {
-      throw new ApiError("forbidden", "This page was opened with --read-only.");
+      throw new ApiError("forbidden", "The dashboard was opened with --read-only.");
     }
   };
-  const answer = async (request: IncomingMessage, response: ServerResponse) => {
+  const handle = async (request: IncomingMessage, response: ServerResponse) => {
     checkHost(request);
     if (await door.answer(request, response)) return;
     admit(request);
@@ -67,7 +69,7 @@ export async function startRelay(options: RelayOptions): Promise<AsyncDisposable
   };
 
   const server = http.createServer((request, response) => {
-    answer(request, response).catch((error: unknown) => {
+    handle(request, response).catch((error: unknown) => {
       if (response.headersSent) response.destroy();
       else sendProblem(response, ...problemFor(error));
     });
@@ -89,13 +91,13 @@ export async function startRelay(options: RelayOptions): Promise<AsyncDisposable
   };
 }
 
-/** A page of anybody can have its own name point to loopback. Any port will do, for tunnels. */
+/** Prevents DNS rebinding. Any port is accepted, to allow tunnels. */
 function checkHost({ headers: { host = "" } }: IncomingMessage): void {
   if (/^(127\.0\.0\.1|localhost|\[::1\])(:\d+)?$/.test(host)) return;
-  throw new ApiError("forbidden", `This page is served as 127.0.0.1, not as "${host}".`);
+  throw new ApiError("forbidden", `The dashboard is served only as 127.0.0.1, not as "${host}".`);
 }
 
-/** A plan and the doctor are asked by POST, and change nothing. */
+/** The plan and doctor routes use POST, but change nothing. */
 function isReading({ method, url = "", headers }: IncomingMessage): boolean {
   if (headers.upgrade !== undefined) return false;
   return method === "GET" || /^\/v1\/(plan|doctor)(\?|$)/.test(url);
@@ -132,7 +134,7 @@ async function bodyOf(request: IncomingMessage): Promise<string | undefined> {
   for await (const chunk of request.iterator({ destroyOnReturn: false })) {
     size += (chunk as Buffer).byteLength;
     if (size > maxRequestBytes) {
-      throw new ApiError("too_large", `A daemon takes at most ${maxRequestBytes} bytes.`);
+      throw new ApiError("too_large", `The request exceeds the limit of ${maxRequestBytes} bytes.`);
     }
     chunks.push(chunk as Buffer);
   }
@@ -147,14 +149,14 @@ async function passConsoleOn(
 ): Promise<void> {
   const signal = untilClosed(socket);
   const daemon = isConsoleUpgrade(request) ? await transport.openConsole?.({ signal }) : undefined;
-  if (daemon === undefined) throw new ApiError("not_found", `There is no ${request.url} here.`);
+  if (daemon === undefined) throw new ApiError("not_found", `No WebSocket endpoint at ${request.url}.`);
   try {
     const browser = await acceptConsole(request, socket, head);
     await Promise.all([carry(browser, daemon, signal), carry(daemon, browser, signal)]);
   } catch {
     socket.destroy();
   } finally {
-    daemon.abort(new Error("The browser has gone."));
+    daemon.abort(new Error("The browser disconnected."));
   }
 }
 

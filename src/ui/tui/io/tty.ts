@@ -1,3 +1,5 @@
+// The real terminal: raw mode, the alternate screen, and flow control for frames.
+
 import { PassThrough, type Readable } from "node:stream";
 import { StringDecoder } from "node:string_decoder";
 import { type Input, KeyReader } from "../key-reader.ts";
@@ -5,17 +7,17 @@ import type { Display } from "../run.ts";
 import type { Abilities, Size } from "../screen.ts";
 import { startGuardian } from "./guardian.ts";
 
-/** The other screen, no cursor, no wrapping, pasted text in brackets. The mouse stays the user's. */
+/** Alternate screen, hidden cursor, no wrapping, bracketed paste. The mouse is not captured. */
 const enter = "\x1b[?1049h\x1b[?25l\x1b[?7l\x1b[?2004h";
 const leave = "\x1b[?2026l\x1b[0m\x1b[?2004l\x1b[?7h\x1b[?25h\x1b[?1049l";
-/** "Are you well?", which a terminal answers when it has come so far. */
+/** A device status request, which the terminal answers after it has processed earlier output. */
 const askForReceipt = "\x1b[5n";
 
-/** Frames that may be under way. SSH takes megabytes before a write has to wait. */
+/** Limits unacknowledged frames, since SSH buffers megabytes before a write blocks. */
 const mostUnderWay = 2;
-/** A receipt that takes longer is taken to be lost. */
+/** An acknowledgement that takes longer is considered lost. */
 const receiptMs = 10_000;
-/** How long the rest of a sequence may be behind its escape. */
+/** How long to wait after ESC for the rest of a sequence. */
 const escapeMs = 50;
 const endingSignals = ["SIGTERM", "SIGHUP", "SIGQUIT"] as const;
 
@@ -24,10 +26,10 @@ export function abilitiesOf(environment: NodeJS.ProcessEnv): Abilities {
   return { hasColour: !environment["NO_COLOR"], hasUnicode: /utf-?8/i.test(locale) };
 }
 
-/** This process's terminal, taken over until {@link close} or any end of the process. */
+/** Owns the process's terminal until {@link close} or process exit. */
 export class Tty implements Display {
   readonly abilities: Abilities = abilitiesOf(process.env);
-  /** The signal that asks this process to end, once one has come. */
+  /** The termination signal, once one has arrived. */
   endedBy: NodeJS.Signals | undefined;
   readonly #ended = new AbortController();
   readonly ended: AbortSignal = this.#ended.signal;
@@ -38,7 +40,7 @@ export class Tty implements Display {
   #listener: Parameters<Display["listen"]>[0] | undefined;
   #isTaken = false;
   #escapeTimer: NodeJS.Timeout | undefined;
-  /** Gets the keys while the terminal is lent. */
+  /** Receives the input while a shell has the terminal. */
   #borrower: PassThrough | undefined;
   #givesReceipts = false;
   #underWay = 0;
@@ -51,7 +53,7 @@ export class Tty implements Display {
       this.#listening.defer(() => emitter.off(event, listener));
     };
     for (const name of endingSignals) on(process, name, () => this.#end(name));
-    // Before Node tells of a crash: on the other screen nobody would read it.
+    // Runs before Node prints a crash, which would be lost on the alternate screen.
     for (const event of ["uncaughtExceptionMonitor", "exit"])
       on(process, event, () => this.#giveForGood());
     on(process, "SIGCONT", () => this.#isTaken && this.#take());
@@ -62,7 +64,7 @@ export class Tty implements Display {
   }
 
   size(): Size {
-    // A terminal that was never given a size says 0.
+    // A terminal whose size was never set reports 0.
     return { columns: process.stdout.columns || 80, rows: process.stdout.rows || 24 };
   }
 
@@ -77,13 +79,13 @@ export class Tty implements Display {
 
   show(frame: string): void {
     if (frame === "") return;
-    // One that never answers is not asked for ever; its writes wait when its line is full.
+    // Stop asking a terminal that never answers. Blocking writes throttle it instead.
     const asks = this.#underWay < mostUnderWay;
     if (asks) [this.#underWay, this.#askedAtMs] = [this.#underWay + 1, performance.now()];
     process.stdout.write(asks ? frame + askForReceipt : frame);
   }
 
-  /** Gives the ordinary screen and every key to `use`, and takes them back afterwards. */
+  /** Hands the normal screen and all input to `use`, and takes them back afterwards. */
   async lend<T>(use: (keys: Readable) => Promise<T>): Promise<T> {
     await this.#receipts();
     this.#give();
@@ -106,7 +108,7 @@ export class Tty implements Display {
 
   #take(): void {
     this.#isTaken = true;
-    // Off first: Node does nothing where it believes it to be on, but a shell may have been here.
+    // Toggle raw mode, since a shell may have reset it without Node noticing.
     process.stdin.setRawMode(false).setRawMode(true).resume();
     process.stdout.write(enter);
     this.#listener?.onLost();
@@ -155,7 +157,7 @@ export class Tty implements Display {
     }
   }
 
-  /** Waits for those under way: else whoever has the terminal next would get them as keys. */
+  /** Waits for outstanding acknowledgements, which the next program would read as keys. */
   async #receipts(): Promise<void> {
     if (this.#underWay === 0) return;
     const { promise, resolve } = Promise.withResolvers<void>();

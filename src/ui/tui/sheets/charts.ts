@@ -1,3 +1,5 @@
+// Renders an object's metric history as sparklines.
+
 import type { FigureHistory, Figures } from "../../../api/contract/index.ts";
 import { formatDurationCompact } from "../../../lib/units.ts";
 import {
@@ -18,14 +20,14 @@ type Chart = {
   readonly figure: keyof Figures;
   readonly label: string;
   readonly text: (value: number | null | undefined) => string;
-  /** Shown only where it was ever more than 0; in this colour. */
+  /** Hides the chart while all values are 0, and otherwise sets its colour. */
   readonly unlessZero?: Tone;
 };
 
 const charts: readonly Chart[] = [
   { figure: "requestsPerSecond", label: "requests/s", text: rateText },
   { figure: "failuresPerSecond", label: "failures/s", text: rateText, unlessZero: "broken" },
-  { figure: "p95Ms", label: "slowest 5%", text: latencyText },
+  { figure: "p95Ms", label: "p95 latency", text: latencyText },
   { figure: "cpuMillis", label: "CPU", text: cpuUseText },
   { figure: "throttledPercent", label: "throttled", text: percentText, unlessZero: "broken" },
   { figure: "memoryBytes", label: "memory", text: sizeText },
@@ -40,7 +42,7 @@ const charts: readonly Chart[] = [
 
 const lead = 22;
 
-/** The past as far as it is known, the present at the right. A column shows its highest value. */
+/** The newest value is at the right. Each column shows the maximum of its steps. */
 export function chartRows(
   history: FigureHistory | undefined,
   {
@@ -50,7 +52,7 @@ export function chartRows(
   }: {
     readonly width: number;
     readonly changedAt?: string;
-    /** Where the sheet has the newest figures elsewhere, too: the last step is a mean. */
+    /** Current values, to match the rest of the screen. The last step is only an average. */
     readonly now?: Partial<Figures>;
   },
 ): readonly Row[] {
@@ -83,5 +85,5 @@ export function chartRows(
     changedAt === undefined ? -1 : (msOf(changedAt) - msOf(history.from)) / history.stepMs;
   const column = columns - 1 - Math.floor(Math.max(0, end - 1 - step) / perColumn);
   const mark = step >= 0 && column >= 0 ? [row(blank(lead + column), quiet("↑ changed"))] : [];
-  return section(`The last ${formatDurationCompact(steps * history.stepMs)}`, [...rows, ...mark]);
+  return section(`Last ${formatDurationCompact(steps * history.stepMs)}`, [...rows, ...mark]);
 }

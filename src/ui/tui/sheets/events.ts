@@ -1,3 +1,5 @@
+// The events screen, and the event rows of other screens.
+
 import type { EventView } from "../../../api/contract/index.ts";
 import { clockText } from "../../../lib/time-text.ts";
 import { objectName, placeOfObject, searched } from "../../model/index.ts";
@@ -36,14 +38,14 @@ function offersOf({ object, time }: EventView): readonly Offer[] {
     leadsTo("open", place),
     {
       verb: "why",
-      label: "what was decided then",
+      label: "state at that time",
       stop: { kind: "why", service, ...task, at: time },
     },
     leadsTo("logs", { kind: "logs", objects: [service] }),
   ];
 }
 
-/** The last few of one object, without headings. */
+/** The latest events of one object, without headings. */
 export function latelyRows(object: string, scene: Scene): readonly Row[] {
   return briefRows(scene.visit.feeds.events(object, 8)?.value?.all ?? [], scene);
 }
@@ -55,7 +57,7 @@ export function briefRows(events: readonly EventView[], scene: Scene): readonly 
 }
 
 export function missingRows(unreachable: readonly string[], width: number): readonly Row[] {
-  const text = `Not answering, so what they saw is missing: ${unreachable.join(", ")}`;
+  const text = `Events of unreachable nodes are missing: ${unreachable.join(", ")}`;
   return unreachable.length === 0 ? [] : sentence(span(text, "warning"), width);
 }
 

@@ -1,3 +1,5 @@
+// The revision history screen of a service.
+
 import type { LiveService, RevisionView } from "../../../api/contract/index.ts";
 import { ageText, imageText, paramsOf } from "../../model/index.ts";
 import { blank, bold, cut, flowed, type Line, quiet, span } from "../line.ts";
@@ -13,7 +15,7 @@ function historyOf({ id, version, rollout }: LiveService, { visit }: Scene) {
   );
 }
 
-const origins = { submitted: "", restart: "restart", rollback: "roll-back", failed: "restored" };
+const origins = { submitted: "", restart: "restart", rollback: "rollback", failed: "restored" };
 
 function headOf(
   { revision, createdAt, image, by, status, hasFailed }: RevisionView,
@@ -41,7 +43,7 @@ function offersOf(service: string, { revision, changesBack }: RevisionView): rea
   return [back, { ...back, verb: "open" }];
 }
 
-/** Each revision with what it changed. */
+/** Lists each revision with its changes. */
 export function historySheet(service: LiveService, scene: Scene): Sheet {
   const { width, nowMs, mirror } = scene;
   const rows = answered(historyOf(service, scene), width, (revisions) =>
@@ -61,7 +63,7 @@ export function historySheet(service: LiveService, scene: Scene): Sheet {
   };
 }
 
-/** The last few, a line each. */
+/** The latest revisions, one line each. */
 export function briefHistory(service: LiveService, scene: Scene): readonly Row[] {
   return (historyOf(service, scene)?.value ?? []).slice(0, 4).map((each) => ({
     key: `revision ${each.revision}`,

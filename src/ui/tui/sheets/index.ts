@@ -16,12 +16,12 @@ import { tasksSheet } from "./tasks.ts";
 import { waitingSheet } from "./waiting.ts";
 import { whySheet } from "./why.ts";
 
-/** What the place of a scene shows now. */
+/** Builds the terminal UI screen for the current route. */
 export function sheetOf(scene: Scene, { link }: Pick<Live, "link">): Sheet {
   const { mirror, width, visit } = scene;
   const { stop } = visit;
   const gone = (what: string): Sheet => ({
-    rows: sentence(quiet(`There is no ${what} now.`), width),
+    rows: sentence(quiet(`The ${what} does not exist.`), width),
   });
   if (stop.kind === "keys") return keysSheet(scene);
   if (mirror.cluster === undefined) {
@@ -51,7 +51,7 @@ export function sheetOf(scene: Scene, { link }: Pick<Live, "link">): Sheet {
       return reportSheet(stop, scene);
     case "machine": {
       const node = mirror.nodeNamed(stop.name);
-      return node ? machineSheet(node, scene) : gone(`machine ${stop.name}`);
+      return node ? machineSheet(node, scene) : gone(`node ${stop.name}`);
     }
     case "task": {
       const task = taskAt(stop, mirror.tasksOf(stop.service));
@@ -72,7 +72,7 @@ export function sheetOf(scene: Scene, { link }: Pick<Live, "link">): Sheet {
   }
 }
 
-/** The doctor has every machine test its disk and its links: not again while somebody reads. */
+/** The doctor makes every node test its disk and links, so it is not rerun while the user reads. */
 function reportSheet(report: Report, { visit, width, report: ask }: Scene): Sheet {
   const everyMs = report.kind === "details" ? 5_000 : 3_600_000;
   const polled = visit.feeds.polled("report", (_, signal) => ask(report, signal), { everyMs });

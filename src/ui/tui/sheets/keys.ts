@@ -19,7 +19,7 @@ function group(title: string, name: string): readonly Line[] {
   return [[bold(title)], ...lines];
 }
 
-/** `?`: three columns, which fill a terminal of 80 by 24. */
+/** The help screen for `?`: three columns that fit an 80 by 24 terminal. */
 export function keysSheet({ width }: Scene): Sheet {
   const legend = Object.entries(marks).map(([mark, { text }]) => [
     markOf(mark as Mark),
@@ -28,8 +28,8 @@ export function keysSheet({ width }: Scene): Sheet {
   ]);
   const columns = [
     [...group("Move", "move"), entry("q", "quit", 8), [], ...group("In logs", "logs")],
-    [...group("Look", "look"), [], ...group("Views", "views")],
-    [...group("Change, after a question", "change"), [], [bold("Tasks")], ...legend],
+    [...group("Inspect", "look"), [], ...group("Views", "views")],
+    [...group("Change (confirms first)", "change"), [], [bold("Tasks")], ...legend],
   ];
   if (width < columns.length * columnWidth)
     return { rows: rowsOf(columns.flatMap((lines) => [...lines, []])) };

@@ -1,3 +1,5 @@
+// The logs screen, and the log tail of other screens.
+
 import { namesText, type Verb } from "../../model/index.ts";
 import type { Logs, LogsPlace } from "../feeds.ts";
 import { quiet, span } from "../line.ts";
@@ -5,7 +7,7 @@ import { type LogLook, LogPane } from "../log-pane.ts";
 import { type Row, row, rowsOf, type Sheet, sentence } from "../sheet.ts";
 import type { Scene } from "../visit.ts";
 
-/** Of the past, about so many lines are fetched of all tasks together. */
+/** The initial number of lines, divided among the tasks. */
 const pastLines = 5_000;
 
 function namesOf({ objects, namespace }: LogsPlace): LogLook["names"] {
@@ -29,23 +31,23 @@ function opened(place: LogsPlace, scene: Scene) {
 }
 
 function notesOf({ lines, broken }: Logs, { width, typedHere }: Scene): readonly Row[] {
-  const missing = `Not answering, so what their tasks printed is missing: ${namesText(lines.missing)}`;
+  const missing = `Logs of unreachable nodes are missing: ${namesText(lines.missing)}`;
   return [broken, lines.missing.size > 0 ? missing : undefined].flatMap((text) =>
     text === undefined ? [] : sentence(span(typedHere(text), "warning"), width),
   );
 }
 
-/** Exactly what the window holds: its pane scrolls, not the cursor. */
+/** Returns only the visible rows, since the log pane scrolls instead of the cursor. */
 export function logsSheet(place: LogsPlace, scene: Scene): Sheet {
   const { lines, notes, look } = opened(place, scene);
-  const nothing = look.match === "" ? "No line so far." : `No line with "${look.match}" so far.`;
-  // Of logs that cannot be reached it is not known that they are empty.
+  const nothing = look.match === "" ? "No log lines yet." : `No lines with "${look.match}" yet.`;
+  // Unreachable logs are not known to be empty.
   const none = notes.length === 0 ? [row(quiet(nothing))] : [];
   const rows = lines.all.length === 0 ? none : rowsOf(scene.visit.pane.draw(lines, look));
   return { rows: [...notes, ...rows] };
 }
 
-/** Whether the verb was one for logs. */
+/** Returns false if the log pane does not handle the action. */
 export function moveInLogs(verb: Verb, scene: Scene): boolean {
   const { stop, pane } = scene.visit;
   if (stop.kind !== "logs") return false;
@@ -53,7 +55,7 @@ export function moveInLogs(verb: Verb, scene: Scene): boolean {
   return pane.press(verb, lines, look);
 }
 
-/** For the foot of another sheet. */
+/** The last lines of a log, for the bottom of another screen. */
 export function lastLines(
   place: LogsPlace,
   height: number,

@@ -1,3 +1,5 @@
+// The detail screen of a node.
+
 import type { LiveNode } from "../../../api/contract/index.ts";
 import { machineState, sizeText } from "../../model/index.ts";
 import { blank, bold, type Line, quiet, said, span } from "../line.ts";
@@ -17,7 +19,7 @@ export function machineSheet(node: LiveNode, whole: Scene): Sheet {
   const object = `node/${name}`;
   const figures = visit.feeds.figures({ of: ["tasks", "nodes"], node: name });
   const detail = visit.feeds.polled(
-    "machine",
+    "node",
     (client, signal) => client.call("getNode", { params: { node: id }, signal }),
     { everyMs: 5_000, stamp: node.eligibility },
   )?.value;
@@ -34,7 +36,7 @@ export function machineSheet(node: LiveNode, whole: Scene): Sheet {
       rows: [
         {
           ...row(bold(name), blank(2), said(machineState(node, mirror)), quiet(`  ${role}`)),
-          key: "machine",
+          key: "node",
         },
         ...facts(
           [
@@ -45,14 +47,14 @@ export function machineSheet(node: LiveNode, whole: Scene): Sheet {
               disk ? `${sizeText(disk.usedBytes)} of ${sizeText(disk.capacityBytes)} used` : "",
             ],
             ["address", address],
-            ["runs", [version, runtime, platform].filter(Boolean).join(", ")],
+            ["version", [version, runtime, platform].filter(Boolean).join(", ")],
             [
               "labels",
               Object.entries(labels)
                 .map((pair) => pair.join("="))
                 .join(", "),
             ],
-            ...pending.map((reason) => ["stays", span(reason, "warning")] as const),
+            ...pending.map((reason) => ["pending", span(reason, "warning")] as const),
           ],
           scene.width,
         ),
@@ -67,5 +69,5 @@ export function machineSheet(node: LiveNode, whole: Scene): Sheet {
       count,
     };
   };
-  return beside(whole, main, (scene) => section("Lately", latelyRows(object, scene)));
+  return beside(whole, main, (scene) => section("Recent events", latelyRows(object, scene)));
 }

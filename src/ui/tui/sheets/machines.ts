@@ -1,3 +1,5 @@
+// The node list screen.
+
 import type { LiveNode } from "../../../api/contract/index.ts";
 import {
   coresText,
@@ -21,7 +23,7 @@ type Load = {
   readonly reserved: string;
 };
 
-/** Used and reserved are two figures: a machine can be full while it idles. */
+/** Shows both used and reserved amounts, since an idle node can be fully reserved. */
 export function loadsOf(
   { name, cpu, memory }: LiveNode,
   figures: FigureIndex,
@@ -69,14 +71,14 @@ export function machineRows(
     visit.sorted(nodes, ({ name }) => figures.of(`node/${name}`)),
     {
       width,
-      widths: visit.widthsOf("machines"),
+      widths: visit.widthsOf("nodes"),
       columns: [
         {
-          heading: "  MACHINE",
+          heading: "  NODE",
           cell: ({ name, role }) => [
             blank(2),
             span(name),
-            quiet(role === "leader" ? " leads" : ""),
+            quiet(role === "leader" ? " leader" : ""),
           ],
         },
         { heading: "STATE", least: 10, cell: (node) => [said(machineState(node, mirror))] },
@@ -90,7 +92,7 @@ export function machineRows(
         { heading: "VERSION", spare: 1, cell: ({ version }) => [quiet(version)] },
         { heading: "LABELS", spare: 0, least: 16, cell: (node) => [quiet(labels(node).join(" "))] },
       ],
-      about: (node) => ({ key: `machine ${node.id}`, offers: () => offersOfMachine(node) }),
+      about: (node) => ({ key: `node ${node.id}`, offers: () => offersOfMachine(node) }),
     },
   );
 }

@@ -10,7 +10,7 @@ import { briefRows } from "./events.ts";
 import { keptMachines, machineRows } from "./machines.ts";
 import { keptServices, serviceRows } from "./services.ts";
 
-/** What needs a person, and below it everything. When nothing does, that part is not there. */
+/** The overview screen: alerts, if there are any, then services, nodes and recent events. */
 export function overviewSheet(whole: Scene): Sheet {
   const { mirror, visit } = whole;
   const figures = visit.feeds.figures({ of: ["services", "nodes"] });
@@ -34,7 +34,7 @@ export function overviewSheet(whole: Scene): Sheet {
     const events = isNarrowed ? [] : mirror.events.all.slice(0, scene.width < whole.width ? 40 : 8);
     return [
       ...(machines.length === 0 ? [] : [gap, ...machineRows(machines, figures, scene)]),
-      ...section("Lately", briefRows(events, scene)),
+      ...section("Recent events", briefRows(events, scene)),
     ];
   };
   return beside(whole, main, side);
@@ -43,7 +43,7 @@ export function overviewSheet(whole: Scene): Sheet {
 function waitingRows({ mirror }: Scene): readonly Row[] {
   const { length } = mirror.intents.all;
   if (length === 0) return [];
-  const text = `▲ ${counted(length, "change")} ${length === 1 ? "waits" : "wait"}`;
+  const text = `▲ ${counted(length, "change")} queued`;
   return [
     {
       ...row(span(text, "warning"), quiet(`  ${mirror.intents.all[0]?.change}`)),

@@ -1,3 +1,5 @@
+// The detail screen of a service.
+
 import type { LiveService } from "../../../api/contract/index.ts";
 import { ageText, imageText, mostMarks, needsOf, serviceState } from "../../model/index.ts";
 import { blank, bold, quiet, said, span } from "../line.ts";
@@ -22,7 +24,7 @@ export function serviceSheet(service: LiveService, whole: Scene): Sheet {
     const { rows, count } = taskRows({ services: [service], tasks }, figures, scene);
     const needs = attentionRows(needsOf(id, mirror), scene);
     const history = visit.feeds.history(`service/${id}`);
-    // Each task is a stream: of many, logs wait until they are asked for.
+    // Each task needs its own stream, so a large service shows logs only on request.
     const isFew = tasks.length <= mostMarks;
     return {
       rows: [
@@ -35,7 +37,7 @@ export function serviceSheet(service: LiveService, whole: Scene): Sheet {
           now: figures.of(`service/${id}`) ?? {},
         }),
         ...section(
-          "Printed last",
+          "Recent logs",
           isFew ? lastLines({ kind: "logs", objects: [id] }, 6, scene) : [],
         ),
       ],
@@ -45,7 +47,7 @@ export function serviceSheet(service: LiveService, whole: Scene): Sheet {
   };
   return beside(whole, main, (scene) => [
     ...section("Revisions", briefHistory(service, scene)),
-    ...section("Lately", latelyRows(id, scene)),
+    ...section("Recent events", latelyRows(id, scene)),
   ]);
 }
 
@@ -60,8 +62,8 @@ function headRows(service: LiveService, scene: Scene): readonly Row[] {
     ...facts(
       [
         ["revision", span(`${revision}, ${imageText(image)}`)],
-        ["reached at", endpoints.join("  ")],
-        ["changed", quiet(`${ageText(updatedAt, scene.nowMs)} ago`)],
+        ["endpoints", endpoints.join("  ")],
+        ["updated", quiet(`${ageText(updatedAt, scene.nowMs)} ago`)],
       ],
       scene.width,
     ),

@@ -1,3 +1,5 @@
+// The list screens for services and namespaces.
+
 import type { LiveService } from "../../../api/contract/index.ts";
 import { counted } from "../../../lib/index.ts";
 import {
@@ -69,7 +71,7 @@ export function serviceRows(
       { heading: "STATE", least: 20, cell: state },
       { heading: "IMAGE", spare: 3, least: 20, cell: ({ image }) => [span(imageText(image))] },
       {
-        heading: "REACHED AT",
+        heading: "ENDPOINTS",
         spare: 2,
         least: 16,
         cell: (each) => [quiet(each.endpoints.join(" "))],
@@ -88,7 +90,7 @@ export function serviceRows(
         cell: (each) => [span(sizeText(of(each)?.memoryBytes))],
       },
       {
-        heading: "CHANGED",
+        heading: "UPDATED",
         spare: 1,
         side: "right",
         cell: (each) => [quiet(ageText(each.updatedAt, nowMs))],
@@ -137,9 +139,9 @@ export function namespacesSheet({ mirror, visit, width }: Scene): Sheet {
         cell: (each) => [span(`${each.running} of ${each.desired}`)],
       },
       {
-        heading: "NEEDS YOU",
+        heading: "ALERTS",
         cell: ({ needs }) =>
-          needs[0] ? [span(counted(needs.length, "thing"), needs[0].severity)] : [],
+          needs[0] ? [span(counted(needs.length, "alert"), needs[0].severity)] : [],
       },
     ],
     about: ({ id: namespace }) => ({

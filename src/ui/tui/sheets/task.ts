@@ -1,3 +1,5 @@
+// The detail screen of a task.
+
 import type { LiveTask, TaskView } from "../../../api/contract/index.ts";
 import { ageText, imageText, logObject, shownState, taskObject } from "../../model/index.ts";
 import { markOf } from "../glyphs.ts";
@@ -37,7 +39,7 @@ export function taskSheet(task: LiveTask, whole: Scene): Sheet {
       },
       ...facts(
         [
-          ["says", span(task.message, state.tone === "broken" ? "broken" : "plain")],
+          ["message", span(task.message, state.tone === "broken" ? "broken" : "plain")],
           ["health", health === "none" ? "" : health],
           ["restarts", restarts === 0 ? "" : String(restarts)],
           ["exit code", exitCode === null ? "" : String(exitCode)],
@@ -46,7 +48,7 @@ export function taskSheet(task: LiveTask, whole: Scene): Sheet {
             "started",
             `${ageText(task.createdAt, nowMs)} ago${full?.reason ? `: ${full.reason}` : ""}`,
           ],
-          ["why there", full?.placement ?? ""],
+          ["placement", full?.placement ?? ""],
           ["address", [full?.address ?? "", ...(full?.listens ?? [])].join("  ").trim()],
           ["host ports", full?.ports.join(", ") ?? ""],
         ],
@@ -54,19 +56,19 @@ export function taskSheet(task: LiveTask, whole: Scene): Sheet {
       ),
       ...containerRows(task, full?.containers ?? [], scene),
       ...chartRows(visit.feeds.history(taskObject(task)), scene),
-      ...section("Printed last", lastLines({ kind: "logs", objects: [logObject(task)] }, 8, scene)),
+      ...section("Recent logs", lastLines({ kind: "logs", objects: [logObject(task)] }, 8, scene)),
     ],
     offers: [
-      { verb: "open", label: "its machine", stop: { kind: "machine", name: node } },
+      { verb: "open", label: "node", stop: { kind: "machine", name: node } },
       ...offersOfTask(task, mirror),
     ],
   });
   return beside(whole, main, (scene) =>
-    section("Lately", latelyRows(`${namespace}/${name}`, scene)),
+    section("Recent events", latelyRows(`${namespace}/${name}`, scene)),
   );
 }
 
-/** Of a pod: each has its own logs and shell. */
+/** Lists the containers of a pod, each with its own logs and shell. */
 function containerRows(
   task: LiveTask,
   containers: TaskView["containers"],

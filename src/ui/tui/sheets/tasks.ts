@@ -1,3 +1,5 @@
+// The task list screen, and the task table of other screens.
+
 import type { LiveService, LiveTask } from "../../../api/contract/index.ts";
 import {
   ageText,
@@ -16,12 +18,12 @@ import type { Row, Sheet } from "../sheet.ts";
 import { type Column, table } from "../table.ts";
 import type { Scene } from "../visit.ts";
 
-/** A service stands for those of its tasks that have no place, and so no row of their own. */
+/** A service entry stands for its pending tasks, which have no rows of their own. */
 type Entry = LiveTask | LiveService;
 
 const isTask = (entry: Entry): entry is LiveTask => "slot" in entry;
 
-/** Those without a place first, as far as the filter leaves them. */
+/** Applies the filter, and lists pending tasks first. */
 export function taskRows(
   of: { readonly services: readonly LiveService[]; readonly tasks: readonly LiveTask[] },
   figures: FigureIndex,
@@ -34,7 +36,7 @@ export function taskRows(
   ];
   const shown = visit.kept(
     all,
-    (entry) => (isTask(entry) ? searched.task(entry, mirror) : `${entry.id} no place`),
+    (entry) => (isTask(entry) ? searched.task(entry, mirror) : `${entry.id} pending`),
     (entry) => !isTask(entry) || isTaskTroubled(entry),
   );
   const rows: readonly Row[] = table(
@@ -69,7 +71,7 @@ function columnsOf(
   const name = (entry: Entry): Line => [
     markOf(isTask(entry) ? stateOf(entry).mark : "unplaced"),
     kind === "service" ? blank(1) : quiet(` ${entry.namespace}/`),
-    // By its number alone a task differs from its neighbours.
+    // The slot number is its own span, so that truncation keeps it.
     ...(isTask(entry) ? entry.name.split(/(?=\.)/) : [entry.name, ` (${entry.unplaced})`]).map(
       (part) => span(part),
     ),
@@ -78,7 +80,7 @@ function columnsOf(
     if (isTask(entry))
       return [span(entry.message, stateOf(entry).tone === "broken" ? "plain" : "quiet")];
     const causes = mirror.attentionOf(`service/${entry.id}`);
-    // A service's own place has told it above.
+    // The service screen already shows the alert above.
     const told = causes.find(({ reason }) => reason === "no_place") ?? causes[0];
     return told === undefined || kind === "service" ? [] : [span(told.cause)];
   };
@@ -86,9 +88,9 @@ function columnsOf(
     { heading: "  TASK", cell: name, cut: cutBeforeEnd },
     {
       heading: "STATE",
-      cell: (each) => [isTask(each) ? said(stateOf(each)) : span("no place", "broken")],
+      cell: (each) => [isTask(each) ? said(stateOf(each)) : span("pending", "broken")],
     },
-    { heading: "MACHINE", spare: 6, cell: placed(({ node }) => (kind === "machine" ? "" : node)) },
+    { heading: "NODE", spare: 6, cell: placed(({ node }) => (kind === "machine" ? "" : node)) },
     { heading: "REV", spare: 1, side: "right", cell: placed(({ revision }) => String(revision)) },
     {
       heading: "AGE",

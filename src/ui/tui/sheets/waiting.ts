@@ -5,9 +5,9 @@ import { row, type Sheet } from "../sheet.ts";
 import { table } from "../table.ts";
 import type { Scene } from "../visit.ts";
 
-/** The changes that the asked machine keeps until there is a quorum. */
+/** The screen of the changes that the serving node has queued until there is a quorum. */
 export function waitingSheet({ mirror, visit, width, nowMs }: Scene): Sheet {
-  if (mirror.intents.all.length === 0) return { rows: [row(quiet("No change waits."))] };
+  if (mirror.intents.all.length === 0) return { rows: [row(quiet("No queued changes."))] };
   const rows = table(mirror.intents.all, {
     width,
     widths: visit.widthsOf("waiting"),

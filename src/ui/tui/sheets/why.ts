@@ -20,7 +20,10 @@ import { missingRows } from "./events.ts";
 
 const mostTasks = 50;
 
-/** What waits comes first, then why each task is where it is, then where one more would go. */
+/**
+ * The placement screen of a service: pending tasks, why each task is on its node, and where one
+ * more would fit.
+ */
 export function whySheet(service: LiveService, task: string | undefined, scene: Scene): Sheet {
   const { mirror, visit, width } = scene;
   const { id, version, unplaced, running, desired, stopping } = service;
@@ -34,11 +37,11 @@ export function whySheet(service: LiveService, task: string | undefined, scene: 
   );
   const explained = answered(polled, width, (view) => {
     const tasks = view.tasks.filter(({ name }) => name === (task ?? name)).sort(troubleFirst);
-    const more = `and ${tasks.length - mostTasks} more: w on a task tells of that one`;
+    const more = `and ${tasks.length - mostTasks} more: press w on a task to see its placement`;
     const waiting = task === undefined ? view.pending : [];
     return [
       ...missingRows(view.unreachable, width),
-      ...section("The last update", view.rollout ? sentence(span(view.rollout), width, 2) : []),
+      ...section("Last update", view.rollout ? sentence(span(view.rollout), width, 2) : []),
       ...scalingRows(view, width),
       ...pendingRows(waiting, width),
       ...tasks.slice(0, mostTasks).flatMap((each) => placedRows(each, scene)),
@@ -56,10 +59,10 @@ export function whySheet(service: LiveService, task: string | undefined, scene: 
 function scalingRows({ scaling }: WhyView, width: number): readonly Row[] {
   if (scaling === undefined) return [];
   const { replicas, ...sentences } = scaling;
-  return section(`Scales by itself, to ${replicas}`, facts(Object.entries(sentences), width));
+  return section(`Autoscaled to ${replicas}`, facts(Object.entries(sentences), width));
 }
 
-/** Those that wait for the same are told once. */
+/** Groups the pending tasks by reason. */
 function pendingRows(pending: readonly PendingView[], width: number): readonly Row[] {
   const alike = Map.groupBy(pending, ({ nodes, message }) =>
     nodes.length === 0 ? message : JSON.stringify(nodes),
@@ -67,7 +70,7 @@ function pendingRows(pending: readonly PendingView[], width: number): readonly R
   return [...alike.values()].flatMap((all) => {
     const [{ service, slot, node, message, nodes, wouldHelp }] = all as [PendingView];
     const name = `${paramsOf(service).name}.${node ?? slot}`;
-    const title = all.length === 1 ? `${name} waits` : `${name} and ${all.length - 1} more wait`;
+    const title = all.length === 1 ? `${name} is pending` : `${name} and ${all.length - 1} more are pending`;
     return section(title, [
       ...(nodes.length === 0 ? sentence(span(message), width, 2) : verdictRows(nodes, width)),
       ...(wouldHelp === "" ? [] : sentence(span(`Would be placed by: ${wouldHelp}.`), width, 2)),
@@ -95,13 +98,13 @@ function placedRows(task: WhyView["tasks"][number], scene: Scene): readonly Row[
     row(markOf(state.mark), blank(1), bold(name), blank(2), said(state), quiet(where)),
     ...facts(
       [
-        ["says", task.message === task.stopReason ? "" : task.message],
+        ["message", task.message === task.stopReason ? "" : task.message],
         ["started", task.reason],
-        ["there", task.placement],
+        ["placement", task.placement],
         ["restarts", restarts === 0 ? "" : String(restarts)],
         [
           "throttled",
-          throttled === undefined ? "" : `${throttled} % of the time, by its CPU limit`,
+          throttled === undefined ? "" : `${throttled}% of the time, by its CPU limit`,
         ],
         ["stopped", task.stopReason],
       ],
