@@ -1,13 +1,16 @@
 // @ts-check
-// One entry for everything: the proxy process, the daemon, and the command line. All else is
-// loaded after the compile cache is on, which takes a third off every start; and only what
-// is asked for, so that a command starts fast. Plain JavaScript, because this file alone comes
-// before the cache: Node would load its type stripper for it, which costs as much as a command.
+// Entry point of the CLI, the daemon and the proxy process. Other modules are imported on demand,
+// after the compile cache is enabled, which cuts startup time by a third.
+//
+// This file is plain JavaScript because it runs before the cache: loading Node's type stripper for
+// it would take as long as a whole command.
 import { mkdirSync, readFileSync } from "node:fs";
 import { enableCompileCache } from "node:module";
 import { homedir } from "node:os";
 
-/** Compiled code is run as it is found: only its user may write here, whatever the umask. */
+/**
+ * Enables the compile cache. Cached code runs unverified, so the directory is private to the user.
+ */
 function openCompileCache() {
   // Node has already opened the cache that this variable names.
   if (process.env["NODE_COMPILE_CACHE"]) return;
@@ -16,13 +19,13 @@ function openCompileCache() {
   try {
     mkdirSync(directory, { recursive: true, mode: 0o700 });
   } catch {
-    // A home that cannot be written to: it goes without.
+    // The directory is not writable: run without a cache.
     return;
   }
   enableCompileCache(directory);
 }
 
-// A dry run of these, or a refusal, leaves nothing on the machine.
+// A dry run or a rejected install must leave no files on the host.
 if (process.argv[2] !== "install" && process.argv[2] !== "uninstall") openCompileCache();
 
 /** @type {{ version: string }} */
@@ -55,7 +58,7 @@ if (command === "proxy") {
   process.exitCode = await dialStdio(args[0]);
 } else {
   const mainPath = import.meta.filename;
-  // After an upgrade, the daemon to run is another than the installed one.
+  // After an upgrade, the launcher runs the upgraded version instead of the installed one.
   const launcher =
     command === "daemon" ? await import("./features/upgrade/io/launch-daemon.ts") : undefined;
   const trial = await launcher?.launchDaemon(launcher.rootOf(mainPath), process.argv.slice(2));

@@ -1,3 +1,5 @@
+// Attaches actions to commands: adds the global flags, creates the session and handles SIGINT.
+
 import { type Command, Option } from "commander";
 import { codeOf } from "../lib/index.ts";
 import { fitTables, makeSession, type Shared } from "./project/process-session.ts";
@@ -8,21 +10,21 @@ import { projectWords } from "./session/typed-here.ts";
 type Action = (
   session: Session,
   args: readonly unknown[],
-  // commander hands options over without types; each command states what it takes.
+  // Commander's options are untyped; each action declares its own option type.
   // biome-ignore lint/suspicious/noExplicitAny: see above
   options: any,
 ) => Promise<void>;
 
-/** A command that talks to a daemon, with the flags that all of those have. */
+/** Registers the action of a command that calls a daemon, and adds the global client flags. */
 export function client(command: Command, action: Action): void {
   addOptions(command, clientOptions);
-  // There, people's -p is a port and a password.
+  // In these commands, Docker users expect -p to mean a port or a password.
   if (!["run", "once", "login"].includes(command.name())) addProjectName(command);
   if (["ls", "ps", "logs", "ui"].includes(command.name())) command.addOption(allNamespaces);
   withSession(command, action);
 }
 
-/** A command that acts on all namespaces, where ignoring `-n` would do more than was asked. */
+/** Registers an action that affects all namespaces. Rejects `-n`, since ignoring it is unsafe. */
 export function clusterWide(command: Command, action: Action): void {
   client(command, async (session, args, options: Shared) => {
     const { namespace } = optionsOf(command);
@@ -36,16 +38,16 @@ export function clusterWide(command: Command, action: Action): void {
   });
 }
 
-/** A command that changes the machine on which it is typed, and no other. */
+/** Registers an action that changes only the local host. Rejects `--host` and `--context`. */
 export function local(command: Command, action: Action): void {
   const checked: Action = async (session, args, options: Shared) => {
     const { host, context } = options;
     if (host !== undefined || context !== undefined) {
       const [flag, where] =
-        host === undefined ? ["--context", `a machine of ${context}`] : ["--host", host];
+        host === undefined ? ["--context", `a node of ${context}`] : ["--host", host];
       throw new CliError(
         "usage",
-        `${flag}: ${command.name()} changes only the machine that it runs on. Run it on ${where}`,
+        `${flag}: ${command.name()} changes only the local host. Run it on ${where}`,
       );
     }
     await action(session, args, options);
@@ -53,13 +55,13 @@ export function local(command: Command, action: Action): void {
   withSession(command, checked, { hasContext: false });
 }
 
-/** A command that asks no daemon, and works whatever is wrong with the way to one. */
+/** Registers an action that needs no daemon, so it works even if the context is broken. */
 export function offline(command: Command, action: Action): void {
   addOptions(command, outputOptions);
   withSession(command, action, { hasContext: false });
 }
 
-/** Also in the place of the action that the command has. */
+/** Sets or replaces the command's action with one that runs in a session. */
 export function withSession(
   command: Command,
   action: Action,
@@ -90,7 +92,8 @@ export function withSession(
         },
       );
     } catch (error) {
-      // Whatever broke because of it: the person asked for it. Some commands say what goes on.
+      // After SIGINT, report the interruption instead of the errors it caused, unless the command
+      // has its own message for it.
       const isSaid = codeOf(error) === "interrupted";
       throw interrupted.signal.aborted && !isSaid ? interrupted.signal.reason : error;
     } finally {
@@ -99,7 +102,10 @@ export function withSession(
   });
 }
 
-/** To a command that reads no manifest itself, as in `skein -f FILE ps`, the file or `--here` is as good as `-n`. */
+/**
+ * Derives the namespace from `-f` or `--here` for commands that read no manifest, as in `skein -f
+ * FILE ps`.
+ */
 async function withProjectOfFile(
   command: Command,
   options: Shared,
@@ -116,16 +122,16 @@ async function withProjectOfFile(
   const above = options.file === undefined ? aboveText(session.workingDirectory) : "";
   throw new CliError(
     "usage",
-    `No project can be read from ${options.file?.join(", ") ?? "this folder"}.${above} Name it with -n, or its file with -f before the command`,
+    `Cannot read a project from ${options.file?.join(", ") ?? "this folder"}.${above} Name it with -n, or its file with -f before the command`,
   );
 }
 
-// Made once for all commands, as every start makes all of these.
+// Option objects are shared between commands because every start declares all commands.
 export const outputOptions = [
-  new Option("-o, --output <FORM>", "table, wide (a table that is not cut) or json"),
+  new Option("-o, --output <FORM>", "table, wide (an untruncated table) or json"),
   new Option(
     "--json",
-    "the same as -o json: one document for each answer, or with -f one a line; a failure is text on stderr",
+    "same as -o json: one document per response, or one per line with -f; errors are text on stderr",
   ),
 ];
 
@@ -133,18 +139,18 @@ export const clientOptions = [
   ...outputOptions,
   new Option(
     "--host <ADDR>",
-    "a node to ask (HOST[:PORT], with a token; or ssh://USER@HOST) or a socket path",
+    "the node to connect to (HOST[:PORT], with a token; or ssh://USER@HOST) or a socket path",
   ),
-  new Option("--context <CONTEXT>", "the cluster to ask, by its name in ctx ls"),
-  new Option("--token-file <FILE>", "a file that holds the token for --host; or SKEIN_TOKEN"),
+  new Option("--context <CONTEXT>", "the context to use, as listed by ctx ls"),
+  new Option("--token-file <FILE>", "a file with the token for --host; or set SKEIN_TOKEN"),
   new Option("-n, --namespace <NAME>", "the namespace; the Compose project's name"),
 ];
 
 const allNamespaces = new Option(
   "-A, --all-namespaces",
-  "of all namespaces, whatever SKEIN_NAMESPACE says",
+  "include all namespaces, ignoring SKEIN_NAMESPACE",
 );
-const projectName = new Option("-p, --project-name <NAME>", "the same as -n");
+const projectName = new Option("-p, --project-name <NAME>", "same as -n");
 
 export function addProjectName(command: Command): void {
   command
@@ -156,15 +162,15 @@ export function addOptions(command: Command, options: readonly Option[]): void {
   for (const option of options) command.addOption(option);
 }
 
-/** The options that stand before the command's own name. */
+/** Returns the options given before the command name. */
 export function givenBefore({ parent }: Command): Partial<Shared> {
   return parent === null ? {} : { ...givenBefore(parent), ...parent.opts<Partial<Shared>>() };
 }
 
-/** Those before its name and behind it. */
+/** Returns the options given before and after the command name. */
 export function optionsOf(command: Command): Shared {
   const options = joined(givenBefore(command), command.opts<Shared>());
-  // Elsewhere `-n` only chooses what to look at: this folder's file may be of another project.
+  // For other commands `-n` is only a filter, and the local file may belong to another project.
   const isAboutFile = options.file !== undefined || readsFile(command);
   return isAboutFile ? { ...options, project: projectWords(options.namespace, options) } : options;
 }
@@ -173,7 +179,7 @@ function readsFile({ options }: Command): boolean {
   return options.some(({ long }) => long === "--file");
 }
 
-/** The later value counts; of an option that may be given several times, all do. */
+/** Merges options. The later value wins; repeatable options accumulate. */
 function joined(before: Readonly<Record<string, unknown>>, own: Shared): Shared {
   const later = Object.entries(own).map(([name, value]) => {
     const earlier = before[name];
@@ -182,6 +188,7 @@ function joined(before: Readonly<Record<string, unknown>>, own: Shared): Shared 
   return { ...before, ...Object.fromEntries(later) };
 }
 
+/** Sets an action that receives the positional arguments as one array. */
 export function shared<Options>(
   command: Command,
   action: (args: readonly unknown[], options: Options) => Promise<unknown>,

@@ -10,7 +10,7 @@ import type { Package } from "./install/install.ts";
 export function addDaemonCommand(program: Command, skein: Launched): void {
   const daemon = program
     .command("daemon")
-    .description("run this machine's daemon; without --join it starts a new cluster")
+    .description("run the daemon; without --join it starts a new cluster")
     .option("--name <NAME>", "name in the cluster (default: the host name)")
     .option(
       "--data-dir <DIR>",
@@ -18,68 +18,68 @@ export function addDaemonCommand(program: Command, skein: Launched): void {
     )
     .option(
       "--listen <ADDR:PORT>",
-      "the one port between machines (default: *:7946, every address)",
+      "the cluster port (default: *:7946, all addresses)",
     )
-    .option("--advertise <ADDR:PORT>", "where others reach this machine, when behind NAT")
+    .option("--advertise <ADDR:PORT>", "the address that other nodes connect to, when behind NAT")
     .option("--join <ADDR,…>", "members to join through")
     .option(
       "--token <TOKEN>",
-      "the join token; `ps` shows it, so better: SKEIN_TOKEN or --token-file",
+      "the join token; visible in `ps`, so prefer SKEIN_TOKEN or --token-file",
     )
-    .option("--token-file <FILE>", "a file that holds the join token")
-    .option("--http-port <PORT>", "where host names are served (default: 80)")
+    .option("--token-file <FILE>", "a file with the join token")
+    .option("--http-port <PORT>", "the HTTP ingress port (default: 80)")
     .option(
       "--https-port <PORT>",
-      "the same over TLS, or off (default: 443 beside port 80, else off)",
+      "the HTTPS ingress port, or off (default: 443 if the HTTP port is 80, else off)",
     )
     .option(
       "--trusted-proxy <CIDR,…>",
-      "proxies in front that are believed about their clients: addresses, networks or private",
+      "proxies trusted to report client addresses: addresses, networks or private",
       collect,
     )
-    .option("--proxy-protocol <PORT,…>", "where trusted proxies begin with a PROXY header")
-    .option("--proxy-workers <N>", "threads that serve clients (default: auto)")
+    .option("--proxy-protocol <PORT,…>", "ports on which trusted proxies send a PROXY header")
+    .option("--proxy-workers <N>", "the number of proxy worker threads (default: auto)")
     .option("--proxy-direct-io <MODE>", "the proxy's fast socket path: on (default) or off")
     .option("--runtime <KIND>", "docker, process or auto (default: auto)")
     .option("--docker-network <NAME>", "the engine's network for tasks (default: its bridge)")
     .option(
       "--names <WAY>",
-      "nftables, iptables, route or off: the first way that is tried to connect services (default: nftables)",
+      "the service discovery backend to try first: nftables, iptables, route or off (default: nftables)",
     )
     .option(
       "--address-range <CIDR>",
-      "of a new cluster: where services get their addresses (default: 198.18.0.0/15)",
+      "the service address range of a new cluster (default: 198.18.0.0/15)",
     )
     .option(
       "--firewall-hook <PROGRAM>",
-      "is told the ports to open, for a cloud or a load balancer",
+      "called with the ports to open, for a cloud firewall or load balancer",
     )
-    .option("--label <K=V>", "a label for placement; may be given several times", collect)
-    .option("--timing <PRESET>", "local, lan or wan: how fast failures are noticed (default: lan)")
+    .option("--label <K=V>", "a node label for placement; repeatable", collect)
+    .option("--timing <PRESET>", "failure detection timing: local, lan or wan (default: lan)")
     .option(
       "--voters <COUNT>",
-      "of a new cluster at most so many nodes vote: 1, 3, 5 or 7 (default: 5)",
+      "the maximum number of voters in a new cluster: 1, 3, 5 or 7 (default: 5)",
     )
-    .option("--certificate-lifetime <DURATION>", "of nodes' certificates (default: 90d)")
+    .option("--certificate-lifetime <DURATION>", "the lifetime of node certificates (default: 90d)")
     .option(
       "--issuer <URL>",
-      "of host names' certificates: an ACME directory, or local (default: Let's Encrypt, on its terms)",
+      "the issuer of ingress certificates: an ACME directory, or local (default: Let's Encrypt, accepting its terms)",
     )
-    .option("--issuer-email <ADDRESS>", "where the issuer may write to")
+    .option("--issuer-email <ADDRESS>", "the contact address for the ACME account")
     .option(
       "--issuer-resolver <ADDR>",
-      "the DNS server that is asked where a name leads (default: this machine's)",
+      "the DNS server used to check ingress host names (default: the host's resolver)",
     )
-    .option("--dns-hook <PROGRAM>", "sets the DNS records by which wildcards are proved")
-    .option("--operator <USER>", "who may use this machine's daemon without sudo")
-    .option("--operator-group <GROUP>", "whose members may do so too")
+    .option("--dns-hook <PROGRAM>", "sets DNS-01 challenge records for wildcard certificates")
+    .option("--operator <USER>", "a user who may use the daemon without sudo")
+    .option("--operator-group <GROUP>", "a group that may use the daemon without sudo")
     .option("--log-level <LEVEL>", "debug, info, warn or error (default: info)")
     .exitOverride()
     .action(async (flags: DaemonFlags) => {
       const { readSettings } = await import("../node/settings.ts");
       const { runDaemon } = await import("../daemon/run-daemon.ts");
       const settings = readSettings(flags, process.env);
-      // From here on the secret lives in memory only; children must not inherit it.
+      // Child processes must not inherit the token.
       delete process.env["SKEIN_TOKEN"];
       process.exitCode = await runDaemon(settings, skein);
     });
@@ -87,12 +87,12 @@ export function addDaemonCommand(program: Command, skein: Launched): void {
 }
 
 function addInstalling(program: Command, own: Package): void {
-  const dryRun = ["--dry-run", "say what would be done, and change nothing"] as const;
+  const dryRun = ["--dry-run", "print the steps without changing anything"] as const;
   const install = program
     .command("install")
-    .summary("make the daemon a service of this machine")
+    .summary("install the daemon as a systemd service")
     .description(
-      "make the daemon a service of this machine, with these settings and those that it has",
+      "install the daemon as a systemd service; these settings are merged with the existing ones",
     )
     .option("--allow-downgrade", "install this package even if the node runs a newer version")
     .option(...dryRun);
@@ -103,10 +103,10 @@ function addInstalling(program: Command, own: Package): void {
   local(
     program
       .command("uninstall")
-      .description("take this machine out of its cluster, and Skein off it")
-      .option("--purge", "delete its data too: volumes, images and /var/lib/skein")
-      .option("--data-dir <DIR>", "where its data is, once no service says so any more")
-      .option("--force", "also where it cannot leave its cluster in good order")
+      .description("leave the cluster and remove Skein from this host")
+      .option("--purge", "also delete its data: volumes, images and /var/lib/skein")
+      .option("--data-dir <DIR>", "the data directory, if the systemd unit is already gone")
+      .option("--force", "continue even if the node cannot leave the cluster cleanly")
       .option(...dryRun)
       .option(...yes),
     async (session, _, flags) =>

@@ -1,18 +1,18 @@
 import { type Command, Help, type HelpConfiguration } from "commander";
 
-/** The commands under their headings, in the order in which help lists them. */
+/** The sections of `skein --help`: each heading with its commands, in display order. */
 const groups: Readonly<Record<string, string>> = {
-  "Every day:": "up down ls ps top logs exec run once inspect status ui",
-  "Change what runs:": "restart stop start scale rm rollback rollout promote job cron",
-  "Find out why:": "why events audit history plan doctor debug",
+  "Common commands:": "up down ls ps top logs exec run once inspect status ui",
+  "Manage services:": "restart stop start scale rm rollback rollout promote job cron",
+  "Troubleshooting:": "why events audit history plan doctor debug",
   "Compose files and images:": "config lint convert export build pull image registry",
   "Data and traffic:": "cp port-forward volume secret config-file ns owner route certificate ca",
-  "Machines:": "install upgrade uninstall daemon node token firewall prometheus",
-  "The cluster's state:": "backup restore cluster-name voters queue recover",
-  "This command:": "ctx whoami completion version help",
+  "Nodes:": "install upgrade uninstall daemon node token firewall prometheus",
+  "Cluster state:": "backup restore cluster-name voters queue recover",
+  "CLI:": "ctx whoami completion version help",
 };
 
-/** Names alone in the list of all commands, which leaves each of them one line of 80 columns. */
+/** Groups the top-level help. Arguments are omitted so that each command fits in 80 columns. */
 export const groupedHelp: HelpConfiguration = {
   minWidthToWrap: 20,
   subcommandTerm(command) {
@@ -25,8 +25,8 @@ export const groupedHelp: HelpConfiguration = {
       `${helper.boxWrap(command.description(), helper.helpWidth ?? 80)}\n`,
       ...commandLists(command, helper),
       ...optionList(command, helper),
-      "A command tells its own options with --help. What you know from docker, Compose,",
-      "kubectl or nomad either works or tells you what to type here.\n",
+      "Run a command with --help for its options. Commands from docker, Compose,",
+      "kubectl or nomad either work or print their Skein equivalent.\n",
     ].join("\n");
   },
 };

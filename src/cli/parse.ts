@@ -1,3 +1,5 @@
+// Parses and runs a command line, falling back to the compatibility aliases of other tools.
+
 import { type Command, CommanderError } from "commander";
 import { codeOf } from "../lib/index.ts";
 import { givenBefore } from "./client-command.ts";
@@ -6,19 +8,20 @@ import { outputOf, type Shared } from "./project/process-session.ts";
 import { commandAt, subcommandOf } from "./session/command-tree.ts";
 import { exitCode } from "./session/exit-code.ts";
 
-/** Words of Nomad, which would pass for `-n amespace`, `-p urge` and the name of an image. */
+/** Nomad arguments that would be misparsed as `-n amespace`, `-p urge` or an image name. */
 const misread = /^-(?:namespace|purge)\b|\.(?:nomad|hcl)$/;
 
 /**
- * Runs a command line. One that is not ours is looked up among the habits from other tools: so their
- * table changes the meaning of no command, and costs it no time.
- * @throws CommanderError with what is to be said, where the line is not run
+ * Runs a command line. Compatibility aliases are consulted only if it is not a native command, so
+ * they neither change nor slow down native commands.
+ *
+ * @throws CommanderError with the message to print if nothing was run
  */
 export async function parseAndRun(program: Command, typed: readonly string[]): Promise<void> {
   const argv = withComposeMeaning(program, typed);
   let hasBegun = false;
   program.hook("preAction", (_program, command) => {
-    // `-o yaml` is a habit too.
+    // Reject formats such as `-o yaml` before the action starts, so that an alias can match.
     outputOf({ ...givenBefore(command), ...command.opts<Shared>() });
     hasBegun = true;
   });
@@ -30,7 +33,7 @@ export async function parseAndRun(program: Command, typed: readonly string[]): P
       return;
     } catch (error) {
       if (hasPrinted(error)) throw error;
-      // A file may have been taken for the name of a service or a job.
+      // A file name may have been parsed as a service or job name.
       const isMisread =
         codeOf(error) === "not_found" && (isJobFile(argv) || (await withProjectFirst()));
       if (hasBegun && !isMisread) throw error;
@@ -45,7 +48,7 @@ export async function parseAndRun(program: Command, typed: readonly string[]): P
     const fitted = offer && (await (await import("./compat/offer.ts")).fittedOffer(program, offer));
     throw new CommanderError(exitCode.usage, "skein.habit", `skein: ${fitted ?? meant.text}`);
   }
-  // What the table does not know either fails as it did.
+  // If no alias matches, parsing again reproduces the original error.
   const line = meant?.argv ?? argv;
   await program.parseAsync(line, { from: "user" }).catch((error: unknown) => {
     const command = commandAt(program, line);
@@ -53,7 +56,7 @@ export async function parseAndRun(program: Command, typed: readonly string[]): P
   });
 }
 
-/** Where a group has no such command, and none that is written alike, it says which it has. */
+/** Appends the group's subcommands to an "unknown command" error that has no suggestion. */
 function withChoices(error: unknown, group: Command): unknown {
   const isUnknown = error instanceof CommanderError && error.code === "commander.unknownCommand";
   if (!isUnknown || group.parent === null || error.message.includes("Did you mean")) return error;
@@ -62,7 +65,7 @@ function withChoices(error: unknown, group: Command): unknown {
   return new CommanderError(error.exitCode, error.code, message);
 }
 
-/** Where an argument is missing, it says which ones the command takes. */
+/** Appends the command's usage to a "missing argument" error. */
 function withUsage(error: unknown, command: Command): unknown {
   if (!(error instanceof CommanderError) || error.code !== "commander.missingArgument")
     return error;
@@ -70,14 +73,14 @@ function withUsage(error: unknown, command: Command): unknown {
   return new CommanderError(error.exitCode, error.code, message);
 }
 
-/** Whether commander has ended with help or the version, rather than with a complaint. */
+/** Whether commander exited after printing help or the version. */
 export function hasPrinted(error: unknown): boolean {
   return (
     error instanceof CommanderError && (error.exitCode === 0 || error.code === "commander.help")
   );
 }
 
-/** Nomad's `job run FILE`. A job may have such a name too, and then goes first. */
+/** Matches Nomad's `job run FILE`. An existing job with that name takes precedence. */
 function isJobFile(argv: readonly string[]): boolean {
   return /^job run .*\.ya?ml$/.test(argv.join(" "));
 }

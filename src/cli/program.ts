@@ -42,23 +42,23 @@ import { watchReaders } from "./session/reader.ts";
 import { type Asked, typedHere } from "./session/typed-here.ts";
 
 /**
- * The command line with every client command. `daemon` is added by the entry point. A group declares
- * its commands and loads the code of one when it runs: a start costs only what it uses.
+ * Builds the CLI with all client commands; the entry point adds `daemon`. Each group only declares
+ * its commands and imports an implementation when it runs, which keeps startup fast.
  */
 export function makeProgram(version: string): Command {
   const program = new Command("skein")
-    .description("A container orchestrator without a master: every machine runs the same daemon.")
+    .description("A masterless container orchestrator: every node runs the same daemon.")
     .version(version, "-V, --version")
     .exitOverride()
     .configureHelp(groupedHelp)
-    // What it refuses may yet be understood as a habit; else `runProgram` says why.
+    // A rejected line may still match an alias. Otherwise `runProgram` prints the error.
     .configureOutput({ outputError: () => undefined })
     .showSuggestionAfterError(true);
-  // They stand before the command's name or behind it, as people know it from docker and kubectl.
+  // As in docker and kubectl, global flags may come before or after the command name.
   addOptions(program, clientOptions);
   addProjectName(program);
   projectFiles(program);
-  program.option("--here", "keep names and lists to the project in this folder");
+  program.option("--here", "limit names and lists to the project in this folder");
   addSeeing(program);
   addViewing(program);
   addMeasuring(program);
@@ -90,7 +90,7 @@ export function makeProgram(version: string): Command {
 }
 
 function addVersion(program: Command, version: string): void {
-  const command = program.command("version").description("show the version of this command");
+  const command = program.command("version").description("show the CLI version");
   addOptions(command, outputOptions);
   shared(command, async (_, own: Shared) => {
     const { node } = process.versions;

@@ -1,3 +1,5 @@
+// Saves the synced files of services into a backup, and uploads them again on restore.
+
 import { buffer } from "node:stream/consumers";
 import { z } from "zod";
 import { upload } from "../../features/file-sync/io/deploy/upload.ts";
@@ -7,14 +9,17 @@ import { formatBytes } from "../../lib/units.ts";
 import { mountsOf, type ServiceSpec } from "../../model/spec/index.ts";
 import type { Session } from "../session/session.ts";
 
-/** In base64 they stay within what `restore` reads. */
+/** Keeps the base64-encoded blobs within the file size that `restore` accepts. */
 const maxBytes = 160 * 2 ** 20;
 
-/** The files that were delivered with services: base64, by digest. */
+/** `pieces` maps the digest of each synced-file blob to its base64 content. */
 export const savedPiecesSchema = z.object({ pieces: z.record(z.string(), z.string()).optional() });
 export type SavedPieces = z.infer<typeof savedPiecesSchema>;
 
-/** Of each service all or none, the smallest first: one large directory costs no other its files. */
+/**
+ * Downloads all of a service's blobs or none. The smallest services go first, so that one large
+ * directory cannot displace the others.
+ */
 export async function savePieces(
   { client, signal, note }: Session,
   services: readonly ServiceSpec[],
@@ -23,10 +28,10 @@ export async function savePieces(
   let leftBytes = maxBytes;
   for (const spec of services.toSorted((a, b) => sizeOf(piecesOf(a)) - sizeOf(piecesOf(b)))) {
     const leaveOut = (why: string) =>
-      note(`warning: the files of ${nameOf(spec)} are left out, so keep its project. ${why}\n`);
+      note(`warning: the files of ${nameOf(spec)} are not in the backup, so keep its project folder. ${why}\n`);
     const wanted = piecesOf(spec).filter(({ digest }) => saved[digest] === undefined);
     if (sizeOf(wanted) > leftBytes) {
-      leaveOut(`A backup holds ${formatBytes(maxBytes)} of them.`);
+      leaveOut(`A backup holds at most ${formatBytes(maxBytes)} of synced files.`);
       continue;
     }
     try {
@@ -42,7 +47,9 @@ export async function savePieces(
   return Object.keys(saved).length === 0 ? {} : { pieces: saved };
 }
 
-/** The services whose files a backup holds. Nothing is sent until `store` is called. */
+/**
+ * Selects the services whose files are in the backup. Nothing is uploaded until `store` is called.
+ */
 export function checkPieces(
   session: Session,
   { pieces = {}, services }: SavedPieces & { readonly services: readonly ServiceSpec[] },
@@ -52,7 +59,7 @@ export function checkPieces(
   );
   for (const spec of lacking) {
     session.note(
-      `warning: ${nameOf(spec)} is not restored, as the backup lacks its files. In its project: skein up\n`,
+      `warning: ${nameOf(spec)} is not restored because its files are not in the backup. In its project: skein up\n`,
     );
   }
   const store = async () => {

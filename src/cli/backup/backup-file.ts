@@ -1,3 +1,5 @@
+// Reads and writes the backup file: versioned JSON with a checksum.
+
 import { createHash } from "node:crypto";
 import { lstatSync, readlinkSync, realpathSync, statSync } from "node:fs";
 import { dirname, resolve } from "node:path";
@@ -19,9 +21,9 @@ import type { Session } from "../session/session.ts";
 import { type SavedPieces, savedPiecesSchema } from "./backup-deliveries.ts";
 import { type SavedValues, savedValuesSchema } from "./backup-values.ts";
 
-/** The first format had no settings, the second no configs, secrets and delivered files. */
+/** Format 2 added cluster settings. Format 3 added configs, secrets and synced files. */
 const newestFormat = 3;
-/** Far above any real cluster's. */
+/** Far larger than the backup of any real cluster. */
 const maxFileBytes = 256 * 1024 * 1024;
 
 const fileSchema = z.object({
@@ -37,24 +39,24 @@ const contentSchema = savedValuesSchema.extend({
   owners: z.array(ownershipSchema).optional(),
 });
 
-/** What a backup brings back. */
+/** The restorable content of a backup. */
 export type BackupContent = Omit<z.infer<typeof contentSchema>, "services"> & {
   readonly services: readonly ServiceSpec[];
 };
 
 /**
- * Whether a service is one to bring back: a run that waits for its client would wait in vain, and
- * one that is removed at its end is not meant to stay.
+ * Whether a service belongs in a backup. Excludes runs that wait for a client to attach and runs
+ * that are removed when they end.
  */
 export function isLasting({ removedAtEnd, template }: ServiceSpec): boolean {
   return removedAtEnd === undefined && template.startsAttached === undefined;
 }
 
-/** The text of a backup file. */
+/** Serializes a backup and appends its checksum. */
 export function backupText(backup: Backup & SavedValues & SavedPieces): string {
   const { clusterId, index, takenAt, services, maxVoters, quotas } = backup;
   const { values, lock, pieces, https, owners, storage } = backup;
-  // Older versions go on reading what has nothing that they would miss.
+  // Use format 2 if nothing needs a newer one, so that older versions can restore the file.
   const isPlain = values === undefined && newerSetting(services) === undefined;
   const about = { skeinBackup: isPlain ? 2 : newestFormat, clusterId, index, takenAt };
   const content = {
@@ -73,20 +75,21 @@ export function backupText(backup: Backup & SavedValues & SavedPieces): string {
 }
 
 /**
- * Reads a backup, whole and unchanged; from a pipe, too, as of `-`. @throws CliError with the
- * reason.
+ * Reads and verifies a backup from a file, a pipe or stdin (`-`).
+ *
+ * @throws CliError if it is unreadable, corrupt or too new
  */
 export async function readBackup(session: Session, name: string): Promise<BackupContent> {
   const value = await readJson(session, name);
   const file = fileSchema.safeParse(value);
-  if (!file.success || typeof value !== "object") throw unusable(name, "it is no backup");
+  if (!file.success || typeof value !== "object") throw unusable(name, "it is not a backup file");
   const { checksum, ...content } = value as Record<string, unknown>;
   if (checksumOf(content) !== checksum) {
     throw unusable(name, "it is damaged or was changed: its checksum does not match");
   }
   const { skeinBackup } = file.data;
   if (skeinBackup > newestFormat) {
-    const why = `it is of a newer version of Skein (format ${skeinBackup}; this one reads up to ${newestFormat})`;
+    const why = `it was written by a newer version of Skein (format ${skeinBackup}; this version reads up to ${newestFormat})`;
     throw unusable(name, why, "Use that version.");
   }
   const parsed = contentSchema.safeParse(content);
@@ -94,16 +97,15 @@ export async function readBackup(session: Session, name: string): Promise<Backup
   const problem = (parsed.error ?? services.error)?.issues[0];
   if (!parsed.success || !services.success) {
     const where = problem === undefined ? "" : ` at ${problem.path.join(".")}: ${problem.message}`;
-    throw unusable(name, `this version does not understand it${where}`);
+    throw unusable(name, `this version cannot parse it${where}`);
   }
-  // Earlier versions kept all of them.
+  // Earlier versions also saved transient runs.
   return { ...parsed.data, services: services.data.filter(isLasting) };
 }
 
 /**
- * Whole and durable under its name, or not there: a backup that is cut off is worse than none,
- * and so is one that the next loss of power takes away. A device or a pipe is written to as it
- * is: to replace it would break it for everybody else.
+ * Writes a backup atomically and durably. A device or pipe is written in place, because replacing
+ * it would break its other users.
  */
 export function writeBackup(path: string, text: string): void {
   try {
@@ -116,7 +118,7 @@ export function writeBackup(path: string, text: string): void {
   }
 }
 
-/** What a path means behind its symbolic links, also where it is still to be made. */
+/** Resolves symbolic links, even if the final target does not exist yet. */
 function linkedFrom(path: string): string {
   if (statSync(path, { throwIfNoEntry: false }) !== undefined) return realpathSync(path);
   const link = lstatSync(path, { throwIfNoEntry: false });
@@ -124,7 +126,7 @@ function linkedFrom(path: string): string {
   return linkedFrom(resolve(realpathSync(dirname(path)), readlinkSync(path)));
 }
 
-/** Over the content's compact JSON, so that a reformatted file still matches. */
+/** Hashes the compact JSON, so that a reformatted file still matches. */
 function checksumOf(content: object): string {
   return `sha256:${createHash("sha256").update(JSON.stringify(content)).digest("hex")}`;
 }
@@ -146,7 +148,7 @@ async function readJson({ workingDirectory, signal }: Session, name: string): Pr
   try {
     return JSON.parse(bytes.toString("utf8"));
   } catch {
-    throw unusable(name, "it is cut off or damaged, or no backup at all");
+    throw unusable(name, "it is truncated, damaged or not a backup file");
   }
 }
 

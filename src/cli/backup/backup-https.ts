@@ -1,3 +1,5 @@
+// Backs up and restores HTTPS state: the local CA, the ACME account and certificates.
+
 import type { SavedHttps } from "../../api/contract/network/certificate-backup.ts";
 import {
   accountKey,
@@ -12,8 +14,8 @@ import type { ServiceSpec } from "../../model/spec/index.ts";
 import type { Envelope } from "../../model/state/index.ts";
 import type { Session } from "../session/session.ts";
 
-export const httpsKeysText = "the keys of HTTPS";
-/** In one request, and so in one entry of the log. */
+export const httpsKeysText = "the HTTPS keys";
+/** Batch size per request, and therefore per Raft log entry. */
 const maxCertificates = 50;
 
 export async function saveHttps(
@@ -28,7 +30,7 @@ export function hasHttpsKeys({ https }: SavedHttps): boolean {
   return (https?.authority ?? https?.account) !== undefined;
 }
 
-/** Before the services, for which certificates would be ordered at once. */
+/** Restores HTTPS state. Call it before restoring services, which would order new certificates. */
 export async function restoreHttps(
   { client, signal, note }: Session,
   { https, services }: SavedHttps & { readonly services: readonly ServiceSpec[] },
@@ -46,7 +48,7 @@ export async function restoreHttps(
     account: account && open(accountKey, account),
   };
   if ((await client.call("restoreHttps", { body, signal })).hasOtherAuthority) {
-    note("warning: this cluster keeps the local authority that it has. To trust it: skein ca\n");
+    note("warning: this cluster keeps its existing local CA. To trust it: skein ca\n");
   }
   for (let first = 0; first < certificates.length; first += maxCertificates) {
     const some = certificates
@@ -56,7 +58,7 @@ export async function restoreHttps(
   }
 }
 
-/** An older daemon has no such route. */
+/** Ignores the error of an older daemon that lacks the route. */
 function unlessOlder(error: unknown): undefined {
   if (codeOf(error) !== "not_found") throw error;
 }

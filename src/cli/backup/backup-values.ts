@@ -1,3 +1,5 @@
+// Saves secrets, configs and registry credentials into a backup.
+
 import { isUtf8 } from "node:buffer";
 import { buffer } from "node:stream/consumers";
 import { z } from "zod";
@@ -20,11 +22,14 @@ const savedValueSchema = z.object({
   isTemplate: z.boolean(),
   goesWithUsers: z.boolean(),
   labels: z.record(z.string(), z.string()),
-  /** A config in base64; else an envelope that the passphrase opens. */
+  /** Base64 for a config; otherwise an envelope sealed with the passphrase. */
   body: z.union([z.string(), z.object({ key: z.string(), box: z.string() })]),
 });
 
-/** What a backup holds of configs, secrets and logins: of each the current version comes first. */
+/**
+ * The secrets, configs and credentials in a backup, each with its current version first. `lock`
+ * holds the salt and the public key derived from the passphrase.
+ */
 export const savedValuesSchema = savedHttpsSchema.extend({
   values: z.array(savedValueSchema).optional(),
   lock: z.object({ salt: z.string(), publicKey: z.string() }).optional(),
@@ -36,7 +41,9 @@ export type PassphraseFlags = { readonly passphraseFile?: string };
 
 export const passphraseRemedy = "--passphrase-file FILE or SKEIN_BACKUP_PASSPHRASE";
 
-/** The current versions and those that these services name; sealed ones only with a passphrase. */
+/**
+ * Saves the current versions and those that `services` reference. Sealed ones need a passphrase.
+ */
 export async function saveValues(
   session: Session,
   services: readonly ServiceSpec[],
@@ -63,7 +70,7 @@ export async function saveValues(
   if (isLeftOut) leftOut.add(httpsKeysText);
   if (leftOut.size > 0) {
     const names = [...leftOut].join(", ");
-    session.note(`warning: left out without a passphrase (${passphraseRemedy}): ${names}\n`);
+    session.note(`warning: not backed up without a passphrase (${passphraseRemedy}): ${names}\n`);
   }
   return values.length === 0 && !hasHttpsKeys(https)
     ? https
@@ -83,7 +90,7 @@ async function bodyOf(
 
 export async function allValues({ client, signal }: Session): Promise<readonly ValueView[]> {
   return await client.call("listValues", { signal }).catch((error: unknown) => {
-    // An older daemon knows none.
+    // An older daemon lacks the route.
     if (codeOf(error) === "not_found") return [];
     throw error;
   });
@@ -95,8 +102,8 @@ export async function readPassphrase(
 ): Promise<string | undefined> {
   if (file === undefined) return session.environment["SKEIN_BACKUP_PASSPHRASE"] || undefined;
   const bytes = await readValueBytes(session, file, { what: "the passphrase", maxBytes: 4_096 });
-  // Other bytes would all be read as one and the same character.
+  // Invalid UTF-8 bytes would all decode to U+FFFD, so use hex for binary files.
   const passphrase = isUtf8(bytes) ? bytes.toString().replace(/\r?\n$/, "") : bytes.toString("hex");
   if (passphrase !== "") return passphrase;
-  throw new CliError("usage", `There is no passphrase in ${file}: it is empty.`);
+  throw new CliError("usage", `The passphrase file ${file} is empty.`);
 }

@@ -22,8 +22,8 @@ import {
 type OpenedValue = Omit<SavedValue, "body"> & { readonly data: string };
 
 /**
- * Looks at the values of a backup, and changes nothing until `store` is called. For a secret that
- * the backup does not give, the services take the one of that name in this cluster.
+ * Validates the secrets, configs and credentials of a backup. Nothing changes until `store` is
+ * called. If the backup lacks a secret, services use this cluster's secret of the same name.
  */
 export async function checkValues(
   session: Session,
@@ -61,7 +61,7 @@ export async function checkValues(
 function seedOf({ lock }: SavedValues, passphrase?: string): Uint8Array | undefined {
   const keys = lock && passphrase ? keysOfPassphrase(passphrase, lock.salt) : undefined;
   if (keys !== undefined && keys.lock.publicKey !== lock?.publicKey) {
-    throw new CliError("usage", "That is not the passphrase of this backup. Nothing was changed.");
+    throw new CliError("usage", "Wrong passphrase for this backup. Nothing was changed.");
   }
   return keys?.seed;
 }
@@ -82,8 +82,8 @@ async function requireHere(
   const missing = needed.difference(new Set((await allValues(session)).map(valueKey)));
   if (missing.size === 0) return;
   const remedy = missing.isSubsetOf(locked)
-    ? `Give its passphrase (${passphraseRemedy}), or make them`
-    : "It was taken without a passphrase, so make them";
+    ? `Give its passphrase (${passphraseRemedy}), or create them`
+    : "It was taken without a passphrase, so create them";
   throw new CliError(
     "usage",
     `The services of the backup need: ${[...missing].join(", ")}. ${remedy} first (skein secret set NAME FILE). Nothing was changed.`,

@@ -6,14 +6,14 @@ const ofProject = /^(?:-p$|--project-name\b)/;
 const ofDocker = /^(?:docker|compose|docker-compose)$/;
 
 /**
- * `run` and `logs -n` mean something else to Compose than to us. Where the rest of the line shows
- * that Compose's meaning is meant, this is the line that has it; else the line as it is.
+ * Rewrites `run` and `logs -n`, which mean something else in Compose, if the rest of the command
+ * line shows that Compose's meaning is intended.
  */
 export function withComposeMeaning(program: Command, argv: readonly string[]): readonly string[] {
   const { before, words } = splitAtCommand(program, argv);
   const has = (pattern: RegExp, among: readonly string[] = before) =>
     among.some((word) => pattern.test(word));
-  // Who names a file means its service, and no image of that name.
+  // With -f, the argument is a service of that file and not an image.
   if (words[0] === "run" && has(ofFile) && !has(ofDocker)) return ["compose", ...argv];
   const namesProject = has(ofDocker) || has(ofFile) || has(ofProject, argv);
   if (words[0] !== "logs" || !namesProject) return argv;

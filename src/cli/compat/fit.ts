@@ -5,15 +5,15 @@ import { withKind } from "../session/kinds.ts";
 import { matchFlag, type OurFlag, ourFlag, readWords } from "./given-flags.ts";
 import { type Captured, isSpeltOut, matchWords, patternOf } from "./pattern.ts";
 
-/** A habit as somebody has typed it. */
+/** The result of matching a command line against a compatibility alias. */
 export type Fit = {
   readonly habit: Habit;
-  /** Ours; the program where there is none. */
+  /** The Skein command, or the root program if there is no equivalent. */
   readonly command: Command;
   readonly captured: Captured;
-  /** Those that the habit does not name itself. */
+  /** The given flags that the alias pattern did not consume. */
   readonly flags: readonly OurFlag[];
-  /** How much of what was typed the habit spells out. */
+  /** Specificity: the number of required literal words and flags in the pattern. */
   readonly weight: number;
 };
 
@@ -28,7 +28,7 @@ export function fitOf(program: Command, habit: Habit, words: readonly string[]):
     flagsUntil: tail < 0 ? undefined : tail,
   });
   const spelt = pattern.words.filter(isSpeltOut);
-  // Only where the habit names a kind: elsewhere `jobs/mail` is a service of the namespace `jobs`.
+  // Split only if the alias names a kind. Otherwise `jobs/mail` is a service in namespace `jobs`.
   const namesKind = /\b(?:sts|svc|po|jobs\|job SERVICE)\b/.test(habit.typed);
   let captured = matchWords(pattern.words, namesKind ? kindApart(read.operands) : read.operands);
   if (captured === undefined) return undefined;
@@ -55,13 +55,13 @@ export function fitOf(program: Command, habit: Habit, words: readonly string[]):
   };
 }
 
-/** `deploy/web` as `deploy web`. */
+/** Splits `deploy/web` into `deploy web`. */
 function kindApart(operands: readonly string[]): readonly string[] {
   const at = operands.findIndex((word) => withKind.test(word));
   return operands.flatMap((word, index) => (index === at && withKind.exec(word)?.slice(1)) || word);
 }
 
-/** One of our own commands as a habit, for the flags of other tools may be given to it. */
+/** Wraps a native command as an alias of itself, so that it accepts the flags of other tools. */
 export function ownHabit(command: Command): Habit {
   const operands = command.registeredArguments.map((argument, index) => {
     const name = argument.name() === "COMMAND" ? "COMMAND" : "X".repeat(index + 1);

@@ -1,3 +1,5 @@
+// Parses the flags of other tools and translates them to Skein's.
+
 import type { Command } from "commander";
 import type { Habit } from "../hints/habit.ts";
 import { optionOf, pathOf } from "../session/command-tree.ts";
@@ -13,7 +15,7 @@ import { flagHabits } from "./table/flags.ts";
 
 export type Flag = { readonly name: string; readonly value?: string | undefined };
 
-/** What becomes of a flag on one of our commands. */
+/** The translation of one flag for a Skein command. */
 export type OurFlag = {
   readonly kind: Habit["kind"] | "own" | "unknown";
   readonly name: string;
@@ -21,7 +23,7 @@ export type OurFlag = {
   readonly note?: string;
 };
 
-/** Undefined for a flag that nobody knows. */
+/** Returns undefined for an unknown flag. */
 type TakesValue = (name: string) => boolean | undefined;
 
 function habitsOn(command: Command): readonly Habit[] {
@@ -31,7 +33,7 @@ function habitsOn(command: Command): readonly Habit[] {
   );
 }
 
-/** Tells flags from operands. Behind `--`, or after so many operands, all is an operand. */
+/** Separates flags from operands. Everything after `--` or `flagsUntil` operands is an operand. */
 export function readWords(
   words: readonly string[],
   {
@@ -64,7 +66,7 @@ export function readWords(
   return { operands: [...operands, ...left], flags };
 }
 
-/** `--tail=5`, `--tail 5`, `-it`, `-owide`, and Nomad's `-json`. */
+/** Parses `--tail=5`, `--tail 5`, `-it`, `-owide` and Nomad's `-json`. */
 function flagsIn(
   word: string,
   takesValue: TakesValue,
@@ -93,7 +95,7 @@ export function ourFlag(command: Command, flag: Flag): OurFlag {
   for (const habit of habitsOn(command)) {
     const pattern = flagPatternOf(habit.typed);
     if (own !== undefined && !isSpeltOut(pattern.value ?? "")) continue;
-    // What has no counterpart has none with any value.
+    // An unsupported flag is unsupported with any value.
     const captured =
       habit.kind === "none" && pattern.names.includes(name) ? {} : matchFlag(pattern, flag);
     if (captured) return { ...habit, name, words: filled(habit.ours?.split(" ") ?? [], captured) };
@@ -106,7 +108,7 @@ function ownWords(command: Command, { name, value }: Flag): readonly string[] | 
   const option = optionOf(command, name);
   if (option === undefined) return undefined;
   if (option.required) return value === undefined ? undefined : [name, value];
-  // As programs in Go take it: `--detach=false`.
+  // Go-style booleans, as in `--detach=false`.
   if (value === "false") return [];
   return (value ?? "true") === "true" ? [name] : undefined;
 }

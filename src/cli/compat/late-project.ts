@@ -1,12 +1,14 @@
+// Moves `-f FILE` and `--here` in front of commands that accept them only there.
+
 import type { Command } from "commander";
 import { commandAt, optionOf, pathOf, splitAtCommand } from "../session/command-tree.ts";
 
-/** What may stand before one of our commands, and leave it its meaning. */
+/** Prefixes that do not change the meaning of a native command. */
 const leading = /^(?:(?:docker[ -])?compose |-\S+ (?:[^-]\S* )?)*$/;
 
 /**
- * `up` takes `-f FILE` behind its name, and `ps` takes `--here`. So people type them there with commands
- * that take them only before. This is the line in that order; undefined where neither stands late.
+ * Returns the reordered command line, or undefined if no flag is misplaced. Users put these flags
+ * after the command because `up` and `ps` accept them there.
  */
 export function withProjectFirst(
   program: Command,
@@ -28,7 +30,7 @@ export function withProjectFirst(
   return moved.length === 0 ? undefined : [...before, ...moved, ...rest];
 }
 
-/** From where on a `-f` may be meant for something else: a container's command, or another file. */
+/** Returns the index from which `-f` may belong to a container's command or mean another file. */
 function endOfOwnFlags(command: Command, words: readonly string[]): number {
   const wanted = command.registeredArguments.map((argument) => argument.name());
   if (!wanted.some((name) => /COMMAND|FILE/.test(name))) return words.length;

@@ -5,8 +5,8 @@ import type { Session } from "../session/session.ts";
 import { type Offer, offerText } from "./translate.ts";
 
 /**
- * The offer for what its names stand for: a job is not stopped as a service is. Undefined where a
- * name is that of a machine.
+ * Adapts a suggested command to what its arguments name: for example, a job is not stopped like a
+ * service. Returns undefined if one names a node.
  */
 export async function offerForNames(
   session: Session,
@@ -24,7 +24,7 @@ export async function offerForNames(
     const { namespace, name: service } = subject.service;
     const project = name.includes("/") ? namespace : await session.project?.();
     if ((project ?? namespace) !== namespace)
-      notes.push(`${name} is of ${namespace}, not of this folder's project.`);
+      notes.push(`${name} belongs to ${namespace}, not to this folder's project.`);
     const ofService = {
       why: `${name} is a task of ${namespace}/${service}.`,
       offer: `${start} ${namespace}/${service}`,

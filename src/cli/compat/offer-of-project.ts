@@ -5,10 +5,10 @@ import { withKind } from "../session/kinds.ts";
 import { type Session, servicesCalled } from "../session/session.ts";
 import { type Offer, offerText } from "./translate.ts";
 
-const noFile = "No Compose file was found here: name yours, and its stack with -n if it is one.";
+const noFile = "No Compose file was found here: name yours and, for a stack, its name with -n.";
 const noProject = "No Compose file was found here: name the namespace.";
 
-/** The offer of a command that reads a Compose file, where the right one does not lie here. */
+/** Adds `-f FILE` to a suggested command if this folder lacks the right Compose file. */
 export async function offerWithFile(
   session: Session,
   offer: Offer,
@@ -19,11 +19,11 @@ export async function offerWithFile(
   const stack = isChange ? await otherStack(session, offer, flags) : undefined;
   if (stack === undefined)
     return findsManifest(session) ? undefined : extended(offer, noFile, "-f FILE");
-  const note = `This one is of ${stack}, not of this folder's project: name the file that describes it.`;
+  const note = `This belongs to ${stack}, not to this folder's project: name the file that defines it.`;
   return extended(offer, note, session.namespace === undefined ? `-f FILE -n ${stack}` : "-f FILE");
 }
 
-/** The offer of a command for the whole project, where there is none. */
+/** Adds `-n NAMESPACE` to a suggested project-wide command if this folder has no project. */
 export async function offerWithNamespace(
   session: Session,
   offer: Offer,
@@ -36,7 +36,7 @@ function extended({ notes, line }: Offer, note: string, flags: string): string {
   return offerText([...notes, note], [`${line} ${flags}`]);
 }
 
-/** The namespace that a habit is about, where the file that lies here is of another. */
+/** Returns the targeted namespace if it differs from that of the local Compose file. */
 async function otherStack(
   session: Session,
   offer: Offer,

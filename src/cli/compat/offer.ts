@@ -1,3 +1,5 @@
+// Checks the command that an alias suggests against the local project and the cluster.
+
 import type { Command } from "commander";
 import { codeOf } from "../../lib/index.ts";
 import { timeoutSignal } from "../../lib/io/system.ts";
@@ -12,10 +14,10 @@ import { offerForNames } from "./offer-of-names.ts";
 import { offerWithFile, offerWithNamespace } from "./offer-of-project.ts";
 import { type Offer, offerText } from "./translate.ts";
 
-/** A hint is not to wait long for a daemon. */
+/** A hint must not wait long for the daemon. */
 const answerMs = 3_000;
 
-/** Gives a better text than the table's, if there is one. */
+/** Returns a better hint than the alias table's, if there is one. */
 type Fitting = (
   session: Session,
   offer: Offer,
@@ -23,15 +25,15 @@ type Fitting = (
 ) => Promise<string | undefined>;
 
 /**
- * What to say for a habit, once folder and cluster were asked whether the table's offer would work.
- * Where nobody answers, it is what the table says.
- * @throws CliError `not_found` for a name that stands for nothing
+ * Returns the hint to print. Falls back to the table's text if the daemon does not respond.
+ *
+ * @throws CliError `not_found` for an unknown name
  */
 export async function fittedOffer(program: Command, offer: Offer): Promise<string> {
   let text = offerText(offer.notes, [offer.line]);
   const fitting = fittingOf(offer.command);
   if (fitting === undefined) return text;
-  // The offer is read as if it were typed, and then only looked at.
+  // Parse the suggestion like a real command line, with an action that only inspects it.
   withSession(offer.command, async (session, [first], flags: Shared) => {
     const names = [first ?? []].flat().map(String);
     const signal = timeoutSignal(answerMs, session.signal);

@@ -1,16 +1,18 @@
+// Parses, matches and expands the command patterns of the compatibility alias tables.
+
 import { quoted } from "../../lib/index.ts";
 
-/** What the names of a pattern stood for. */
+/** The words that each placeholder matched. */
 export type Captured = Readonly<Record<string, readonly string[]>>;
 
 export type FlagPattern = { readonly names: readonly string[]; readonly value: string | undefined };
 
 export type Pattern = { readonly words: readonly string[]; readonly flags: readonly FlagPattern[] };
 
-/** Not the letter of a flag, as in `-T`. */
+/** Matches placeholders, but not the letter of a flag such as `-T`. */
 const names = /(?<![-A-Z])[A-Z]+/g;
 
-/** Reads the notation of a habit's left side. */
+/** Parses the pattern side of an alias. */
 export function patternOf(typed: string): Pattern {
   const all = typed.split(" ");
   return {
@@ -24,12 +26,12 @@ export function flagPatternOf(word: string): FlagPattern {
   return { names: spellings.split("|"), value };
 }
 
-/** Whether it says more than "any text". */
+/** Whether a pattern word is a literal rather than a placeholder. */
 export function isSpeltOut(word: string): boolean {
   return /^\[?[a-z]|^[A-Z][a-z]/.test(word);
 }
 
-/** Of `NAME`, `[NAME]` and `NAME...`. */
+/** Extracts `NAME` from `NAME`, `[NAME]` or `NAME...`. */
 function wholeName(word: string): string | undefined {
   return /^\[?([A-Z]+)(?:\.\.\.)?\]?$/.exec(word)?.[1];
 }
@@ -61,7 +63,7 @@ export function matchWords(
   return rest && { ...first, ...rest };
 }
 
-/** The words of a right side. */
+/** Substitutes the captured words into a replacement template. */
 export function filled(template: readonly string[], captured: Captured): readonly string[] {
   return template.flatMap((word) => {
     const name = wholeName(word);
@@ -70,7 +72,7 @@ export function filled(template: readonly string[], captured: Captured): readonl
   });
 }
 
-/** The same for a shell, to which only the template's own `<` and `>` mean something. */
+/** Expands a template with shell quoting. Only its own `<` and `>` stay unquoted. */
 export function filledForShell(template: readonly string[], captured: Captured): readonly string[] {
   return template.flatMap((word) =>
     /^[<>]$/.test(word) ? word : filled([word], captured).map(quoted),

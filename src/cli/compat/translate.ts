@@ -1,3 +1,5 @@
+// Translates a Docker, Compose, Swarm, kubectl or Nomad command line to a Skein command or a hint.
+
 import type { Command } from "commander";
 import { quoted } from "../../lib/index.ts";
 import type { Habit } from "../hints/habit.ts";
@@ -13,37 +15,37 @@ export type Translation =
   | { readonly kind: "run"; readonly argv: readonly string[] }
   | { readonly kind: "hint"; readonly text: string; readonly offer?: Offer };
 
-/** The nearest command by the table, which does not know what a name stands for. */
+/** The closest Skein command according to the table, before its names are resolved. */
 export type Offer = {
   readonly command: Command;
   readonly argv: readonly string[];
   readonly notes: readonly string[];
-  /** Words that have no place in it, one of which may name the service that was to be changed. */
+  /** Arguments that the suggestion omits. One of them may name the target service. */
   readonly dropped: readonly string[];
-  /** For a shell: all of it, */
+  /** The whole command, quoted for a shell. */
   readonly line: string;
-  /** what stands before its arguments, */
+  /** The command without its arguments. */
   readonly start: string;
-  /** and how any command begins that is to reach the same cluster. */
+  /** `skein` with the flags that select the same cluster. */
   readonly whom: string;
 };
 
-/** A command line, taken apart up to the name of the command. */
+/** A command line, parsed up to the command name. */
 type Line = {
-  /** `docker compose`; empty where no tool is named. */
+  /** For example `docker compose`. Empty if no tool is named. */
   readonly tool: string;
   readonly before: readonly OurFlag[];
   readonly words: readonly string[];
 };
 
-/** A flag or a kind of file in a row, by which it goes before our command of the same name. */
+/** An alias with a flag or file extension takes precedence over a native command of that name. */
 const telltale = / -|\.[a-z]/;
 
 const ofNamespace = /^(?:-n|-p|--namespace|--project-name)$/;
 const ofFiles = /^(?:-f|--file|--env-file|--profile)$/;
 const ofCluster = /^(?:-H|--(?:host|token-file|context|kubeconfig))$/;
 
-/** What a command line of another tool is here. Undefined where the table does not know it. */
+/** Translates a command line. Returns undefined if no alias matches. */
 export function translate(program: Command, argv: readonly string[]): Translation | undefined {
   const line = lineOf(program, { tool: "", before: [], words: argv });
   const { tool, before, words } = line;
@@ -59,10 +61,10 @@ export function translate(program: Command, argv: readonly string[]): Translatio
   const own = isOurs ? fitOf(program, ownHabit(command), words) : undefined;
   const isUnderstood = (fit: Fit) => fit.flags.every(({ kind }) => kind !== "unknown");
   if (isOurs && tool === "") {
-    // A slip in one of our commands is not to be taken for the habit of another tool.
+    // Do not mistake a typo in a native command for another tool's syntax.
     const marked = fits.filter(({ habit }) => telltale.test(habit.typed));
     const fit = [...marked, ...(own ? [own] : fits)].find(isUnderstood);
-    // Our parser would blame the first flag that it lacks, also where the table has that one.
+    // Commander would blame the first unknown flag, even if it has an alias.
     const isHalfKnown = own?.flags.some(({ kind }) => kind !== "own" && kind !== "unknown");
     const likely = fit ?? marked[0] ?? (isHalfKnown ? own : undefined);
     return likely && translationOf(likely, before);
@@ -72,11 +74,11 @@ export function translate(program: Command, argv: readonly string[]): Translatio
   if (fit !== undefined) return translationOf(fit, [...before, ...confinement(tool, fit)]);
   const forms = formsOf(habits, words, pathOf(command).length);
   if (forms !== undefined || tool === "") return forms;
-  // Our own parser says best what is wrong with the rest.
+  // Let commander report what is wrong with the rest.
   return objection(before) ?? { kind: "run", argv: [...wordsOf(before), ...words] };
 }
 
-/** Compose knows one project, so what is typed behind its name reaches no other. */
+/** Adds `--here` to Compose commands, which must not reach beyond their project. */
 function confinement(tool: string, { habit, command }: Fit): readonly OurFlag[] {
   const isAboutProject =
     command.registeredArguments.some((each) => /^(?:SERVICE|OBJECT)/.test(each.name())) ||
@@ -107,7 +109,7 @@ function translationOf(
 ): Translation {
   if (habit.kind === "none") return withChoices(hint([habit.note]), [...leading, ...given]);
   const path = pathOf(command);
-  // Compose takes `--dry-run` before the command too, where we take it only behind.
+  // Compose also accepts `--dry-run` before the command; Skein only after it.
   const isTaken = ({ kind, name }: OurFlag) =>
     kind === "none" && optionOf(command, name)?.required === false;
   const before = leading.filter((flag) => !isTaken(flag));
@@ -138,7 +140,7 @@ function translationOf(
   return { kind: "hint", text: offerText(notes, [line]), offer };
 }
 
-/** The commands in a hint are to reach the cluster and the project that the line has named. */
+/** Adds the user's cluster and project flags to the commands in a hint. */
 function withChoices(said: Translation, flags: readonly OurFlag[]): Translation {
   if (said.kind !== "hint") return said;
   const of = (names: RegExp) => wordsOf(flags.filter(({ words }) => names.test(words[0] ?? "")));
@@ -146,11 +148,11 @@ function withChoices(said: Translation, flags: readonly OurFlag[]): Translation 
 }
 
 export function offerText(notes: readonly string[], lines: readonly string[]): string {
-  const offered = lines.length === 0 ? [] : [`The nearest here: ${lines.join(" && ")}`];
+  const offered = lines.length === 0 ? [] : [`Closest equivalent: ${lines.join(" && ")}`];
   return [...notes, ...offered].join("\n");
 }
 
-/** To another command than was meant most flags mean nothing, or something else. */
+/** Whether a flag is kept in a suggestion. Most are meaningless or differ on another command. */
 function carriesOver({ kind, name, words }: OurFlag, { typed, ours = "" }: Habit): boolean {
   if (kind === "unknown" || words.includes("--yes")) return false;
   const dropsArguments = typed.includes("ARGS") && !ours.includes("ARGS");
@@ -159,7 +161,7 @@ function carriesOver({ kind, name, words }: OurFlag, { typed, ours = "" }: Habit
   );
 }
 
-/** Without such a flag a command might hit what it was to spare, so none is offered. */
+/** Rejects unsupported flags. Dropping one could widen a command's effect, so none is suggested. */
 function objection(
   flags: readonly OurFlag[],
   path: readonly string[] = [],
@@ -169,7 +171,7 @@ function objection(
   const unknown = flags.find(({ kind }) => kind === "unknown");
   const ours = ["skein", ...path].join(" ");
   return (
-    unknown && hint([`\`${ours}\` does not take ${unknown.name} like this. See: ${ours} --help`])
+    unknown && hint([`\`${ours}\` does not support this use of ${unknown.name}. See: ${ours} --help`])
   );
 }
 
@@ -185,7 +187,7 @@ function twoStacks(captured: Fit["captured"], flags: readonly OurFlag[]): Transl
       ]);
 }
 
-/** The habits that begin as the words do, if further than our own commands. */
+/** Lists the aliases that share a longer prefix with the words than any native command. */
 function formsOf(
   habits: readonly Habit[],
   words: readonly string[],
@@ -210,7 +212,7 @@ function formsOf(
     ].join(" "),
   );
   return hint([
-    `"${begun.join(" ")}" is known in these forms:`,
+    `"${begun.join(" ")}" is supported in these forms:`,
     ...new Set(forms.map((form) => `  ${form}`)),
   ]);
 }

@@ -1,3 +1,5 @@
+// Computes shell completion candidates for `skein __complete`.
+
 import { type Argument, type Command, Option } from "commander";
 import type { Shared } from "../project/process-session.ts";
 import { optionOf } from "../session/command-tree.ts";
@@ -9,10 +11,10 @@ import { type Place, placeAfter } from "./place.ts";
 
 type SessionOf = (options: Shared) => Session;
 
-/** A shell puts it on the command line as it is. */
+/** Words that need no quoting, since the shell inserts candidates verbatim. */
 const plainWord = /^[\w./=-]+$/;
 
-/** What the last of the words may become, in lines for the scripts. What cannot be found out is left out. */
+/** Returns the candidates for the last word, one per line. Failed lookups yield none. */
 export async function complete(
   program: Command,
   words: readonly string[],
@@ -44,7 +46,7 @@ export async function complete(
     .map((name) => start + name + end);
 }
 
-/** `SERVICE=N`, as help has it. */
+/** Returns the placeholder shown in help, such as `SERVICE=N`. */
 function placeholderOf(slot: Argument | Option): string {
   return slot instanceof Option ? (/<(.*)>/.exec(slot.flags)?.[1] ?? "") : slot.name();
 }

@@ -1,3 +1,5 @@
+// Fetches the names of services, nodes and other objects from the cluster for shell completion.
+
 import { isOfCluster } from "../commands/cluster/is-of-cluster.ts";
 import type { Session } from "../session/session.ts";
 
@@ -5,7 +7,7 @@ type Names = (session: Session, typed: string) => Promise<readonly string[]>;
 
 const namesOf = (views: readonly { readonly name: string }[]) => views.map(({ name }) => name);
 
-/** By its bare name where that finds it; with its namespace where not, or where that is being typed. */
+/** Offers short names if they are unambiguous, and otherwise `namespace/name`. */
 const services: Names = async (session, typed) => {
   const { client, namespace, signal } = session;
   const all = await client.call("listServices", { query: { namespace }, signal });
@@ -29,11 +31,11 @@ const values =
   async ({ client, signal }) =>
     namesOf(await client.call("listValues", { query: { kind }, signal }));
 
-/** By the word that stands for them in help; a mere `NAME` goes by its flag or its command. */
+/** Name sources by help placeholder. For a plain `NAME`, the key is its flag or parent command. */
 export const liveNames: Readonly<Record<string, Names>> = {
   SERVICE: services,
   OBJECT: services,
-  PLACE: services,
+  SCREEN: services,
   NODE: async ({ client, signal }) => namesOf(await client.call("listNodes", { signal })),
   LIST: async () => ["tasks", "services", "nodes", "routes"],
   VOLUME: async ({ client, signal }) =>

@@ -1,10 +1,10 @@
 import type { Argument, Command, Option } from "commander";
 import { optionOf, subcommandOf } from "../session/command-tree.ts";
 
-/** Where the next word stands on a command line. */
+/** The position of the word being completed on a command line. */
 export type Place = {
   readonly command: Command;
-  /** What the word is a value of. */
+  /** The argument or option that the word belongs to. */
   readonly slot: Argument | Option | undefined;
   readonly operands: readonly string[];
   /** The values of the options so far, by their long names. */

@@ -1,5 +1,6 @@
-// The scripts know no command, and so never get out of date: each hands the words up to the cursor
-// to `skein __complete`. Its answer is `:files`, or lines of a word, a tab and what it means.
+// Completion scripts for bash, zsh and fish. They list no commands, so they never go stale: each
+// passes the words up to the cursor to `skein __complete`, which prints `:files` or lines of
+// `word<TAB>description`.
 
 const bash = `_skein() {
   local words word typed kept

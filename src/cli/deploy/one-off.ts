@@ -29,8 +29,8 @@ export type RunOptions = {
 };
 
 /**
- * The service that `skein run` asks for, by way of the same manifest as everything else: a job
- * that is tried once, or a service that is started again where `--restart` says so.
+ * Builds the service spec for `skein run` by way of a generated manifest: a single-attempt job by
+ * default, or a restarting job or service with `--restart`.
  */
 export async function oneOffSpec(
   session: Session,
@@ -69,7 +69,7 @@ export async function oneOffSpec(
     },
   };
   const volumes = namedVolumes(options.volume ?? []);
-  // As for `docker run`, a network goes by its whole name.
+  // As with `docker run`, network names are not prefixed.
   const networks = Object.fromEntries(
     (options.network ?? []).map((each) => [each, { external: true }]),
   );
@@ -83,7 +83,7 @@ export async function oneOffSpec(
   };
   const parsed = parseManifest(files);
   if (parsed.kind === "invalid") {
-    // Where it stands in a file that nobody sees is of no use.
+    // Positions in a generated file mean nothing to the user.
     const problems = parsed.problems.map(({ message, hint }) =>
       hint ? `${message}; ${hint}` : message,
     );
@@ -110,13 +110,13 @@ function restartOf({ restart = "no", rm = false, detach = false }: RunOptions) {
   if (rm && policy !== "no") {
     throw new CliError(
       "usage",
-      `--rm and --restart ${restart} say opposite things: leave one out.`,
+      `--rm conflicts with --restart ${restart}: leave one out.`,
     );
   }
   if (!detach && policy !== "no") {
     throw new CliError(
       "usage",
-      `--restart ${restart} needs -d: what starts again has no terminal.`,
+      `--restart ${restart} needs -d: a restarted container cannot stay attached.`,
     );
   }
   if (!isJob && policy !== "always" && policy !== "unless-stopped") {
@@ -141,12 +141,12 @@ function limitsOf({ cpus, memory }: RunOptions): object | undefined {
   return { limits: amounts, reservations: amounts };
 }
 
-/** What is written on the command line stands for itself; in a manifest `$` begins a variable. */
+/** Generates a manifest from flags. Escapes `$`, so that their values are not interpolated. */
 export function madeUpFile(name: string, manifest: object): ManifestFile {
   return { name, text: JSON.stringify(manifest).replaceAll("$", "$$$$") };
 }
 
-/** `data:/var/lib/data` names a volume; a path is a folder of the machine. */
+/** Declares the named volumes among `-v` mounts, such as `data:/var/lib/data`. */
 export function namedVolumes(mounts: readonly string[]): Record<string, object> {
   const named = mounts.filter((text) => text.includes(":") && !/^[./~]/.test(text));
   return Object.fromEntries(named.map((text) => [text.split(":")[0], {}]));

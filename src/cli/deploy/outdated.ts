@@ -1,3 +1,5 @@
+// Checks whether the deployed dependencies of a one-off differ from the local project.
+
 import type { ServiceView } from "../../api/contract/index.ts";
 import { rolloutVerdict } from "../../api/views/rollout/verdict.ts";
 import { type PrepareOptions, prepareServices } from "../../features/services/io/deploy/prepare.ts";
@@ -7,15 +9,16 @@ import { CliError } from "../session/cli-error.ts";
 import type { Session } from "../session/session.ts";
 
 type Options = Pick<PrepareOptions, "files" | "build"> & {
-  /** As the file has them. */
+  /** The dependencies as defined in the file. */
   readonly needed: readonly ServiceSpec[];
   readonly deployed: readonly ServiceView[];
 };
 
 /**
- * Says which of the needed services `up` would change, and a one-off does not: a test would else
- * pass on the former version unawares. With `build` their images are built, to be compared.
- * @throws CliError `failed` where the former version runs because an update has failed.
+ * Warns about dependencies that `up` would change. A one-off does not update them, so a test could
+ * pass against the old version. With `build`, their images are rebuilt for the comparison.
+ *
+ * @throws CliError `failed` if the old version runs because an update failed
  */
 export async function checkOutdated(
   session: Session,
@@ -38,17 +41,17 @@ export async function checkOutdated(
     if (isBack || reason === "UpdateFailed") {
       throw new CliError(
         "failed",
-        `Nothing was run: the update of ${key} has failed, and ${isBack ? "was rolled back" : "is paused"}. Why: skein events ${key}\nMend it and deploy it again, or add --no-deps to run with what is there.`,
+        `Nothing was run: the update of ${key} failed and ${isBack ? "was rolled back" : "is paused"}. Why: skein events ${key}\nFix it and deploy again, or add --no-deps to run against the deployed version.`,
       );
     }
     if (!differing?.has(name)) continue;
     session.note(
-      `warning: ${key} is used as it is deployed, which is not what this folder has now. Only up changes it.\n`,
+      `warning: ${key} is used as deployed, which differs from this folder. Only up changes it.\n`,
     );
   }
 }
 
-/** Undefined where it is not known: what `up` would refuse need not keep the one-off from running. */
+/** Returns undefined if the comparison fails, which must not block the one-off. */
 async function differingOf(
   session: Session,
   manifest: Manifest,
@@ -64,7 +67,7 @@ async function differingOf(
   } catch (error) {
     signal.throwIfAborted();
     session.note(
-      `warning: what it depends on is used as it is deployed, and could not be compared with this folder: ${messageOf(error)}\n`,
+      `warning: dependencies are used as deployed, and could not be compared with this folder: ${messageOf(error)}\n`,
     );
     return undefined;
   }

@@ -9,7 +9,7 @@ import type { Abortable } from "../../lib/index.ts";
 import { systemClock } from "../../lib/io/system.ts";
 import { refuseOldDaemon } from "../session/too-old.ts";
 
-/** A console that carries files or a connection: no terminal, and no exit code. */
+/** An exec stream for raw bytes, used by `cp` and `port-forward`. It has no TTY or exit code. */
 export class ByteConsole implements AsyncDisposable {
   readonly #link: ConsoleLink;
   readonly #signal: AbortSignal;
@@ -22,7 +22,11 @@ export class ByteConsole implements AsyncDisposable {
     signal.addEventListener("abort", this.#abort, { once: true });
   }
 
-  /** Resolves when the other end is there. @throws ApiError with why it is not. */
+  /**
+   * Resolves once the remote end is ready.
+   *
+   * @throws ApiError if it cannot be opened
+   */
   static async open(
     client: ApiClient,
     request: ConsoleRequest,
@@ -40,10 +44,10 @@ export class ByteConsole implements AsyncDisposable {
     }
   }
 
-  /** All of it, and then that nothing more comes. Rejects with what reading it throws. */
+  /** Sends all bytes, then end of input. Rejects if reading `bytes` fails. */
   async send(bytes: AsyncIterable<Uint8Array>): Promise<void> {
     const wanted = { signal: this.#signal };
-    // Who no longer listens says why in the output.
+    // If the remote end stopped reading, it reports the reason in the output.
     const isSent = (frame: Parameters<ConsoleLink["send"]>[0]) =>
       this.#link.send(frame, wanted).then(
         () => true,
@@ -57,14 +61,14 @@ export class ByteConsole implements AsyncDisposable {
     await isSent({ kind: "input_end" });
   }
 
-  /** Ends where the output does; of a connection, that is before `ended`. */
+  /** Yields output until it ends. For a half-closed connection, that is before `ended` resolves. */
   async *output(): AsyncIterable<Uint8Array> {
     for (let frame = await this.#next(); frame.kind === "output"; frame = await this.#next()) {
       yield frame.bytes;
     }
   }
 
-  /** Resolves when the other end has all that was sent, and has nothing more to say. */
+  /** Resolves when the remote end has received everything and finished. */
   async ended(): Promise<void> {
     while (!this.#hasEnded) await this.#next();
   }
@@ -72,13 +76,13 @@ export class ByteConsole implements AsyncDisposable {
   async [Symbol.asyncDispose](): Promise<void> {
     this.#signal.removeEventListener("abort", this.#abort);
     if (this.#hasEnded) await this.#link.close();
-    else this.#link.abort(new Error("The console is no longer wanted."));
+    else this.#link.abort(new Error("The exec stream was closed."));
   }
 
   async #next() {
     const frame = await this.#link.next();
     if (frame === undefined)
-      throw new ApiError("unreachable", "The daemon went away before the end.");
+      throw new ApiError("unreachable", "The connection to the daemon was lost during the transfer.");
     this.#hasEnded = frame.kind === "error" || frame.kind === "exited";
     if (frame.kind === "error") throw new ApiError(frame.code, frame.message, frame);
     return frame;

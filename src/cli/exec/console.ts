@@ -1,3 +1,5 @@
+// Connects the local terminal to a process in a container: stdio, resizes, signals and exit code.
+
 import { spawnSync } from "node:child_process";
 import { fstatSync } from "node:fs";
 import type { Readable, Writable } from "node:stream";
@@ -15,32 +17,34 @@ import { systemClock } from "../../lib/io/system.ts";
 import { CliError } from "../session/cli-error.ts";
 import type { Session } from "../session/session.ts";
 
-/** As `docker` says that the command never ran, or that nobody knows how it ended. */
+/** As in `docker`: the command never ran, or its exit code is unknown. */
 export const ownFailureExitCode = 125;
 
-/** So many signals are handed on to a process; with the last of them this client goes. */
+/** The client exits on this many signals, in case the process ignores them. */
 const patience = 3;
 
-/** Where a person sits, or a script. */
+/** The client's standard streams. */
 export type Terminal = {
   readonly stdin: Readable;
   readonly stdout: Writable;
   readonly stderr: Writable;
 };
 
-/** @throws CliError `usage` when there is no terminal that a process could be given. */
+/** @throws CliError `usage` if stdin is not a TTY */
 export function requireTerminal({ stdin }: Terminal): void {
   if (stdin instanceof ReadStream && stdin.isTTY) return;
-  throw new CliError("usage", "There is no terminal here to pass on: leave -t out.");
+  throw new CliError("usage", "Standard input is not a terminal: leave -t out.");
 }
 
-/** Says that a command gets nothing of what is piped in here: it would work on nothing, and well. */
+/** Warns that piped input is ignored, since the command might succeed on empty input. */
 export function noteUnreadInput({ note }: Session): void {
   if (!isPipedIn()) return;
-  note("What is piped in here does not reach the command. To pass it on, add -i.\n");
+  note("Piped input does not reach the command. To pass it on, add -i.\n");
 }
 
-/** A file with something in it, or a pipe. Nobody means `/dev/null`, or what a script inherits. */
+/**
+ * Whether stdin is a pipe or a non-empty file, as opposed to `/dev/null` or an inherited socket.
+ */
 function isPipedIn(): boolean {
   try {
     const input = fstatSync(0);
@@ -50,7 +54,7 @@ function isPipedIn(): boolean {
   }
 }
 
-/** Joins this terminal with a process in a container until one of them ends. */
+/** Runs an exec session until the process or the client ends. */
 export async function runConsole(
   client: ApiClient,
   request: ConsoleRequest,
@@ -63,10 +67,10 @@ export async function runConsole(
   }: {
     readonly terminal: Terminal;
     readonly tty: boolean;
-    /** What this command hands on to the process instead of obeying it. */
+    /** Signals to forward to the process instead of handling them. */
     readonly signals?: readonly NodeJS.Signals[];
     readonly signal: AbortSignal;
-    /** The process is there: from now on it goes on without this client. */
+    /** Called once the process runs. From then on it outlives this client. */
     readonly onStart?: () => void;
   },
 ): Promise<ConsoleEnd> {
@@ -76,7 +80,7 @@ export async function runConsole(
   const either = AbortSignal.any([signal, over.signal]);
   const abort = () => link.abort(new CliError("interrupted", "Interrupted."));
   const failInput = (error: Error) =>
-    link.abort(new CliError("failed", `The input cannot be read (${error.message}).`));
+    link.abort(new CliError("failed", `Cannot read the input (${error.message}).`));
   signal.addEventListener("abort", abort, { once: true });
   const onResize = () => {
     const size = sizeOf(stdout);
@@ -89,7 +93,7 @@ export async function runConsole(
   let handedOn = 0;
   const handOn = (name: NodeJS.Signals) => {
     handedOn += 1;
-    // Nobody is there yet who could obey, or somebody does not want to.
+    // The process has not started, or keeps ignoring signals.
     if (!hasStarted || handedOn >= patience) abort();
     link.send({ kind: "signal", name }, { signal: either }).catch(() => undefined);
   };
@@ -102,7 +106,7 @@ export async function runConsole(
     if (tty) stdout.on("resize", onResize);
     if (request.stdin) {
       stdin.once("error", failInput);
-      // What cannot be read is told above; who no longer listens has said why in the output.
+      // Read errors are handled above. Send errors are reported in the output.
       void sendInput(stdin, link, either).catch(() => undefined);
     }
     return await showOutput(link, terminal, () => {
@@ -114,7 +118,7 @@ export async function runConsole(
     over.abort();
     for (const name of signals) process.off(name, handOn);
     stdout.off("resize", onResize);
-    // A read of it that is under way would keep this command from ending.
+    // A pending read of stdin would keep the process alive.
     if (request.stdin) stdin.destroy();
     await link.close();
     signal.removeEventListener("abort", abort);
@@ -139,10 +143,10 @@ async function showOutput(
         onReady();
         break;
       default:
-        throw new CliError("failed", `The daemon sent a frame of the kind ${frame.kind}.`);
+        throw new CliError("failed", `The daemon sent an unexpected frame of kind ${frame.kind}.`);
     }
   }
-  const message = "The daemon ended the console. What became of the command is not known.";
+  const message = "The daemon closed the exec session. The result of the command is unknown.";
   return { kind: "error", code: "unreachable", message };
 }
 
@@ -172,16 +176,16 @@ function sizeOf(stdout: Writable): ConsoleSize | undefined {
   return { columns: stdout.columns, rows: stdout.rows };
 }
 
-/** Every key goes to the process, Ctrl-C too; the undo gives the keys back. */
+/** Enables raw mode, so that even Ctrl-C reaches the process. Returns a function that undoes it. */
 export function makeRaw(stdin: Readable): () => void {
   if (!(stdin instanceof ReadStream)) return () => undefined;
   stdin.setRawMode(true);
-  // Node leaves a line feed to be made into two characters, which draws screens askew.
+  // Node keeps translating LF to CRLF, which garbles full-screen programs.
   spawnSync("stty", ["-opost"], { stdio: [stdin, "ignore", "ignore"] });
   return () => stdin.setRawMode(false);
 }
 
-/** Ends with the exit code of the process, and with 125 where there is none. */
+/** Sets the exit code to that of the remote process, or to 125 if there is none. */
 export async function passExitCode(
   session: Session,
   work: () => Promise<ConsoleEnd>,

@@ -1,3 +1,5 @@
+// Starts the one-off task of `skein run` or `skein once`, and attaches to it.
+
 import { setTimeout as sleep } from "node:timers/promises";
 import type { ConsoleEnd } from "../../api/contract/console/index.ts";
 import type { ServiceView, TaskView } from "../../api/contract/index.ts";
@@ -10,9 +12,9 @@ import type { Session } from "../session/session.ts";
 import { passExitCode, runConsole } from "./console.ts";
 
 const pollMs = 100;
-/** After this long what cannot be placed is said not to be. */
+/** A task that is still pending after this long is reported as unschedulable. */
 const pendingPatienceMs = 10_000;
-/** What the process gets instead of this client, as with `docker run`. */
+/** Signals that are forwarded to the process, as with `docker run`. */
 const handedOn = ["SIGINT", "SIGTERM", "SIGHUP", "SIGQUIT"] as const;
 
 type OneOff = { readonly namespace: string; readonly name: string };
@@ -23,13 +25,13 @@ type Launch = {
   readonly interactive: boolean;
   readonly rm: boolean;
   readonly submit: () => Promise<void>;
-  /** Follows the services that it waits for, and fails where they will not come so far. */
+  /** Waits for the dependencies, and rejects if one of them fails. */
   readonly dependencies?: ((session: Session) => Promise<unknown>) | undefined;
-  /** Says what may be behind an exit code other than 0. */
+  /** Prints possible causes of a nonzero exit code. */
   readonly afterFailure?: () => Promise<void>;
 };
 
-/** Submits a one-off, and stays with it: to its end and its exit code, or detached until it runs. */
+/** Submits a one-off and waits until it exits or, if detached, until it runs. */
 export async function launch(session: Session, oneOff: OneOff, how: Launch): Promise<void> {
   const start = async () => {
     await how.submit();
@@ -39,10 +41,10 @@ export async function launch(session: Session, oneOff: OneOff, how: Launch): Pro
     await passExitCode(session, async () => {
       await start();
       const end = await runHere(session, oneOff, how);
-      // The exit code counts for more than its explanation.
+      // A failure here must not mask the exit code.
       if (end.kind === "exited" && end.exitCode !== 0) {
         await how.afterFailure?.().catch((error: unknown) => {
-          session.note(`notice: how its dependencies are is not known: ${messageOf(error)}\n`);
+          session.note(`notice: cannot check its dependencies: ${messageOf(error)}\n`);
         });
       }
       return end;
@@ -57,7 +59,7 @@ export async function launch(session: Session, oneOff: OneOff, how: Launch): Pro
   session.print(session.output === "json" ? `${JSON.stringify(oneOff)}\n` : `${oneOff.name}\n`);
 }
 
-/** The scheduler says when they are far enough, by making the task, which waits for its client. */
+/** The scheduler creates the task once the dependencies are ready. It then waits for its client. */
 async function waitForDependencies(
   session: Session,
   oneOff: OneOff,
@@ -74,7 +76,7 @@ async function waitForDependencies(
   try {
     await Promise.race([untilPlaced(), dependencies({ ...session, signal })]);
   } catch (error) {
-    // It would run whenever they are mended, with nobody expecting it.
+    // Otherwise it would run unexpectedly once the dependencies are fixed.
     await removeQuietly(session, oneOff);
     session.signal.throwIfAborted();
     throw error;
@@ -83,14 +85,14 @@ async function waitForDependencies(
   }
 }
 
-/** With this terminal, to the end of the process. */
+/** Attaches this terminal until the process ends. */
 async function runHere(
   session: Session,
   oneOff: OneOff,
   { tty, interactive: stdin, rm }: Launch,
 ): Promise<ConsoleEnd> {
   const { client, signal, now } = session;
-  // A terminal that is handed to the process does not return to the margin by itself.
+  // A terminal in raw mode needs an explicit carriage return.
   const note = (line: string) => process.stderr.write(visible(line) + (tty ? "\r" : ""));
   using transfers = watchTransfers({ client, signal, now, note }, oneOff);
   let hasStarted = false;
@@ -100,7 +102,7 @@ async function runHere(
     end = await runConsole(
       client,
       { kind: "attach", taskId: taskId(task.id), stdin },
-      // Not the session's signal: what Ctrl-C means is for the process to decide.
+      // Do not use the session's signal: the process decides how to handle Ctrl-C.
       {
         terminal: process,
         tty,
@@ -114,15 +116,15 @@ async function runHere(
     );
     return end;
   } finally {
-    // What never ran leaves nothing behind. With --rm the cluster would clear up as well, some
-    // seconds later and also without this client.
+    // Remove a one-off that never started. With --rm the cluster would also remove it, but only
+    // some seconds later.
     if (!hasStarted || (rm && end?.kind === "exited")) await removeQuietly(session, oneOff);
     else if (end?.kind !== "exited")
-      session.note(`${oneOff.name} goes on. See: skein ps ${oneOff.namespace}/${oneOff.name}\n`);
+      session.note(`${oneOff.name} keeps running. See: skein ps ${oneOff.namespace}/${oneOff.name}\n`);
   }
 }
 
-/** The task of the one-off, once there is one that fits. */
+/** Polls until the one-off's task satisfies `matches`. */
 async function waitForTask(
   session: Session,
   { namespace, name }: OneOff,
@@ -153,7 +155,7 @@ function pendingText({ name, pending }: ServiceView): string {
 }
 
 async function removeQuietly(session: Session, params: OneOff): Promise<void> {
-  // Also after Ctrl-C.
+  // Use a separate signal, so that this also works after Ctrl-C.
   const signal = timeoutSignal(10_000);
   try {
     const query = { queue: "false" } as const;

@@ -8,7 +8,7 @@ import { makeRaw, runConsole } from "./console.ts";
 const bestShell = ["sh", "-c", "command -v bash >/dev/null && exec bash; exec sh"];
 const ctrlC = 0x03;
 
-/** A shell on the ordinary screen. Resolves with why there was none, or why it broke off. */
+/** Suspends the terminal UI and opens a shell in a task. Resolves with an error message, if any. */
 export async function openShell(
   { title, container, ...target }: ShellTarget,
   {
@@ -19,9 +19,9 @@ export async function openShell(
 ): Promise<string | undefined> {
   return await tty.lend(async (keys) => {
     const { stdin, stdout, stderr } = process;
-    stdout.write(visible(`A shell in ${title}. When it ends, the view comes back.\n`));
+    stdout.write(visible(`Shell in ${title}. Exit it to return to the UI.\n`));
     const restore = makeRaw(stdin);
-    // Until a shell is there to take it, Ctrl-C gives up waiting.
+    // Until the shell has started, Ctrl-C cancels the wait.
     const givenUp = new AbortController();
     const giveUp = (bytes: Buffer) => bytes.includes(ctrlC) && givenUp.abort();
     stdin.on("data", giveUp);
@@ -44,7 +44,7 @@ export async function openShell(
         },
       );
       if (end.kind === "error") return end.message;
-      // After a command, these are that command's.
+      // Once the user has typed something, these exit codes come from their command.
       const isMissing = end.kind === "exited" && [126, 127].includes(end.exitCode) && !hasTyped;
       return isMissing ? `The image of ${title} has no shell.` : undefined;
     } catch (error) {

@@ -1,26 +1,28 @@
+// Flags and argument parsers that several command groups share.
+
 import { type Command, Option } from "commander";
 
 export const noQueue = [
   "--no-queue",
-  "fail where there is no quorum, instead of waiting for one",
+  "fail without a quorum instead of queueing the change",
 ] as const;
 
-export const yes = ["-y, --yes", "do it without asking"] as const;
+export const yes = ["-y, --yes", "do not ask for confirmation"] as const;
 
-/** The flags of all commands that read manifests. */
+/** Adds the flags of commands that read manifests. */
 export function files(command: Command): Command {
   return projectFiles(command).option(
     "--allow-ignored",
-    "list what has no effect yet instead of refusing it",
+    "list unsupported keys instead of rejecting the file",
   );
 }
 
-/** These may also stand before the command's name, as with Compose. */
+/** Adds the project flags. As in Compose, they may also precede the command name. */
 export function projectFiles(command: Command): Command {
   return command
-    .option("-f, --file <FILE>", "the Compose file; may be given several times", collect)
-    .option("--env-file <FILE>", "variables for it, instead of those in .env", collect)
-    .option("--profile <NAME>", "run also the services of this profile; * for all", collect);
+    .option("-f, --file <FILE>", "the Compose file; repeatable", collect)
+    .option("--env-file <FILE>", "read variables from this file instead of .env", collect)
+    .option("--profile <NAME>", "also run the services of this profile; * for all", collect);
 }
 
 export function collect(value: string, before: readonly string[] | undefined): readonly string[] {
@@ -36,7 +38,7 @@ export function texts(value: unknown): readonly string[] {
 }
 
 export function onConflict(): Option {
-  const what = "what becomes of a file that the application has changed too";
+  const what = "how to handle a synced file that the application also changed";
   return new Option("--on-conflict <HOW>", what).choices(["keep", "overwrite"]);
 }
 
@@ -49,5 +51,5 @@ export const sync = ["--sync <PATH>", "copy this relative path into the cluster"
 
 export const noRegistryAuth = [
   "--no-registry-auth",
-  "do not hand your Docker logins for its images to the cluster",
+  "do not send your Docker logins to the cluster",
 ] as const;

@@ -3,26 +3,27 @@ import { client } from "../client-command.ts";
 
 const load = () => import("../commands/network/certificate.ts");
 
+/** Declares `skein certificate` and `skein ca`. */
 export function addCertificates(program: Command): void {
   const certificate = program
     .command("certificate")
-    .description("the certificates with which host names are served over HTTPS");
+    .description("manage the TLS certificates of ingress hosts");
   client(
-    certificate.command("ls").description("list them, and why a name has none"),
+    certificate.command("ls").description("list certificates, and why a host has none"),
     async (session) => (await load()).listCertificates(session),
   );
   client(
     certificate
       .command("renew")
-      .description("get a new one now, with a new key")
-      .argument("<HOST>", "as its rule has it"),
+      .description("renew a certificate now, with a new key")
+      .argument("<HOST>", "the host name as written in its ingress rule"),
     async (session, [host]) => (await load()).renewCertificate(session, String(host)),
   );
   client(
     program
       .command("ca")
-      .description("show how to trust the cluster's local authority")
-      .option("--pem", "print its certificate and nothing else"),
+      .description("show how to trust the cluster's local CA")
+      .option("--pem", "print only the CA certificate"),
     async (session, _, options) => (await load()).showAuthority(session, options),
   );
 }

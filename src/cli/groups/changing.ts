@@ -1,3 +1,5 @@
+// Declares `skein up`, `down`, `scale`, `restart`, `stop`, `start`, `rm` and `queue`.
+
 import { type Command, InvalidArgumentError, Option } from "commander";
 import { parseDuration } from "../../lib/units.ts";
 import { client } from "../client-command.ts";
@@ -22,10 +24,10 @@ const load = {
 
 const removeOrphans = [
   "--remove-orphans",
-  "remove also the namespace's services that are not in the file; jobs without a schedule stay",
+  "also remove the namespace's services that are not in the file, except unscheduled jobs",
 ] as const;
 
-/** In milliseconds. A bare number counts seconds, as in Compose. */
+/** Returns milliseconds. A bare number means seconds, as in Compose. */
 function parseWaitTimeout(text: string): number {
   const ms = parseDuration(/^\d+$/.test(text) ? `${text}s` : text);
   if (ms !== undefined) return ms;
@@ -36,20 +38,20 @@ function parseWaitTimeout(text: string): number {
 
 function addUp(program: Command): void {
   client(
-    files(program.command("up").description("run what a Compose file describes"))
-      .argument("[SERVICE...]", "only these, and what they depend on")
+    files(program.command("up").description("deploy the services of a Compose file"))
+      .argument("[SERVICE...]", "only these and their dependencies")
       .option("-d, --detach", "return when it is accepted")
-      .option("--wait", "return when all runs, also with -d")
+      .option("--wait", "wait until all services run, even with -d")
       .option(
         "--wait-timeout <DURATION>",
-        "give up waiting after so long; 60 means 60s",
+        "stop waiting after this long; 60 means 60s",
         parseWaitTimeout,
       )
-      .option("--no-deps", "leave out what the named services depend on")
-      .option("--scale <SERVICE=N>", "so many replicas, whatever the file says", collect)
-      .option("--force-recreate", "replace containers also where nothing has changed")
+      .option("--no-deps", "skip the dependencies of the named services")
+      .option("--scale <SERVICE=N>", "override the number of replicas in the file", collect)
+      .option("--force-recreate", "replace containers even if nothing has changed")
       .option(...removeOrphans)
-      .option("--with-registry-auth", "as in Swarm, and the default here")
+      .option("--with-registry-auth", "accepted as in Swarm; this is the default")
       .option(...noRegistryAuth)
       .option("--dry-run", "only show what would change")
       .addOption(onConflict())
@@ -59,9 +61,9 @@ function addUp(program: Command): void {
       .option("--share-storage", "let containers outside Skein keep writing to its data")
       .option(...yes)
       .option("--build", "build all images, not only those that are missing")
-      .option("--no-build", "build none")
+      .option("--no-build", "do not build images")
       .addOption(
-        new Option("--pull <WHEN>", "ask registries what tags stand for").choices([
+        new Option("--pull <WHEN>", "when to resolve tags against their registry").choices([
           "always",
           "missing",
           "never",
@@ -78,16 +80,16 @@ export function addChanging(program: Command): void {
     files(
       program
         .command("down")
-        .summary("remove what a Compose file describes")
+        .summary("remove the services of a Compose file")
         .description("remove the services of the Compose file; with -n alone, a whole namespace"),
     )
       .argument("[SERVICE...]", "only these")
       .option(
         "-v, --volumes",
-        "delete their own volumes too; not external, shared, delivered or plugins' ones",
+        "also delete their volumes, except external, shared, synced and plugin volumes",
       )
       .option(...removeOrphans)
-      .option("--if-deployed", "end with 0 also where there is nothing to remove")
+      .option("--if-deployed", "exit with 0 if there is nothing to remove")
       .option(...yes)
       .option(...noQueue),
     async (session, [names], options) => (await load.down()).down(session, options, texts(names)),
@@ -115,19 +117,18 @@ export function addChanging(program: Command): void {
   );
 }
 
-/** What changes nothing of a service's description. */
 function addSteering(program: Command): void {
   const actions = [
-    ["restart", "replace the containers of services by new ones, as an update does"],
-    ["stop", "stop services, which stay known and can be started again"],
-    ["start", "start services that were stopped"],
+    ["restart", "replace the containers of services, as in a rolling update"],
+    ["stop", "stop services without removing them"],
+    ["start", "start stopped services"],
   ] as const;
   for (const [action, description] of actions) {
     client(
       program
         .command(action)
         .description(description)
-        .argument("[SERVICE...]", "default: all of the project")
+        .argument("[SERVICE...]", "default: all services of the project")
         .option(...yes)
         .option("-d, --detach", "return when it is accepted")
         .option(...noQueue),
@@ -137,23 +138,22 @@ function addSteering(program: Command): void {
   }
 }
 
-/** Changes that wait for a quorum. */
 export function addQueue(program: Command): void {
   const queue = program
     .command("queue")
-    .description("changes that wait on a node for a quorum")
+    .description("manage changes that are queued until there is a quorum")
     .exitOverride();
-  client(queue.command("ls").description("list them"), async (session) =>
+  client(queue.command("ls").description("list queued changes"), async (session) =>
     (await load.queue()).listQueue(session),
   );
   client(
-    queue.command("cancel").description("take changes back").argument("<NUMBER...>"),
+    queue.command("cancel").description("cancel queued changes").argument("<NUMBER...>"),
     async (session, [numbers]) => (await load.queue()).cancelQueued(session, texts(numbers)),
   );
   client(
     queue
       .command("apply")
-      .description("make a refused change, also over what others have changed since")
+      .description("apply a rejected change, overwriting later changes")
       .argument("<NUMBER>"),
     async (session, [number]) => (await load.queue()).applyQueued(session, String(number)),
   );

@@ -1,16 +1,18 @@
+// Declares `skein completion` and the hidden `__complete` that its scripts call.
+
 import { Argument, type Command } from "commander";
 import { timeoutSignal } from "../../lib/io/system.ts";
 import { visible } from "../../lib/visible.ts";
 import { makeSession } from "../project/process-session.ts";
 
-/** Somebody has pressed Tab and can type nothing meanwhile. */
+/** Short, because the shell blocks while it waits for candidates. */
 const patienceMs = 1_000;
 
 export function addCompletion(program: Command): void {
   program
     .command("completion")
-    .description("print the script with which a shell completes on Tab")
-    .addArgument(new Argument("<SHELL>", "which shell").choices(["bash", "zsh", "fish"]))
+    .description("print a shell completion script")
+    .addArgument(new Argument("<SHELL>", "the shell").choices(["bash", "zsh", "fish"]))
     .addHelpText(
       "after",
       `

@@ -7,47 +7,47 @@ const load = {
   name: () => import("../commands/cluster/cluster-name.ts"),
 };
 
-/** Which cluster is meant. */
+/** Declares `skein ctx` and `skein cluster-name`. */
 export function addContexts(program: Command): void {
-  const ctx = program.command("ctx").description("the clusters that you work with").exitOverride();
+  const ctx = program.command("ctx").description("manage contexts: saved connections to clusters").exitOverride();
   offline(ctx.command("ls").description("list the contexts, not their tokens"), async (session) =>
     (await load.context()).listContexts(session),
   );
   offline(
-    ctx.command("show").description("print the name of the one that commands go to"),
+    ctx.command("show").description("print the name of the context in use"),
     async (session, _, options) => (await load.context()).showContext(session, options),
   );
   offline(
     ctx
       .command("use")
-      .description("have commands go there from now on")
-      .argument("<CONTEXT>", "local: the daemon of this machine"),
+      .description("switch to a context")
+      .argument("<CONTEXT>", "local: the daemon on this host"),
     async (session, [name]) => (await load.context()).useContext(session, String(name)),
   );
   offline(
     ctx
       .command("add")
-      .description("keep the hosts of a cluster, and a token for it, under a name")
+      .description("save a cluster's hosts and token as a context")
       .argument("<NAME>")
       .argument("<HOST...>", "HOST[:PORT] or ssh://USER@HOST, tried in this order")
-      .option("--token-file <FILE>", "a file that holds the token; or SKEIN_TOKEN")
-      .option("-n, --namespace <NAME>", "the namespace of commands that name none")
-      .option("--replace", "take the place of a context of that name"),
+      .option("--token-file <FILE>", "a file with the token; or set SKEIN_TOKEN")
+      .option("-n, --namespace <NAME>", "the default namespace")
+      .option("--replace", "replace an existing context of that name"),
     async (session, [name, hosts], options) =>
       (await load.context()).addContext(session, String(name), texts(hosts), options),
   );
   offline(
     ctx
       .command("rm")
-      .description("forget contexts; their tokens stay good")
+      .description("remove contexts; their tokens stay valid")
       .argument("<CONTEXT...>"),
     async (session, [names]) => (await load.context()).removeContexts(session, texts(names)),
   );
   client(
     program
       .command("cluster-name")
-      .description("show or set what the cluster is called")
-      .argument("[NAME]", "what `x-context` of a Compose file is compared with"),
+      .description("show or set the name of the cluster")
+      .argument("[NAME]", "checked against `x-context` in Compose files"),
     async (session, [name]) => (await load.name()).clusterName(session, text(name)),
   );
 }

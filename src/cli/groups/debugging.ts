@@ -5,24 +5,25 @@ import { collect, text } from "./arguments.ts";
 
 const load = () => import("../commands/observe/debug.ts");
 
+/** Declares `skein debug bundle` and `skein debug log-level`. */
 export function addDebugging(program: Command, version: string): void {
-  const debug = program.command("debug").description("find faults in Skein itself").exitOverride();
+  const debug = program.command("debug").description("debug Skein itself").exitOverride();
   client(
     debug
       .command("bundle")
-      .description("write one archive about all machines for a bug report, without secrets")
+      .description("collect diagnostics from all nodes for a bug report, without secrets")
       .argument("[FILE]", "default: skein-debug-TIME.tar.gz; - for standard output"),
     async (session, [file]) => (await load()).bundle(session, { file: text(file), version }),
   );
   client(
     debug
       .command("log-level")
-      .description("show or change how much daemons and their proxies log")
+      .description("show or change the log level of daemons and proxies")
       .addArgument(
-        new Argument("[LEVEL]", "usual: as each was started").choices([...logLevels, "usual"]),
+        new Argument("[LEVEL]", "usual: the level that each was started with").choices([...logLevels, "usual"]),
       )
-      .option("--node <NODE>", "only of this machine; may be given several times", collect)
-      .option("--for <DURATION>", "go back to the usual level after this long, such as 15m"),
+      .option("--node <NODE>", "only this node; repeatable", collect)
+      .option("--for <DURATION>", "revert to the usual level after this long, such as 15m"),
     async (session, [level], options) => (await load()).logLevel(session, text(level), options),
   );
 }

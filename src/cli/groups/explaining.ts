@@ -13,24 +13,24 @@ const load = {
 
 const values = [
   "--values",
-  "show also the values of variables, labels and commands, which may be secret",
+  "also show the values of variables, labels and commands, which may be secret",
 ] as const;
 
-/** What was decided and why, what would be, and the way back. */
+/** Declares `skein why`, `route`, `plan`, `history` and `rollback`. */
 export function addExplaining(program: Command): void {
   client(
     program
       .command("why")
-      .summary("why a task is where it is, or a call or a URL fails")
+      .summary("explain a task's placement, a connection or a URL")
       .description(
-        "why tasks are where they are, or wait; whether they reach a service; where a URL leads",
+        "explain why tasks are placed or pending, whether they reach a service, or how a URL is routed",
       )
       .argument("<SERVICE[.SLOT]|URL>")
-      .option("--at <TIME>", "as it was then: RFC 3339, 14:05, or -10m")
+      .option("--at <TIME>", "at a past time: RFC 3339, 14:05, or -10m")
       .addOption(
         new Option(
           "--to <NAME[:PORT]>",
-          "try a call from there, and say what stops it: db:5432, dns:53/udp",
+          "test a connection to this target and explain a failure: db:5432, dns:53/udp",
         ).conflicts("at"),
       ),
     async (session, [name], { at, to }) => {
@@ -48,23 +48,23 @@ export function addExplaining(program: Command): void {
   client(
     program
       .command("route")
-      .description("host names and paths that lead to services")
+      .description("show ingress routes")
       .command("ls")
-      .description("list them, with their certificates"),
+      .description("list routes with their certificates"),
     async (session) => (await load.route()).listRoutes(session),
   );
   client(
     files(
       program
         .command("plan")
-        .description("what a Compose file, or an event, would change; changes nothing"),
+        .description("preview the effect of a Compose file or a cluster event"),
     )
-      .option("--kill <NODE>", "suppose that a node fails for good", collect)
-      .option("--add-node <SIZE>", "suppose another machine, such as 4cpu/8g", collect)
-      .option("--scale <SERVICE=N>", "suppose another number of replicas", collect)
+      .option("--kill <NODE>", "simulate the permanent loss of a node", collect)
+      .option("--add-node <SIZE>", "simulate an additional node, such as 4cpu/8g", collect)
+      .option("--scale <SERVICE=N>", "simulate a different number of replicas", collect)
       .option(
         "--load <SERVICE=LOAD>",
-        "suppose requests at a time, CPUs or both: web=200, web=3cpu, web=200,3cpu",
+        "simulate concurrent requests, CPU load or both: web=200, web=3cpu, web=200,3cpu",
         collect,
       )
       .option("--exit-code", "exit with 10 when something would change")
@@ -77,7 +77,7 @@ export function addExplaining(program: Command): void {
   client(
     program
       .command("history")
-      .description("the revisions of a service")
+      .description("list the revisions of a service")
       .argument("<SERVICE>")
       .option(...values),
     async (session, [name], options) =>
@@ -86,12 +86,12 @@ export function addExplaining(program: Command): void {
   client(
     program
       .command("rollback")
-      .description("bring an earlier revision back")
+      .description("roll a service back to an earlier revision")
       .argument("<SERVICE>")
-      .option("--to <REV>", "the revision; default: the one before")
+      .option("--to <REV>", "the revision; default: the previous one")
       .option(
         "--unless-undone",
-        "do nothing where the last update was rolled back by itself, or REV runs",
+        "do nothing if the last update was rolled back automatically, or REV is current",
       )
       .option("-d, --detach", "return when it is accepted")
       .option(...noQueue),

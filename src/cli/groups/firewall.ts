@@ -4,31 +4,32 @@ import { collect } from "./arguments.ts";
 
 const load = () => import("../commands/network/firewall.ts");
 
+/** Declares `skein firewall` and its subcommands. */
 export function addFirewall(program: Command): void {
   const firewall = program
     .command("firewall")
-    .description("close all ports of this machine but SSH, the cluster's and published ones");
+    .description("close all host ports but SSH, cluster and published ports");
   client(
-    firewall.command("status").description("show whether it is on, and what it leaves open"),
+    firewall.command("status").description("show whether the firewall is on, and its open ports"),
     async (session) => (await load()).askFirewall(session, "getFirewall"),
   );
   client(
     firewall
       .command("enable")
-      .description("turn it on, or replace its exceptions; for a minute, unless confirmed")
-      .option("--allow <PORTS>", "leave open as well: 9100, 60000-61000/udp", collect)
+      .description("enable it or replace its exceptions; reverts after a minute unless confirmed")
+      .option("--allow <PORTS>", "additional ports to open: 9100, 60000-61000/udp", collect)
       .option(
         "--trust <SOURCE>",
-        "let in all from a network or interface: 10.0.0.0/24, wg0",
+        "allow all traffic from a network or interface: 10.0.0.0/24, wg0",
         collect,
       ),
     async (session, _, options) => (await load()).enableFirewall(session, options),
   );
   client(
-    firewall.command("confirm").description("keep the rules that are being tried"),
+    firewall.command("confirm").description("keep the rules that await confirmation"),
     async (session) => (await load()).askFirewall(session, "confirmFirewall"),
   );
-  client(firewall.command("disable").description("remove its rules"), async (session) =>
+  client(firewall.command("disable").description("remove the firewall rules"), async (session) =>
     (await load()).askFirewall(session, "disableFirewall"),
   );
 }

@@ -8,42 +8,42 @@ const load = {
   pull: () => import("../commands/images/pull.ts"),
 };
 
-/** What makes images, and moves them between machines. */
+/** Declares `skein build`, `pull` and `image`. */
 export function addImages(program: Command): void {
   client(
     files(
-      program.command("build").description("build the images of a Compose file, on this machine"),
+      program.command("build").description("build the images of a Compose file on this host"),
     )
       .argument("[SERVICE...]")
-      .option("--build-arg <NAME[=VALUE]>", "a value for ARG; may be given several times", collect)
-      .option("--no-cache", "make every step anew")
-      .option("--pull", "pull base images although they are there")
-      .option("-q, --quiet", "show the steps only of a build that fails"),
+      .option("--build-arg <NAME[=VALUE]>", "a value for ARG; repeatable", collect)
+      .option("--no-cache", "do not use the build cache")
+      .option("--pull", "always pull base images")
+      .option("-q, --quiet", "show build output only on failure"),
     async (session, [names], options) => (await load.build()).build(session, texts(names), options),
   );
   client(
     files(
       program
         .command("pull")
-        .description("ask registries for newer images; exits with 10 if there are any"),
+        .description("check for newer images; exits with 10 if there are any"),
     )
       .argument("[SERVICE...]")
-      .option("--ignore-pull-failures", "do not fail where a registry cannot be asked"),
+      .option("--ignore-pull-failures", "do not fail if a registry cannot be queried"),
     async (session, [names], options) => (await load.pull()).pull(session, texts(names), options),
   );
   const image = program
     .command("image")
-    .description("see, spread and clean up the machines' images");
+    .description("list, distribute and prune images");
   client(
-    image.command("ls").description("list the images of services, and where they are"),
+    image.command("ls").description("list the images of services, and their nodes"),
     async (session) => (await load.image()).listImages(session),
   );
   client(
     image
       .command("push")
-      .description("bring an image to all machines, without a registry")
+      .description("distribute an image to all nodes, without a registry")
       .argument("<IMAGE>")
-      .option("--to <NODE>", "only to this one; may be given several times", collect),
+      .option("--to <NODE>", "only to this node; repeatable", collect),
     async (session, [name], options) =>
       (await load.image()).pushImage(session, String(name), options),
   );
@@ -51,9 +51,9 @@ export function addImages(program: Command): void {
     image
       .command("prune")
       .description(
-        "remove the images that Skein brought and neither a service nor a rollback needs",
+        "remove the images that Skein fetched or built and no service or rollback needs",
       )
-      .option("--dry-run", "only show what would go")
+      .option("--dry-run", "only show what would be removed")
       .option(...yes),
     async (session, _, options) => (await load.image()).pruneImages(session, options),
   );

@@ -5,8 +5,9 @@ const load = {
   jobs: () => import("../commands/tasks/jobs.ts"),
 };
 
+/** Declares `skein job` and `skein cron`. */
 export function addJobs(program: Command): void {
-  const job = program.command("job").description("services that run to their end").exitOverride();
+  const job = program.command("job").description("manage jobs: services that run to completion").exitOverride();
   client(job.command("ls").description("list jobs"), async (session) =>
     (await load.jobs()).listJobs(session, { onlyScheduled: false }),
   );
@@ -14,10 +15,10 @@ export function addJobs(program: Command): void {
     job.command("runs").description("list the runs of a job").argument("<NAME>"),
     async (session, [name]) => (await load.jobs()).listRuns(session, String(name)),
   );
-  trigger(job.command("run").description("start a job now and wait for its end"), {
+  trigger(job.command("run").description("start a job now and wait for it"), {
     onlyScheduled: false,
   });
-  const cron = program.command("cron").description("jobs on a schedule").exitOverride();
+  const cron = program.command("cron").description("manage scheduled jobs").exitOverride();
   client(cron.command("ls").description("list schedules"), async (session) =>
     (await load.jobs()).listJobs(session, { onlyScheduled: true }),
   );
@@ -25,11 +26,11 @@ export function addJobs(program: Command): void {
     onlyScheduled: true,
   });
   client(
-    cron.command("suspend").description("start nothing for now").argument("<NAME>"),
+    cron.command("suspend").description("suspend a schedule").argument("<NAME>"),
     async (session, [name]) => (await load.jobs()).suspendSchedule(session, String(name), true),
   );
   client(
-    cron.command("resume").description("go on with a schedule").argument("<NAME>"),
+    cron.command("resume").description("resume a schedule").argument("<NAME>"),
     async (session, [name]) => (await load.jobs()).suspendSchedule(session, String(name), false),
   );
 }

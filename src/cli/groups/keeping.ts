@@ -10,35 +10,35 @@ const load = {
 
 const passphrase = [
   "--passphrase-file <FILE>",
-  "holds the passphrase for secrets and logins; or SKEIN_BACKUP_PASSPHRASE",
+  "a file with the passphrase for secrets and logins; or set SKEIN_BACKUP_PASSPHRASE",
 ] as const;
 
-/** What keeps the agreed state safe. */
+/** Declares `skein voters`, `backup`, `restore` and `recover`. */
 export function addKeeping(program: Command): void {
   client(
     program
       .command("voters")
-      .description("show or set how many nodes vote at most")
+      .description("show or set the maximum number of Raft voters")
       .argument("[COUNT]", "1, 3, 5 or 7"),
     async (session, [count]) => (await load.voters()).voters(session, text(count)),
   );
   client(
     program
       .command("backup")
-      .description("write what the cluster agreed to run to a file")
+      .description("save the cluster's desired state to a file")
       .argument("<FILE>", "- for standard output")
       .option(...passphrase),
     async (session, [file], options) => {
-      // Not refused: a scheduled backup must not stop over a flag that it has always had.
+      // Only warn: an existing scheduled backup must not start failing because of this flag.
       if (options.namespace !== undefined)
-        session.note("warning: a backup has all namespaces; -n has no effect on it\n");
+        session.note("warning: a backup covers all namespaces; -n has no effect on it\n");
       await (await load.backup()).backup(session, String(file), options);
     },
   );
   clusterWide(
     program
       .command("restore")
-      .description("run in this cluster what a backup describes")
+      .description("restore a backup into this cluster")
       .argument("<FILE>")
       .option(...passphrase)
       .option("-d, --detach", "return when it is accepted"),
@@ -48,8 +48,8 @@ export function addKeeping(program: Command): void {
   client(
     program
       .command("recover")
-      .summary("go on after most of the voters were lost for good")
-      .description("go on with the survivors after a majority of the voters was lost for good")
+      .summary("recover from a permanent loss of quorum")
+      .description("continue with the surviving nodes after a permanent loss of quorum")
       .option(...yes),
     async (session, _, options) => (await load.recover()).recover(session, options),
   );

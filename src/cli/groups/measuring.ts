@@ -9,34 +9,34 @@ const load = {
 
 const orders = ["name", "cpu", "memory", "network", "throttled", "requests", "failures", "latency"];
 
-/** What is used, and what is asked for. */
+/** Declares `skein top` and `skein prometheus`. */
 export function addMeasuring(program: Command): void {
   client(
     program
       .command("top")
-      .summary("what tasks, services and machines use; requests of routes")
+      .summary("show resource usage and request metrics")
       .description(
-        "what tasks, services and machines use, and the requests of routes: of the last 10 s, live on a terminal",
+        "show metrics of tasks, services, nodes or routes over the last 10 s; live on a terminal",
       )
       .argument(
         "[SERVICE|NODE|LIST...]",
-        "first the list: tasks (default), services, nodes or routes; then whose rows it shows",
+        "the list: tasks (default), services, nodes or routes; then names to filter by",
       )
-      .addOption(new Option("--sort <BY>", "the most first").choices(orders).default("name"))
-      .addOption(new Option("--once", "print once, also on a terminal").conflicts("watch"))
-      .option("-w, --watch", "print again whenever the figures change, also into a pipe")
-      .option("--here", "only of the project in this folder")
-      .option("-A, --all-namespaces", "of all namespaces, whatever SKEIN_NAMESPACE says"),
+      .addOption(new Option("--sort <BY>", "sort order, highest first").choices(orders).default("name"))
+      .addOption(new Option("--once", "print once, even on a terminal").conflicts("watch"))
+      .option("-w, --watch", "print again whenever the metrics change, even to a pipe")
+      .option("--here", "only the project in this folder")
+      .option("-A, --all-namespaces", "include all namespaces, ignoring SKEIN_NAMESPACE"),
     async (session, [words], options) => (await load.top()).top(session, texts(words), options),
   );
   clusterWide(
     program
       .command("prometheus")
-      .summary("let a Prometheus scrape all machines")
+      .summary("set up Prometheus to scrape all nodes")
       .description(
-        "write the files with which a Prometheus finds all machines and reads their metrics, and nothing else",
+        "write the scrape job, CA certificate and metrics-only token for Prometheus",
       )
-      .argument("<DIR>", "where they are written; it is made if it is not there")
+      .argument("<DIR>", "the output folder; created if missing")
       .option("--ttl <DURATION>", "how long its token is valid", "365d"),
     async (session, [folder], options) =>
       (await load.prometheus()).prometheus(session, String(folder), options),

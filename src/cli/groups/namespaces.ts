@@ -7,32 +7,33 @@ const load = {
   owner: () => import("../commands/cluster/owner.ts"),
 };
 
+/** Declares `skein ns` and `skein owner`. */
 export function addNamespaces(program: Command): void {
   const namespace = program
     .command("ns")
-    .description("namespaces, and what they may have")
+    .description("manage namespaces and their quotas")
     .exitOverride();
   client(
-    namespace.command("ls").description("list them; with -n this one"),
+    namespace.command("ls").description("list namespaces; with -n only that one"),
     async (session, _, options) => (await load.namespace()).listNamespaces(session, options),
   );
   client(
     namespace
       .command("quota")
-      .description("show or set how much a namespace may have; takes the place of what was set")
+      .description("show or replace the quota of a namespace")
       .argument("<NAMESPACE>")
-      .option("--cpus <N>", "CPUs that its tasks reserve together")
-      .option("--memory <SIZE>", "memory that they reserve, such as 8g")
-      .option("--tasks <N>", "how many tasks")
-      .option("--services <N>", "how many services")
-      .option("--none", "no limits any more"),
+      .option("--cpus <N>", "total CPUs that its tasks may reserve")
+      .option("--memory <SIZE>", "total memory that they may reserve, such as 8g")
+      .option("--tasks <N>", "maximum number of tasks")
+      .option("--services <N>", "maximum number of services")
+      .option("--none", "remove the quota"),
     async (session, [name], options) =>
       (await load.namespace()).namespaceQuota(session, String(name), options),
   );
   client(
     namespace
       .command("rm")
-      .description("remove all that is in a namespace, on every machine; data of volumes stays")
+      .description("remove all services of a namespace; volume data is kept")
       .argument("<NAMESPACE>")
       .option(...noQueue)
       .option(...yes),
@@ -45,11 +46,11 @@ export function addNamespaces(program: Command): void {
 function addOwners(program: Command): void {
   const owner = program
     .command("owner")
-    .description("which namespace owns a name or a port")
+    .description("manage which namespace owns a name or a port")
     .exitOverride();
   const kind = ["<KIND>", "volume, secret, config, network, image, port, host or dns"] as const;
   client(
-    owner.command("ls").description("list what namespaces own, also while they are down"),
+    owner.command("ls").description("list what namespaces own, even while they are down"),
     async (session) => (await load.owner()).listOwners(session),
   );
   client(

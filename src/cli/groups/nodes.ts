@@ -8,29 +8,30 @@ const load = {
   see: () => import("../commands/observe/see.ts"),
 };
 
+/** Declares `skein node` and its subcommands. */
 export function addNodes(program: Command): void {
-  const node = program.command("node").description("machines of the cluster").exitOverride();
-  client(node.command("ls").description("list the machines"), async (session) =>
+  const node = program.command("node").description("manage the nodes of the cluster").exitOverride();
+  client(node.command("ls").description("list nodes"), async (session) =>
     (await load.see()).listNodes(session),
   );
   client(
     node
       .command("rm")
-      .description("remove machines for good; they return only by joining with a token")
+      .description("remove nodes permanently; they can return only by joining with a token")
       .argument("<NODE...>")
-      .option("--force", "also one that is gone, or still has tasks: they start elsewhere")
+      .option("--force", "even if it is unreachable or has tasks, which start elsewhere")
       .option(...yes),
     async (session, [names], options) =>
       (await load.change()).removeNodes(session, texts(names), options),
   );
   client(
-    node.command("inspect").description("show all that is known of a machine").argument("<NODE>"),
+    node.command("inspect").description("show the details of a node").argument("<NODE>"),
     async (session, [name]) => (await load.node()).inspectNode(session, String(name)),
   );
   client(
     node
       .command("label")
-      .description("give a machine labels for placement, or take them away")
+      .description("add or remove a node's placement labels")
       .argument("<NODE>")
       .argument("<NAME=VALUE|NAME-...>"),
     async (session, [name, changes]) =>
@@ -39,15 +40,15 @@ export function addNodes(program: Command): void {
   client(
     node
       .command("drain")
-      .description("move everything off a machine and give it no work")
+      .description("move all tasks off a node and schedule no new ones on it")
       .argument("<NODE>")
-      .option("--wait <DURATION>", "give up waiting after this long; the drain goes on")
-      .option("-d, --detach", "return when it is agreed"),
+      .option("--wait <DURATION>", "stop waiting after this long; the drain continues")
+      .option("-d, --detach", "return when it is committed"),
     async (session, [name], options) =>
       (await load.node()).drainNode(session, String(name), options),
   );
   client(
-    node.command("resume").description("give a drained machine work again").argument("<NODE>"),
+    node.command("resume").description("schedule tasks on a drained node again").argument("<NODE>"),
     async (session, [name]) => (await load.node()).resumeNode(session, String(name)),
   );
 }

@@ -4,16 +4,17 @@ import { client } from "../client-command.ts";
 const load = () => import("../commands/images/registry.ts");
 const server = ["[REGISTRY]", "HOST[:PORT]", "docker.io"] as const;
 
+/** Declares `skein registry login`, `ls` and `logout`. */
 export function addRegistries(program: Command): void {
   const registry = program
     .command("registry")
-    .description("logins with which all machines pull private images");
+    .description("manage the logins that nodes use to pull private images");
   client(
     registry
       .command("login")
-      .description("store a login, sealed; with -n for that namespace alone")
+      .description("store an encrypted login; with -n only for that namespace")
       .argument(...server)
-      .option("-u, --username <NAME>", "default: the login that Docker has here")
+      .option("-u, --username <NAME>", "default: your local Docker login")
       .option("--password-stdin", "read the password or token from standard input"),
     async (session, [address], options) => (await load()).logIn(session, String(address), options),
   );

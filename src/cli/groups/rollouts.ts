@@ -1,3 +1,5 @@
+// Declares `skein rollout` and `skein promote`.
+
 import type { Command } from "commander";
 import { client } from "../client-command.ts";
 import { yes } from "./arguments.ts";
@@ -7,29 +9,28 @@ const load = {
   rollout: () => import("../commands/deploy/rollout.ts"),
 };
 
-/** The way of a new revision to all replicas. */
 export function addRollouts(program: Command): void {
-  const rollout = program.command("rollout").description("updates under way").exitOverride();
+  const rollout = program.command("rollout").description("follow, pause or resume rollouts").exitOverride();
   client(
     rollout
       .command("status")
-      .description("follow an update to its end; fails if it was rolled back or halted")
-      .argument("[SERVICE...]", "default: those of the project")
-      .option("--wait <DURATION>", "give up waiting after this long; the update goes on"),
+      .description("wait for a rollout; fails if it was rolled back or paused")
+      .argument("[SERVICE...]", "default: all services of the project")
+      .option("--wait <DURATION>", "stop waiting after this long; the rollout continues"),
     async (session, [names], options) =>
       (await load.rollout()).awaitRollout(session, names as string[], options),
   );
   client(
     rollout
       .command("pause")
-      .description("halt an update: old and new tasks stay as they are")
+      .description("pause a rollout: old and new tasks stay as they are")
       .argument("<SERVICE>"),
     async (session, [name]) => (await load.rollout()).pauseRollout(session, String(name)),
   );
   client(
     rollout
       .command("resume")
-      .description("let an update that was paused go on")
+      .description("resume a paused rollout")
       .argument("<SERVICE>")
       .option("-d, --detach", "return when it is accepted"),
     async (session, [name], options) =>
@@ -41,11 +42,11 @@ export function addPromotion(program: Command): void {
   client(
     program
       .command("promote")
-      .description("run in another namespace what runs in this one, to the digest")
+      .description("deploy a service's exact image in another namespace")
       .argument("<SERVICE>")
-      .option("--to <NS>", "the namespace that it is for")
-      .option("--from <NS>", "the namespace that it is in")
-      .option("--all", "take over its environment and limits too, not only its image")
+      .option("--to <NS>", "the target namespace")
+      .option("--from <NS>", "the source namespace")
+      .option("--all", "also copy its environment and limits, not only its image")
       .option(...yes)
       .option("--dry-run", "only show what would change")
       .option("-d, --detach", "return when it is accepted"),

@@ -1,3 +1,5 @@
+// Declares `skein exec`, `run`, `once`, `cp` and `port-forward`.
+
 import type { Command } from "commander";
 import { client } from "../client-command.ts";
 import { collect, files, noRegistryAuth, texts, yes } from "./arguments.ts";
@@ -10,22 +12,21 @@ const load = {
   run: () => import("../commands/tasks/run.ts"),
 };
 
-/** What joins a terminal with a container. */
 export function addRunning(program: Command): void {
-  // What follows the service belongs to the command, also where it looks like a flag.
+  // Everything after the service belongs to the command, even if it looks like a flag.
   program.enablePositionalOptions();
   client(
     program
       .command("exec")
-      .description("run a command in a container of a service, wherever it runs")
+      .description("run a command in a service's container, on any node")
       .passThroughOptions()
-      .argument("<SERVICE[/TASK]>", "its first task that runs, or web.3, web/3, web/ID")
+      .argument("<SERVICE[/TASK]>", "its first running task, or web.3, web/3, web/ID")
       .argument("<COMMAND...>")
-      .option("-i, --interactive", "pass on what is typed or piped in here")
-      .option("-t, --tty", "give it a terminal; at a terminal, -it is the default")
-      .option("-T, --no-terminal", "give it none, and pass on what is piped in")
-      .option("-e, --env <NAME[=VALUE]>", "set a variable; may be given several times", collect)
-      .option("-w, --workdir <DIR>", "the folder to run it in")
+      .option("-i, --interactive", "forward standard input")
+      .option("-t, --tty", "allocate a TTY; on a terminal, -it is the default")
+      .option("-T, --no-terminal", "allocate no TTY, and forward piped input")
+      .option("-e, --env <NAME[=VALUE]>", "set an environment variable; repeatable", collect)
+      .option("-w, --workdir <DIR>", "the working directory")
       .option("-u, --user <USER[:GROUP]>", "the user to run it as")
       .option("-c, --container <NAME>", "which container of the task")
       .hook("preAction", takeFlagsBehindService),
@@ -35,31 +36,31 @@ export function addRunning(program: Command): void {
   client(
     program
       .command("run")
-      .description("run an image once, with this terminal; with -d in the background")
+      .description("run an image once, attached or with -d in the background")
       .passThroughOptions()
       .argument("<IMAGE>")
-      .argument("[COMMAND...]", "all that follows the image, also what looks like a flag")
+      .argument("[COMMAND...]", "everything after the image, even if it looks like a flag")
       .option("-d, --detach", "print its name once it runs")
-      .option("--rm", "remove it after it has ended, whether this client is there or not")
-      .option("-i, --interactive", "pass on what is typed or piped in here")
-      .option("-t, --tty", "give it a terminal")
+      .option("--rm", "remove it when it exits, even if this client disconnects")
+      .option("-i, --interactive", "forward standard input")
+      .option("-t, --tty", "allocate a TTY")
       .option(...noRegistryAuth)
-      .option("--name <NAME>", "the service's name; default: made from the image's")
-      .option("-e, --env <NAME[=VALUE]>", "set a variable; may be given several times", collect)
+      .option("--name <NAME>", "the service name; default: derived from the image")
+      .option("-e, --env <NAME[=VALUE]>", "set an environment variable; repeatable", collect)
       .option("--env-file <FILE>", "variables from a file", collect)
-      .option("-v, --volume <VOLUME:PATH>", "a volume, or a folder of the machine", collect)
-      .option("-p, --publish <PORT:PORT>", "a port that answers on every node", collect)
+      .option("-v, --volume <VOLUME:PATH>", "mount a volume or a host folder", collect)
+      .option("-p, --publish <PORT:PORT>", "publish a port on every node", collect)
       .option(
         "--network <NAME>",
-        "a network to be on, such as shop_back; or host, or none",
+        "a network to join, such as shop_back; or host, or none",
         collect,
       )
-      .option("-w, --workdir <DIR>", "the folder to run it in")
+      .option("-w, --workdir <DIR>", "the working directory")
       .option("-u, --user <USER[:GROUP]>", "the user to run it as")
-      .option("--entrypoint <PROGRAM>", "what to run instead of the image's own")
-      .option("--cpus <N>", "processors that it gets and may use")
-      .option("-m, --memory <SIZE>", "memory that it gets and may use, such as 256m")
-      .option("--constraint <RULE>", "where it may run, such as node.hostname==n1", collect)
+      .option("--entrypoint <PROGRAM>", "override the image's entrypoint")
+      .option("--cpus <N>", "CPU reservation and limit")
+      .option("-m, --memory <SIZE>", "memory reservation and limit, such as 256m")
+      .option("--constraint <RULE>", "a placement constraint, such as node.hostname==n1", collect)
       .option("--restart <POLICY>", "no, on-failure[:N], always or unless-stopped", "no"),
     async (session, [image, command], options) =>
       (await load.run()).run(session, String(image), texts(command), options),
@@ -77,57 +78,58 @@ function addOnce(program: Command): void {
       .passThroughOptions()
       .argument("<SERVICE>", "deployed or not, and of any profile")
       .argument("[COMMAND...]", "default: the service's own")
-      .option("-d, --detach", "print its name once it runs; it stays for its logs")
-      .option("--rm", "remove it after it has ended, also with -d")
-      .option("-t, --tty", "give it a terminal; at a terminal, that is the default")
-      .option("-T, --no-terminal", "give it none")
-      .option("--no-stdin", "pass on nothing of what is typed or piped in here")
-      .option("--no-deps", "do not start, or wait for, what it depends on")
-      .option("--build", "build its image, also if there is one")
+      .option("-d, --detach", "print its name once it runs; it is kept for its logs")
+      .option("--rm", "remove it when it exits, even with -d")
+      .option("-t, --tty", "allocate a TTY; the default on a terminal")
+      .option("-T, --no-terminal", "allocate no TTY")
+      .option("--no-stdin", "do not forward standard input")
+      .option("--no-deps", "do not start or wait for its dependencies")
+      .option("--build", "build its image even if it exists")
       .option(...noRegistryAuth)
       .option(...yes)
-      .option("--name <NAME>", "default: made from the service's")
-      .option("-e, --env <NAME[=VALUE]>", "set a variable; may be given several times", collect)
-      .option("-v, --volume <SOURCE:PATH>", "one more mount, as in the file", collect)
-      .option("-w, --workdir <DIR>", "the folder to run it in")
+      .option("--name <NAME>", "default: derived from the service name")
+      .option("-e, --env <NAME[=VALUE]>", "set an environment variable; repeatable", collect)
+      .option("-v, --volume <SOURCE:PATH>", "an additional mount, written as in the file", collect)
+      .option("-w, --workdir <DIR>", "the working directory")
       .option("-u, --user <USER[:GROUP]>", "the user to run it as")
-      .option("--entrypoint <PROGRAM>", "what to run instead of the service's own"),
+      .option("--entrypoint <PROGRAM>", "override the service's entrypoint"),
     async (session, [name, command], options) =>
       (await load.once()).once(session, String(name), texts(command), options),
   );
 }
 
-/** What joins this machine's files and ports with those of a container. */
 export function addReaching(program: Command): void {
   client(
     program
       .command("cp")
-      .summary("copy files to or from a container, wherever it is")
-      .description("copy files to or from a container, running or ended, as docker cp does")
-      .argument("<FROM>", "SERVICE:PATH, web.2:PATH, a path here, or - for a tar archive")
+      .summary("copy files to or from a container, on any node")
+      .description("copy files to or from a running or exited container, like docker cp")
+      .argument("<FROM>", "SERVICE:PATH, web.2:PATH, a local path, or - for a tar archive")
       .argument("<TO>", "the same; one of the two is in a container")
-      .option("-a, --archive", "keep owners; else files are root's there, and yours here")
-      .option("-L, --follow-link", "where FROM is a link, copy what it points to")
-      .option("--all", "to every task of the service that runs, not only the first")
+      .option("-a, --archive", "keep owners; by default root owns uploads and you own downloads")
+      .option("-L, --follow-link", "if FROM is a link, copy its target")
+      .option("--all", "copy to every running task of the service, not only the first")
       .option("-c, --container <NAME>", "which container of the task")
-      .option("--here", "only of the project in this folder")
-      .option("-q, --quiet", "do not say what was copied"),
+      .option("--here", "only the project in this folder")
+      .option("-q, --quiet", "do not print what was copied"),
     async (session, [from, to], options) =>
       (await load.cp()).cp(session, String(from), String(to), options),
   );
   client(
     program
       .command("port-forward")
-      .description("reach ports of a task from this machine, published or not")
-      .argument("<SERVICE[/TASK]>", "its first task that runs, or web.3; then what replaces it")
-      .argument("<PORT...>", "8080:80 is 8080 here and 80 there; 80 is both; :80 any free one here")
-      .option("--address <ADDR>", "where to listen, with commas between; default: localhost"),
+      .description("forward local ports to a task, published or not")
+      .argument("<SERVICE[/TASK]>", "its first running task, or web.3; then its replacement")
+      .argument("<PORT...>", "8080:80 is LOCAL:REMOTE; 80 is both; :80 picks a free local port")
+      .option("--address <ADDR>", "comma-separated listen addresses; default: localhost"),
     async (session, [name, ports], options) =>
       (await load.portForward()).portForward(session, String(name), texts(ports), options),
   );
 }
 
-/** As in `exec web -it -- sh`: no program's name begins with a dash. */
+/**
+ * Parses flags after the service, as in `exec web -it -- sh`. No program name starts with a dash.
+ */
 function takeFlagsBehindService(exec: Command): void {
   const { operands, unknown } = exec.parseOptions([...texts(exec.processedArgs[1])]);
   if (unknown.length > 0) exec.error(`error: unknown option '${unknown[0]}'`);

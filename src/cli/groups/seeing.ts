@@ -11,15 +11,16 @@ const load = {
   see: () => import("../commands/observe/see.ts"),
 };
 
-const here = ["--here", "only of the project in this folder"] as const;
-const quiet = ["-q, --quiet", "only their names, as other commands take them"] as const;
+const here = ["--here", "only the project in this folder"] as const;
+const quiet = ["-q, --quiet", "print only names, for use in other commands"] as const;
 
+/** Declares `skein status`, `doctor`, `ls`, `ps`, `inspect`, `logs` and `events`. */
 export function addSeeing(program: Command): void {
-  client(program.command("status").description("how the cluster is"), async (session) =>
+  client(program.command("status").description("show the cluster's health and alerts"), async (session) =>
     (await load.status()).status(session),
   );
   client(
-    program.command("doctor").description("test the machines and the links between them"),
+    program.command("doctor").description("check the nodes and the links between them"),
     async (session) => (await load.doctor()).doctor(session),
   );
   client(
@@ -43,22 +44,22 @@ export function addSeeing(program: Command): void {
     program
       .command("inspect")
       .alias("describe")
-      .description("a service, task or machine: settings, state, events")
-      .argument("<OBJECT>", "a service, a task such as web.2, or a machine"),
+      .description("show the details of a service, task or node")
+      .argument("<OBJECT>", "a service, a task such as web.2, or a node"),
     async (session, [name]) => (await load.inspect()).inspect(session, String(name)),
   );
   addLogs(program);
   client(
     program
       .command("events")
-      .description("what happened in the cluster, and why")
+      .description("list cluster events")
       .argument("[OBJECT...]", "a service, a task such as web.2, or node/NAME")
-      .option("-f, --follow", "go on as more happens")
+      .option("-f, --follow", "stream new events")
       .option("--since <TIME>", "not older than this: 2h, 14:05, or RFC 3339")
-      .option("--reason <REASON>", "only of this reason; may be given several times", collect)
+      .option("--reason <REASON>", "only events with this reason; repeatable", collect)
       .option("--type <TYPE>", "only Normal or only Warning")
       .option("--tail <N>", "only the newest N")
-      .option("-A, --all-namespaces", "of all namespaces, whatever SKEIN_NAMESPACE says"),
+      .option("-A, --all-namespaces", "include all namespaces, ignoring SKEIN_NAMESPACE"),
     async (session, [objects], options) =>
       (await load.events()).events(session, texts(objects), options),
   );
@@ -68,22 +69,22 @@ function addLogs(program: Command): void {
   client(
     program
       .command("logs")
-      .summary("show what tasks print")
+      .summary("show the logs of tasks")
       .description(
-        "show what tasks print: of these services, or of all; at a terminal in the folder of a project that runs, of that project",
+        "show the logs of the named services, or of all; on a terminal in a deployed project's folder, of that project",
       )
       .argument("[SERVICE[/TASK]...]", "a service, or one task of it such as web.2")
-      .option("-f, --follow", "go on as more is printed")
+      .option("-f, --follow", "stream new lines")
       .option(...here)
-      .option("-t, --timestamps", "put its time before each line")
-      .option("--no-log-prefix", "leave out the names of task and node")
+      .option("-t, --timestamps", "prefix each line with its time")
+      .option("--no-log-prefix", "omit the task and node names")
       .option("--since <TIME>", "not older than this: 10m, 14:05, or RFC 3339")
       .option("--until <TIME>", "not newer than this: 10m, 14:05, or RFC 3339")
-      .option("--grep <TEXT>", "only lines that hold this text, in any letter case; no pattern")
-      .option("--tail <N>", "only the last N lines of each task, of those that are left")
-      .option("-c, --container <NAME>", "of a pod: this container, not its main one")
+      .option("--grep <TEXT>", "only lines that contain this text, ignoring case; not a pattern")
+      .option("--tail <N>", "only the last N matching lines of each task")
+      .option("-c, --container <NAME>", "in a pod, this container instead of the main one")
       .addOption(
-        new Option("--all-containers", "of a pod: all of its containers").conflicts("container"),
+        new Option("--all-containers", "in a pod, all containers").conflicts("container"),
       ),
     async (session, [names], options) => (await load.logs()).logs(session, texts(names), options),
   );

@@ -7,9 +7,10 @@ const load = {
   token: () => import("../commands/cluster/token.ts"),
 };
 
+/** Declares `skein token`, `whoami` and `audit`. */
 export function addTokens(program: Command): void {
-  const token = program.command("token").description("who may join or use the API").exitOverride();
-  // Any other command takes the last one.
+  const token = program.command("token").description("manage join tokens and API tokens").exitOverride();
+  // Collect every -n. Other commands use only the last one.
   const namespaces: string[] = [];
   const create = token.command("create");
   for (const command of [program, create])
@@ -19,14 +20,14 @@ export function addTokens(program: Command): void {
     create
       .addHelpText(
         "after",
-        "\nEach -n keeps a viewer or deploy token to one more namespace.\nWithout -n it is for that of SKEIN_NAMESPACE or the context, else for all.",
+        "\nEach -n adds a namespace to the scope of a viewer or deploy token.\nWithout -n, the scope is the namespace of SKEIN_NAMESPACE or the context, else all.",
       )
-      .description("make a token that admits a machine, or a client")
-      .option("--role <ROLE>", "node joins machines; viewer, deploy and admin use the API", "node")
-      .option("--name <NAME>", "who or what holds it, for the list and the audit")
-      .option("-A, --all-namespaces", "for all namespaces, whatever SKEIN_NAMESPACE says")
+      .description("create a join token or an API token")
+      .option("--role <ROLE>", "node joins the cluster; viewer, deploy and admin use the API", "node")
+      .option("--name <NAME>", "the holder, shown in the token list and the audit log")
+      .option("-A, --all-namespaces", "for all namespaces, ignoring SKEIN_NAMESPACE")
       .option("--ttl <DURATION>", "how long it is valid", "24h")
-      .option("--uses <N>", "how many machines it may admit, or any (default: 1 on a terminal)"),
+      .option("--uses <N>", "how many nodes may join with it, or any (default: 1 on a terminal)"),
     async (session, _, options) =>
       (await load.token()).createToken(session, { ...options, namespaces }),
   );
@@ -36,24 +37,24 @@ export function addTokens(program: Command): void {
   client(
     token
       .command("revoke")
-      .description("make tokens worthless at once; who has joined with them stays")
+      .description("revoke tokens immediately; nodes that joined with them stay")
       .argument("<ID...>"),
     async (session, [ids]) => (await load.token()).revokeTokens(session, texts(ids)),
   );
-  client(program.command("whoami").description("what your token allows"), async (session) =>
+  client(program.command("whoami").description("show your token's role and namespaces"), async (session) =>
     (await load.token()).whoami(session),
   );
   client(
     program
       .command("audit")
-      .description("who changed what, when and from where")
+      .description("show the audit log: who changed what, when and from where")
       .argument("[OBJECT...]", "web, shop/web, node/n1, secret/shop_db")
-      .option("--since <TIME>", "from then on: 30d, 14:05, or RFC 3339")
-      .option("--until <TIME>", "up to then")
+      .option("--since <TIME>", "not older than this: 30d, 14:05, or RFC 3339")
+      .option("--until <TIME>", "not newer than this")
       .option("--by <WHO>", "a token's name or id, a client's address, or local", collect)
-      .option("--action <ACTION>", "only this one, such as up, scale or exec", collect)
-      .option("--tail <N>", "the newest so many; default: 1000")
-      .option("-A, --all-namespaces", "of all namespaces, whatever SKEIN_NAMESPACE says"),
+      .option("--action <ACTION>", "only this action, such as up, scale or exec", collect)
+      .option("--tail <N>", "only the newest N; default: 1000")
+      .option("-A, --all-namespaces", "include all namespaces, ignoring SKEIN_NAMESPACE"),
     async (session, [objects], options) =>
       (await load.audit()).audit(session, texts(objects), options),
   );

@@ -4,24 +4,26 @@ import { collect, text, texts, yes } from "./arguments.ts";
 
 const load = () => import("../commands/storage/values.ts");
 
-/** `skein config` shows a manifest, so configs go by another word. */
+/**
+ * Declares `skein secret` and `skein config-file`. The name `config` is taken by Compose's command.
+ */
 export function addValues(program: Command): void {
-  addKind(program.command("secret").description("passwords and keys for containers"), "secret");
-  addKind(program.command("config-file").description("configs: files for containers"), "config");
+  addKind(program.command("secret").description("manage secrets: passwords and keys for containers"), "secret");
+  addKind(program.command("config-file").description("manage configs: files for containers"), "config");
 }
 
 function addKind(group: Command, kind: "config" | "secret"): void {
   group.exitOverride();
   addWriting(
-    group.command("set").description(`make or change a ${kind}, and roll the services that use it`),
+    group.command("set").description(`create or update a ${kind}, and roll the services that use it`),
     kind,
   );
-  addWriting(group.command("create").description(`make a ${kind}, unless it exists`), kind);
+  addWriting(group.command("create").description(`create a ${kind}, unless it exists`), kind);
   client(group.command("ls").description(`list the ${kind}s and their users`), async (session) =>
     (await load()).listValues(session, kind),
   );
   const inspect = group.command("inspect").description(`describe a ${kind}`).argument("<NAME>");
-  if (kind === "config") inspect.option("--content", "print what it holds instead");
+  if (kind === "config") inspect.option("--content", "print its content instead");
   client(inspect, async (session, [name], options) =>
     (await load()).inspectValue(session, { kind, name: String(name) }, options),
   );
@@ -44,13 +46,13 @@ function addWriting(command: Command, kind: "config" | "secret"): void {
   client(
     command
       .argument("<NAME>")
-      .argument("[FILE]", "holds the value, byte for byte (default: standard input)")
+      .argument("[FILE]", "a file with the exact content (default: standard input)")
       .option(
         "-l, --label <KEY=VALUE>",
-        "instead of its labels; may be given several times",
+        "replace its labels; repeatable",
         collect,
       )
-      .option("--template-driver <NAME>", "golang or none (default: as before)")
+      .option("--template-driver <NAME>", "golang or none (default: unchanged)")
       .option("--dry-run", "show what would change")
       .option("-d, --detach", "return when it is accepted"),
     async (session, [name, file], options) =>

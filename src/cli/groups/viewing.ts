@@ -7,16 +7,16 @@ const load = {
   web: () => import("../commands/observe/ui-web.ts"),
 };
 
-/** The cluster as it changes. */
+/** Declares `skein ui`, for the terminal UI and the dashboard. */
 export function addViewing(program: Command): void {
   client(
     program
       .command("ui")
-      .description("see it live: what needs you, and why")
-      .argument("[PLACE...]", "where to begin: a view such as tasks, a service, or a machine")
-      .option("--read-only", "offer no change and no shell")
-      .option("--web", "as a page: print an address for a browser on this machine")
-      .option("--port <PORT>", "of that address (default: any that is free)"),
+      .description("open the terminal UI, or the dashboard with --web")
+      .argument("[SCREEN...]", "where to start: a screen such as tasks, a service, or a node")
+      .option("--read-only", "disable changes and shells")
+      .option("--web", "serve the dashboard and print its URL for a local browser")
+      .option("--port <PORT>", "the dashboard's port (default: any free port)"),
     async (session, [place], options) =>
       options.web || options.port !== undefined
         ? (await load.web()).uiWeb(session, texts(place), options)

@@ -7,26 +7,27 @@ const load = {
   records: () => import("../commands/storage/volume-records.ts"),
   files: () => import("../commands/storage/volume-files.ts"),
 };
-const onNode = ["--node <NODE>", "on this machine"] as const;
+const onNode = ["--node <NODE>", "on this node"] as const;
 const detach = ["-d, --detach", "do not wait for the tasks to run again"] as const;
 
+/** Declares `skein volume` and its subcommands. */
 export function addVolumes(program: Command): void {
   const volume = program
     .command("volume")
-    .description("the volumes of all machines")
+    .description("manage volumes on all nodes")
     .exitOverride();
   client(
     volume
       .command("ls")
-      .description("list them")
+      .description("list volumes")
       .option(...onNode)
-      .option("-a, --all", "also those that this cluster has neither made nor uses"),
+      .option("-a, --all", "include volumes that the cluster neither created nor uses"),
     async (session, _, options) => (await load.volume()).listVolumes(session, options),
   );
   client(
     volume
       .command("inspect")
-      .description("show one, with its size")
+      .description("show a volume's details and size")
       .argument("<VOLUME>")
       .option(...onNode),
     async (session, [name], options) =>
@@ -35,7 +36,7 @@ export function addVolumes(program: Command): void {
   client(
     volume
       .command("rm")
-      .description("delete volumes that nobody uses, with their data")
+      .description("delete unused volumes and their data")
       .argument("<VOLUME...>")
       .option(...yes)
       .option(...onNode),
@@ -46,20 +47,20 @@ export function addVolumes(program: Command): void {
     volume
       .command("prune")
       .description(
-        "delete what this cluster has made and uses no more; without a terminal or -y, only list it",
+        "delete the cluster's unused volumes; without a terminal or -y, only list them",
       )
-      .option("-y, --yes", "delete it without asking")
+      .option("-y, --yes", "do not ask for confirmation")
       .option(...onNode),
     async (session, _, options) => (await load.volume()).pruneVolumes(session, options),
   );
   client(
     volume
       .command("copy")
-      .description("stop its tasks, copy it to another machine, check it, and start them there")
+      .description("stop a volume's tasks, copy it to another node, verify it, and start them there")
       .argument("<VOLUME>")
-      .requiredOption("--to <NODE>", "where to")
-      .option("--from <NODE>", "where several machines have one of this name")
-      .option("--replace", "delete an earlier copy there")
+      .requiredOption("--to <NODE>", "the target node")
+      .option("--from <NODE>", "the source node, if several have a volume of this name")
+      .option("--replace", "delete an earlier copy on the target")
       .option(...yes)
       .option(
         "--leave-unnamed",
@@ -72,10 +73,10 @@ export function addVolumes(program: Command): void {
   client(
     volume
       .command("export")
-      .description("write its files to a tar archive")
+      .description("write a volume's files to a tar archive")
       .argument("<VOLUME>")
       .argument("<FILE>", "a new file, compressed if it ends in .gz or .tgz; - for stdout")
-      .option("--stop", "stop its tasks meanwhile, and wait until they run again")
+      .option("--stop", "stop its tasks during the export, and wait until they run again")
       .option(...onNode)
       .option(...detach),
     async (session, [name, file], options) =>
@@ -87,8 +88,8 @@ export function addVolumes(program: Command): void {
       .description("fill a new or empty volume from a tar archive")
       .argument("<VOLUME>")
       .argument("<FILE>", "plain or gzip; - for stdin")
-      .option("--replace", "stop its tasks, and delete the files that it has")
-      .option("--force", "also if the archive is empty, or has the files one level too deep")
+      .option("--replace", "stop its tasks, and delete its current files")
+      .option("--force", "even if the archive is empty, or has the files one level too deep")
       .option(...yes)
       .option(...onNode)
       .option(...detach),
@@ -114,7 +115,7 @@ function addRecordCommands(volume: Command): void {
       .command("reset")
       .description("stop waiting for lost data, and start its services empty")
       .argument(...storage)
-      .option("--node <NODE>", "give up the data on this node, even if it is intact")
+      .option("--node <NODE>", "abandon the data on this node, even if it is intact")
       .option(...yes),
     async (session, [name], options) =>
       (await load.records()).resetStorage(session, String(name), options),

@@ -1,17 +1,19 @@
+// Suggests the right command when one does not apply to its target, such as `stop` on a job.
+
 import type { ServiceView, TaskView } from "../../api/contract/index.ts";
 import { inPodText } from "../session/companions.ts";
 import type { Session } from "../session/session.ts";
 import { wholeService } from "./alike.ts";
 
-/** What a name stands for. */
+/** The service, task or sidecar that an argument resolves to. */
 export type Subject = {
   readonly service: ServiceView;
-  /** Where one task was named. */
+  /** Set if a single task was named. */
   readonly task?: TaskView | undefined;
   readonly companion?: string | undefined;
 };
 
-/** Why a command is not the one for something, and which is, if any. */
+/** Why a command does not apply, and the command to use instead, if any. */
 export type Advice = { readonly why: string; readonly offer?: string };
 
 type Adviser = (
@@ -19,7 +21,7 @@ type Adviser = (
   session: Session,
 ) => Advice | undefined | Promise<Advice | undefined>;
 
-/** Undefined where one of our commands, such as `rollout resume`, takes this as it is. */
+/** Returns undefined if `command`, such as `rollout resume`, applies to the subject. */
 export async function adviceOn(
   session: Session,
   command: string,
@@ -30,26 +32,26 @@ export async function adviceOn(
 }
 
 export function adviceText({ why, offer }: Advice): string {
-  return offer === undefined ? why : `${why}\nThe nearest here: ${offer}`;
+  return offer === undefined ? why : `${why}\nClosest equivalent: ${offer}`;
 }
 
 const isUnderWay = ({ job }: ServiceView) => job?.runs.some(({ state }) => state === "active");
 
 const runAgain: Adviser = ({ service, key }) =>
   isUnderWay(service)
-    ? { why: `${key} is a job, and runs now.` }
-    : { why: `${key} is a job, which is run anew.`, offer: `skein job run ${key}` };
+    ? { why: `${key} is a job, and is running now.` }
+    : { why: `${key} is a job: start a new run instead.`, offer: `skein job run ${key}` };
 
 const stop: Adviser = ({ service, task, companion, key }) => {
   const { job } = service;
   if (job?.schedule) {
-    const why = `${key} is a job: its schedule can be halted, and a run ends by itself.`;
+    const why = `${key} is a job: its schedule can be suspended, and a run ends on its own.`;
     return { why, offer: `skein cron suspend ${key}` };
   }
   if (job !== null) {
     return isUnderWay(service)
-      ? { why: `${key} is a job, which is ended by removing it.`, offer: `skein rm ${key}` }
-      : { why: `${key} is a job that does not run now, so there is nothing to end.` };
+      ? { why: `${key} is a job: remove it to end its run.`, offer: `skein rm ${key}` }
+      : { why: `${key} is a job that is not running, so there is nothing to stop.` };
   }
   const why = task ? wholeService : companion && inPodText(service, companion);
   return why ? { why, offer: `skein stop ${key}` } : undefined;
@@ -58,7 +60,7 @@ const stop: Adviser = ({ service, task, companion, key }) => {
 const start: Adviser = (subject, session) => {
   const { service, task, key } = subject;
   if (service.job?.schedule?.isSuspended) {
-    return { why: `${key} is a job whose schedule is halted.`, offer: `skein cron resume ${key}` };
+    return { why: `${key} is a job whose schedule is suspended.`, offer: `skein cron resume ${key}` };
   }
   if (service.job !== null) return runAgain(subject, session);
   return task && { why: wholeService, offer: `skein start ${key}` };
@@ -73,7 +75,7 @@ const restart: Adviser = (subject, session) => {
 
 const rm: Adviser = (subject, session) => {
   const { service, task, companion, key } = subject;
-  // A task that is removed elsewhere is made anew.
+  // Other tools recreate a removed task, so the intent is a restart.
   if (task !== undefined && service.job === null) return restart(subject, session);
   const why = task ? wholeService : companion && inPodText(service, companion);
   return why ? { why, offer: `skein rm ${key}` } : undefined;
@@ -87,7 +89,7 @@ const exec: Adviser = async ({ service, task, companion, key }, { client, signal
     containers.every((each) => each.name !== companion || each.status === "running");
   if (tasks.some(runs)) return undefined;
   const what = companion ?? task?.name ?? key;
-  return { why: `That takes a container that runs, and ${what} has none now.` };
+  return { why: `This needs a running container, and ${what} has none.` };
 };
 
 const resume: Adviser = ({ service, task, key }) =>
@@ -105,7 +107,7 @@ const rollback: Adviser = async ({ service, task, key }, { client, signal }) => 
     ({ hasFailed, hasNotRun, status }) => !hasFailed && !hasNotRun && status === "kept",
   )
     ? task && { why: wholeService, offer: `skein rollback ${key}` }
-    : { why: `${key} has no other revision to go back to.` };
+    : { why: `${key} has no earlier revision to roll back to.` };
 };
 
 const advisers: Readonly<Record<string, Adviser>> = {

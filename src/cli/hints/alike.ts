@@ -1,42 +1,42 @@
 import { near, none, same } from "./habit.ts";
 
-// What is to be said to the users of several tools.
+// Notes and compatibility aliases that the tables of several tools share.
 
 export const untilNow = "Events are listed up to now.";
-export const untilUp = "A job is waited for until it ends, and a service until it runs.";
+export const untilUp = "This waits until a job ends or a service runs.";
 export const byFile =
-  "A service is what its Compose file says: change that, and submit it in its folder. One that `run` has made is removed and run anew.";
+  "A service is defined by its Compose file: edit it and deploy from its folder. For one created by `run`, remove it and run it again.";
 export const byHost =
-  "Another cluster is named by --context, or by --host or SKEIN_HOST with its token in SKEIN_TOKEN.";
-export const byContext = "A context is made at once, of hosts, a token and perhaps a namespace.";
-export const byToken = "A machine joins with a token, which comes with the line to run there.";
-export const noCordon = "A machine that gets no work also hands over what it has.";
-export const wholeService = "Single tasks are not steered by hand, only all of a service.";
+  "Select another cluster with --context, or with --host or SKEIN_HOST and its token in SKEIN_TOKEN.";
+export const byContext = "A context is created in one step, from hosts, a token and an optional namespace.";
+export const byToken = "A node joins with a token, which is printed with the command to run there.";
+export const noCordon = "A node that accepts no new tasks also moves its current ones away.";
+export const wholeService = "Tasks are not controlled individually, only as a whole service.";
 
 export const attaching = near(
   "attach SERVICE",
   "logs -f SERVICE",
-  "Nobody attaches to the process of a service.",
+  "Attaching to a service's process is not supported.",
 );
 
-/** Docker says these of containers, Compose of services. */
+/** Commands that Docker applies to containers and Compose to services. */
 export const ofContainers = [
   near(
     "top [SERVICE...]",
     "top --once [SERVICE...]",
-    "Single processes are not listed: what all of a task use is shown together.",
+    "Individual processes are not listed: usage is shown per task.",
   ),
   same("stats [SERVICE...]", "top [SERVICE...]"),
   near(
     "port SERVICE [PORT]",
     "ps SERVICE",
-    "A published port answers on every machine, unless it is in mode `host`, on one address, or has no number outside.",
+    "A published port is open on every node, unless it is in mode `host`, bound to one address, or has no published number.",
   ),
   none(
     "kill -s|--signal=SIGNAL SERVICE",
-    "No command sends a signal. Where the image has a shell or `kill`, `exec` can send one to process 1.",
+    "No command sends a signal. If the image has a shell or `kill`, `exec` can send one to process 1.",
   ),
-  near("kill [SERVICE...]", "stop [SERVICE...]", "What is killed would be started again."),
+  near("kill [SERVICE...]", "stop [SERVICE...]", "A killed container would be restarted."),
   near("pause [SERVICE...]", "stop [SERVICE...]", "Services are stopped, not frozen."),
   near("unpause [SERVICE...]", "start [SERVICE...]", "Services are stopped, not frozen."),
   near("wait SERVICE", "rollout status SERVICE", untilUp),

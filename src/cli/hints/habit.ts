@@ -1,10 +1,10 @@
 /**
- * What people type elsewhere, and what that is here.
+ * A compatibility alias: a command of another tool and its Skein equivalent.
  *
- * In `typed`, `a|b` is either word, `NAME` any text, `NAME...` one word or more, and what stands in
- * brackets may be missing. A flag may stand anywhere, and is written `--flag=VALUE` if it takes a
- * value. `COMMAND...` takes all that is left, also what looks like a flag. `ours` is filled with
- * what the names stood for.
+ * In `pattern`, `a|b` matches either word, `NAME` any word and `NAME...` one or more; brackets mark
+ * optional words. A flag may appear anywhere, and is written `--flag=VALUE` if it takes a value.
+ * `COMMAND...` takes all remaining words, including flags. The captured words are substituted into
+ * `replacement`.
  */
 export type Habit =
   | { readonly kind: "same"; readonly typed: string; readonly ours: string }
@@ -13,29 +13,29 @@ export type Habit =
 
 export type Tool = {
   readonly title: string;
-  /** The words by which it is called, which may be typed too. */
+  /** The tool's command names, which may be typed as a prefix. */
   readonly names: readonly string[];
-  /** The first that fits counts. */
+  /** Among equally specific matches, the first wins. */
   readonly habits: readonly Habit[];
 };
 
 export type FlagHabits = {
-  /** Our commands; absent: all. */
+  /** The Skein commands that these aliases apply to. Undefined means all. */
   readonly commands?: readonly string[];
   readonly habits: readonly Habit[];
 };
 
-/** It has one meaning here, and is run. */
+/** An exact equivalent, which is run. */
 export function same(typed: string, ours: string = typed): Habit {
   return { kind: "same", typed, ours };
 }
 
-/** Ours does more, less or something else, and is only offered. */
+/** An approximate equivalent, which is only suggested. */
 export function near(typed: string, ours: string, note: string): Habit {
   return { kind: "near", typed, ours, note };
 }
 
-/** No command does that. */
+/** A command without an equivalent. */
 export function none(typed: string, note: string): Habit {
   return { kind: "none", typed, note };
 }

@@ -1,3 +1,5 @@
+// Adds "Did you mean" suggestions to not-found errors.
+
 import type { Command } from "commander";
 import { messageOf } from "../../lib/index.ts";
 import { timeoutSignal } from "../../lib/io/system.ts";
@@ -10,7 +12,7 @@ import type { Session } from "../session/session.ts";
 import { aboutTask, takesTasks } from "./task-for-service.ts";
 
 const maxNear = 5;
-/** The error is known already, and is not to wait long for a hint. */
+/** A hint must not delay the error for long. */
 const answerMs = 3_000;
 
 type Lister = (cluster: Pick<Session, "client" | "signal">) => Promise<readonly string[]>;
@@ -44,7 +46,7 @@ const values =
       name.replace(/.*@/, ""),
     );
 
-/** By what the help calls an argument; where that is just `NAME`, by its group. */
+/** Name sources by help placeholder. For a plain `NAME`, the key is the parent command. */
 const listers: Readonly<Record<string, readonly Lister[]>> = {
   SERVICE: [services, tasks],
   OBJECT: [services, tasks, nodes],
@@ -65,7 +67,7 @@ const listers: Readonly<Record<string, readonly Lister[]>> = {
 
 type Typed = { readonly kind: string; readonly text: string };
 
-/** The error of a command that has not found something, with the names near to what was typed. */
+/** Returns a not-found error extended with the existing names closest to the arguments. */
 export async function withNearNames(
   session: Session,
   command: Command,
@@ -91,7 +93,7 @@ export async function withNearNames(
   const near = isForServices
     ? [...new Set(found.map((name) => name.replace(/\.\d+$/, "")))]
     : found;
-  // What a file lacks, it lacks under any name.
+  // These commands look services up in the file, where another project name would not help.
   const isOfServices =
     command.registeredArguments[0]?.name().startsWith("SERVICE") &&
     !["up", "once", "build"].includes(command.name());
@@ -104,20 +106,20 @@ export async function withNearNames(
   return new CliError("not_found", `${message}\n${more}`, { cause: error });
 }
 
-/** Of the commands that are about a whole namespace where no service is named. */
+/** Suggests `-n` for commands that act on a whole namespace when no service is named. */
 function forNamespace(verb: string, namespace: string): string | undefined {
   if (["ps", "logs"].includes(verb)) return `For the namespace, write -n ${namespace}`;
   if (!["stop", "start", "restart"].includes(verb)) return undefined;
-  return `For all of the namespace: skein ${verb} -n ${namespace}`;
+  return `For the whole namespace: skein ${verb} -n ${namespace}`;
 }
 
-/** For a list that is empty, which is no error. */
+/** Suggests similar namespaces after an empty list, which is not an error. */
 export async function noteNearNamespaces(session: Session, text: string): Promise<void> {
   const next =
     (await otherName(session)) ??
     didYouMean(await nearTo(session, [{ kind: "-n", text }])) ??
     "See: skein ns ls";
-  session.note(`There is nothing in namespace "${text}". ${next}\n`);
+  session.note(`Namespace "${text}" is empty or does not exist. ${next}\n`);
 }
 
 function didYouMean(near: readonly string[]): string | undefined {
@@ -129,7 +131,7 @@ function otherName(session: Session): Promise<string | undefined> {
   return otherNameText({ ...session, signal }).catch(() => undefined);
 }
 
-/** Empty where it comes from a folder or a file: that is no slip of the fingers. */
+/** Empty if the namespace comes from a folder or file, and so cannot be a typo. */
 function typedNamespace({ namespace = "" }: Session, command: Command): string {
   const given = command.optsWithGlobals<Shared>();
   return given.namespace === undefined && (given.here || given.file) ? "" : namespace;
@@ -148,7 +150,7 @@ function typedNames(command: Command): readonly Typed[] {
   ];
   return given.flatMap(({ placeholder, value }) =>
     [value ?? []].flat().map((text) => {
-      // `web:/etc`, of `cp`.
+      // An argument of `cp`, such as `web:/etc`.
       const service = /^(?:FROM|TO)$/.test(placeholder) && /^([^:]+):/.exec(String(text))?.[1];
       if (service) return { kind: "SERVICE", text: service };
       const kind = /^[\w-]*/.exec(placeholder)?.[0] ?? "";
@@ -157,7 +159,7 @@ function typedNames(command: Command): readonly Typed[] {
   );
 }
 
-/** Of the first one that does not exist and has neighbours. */
+/** Returns suggestions for the first argument that does not exist and has similar names. */
 async function nearTo(session: Session, typed: readonly Typed[]): Promise<readonly string[]> {
   const signal = timeoutSignal(answerMs, session.signal);
   for (const { kind, text } of typed) {
@@ -176,7 +178,7 @@ async function nearTo(session: Session, typed: readonly Typed[]): Promise<readon
   return [];
 }
 
-/** The nearest first. What a namespace puts before a name may be wrong, or left out. */
+/** Ranks names by edit distance. The namespace prefix may be wrong or missing. */
 function nearNames(text: string, known: readonly string[]): readonly string[] {
   const bare = (name: string) => name.slice(name.lastIndexOf("/") + 1);
   const word = bare(text);

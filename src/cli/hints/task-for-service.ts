@@ -4,7 +4,7 @@ import { pathOf } from "../session/command-tree.ts";
 import { findService, type Session } from "../session/session.ts";
 import { adviceOn, adviceText } from "./advice.ts";
 
-/** What to say instead of `message` where the name that was not found is one of a task. */
+/** Returns a better message if the name that was not found is that of a task. */
 export async function aboutTask(
   session: Session,
   command: Command,
@@ -28,7 +28,9 @@ export function takesTasks({ registeredArguments }: Command): boolean {
   return registeredArguments.some((each) => /TASK|SLOT|OBJECT/.test(each.name()));
 }
 
-/** Also as other tools call its container: `shop-web-1`, `shop_web_1`, `shop_web.1.ID`, `web-1`. */
+/**
+ * Finds a task, also by other tools' names: `shop-web-1`, `shop_web_1`, `shop_web.1.ID`, `web-1`.
+ */
 async function taskCalled(session: Session, text: string): Promise<TaskView | undefined> {
   const { client, namespace, signal } = session;
   const typed = text.replace(/(?<=_.+\.\d+)\.\w+$/, "").replace(/[_./]/g, "-");

@@ -13,9 +13,9 @@ import { nft } from "../../proxy/discovery/io/netfilter/nftables.ts";
 import { notedResolver } from "../../proxy/discovery/io/seat.ts";
 import { run, succeeds } from "./system.ts";
 
-/** Removes the rules and the route that outlive a daemon and its proxy; those of others stay. */
+/** Removes the firewall rules and the route that outlive this daemon and its proxy. */
 export async function clearNetwork(paths: Paths): Promise<void> {
-  // The table may be that of a former data directory.
+  // The table may be left over from a former data directory.
   const hasTable = await succeeds("nft", "list", "table", ...firewallTableName.split(" "));
   if (hasTable || existsSync(paths.firewall)) await nft(removalOf(firewallTableName));
   const resolver = await notedResolver(paths.resolver);
@@ -37,7 +37,7 @@ export async function clearNetwork(paths: Paths): Promise<void> {
   if (range === undefined) return;
   if ((await resolversWithRules(resolver)).some((other) => isInRange(rangeOf(range), other)))
     return;
-  // A machine without iptables has no such rule.
+  // A host without iptables has no such rule.
   await permitInput(range, []).catch(() => undefined);
   await unrouteRange(range);
 }

@@ -1,29 +1,31 @@
+// Plans the creation and removal of the Unix group that may use the daemon without sudo.
+
 import type { Settings } from "../../node/settings.ts";
 import { CliError } from "../session/cli-error.ts";
 import { operatorGroup } from "./places.ts";
 import type { Step } from "./steps.ts";
 import { run, succeeds } from "./system.ts";
 
-/** Undefined where the name is taken: nobody has put that group's members there to make them root. */
+/** Returns undefined if the group exists: its members were not added to get root access. */
 export async function defaultGroup(): Promise<string | undefined> {
   return (await succeeds("getent", "group", operatorGroup)) ? undefined : operatorGroup;
 }
 
-export const groupTaken = `This machine has a group ${operatorGroup} already, which gets no access. To give it that: sudo skein install --operator-group skein\n`;
+export const groupTaken = `This host already has a group ${operatorGroup}, which gets no access. To grant it access: sudo skein install --operator-group skein\n`;
 
 export async function addingGroup({ operatorGroup: name }: Settings): Promise<readonly Step[]> {
   if (name === undefined || (await succeeds("getent", "group", name))) return [];
   if (name !== operatorGroup) {
     throw new CliError(
       "usage",
-      `--operator-group: this machine has no group "${name}". Make it first`,
+      `--operator-group: this host has no group "${name}". Create it first`,
     );
   }
   const take = () => run("groupadd", "--system", name);
   return [{ says: `add the group ${name}`, take, undo: () => run("groupdel", name) }];
 }
 
-/** One that the daemon does not use is not ours, nor is the own group of an account. */
+/** Removes only the default group, and only if it is no account's primary group. */
 export async function removingGroup({
   operatorGroup: name,
 }: Pick<Settings, "operatorGroup">): Promise<readonly Step[]> {

@@ -1,3 +1,5 @@
+// Finds and removes a node's containers, volumes and images during `skein uninstall`.
+
 import { type ContainerRuntime, containerLabels } from "../../agent/runtime/index.ts";
 import { chooseRuntime } from "../../agent/runtime/io/choose-runtime.ts";
 import { emptyImage } from "../../agent/runtime/io/docker/volumes/docker-hatches.ts";
@@ -8,12 +10,12 @@ import { systemClock as clock } from "../../lib/io/system.ts";
 import { pathsOf } from "../../node/paths.ts";
 import type { Settings } from "../../node/settings.ts";
 
-/** The daemon that knew each task's own grace period is gone. */
+/** Used for all tasks: the daemon that knew their grace periods has stopped. */
 const graceMs = 30_000;
 
 export type Member = { readonly nodeId: NodeId; readonly clusterId: string };
 
-/** What a member has in this machine's engine, or as its processes. */
+/** The resources that a node owns in this host's container or process runtime. */
 export class Holdings {
   readonly #settings: Settings;
   readonly #member: Member;
@@ -25,7 +27,7 @@ export class Holdings {
     this.#signal = signal;
   }
 
-  /** Those that the cluster made. What a plugin keeps may be other machines' data too. */
+  /** Lists the cluster's local volumes. Plugin volumes may hold other nodes' data too. */
   async volumes(): Promise<readonly string[]> {
     if (this.#settings.runtime === "process") return [];
     await using runtime = await this.#open();
@@ -42,7 +44,7 @@ export class Holdings {
     await Promise.all(
       (await runtime.list({ signal })).map(async ({ id, taskId }) => {
         await runtime.stop(id, { graceMs, signal });
-        // With an owner, volumes that nobody named stay too.
+        // Passing an owner keeps anonymous volumes.
         await runtime.remove(id, { volumeOwner: taskId, signal });
       }),
     );
@@ -52,7 +54,9 @@ export class Holdings {
     });
   }
 
-  /** And the images that Skein brought; of those that it found, only the tags that it added. */
+  /**
+   * Removes volumes and the images that Skein added. Pre-existing images only lose Skein's tags.
+   */
   async removeData(volumes: readonly string[]): Promise<void> {
     const signal = this.#signal;
     await using runtime = await this.#open();

@@ -1,3 +1,5 @@
+// Plans the removal of the CLI's caches from home directories during `skein uninstall`.
+
 import { existsSync } from "node:fs";
 import { readdir, readFile, rm } from "node:fs/promises";
 import { join } from "node:path";
@@ -5,11 +7,11 @@ import type { Settings } from "../../node/settings.ts";
 import type { Step } from "./steps.ts";
 import { run, succeeds } from "./system.ts";
 
-/** Compiled code, and notes of where each project was deployed. */
+/** The compile cache and the record of where each project was deployed. */
 const folders = [".cache/skein", ".local/state/skein"];
 const parents = [".cache", ".local/state", ".local"];
 
-/** Removes what the command has left in the homes of those who could use this daemon. */
+/** Covers root, the operator and the members of the operator group. */
 export async function clearingHomes({
   operator,
   operatorGroup,
@@ -21,7 +23,7 @@ export async function clearingHomes({
     if (!user || !home) continue;
     const found = folders.map((name) => join(home, name)).filter((path) => existsSync(path));
     if (found.length === 0) continue;
-    // With the user's own rights: any of it may be a link to what is not theirs.
+    // Run as the user: any of these paths may link to files that are not theirs.
     const asUser = (...words: readonly string[]) => succeeds("runuser", "-u", user, "--", ...words);
     const take = async () => {
       await asUser("rm", "-rf", ...found);
@@ -32,7 +34,7 @@ export async function clearingHomes({
   return steps;
 }
 
-/** `sudo npx` keeps each package unpacked, ours with its Node, in a folder that npm makes anew at need. */
+/** Removes the unpacked copies of Skein and its Node from root's npx cache. */
 export async function clearingNpx(): Promise<readonly Step[]> {
   const [, , , , , home] = await entryOf("passwd", "root");
   if (!home) return [];
@@ -43,7 +45,7 @@ export async function clearingNpx(): Promise<readonly Step[]> {
     const wanted = await readFile(join(path, "package.json"), "utf8")
       .then((text) => Object.keys(JSON.parse(text).dependencies).join())
       .catch(() => "");
-    // Others may publish a package of that name.
+    // Another package may have the same name.
     if (wanted !== "skein" || !existsSync(join(path, "node_modules/skein/deploy/skein.service")))
       continue;
     steps.push({ says: `remove ${path}`, take: () => rm(path, { recursive: true, force: true }) });

@@ -1,3 +1,5 @@
+// Implements `skein install`, which sets up the daemon as a systemd service.
+
 import { existsSync, readFileSync } from "node:fs";
 import { readlink, rm } from "node:fs/promises";
 import { join } from "node:path";
@@ -36,12 +38,12 @@ const startTimeoutMs = 180_000;
 const routesTimeoutMs = 15_000;
 const lookMs = 200;
 
-/** The package that runs, and the flags that its daemon takes. */
+/** The running package and the flags of its daemon. */
 export type Package = { readonly root: string; readonly options: readonly Option[] };
 
 type InstallFlags = DaemonFlags & { readonly dryRun?: boolean; readonly allowDowngrade?: boolean };
 
-/** `skein install`: does what is missing for the daemon to run as a service, or else nothing. */
+/** Applies only the missing steps, so it is idempotent. Rolls them back on failure. */
 export async function install(
   session: Session,
   { dryRun, allowDowngrade, ...flags }: InstallFlags,
@@ -91,7 +93,7 @@ export async function install(
     ...(await enabling()),
     ...(isStartDue ? [starting(paths, signal)] : []),
   ];
-  if (steps.length === 0) session.print("All is in place: nothing to change.\n");
+  if (steps.length === 0) session.print("Already installed: nothing to change.\n");
   else if (dryRun) session.print(`It would:\n${listOf(steps)}`);
   if (isFirst && settings.operatorGroup === undefined && flags.operatorGroup === undefined)
     session.note(groupTaken);
@@ -103,11 +105,11 @@ export async function install(
     await run("systemctl", "daemon-reload");
     if (wasRunning) await run("systemctl", "start", "skein");
     session.note(
-      `These steps were taken back${wasRunning ? ", and the daemon is started as before" : ""}.\n`,
+      `These steps were rolled back${wasRunning ? ", and the previous daemon was restarted" : ""}.\n`,
     );
     if (isJoining && loadCredentials(paths.data) !== undefined) {
       session.note(
-        `But ${settings.name} has joined by now: the same command goes on from here. To give it up, type on another machine: \`skein node rm --force ${settings.name}\`\n`,
+        `However, ${settings.name} has already joined: run the same command to continue. To remove it instead, run on another node: \`skein node rm --force ${settings.name}\`\n`,
       );
     }
     throw error;
@@ -125,26 +127,26 @@ async function refuseUnfit(settings: Settings, variables: Variables): Promise<vo
   if (operator !== undefined && !(await succeeds("getent", "passwd", operator))) {
     throw new CliError(
       "usage",
-      `--operator: this machine has no user "${operator}". Name one, or root`,
+      `--operator: this host has no user "${operator}". Name an existing user, or root`,
     );
   }
   if (runtime === "process") return;
   const host = variables["DOCKER_HOST"] ?? "unix:///var/run/docker.sock";
   if (await succeeds("docker", "--host", host, "version")) return;
   const remedy = (await succeeds("docker", "--version"))
-    ? `Docker does not answer at ${host}. Start it: sudo systemctl enable --now docker`
+    ? `Docker is not responding at ${host}. Start it: sudo systemctl enable --now docker`
     : "Docker is not installed. On Debian and Ubuntu: sudo apt-get install docker.io";
   throw new CliError("usage", `${remedy}\nTo run plain processes instead, add --runtime process`);
 }
 
-/** With an empty directory the daemon would found a second cluster beside its own containers. */
+/** With an empty directory, the daemon would start a second cluster next to its own containers. */
 function refuseOtherData(before: Variables, { data }: Paths): void {
   const former = before["SKEIN_DATA_DIR"] ?? systemDataDirectory;
   if (loadCredentials(former) === undefined) return;
   if (loadCredentials(data) !== undefined) return;
   throw new CliError(
     "conflict",
-    `--data-dir: this machine's data is in ${former}, and ${data} has none. Uninstall first, or leave the flag out.`,
+    `--data-dir: this node's data is in ${former}, and ${data} has none. Uninstall first, or leave the flag out.`,
   );
 }
 
@@ -156,7 +158,7 @@ function handingToken(settings: Settings, isJoinKept: boolean): readonly Step[] 
     return [];
   }
   const seeds = settings.join.join(",");
-  const kept = `This machine is set to join ${seeds}. For a new cluster instead, add --join ""\n`;
+  const kept = `This host is configured to join ${seeds}. For a new cluster instead, add --join ""\n`;
   const token = joinToken(settings, isJoinKept ? kept : "");
   decodeToken(token);
   return writing(places.joinToken, token, 0o600);
@@ -166,14 +168,14 @@ async function enabling(): Promise<readonly Step[]> {
   if (await succeeds("systemctl", "is-enabled", "skein")) return [];
   const take = () => run("systemctl", "enable", "skein");
   return [
-    { says: "have it start at every boot", take, undo: () => run("systemctl", "disable", "skein") },
+    { says: "enable it at boot", take, undo: () => run("systemctl", "disable", "skein") },
   ];
 }
 
 function starting(paths: Paths, signal: AbortSignal): Step {
   const isNew = loadCredentials(paths.data) === undefined;
   return {
-    says: `${isNew ? "start the daemon" : "start the daemon anew"}, and wait until it answers`,
+    says: `${isNew ? "start the daemon" : "restart the daemon"}, and wait until it responds`,
     take: async () => {
       await run("systemctl", "daemon-reload");
       await run("systemctl", "restart", "skein");
@@ -196,19 +198,19 @@ async function untilAnswering({ apiSocket }: Paths, signal: AbortSignal): Promis
   while (!(await statusAt(apiSocket, signal))?.nodes.total) {
     if ((await unitProperty("MainPID")) !== processId) {
       const words = await lastWordsOf(processId).catch(messageOf);
-      throw new CliError("failed", `The daemon does not start. ${words}`);
+      throw new CliError("failed", `The daemon failed to start. ${words}`);
     }
     if (clock.monotonic() > deadlineMs) {
       throw new CliError(
         "timed_out",
-        `The daemon has not answered within ${formatSeconds(startTimeoutMs)}. ${seeLog}`,
+        `The daemon did not respond within ${formatSeconds(startTimeoutMs)}. ${seeLog}`,
       );
     }
     await clock.sleep(lookMs, { signal });
   }
 }
 
-/** Who has joined tries the cluster's ports next. They open once it has heard of the others. */
+/** Waits for the proxy's first route table, so that published ports work right after a join. */
 async function untilRouting({ proxySocket }: Paths, signal: AbortSignal): Promise<void> {
   const hasRoutes = async () => {
     using control = await ControlConnection.open(proxySocket);
@@ -222,7 +224,7 @@ async function untilRouting({ proxySocket }: Paths, signal: AbortSignal): Promis
 
 const seeLog = "See: sudo journalctl -u skein";
 
-/** What it wrote beside its log, which is JSON. */
+/** Returns the last lines that the process printed outside its JSON log. */
 async function lastWordsOf(processId: string): Promise<string> {
   await run("journalctl", "--sync");
   const log = await run("journalctl", "--boot", "--lines=20", "--output=cat", `_PID=${processId}`);
@@ -233,18 +235,18 @@ async function lastWordsOf(processId: string): Promise<string> {
 async function tellOutcome({ print, note, signal }: Session, settings: Settings): Promise<void> {
   const status = await statusAt(pathsOf(settings.dataDirectory).apiSocket, signal);
   if (status === undefined)
-    throw new CliError("unreachable", `The daemon does not answer. ${seeLog}`);
+    throw new CliError("unreachable", `The daemon is not responding. ${seeLog}`);
   const { version, nodes, warnings } = status;
   const { name, operator = "root", operatorGroup: group } = settings;
   for (const warning of warnings) note(`warning: ${warning}\n`);
   print(
-    `Skein ${version} runs on ${name}, in a cluster of ${counted(nodes.total, "machine")}, also after a reboot.\n`,
+    `Skein ${version} runs on ${name}, in a cluster of ${counted(nodes.total, "node")}, and starts at boot.\n`,
   );
   const users = [
     ...(operator === "root" ? [] : [operator]),
     ...(group ? [`members of the group ${group}`] : []),
   ];
   if (users.length > 0)
-    print(`May use it without sudo, which is as good as root: ${users.join(" and ")}.\n`);
-  print("To add a machine: skein token create\n");
+    print(`Access without sudo, which is equivalent to root: ${users.join(" and ")}.\n`);
+  print("To add a node: skein token create\n");
 }

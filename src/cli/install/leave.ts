@@ -1,3 +1,5 @@
+// Drains the local node and removes it from the cluster during `skein uninstall`.
+
 import type { ApiClient } from "../../api/client/client.ts";
 import { type Clock, codeOf, messageOf } from "../../lib/index.ts";
 import { timeoutSignal } from "../../lib/io/system.ts";
@@ -11,18 +13,17 @@ const patienceMs = 20_000;
 const lookMs = 500;
 
 type Leaving = {
-  /** Of this machine's daemon. */
+  /** A client of the local daemon. */
   readonly client: ApiClient;
   readonly name: string;
   readonly isForced: boolean;
-  /** Whether the daemon has learnt of its removal: it may end before it has answered. */
+  /** Whether the daemon has recorded its removal. It may exit before it responds. */
   readonly isRemoved: () => boolean;
   readonly clock: Clock;
 };
 
 /**
- * Moves this machine's tasks elsewhere and ends its membership. Where that fails it rejects, and
- * the machine works as before; with force it resolves with false.
+ * On failure, restores the node's eligibility and rejects. With force, resolves with false instead.
  */
 export async function leaveCluster(session: Session, leaving: Leaving): Promise<boolean> {
   const { client, name, isForced } = leaving;
@@ -41,7 +42,7 @@ export async function leaveCluster(session: Session, leaving: Leaving): Promise<
     const signal = timeoutSignal(patienceMs);
     await client.call("setEligibility", { params, body: { eligibility }, signal }).catch(() => {
       session.note(
-        `${name} may still be drained. Give it work again with: skein node resume ${name}\n`,
+        `${name} may still be drained. To schedule tasks on it again: skein node resume ${name}\n`,
       );
     });
     const why = error instanceof StuckDrain ? error.reasons : messageOf(error);
@@ -49,13 +50,13 @@ export async function leaveCluster(session: Session, leaving: Leaving): Promise<
   }
 }
 
-export const forceHint = "Nothing was removed. To go on all the same, add --force to this command.";
+export const forceHint = "Nothing was removed. To continue anyway, add --force to this command.";
 
 export function stillListed(name: string): string {
-  return `If the cluster has other machines, tell one of them: skein node rm --force ${name}\n`;
+  return `If the cluster has other nodes, run on one of them: skein node rm --force ${name}\n`;
 }
 
-/** It should not end while the voters change. Where none can take its place, it stays one. */
+/** Waits until the node is no longer a voter, unless no node can replace it. */
 async function untilReplaced({ client, clock }: Leaving, signal: AbortSignal): Promise<void> {
   const deadlineMs = clock.monotonic() + patienceMs;
   while (clock.monotonic() < deadlineMs) {

@@ -1,16 +1,16 @@
 import { serviceUnit } from "../../lib/io/service-unit.ts";
 
-/** All that `skein install` puts on a machine, and `skein uninstall` takes away. */
+/** The paths that `skein install` creates and `skein uninstall` removes. */
 export const places = {
-  /** A folder for each copy of the program. */
+  /** Holds one folder per installed copy of the program. */
   copies: "/usr/local/lib/skein",
-  /** A link into the copy that counts. */
+  /** A link to the active copy. */
   command: "/usr/local/bin/skein",
   unit: serviceUnit,
   dropIns: `${serviceUnit}.d`,
   settings: "/etc/skein/daemon.env",
   run: "/run/skein",
-  /** In memory, and only until the daemon has joined. */
+  /** On tmpfs, and only until the daemon has joined. */
   joinToken: "/run/skein/join-token",
   cache: "/var/cache/skein",
 } as const;

@@ -20,9 +20,9 @@ import { removeWithFolder, type Step } from "./steps.ts";
 type Places = Readonly<Record<"copies" | "command", string>>;
 
 /**
- * Makes the package in `root`, with that Node, this machine's command. It is copied, since root
- * must not run what a user or npm's cache may change; and beside the one before, from which a
- * running proxy still loads.
+ * Plans copying the package in `root` and its Node to a system folder, and linking the command.
+ * Root must not run files that a user or npm's cache can change. The previous copy stays, because a
+ * running proxy still loads from it.
  */
 export async function copying(
   root: string,
@@ -52,7 +52,7 @@ export async function copying(
   return [...(existsSync(copy) ? [] : [step]), ...(await linking(at.command, program))];
 }
 
-/** What is copied of the package in `root`, and the folder that its content names. */
+/** Returns the files to copy and their content-addressed destination. */
 export function copyOf(root: string, at: Places = places) {
   const names = filesIn(root, ["{bin,dist}/**", "deploy/skein.service", "package.json", "LICENSE"]);
   const hash = createHash("sha256");
@@ -62,8 +62,8 @@ export function copyOf(root: string, at: Places = places) {
 }
 
 /**
- * Whether this process is the machine's command, led to the version that an upgrade has brought.
- * That is no new package: as the installed one it would end the way back.
+ * Whether the installed command delegated to this process, an upgraded version. That is not a new
+ * package: installing it would prevent a rollback.
  */
 export async function isLedByCommand(
   { SKEIN_INSTALLED: from }: NodeJS.ProcessEnv,
@@ -80,7 +80,7 @@ function filesIn(cwd: string, patterns: readonly string[]): readonly string[] {
     .sort();
 }
 
-/** A checkout runs its sources, and what is installed has to be the same. */
+/** Rejects a checkout whose build is older than the sources that it runs. */
 function refuseUnbuilt(root: string): void {
   const timeOf = (name: string) =>
     statSync(join(root, name), { throwIfNoEntry: false })?.mtimeMs ?? 0;
@@ -88,14 +88,14 @@ function refuseUnbuilt(root: string): void {
   if (filesIn(root, ["src/**"]).every((name) => timeOf(name) <= builtAtMs)) return;
   throw new CliError(
     "usage",
-    `The sources in ${root} are not built as they are now. Run there: npm run build`,
+    `The build in ${root} is older than its sources. Run there: npm run build`,
   );
 }
 
 async function linking(link: string, target: string): Promise<readonly Step[]> {
   const before = await readlink(link).catch((error: unknown) => {
     if (codeOf(error) === "ENOENT") return undefined;
-    throw new CliError("conflict", `${link} is no link, and would be lost. Move it away first.`);
+    throw new CliError("conflict", `${link} is not a link, and would be overwritten. Move it away first.`);
   });
   if (before === target) return [];
   const point = async (to: string) => {
@@ -106,7 +106,7 @@ async function linking(link: string, target: string): Promise<readonly Step[]> {
   return [{ says: `link ${link} to ${target}`, take: () => point(target), undo }];
 }
 
-/** Those that are not the command, and from which no process was started. */
+/** Removes the copies that neither the command link nor a running process uses. */
 export async function removeUnusedCopies(at: Places = places): Promise<void> {
   const used = [await readlink(at.command)];
   for (const id of (await readdir("/proc")).filter((name) => /^\d+$/.test(name))) {

@@ -5,11 +5,11 @@ import { createDirectorySync, writeFileAtomic } from "../../lib/io/atomic-file.t
 import type { Session } from "../session/session.ts";
 import { textOf } from "./system.ts";
 
-/** One change to the machine. A dry run and the real one print the same list of these. */
+/** One reversible install or uninstall step. A dry run prints the same steps as a real run. */
 export type Step = {
   readonly says: string;
   readonly take: () => Promise<unknown>;
-  /** Also of a step that was taken by half. */
+  /** Must also handle a partly applied step. */
   readonly undo?: () => Promise<unknown>;
 };
 
@@ -17,7 +17,7 @@ export function listOf(steps: readonly Step[]): string {
   return steps.map(({ says }) => `  ${says}\n`).join("");
 }
 
-/** In their order. When one fails, it and those before it are undone, the last first. */
+/** Applies steps in order. If one fails, undoes it and the earlier ones in reverse. */
 export async function takeSteps(
   { note, signal }: Pick<Session, "note" | "signal">,
   steps: readonly Step[],
@@ -32,13 +32,13 @@ export async function takeSteps(
     }
   } catch (error) {
     for (const { says, undo } of begun) {
-      await undo?.().catch((cause) => note(`not undone: ${says}: ${messageOf(cause)}\n`));
+      await undo?.().catch((cause) => note(`could not undo: ${says}: ${messageOf(cause)}\n`));
     }
     throw error;
   }
 }
 
-/** No step where the file says that already. */
+/** Plans writing a file, unless it already has this content. */
 export function writing(path: string, text: string, mode: number): readonly Step[] {
   const before = textOf(path);
   if (before === text) return [];
@@ -50,7 +50,7 @@ export function writing(path: string, text: string, mode: number): readonly Step
   return [{ says: `write ${path}`, take: () => write(text), undo }];
 }
 
-/** The folder goes only if that was all in it. */
+/** Removes a path, and its parent folder if that is then empty. */
 export async function removeWithFolder(path: string): Promise<void> {
   await rm(path, { recursive: true, force: true });
   await rmdir(dirname(path)).catch(() => undefined);

@@ -1,3 +1,5 @@
+// Runs system programs and queries systemd for the installer.
+
 import { execFile } from "node:child_process";
 import { existsSync, readFileSync } from "node:fs";
 import { createApiClient } from "../../api/client/io/create-client.ts";
@@ -12,7 +14,7 @@ import { places } from "./places.ts";
 const programTimeoutMs = 120_000;
 const answerTimeoutMs = 10_000;
 
-/** Runs a program of the system, and resolves with what it printed. */
+/** Runs a program and resolves with its stdout. */
 export function run(program: string, ...args: readonly string[]): Promise<string> {
   const { promise, resolve, reject } = Promise.withResolvers<string>();
   const env = { PATH: `${process.env["PATH"] ?? "/usr/bin:/bin"}:/usr/sbin:/sbin`, LC_ALL: "C" };
@@ -35,14 +37,13 @@ export function unitProperty(name: string): Promise<string> {
   return run("systemctl", "show", "--value", `--property=${name}`, "skein");
 }
 
-/** The file of the unit, also where a package or a person has put it elsewhere than we would. */
+/** Finds the unit file, even if a package or an administrator put it elsewhere. */
 export async function findUnit(): Promise<string | undefined> {
   if (existsSync(places.unit)) return places.unit;
   const path = await unitProperty("FragmentPath");
   return existsSync(path) ? path : undefined;
 }
 
-/** Undefined for a file that is not there. */
 export function textOf(path: string): string | undefined {
   try {
     return readFileSync(path, "utf8");
@@ -52,7 +53,7 @@ export function textOf(path: string): string | undefined {
   }
 }
 
-/** Undefined while no daemon answers there. */
+/** Resolves with undefined if no daemon responds on the socket. */
 export async function statusAt(
   socket: string,
   wanted: AbortSignal,
@@ -64,24 +65,24 @@ export async function statusAt(
 }
 
 export function requireRootAndSystemd(): void {
-  // As sd_booted(3) tells it.
+  // The same check as sd_booted(3).
   if (!existsSync("/run/systemd/system")) {
     throw new CliError(
       "usage",
-      "This machine was not started by systemd, so Skein cannot be its service. Have what supervises programs here run: skein daemon",
+      "This host does not run systemd, so Skein cannot be installed as a service. Have your process supervisor run: skein daemon",
     );
   }
   if (process.getuid?.() !== 0) {
-    throw new CliError("usage", "Only root may change this machine's services. Run it with sudo.");
+    throw new CliError("usage", "Only root may change this host's services. Run it with sudo.");
   }
 }
 
-/** It holds the data and the ports, and is not systemd's to stop. */
+/** Rejects a daemon that systemd cannot stop, since it holds the data directory and the ports. */
 export async function refuseLooseDaemon(socket: string, signal: AbortSignal): Promise<void> {
   if ((await unitProperty("MainPID")) !== "0") return;
   if ((await statusAt(socket, signal)) === undefined) return;
   throw new CliError(
     "conflict",
-    `A daemon answers at ${socket} that the unit skein.service has not started. Stop it first; its containers run on.`,
+    `A daemon that was not started by skein.service is running at ${socket}. Stop it first; its containers keep running.`,
   );
 }

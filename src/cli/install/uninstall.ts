@@ -42,7 +42,10 @@ export type UninstallFlags = YesFlag & {
   readonly dryRun?: boolean;
 };
 
-/** `skein uninstall`. The program goes last, so that it can be run again after a failure. */
+/**
+ * `skein uninstall`: leaves the cluster and removes Skein from the host. The program is removed
+ * last, so that the command can be repeated after a failure.
+ */
 export async function uninstall(
   session: Session,
   flags: UninstallFlags,
@@ -51,7 +54,7 @@ export async function uninstall(
   requireRootAndSystemd();
   const unit = await findUnit();
   const { variables } = readSetup("", options, { ...places, ...(unit && { unit }) });
-  // The daemon's engine, whichever the caller has.
+  // Use the daemon's engine, not the caller's.
   process.env["DOCKER_HOST"] = variables["DOCKER_HOST"] ?? "";
   const settings = settingsOf(variables, flags, unit !== undefined);
   const paths = pathsOf(settings.dataDirectory);
@@ -69,20 +72,20 @@ export async function uninstall(
       take: () => run("systemctl", "disable", "--now", "skein"),
     });
   } else if (member && !isRemoved(paths.data)) {
-    // By its id: the name was a flag of a daemon that is gone.
-    session.note(`No daemon runs that could tell its cluster.\n${stillListed(member.nodeId)}`);
+    // Use the id: the name was a flag of the removed daemon.
+    session.note(`No daemon is running, so the cluster cannot be notified.\n${stillListed(member.nodeId)}`);
   }
   if (member) steps.push(...clearing(settings, member, holdings));
   if (flags.purge) steps.push(...purging(paths.data, holdings, volumes));
   steps.push(...(await clearingHomes(settings)), ...(await removingGroup(settings)));
   steps.push(...(await removingService()));
   if (flags.purge && member === undefined) {
-    const what = `${paths.data} holds no node, so no volume or image is known as Skein's. If its data is elsewhere, name that with --data-dir.`;
+    const what = `${paths.data} has no node data, so Skein's volumes and images cannot be identified. If the data is elsewhere, name it with --data-dir.`;
     if (steps.length === 0) throw new CliError("usage", `Nothing was deleted. ${what}`);
     session.note(`warning: ${what}\n`);
   }
   if (steps.length === 0) return session.print("Skein is not installed: nothing to remove.\n");
-  // Not before: who asks by npx has such a copy in any case.
+  // Added after the check above, because running through npx always leaves such a copy.
   steps.push(...(await clearingNpx()));
   if (flags.dryRun) return session.print(`It would:\n${listOf(steps)}`);
   await confirm(session, {
@@ -90,7 +93,7 @@ export async function uninstall(
     would: `It would:\n${listOf(steps)}`,
     question: `Remove Skein from ${settings.name}, and ${flags.purge ? "DELETE" : "keep"} its data?`,
     ...(flags.purge && { word: settings.name }),
-    refusal: `This stops all that Skein runs on ${settings.name}. Without a terminal, add --yes.`,
+    refusal: `This stops everything that Skein runs on ${settings.name}. Without a terminal, add --yes.`,
   });
   await takeSteps(session, steps);
   session.print(`Skein is removed from ${settings.name}.\n`);
@@ -101,12 +104,12 @@ export async function uninstall(
   session.print(volumes.map((name) => `Kept: volume ${name}\n`).join(""));
   if (holdings !== undefined) session.print("Kept: the images of its services\n");
   if (isRemoved(paths.data))
-    session.print(`Before this machine joins a cluster again, move ${paths.data} away.\n`);
+    session.print(`Before this host joins a cluster again, move ${paths.data} away.\n`);
   if (member && paths.data !== systemDataDirectory)
     session.print(`A later --purge finds its volumes and images by --data-dir ${paths.data}\n`);
 }
 
-/** The settings go with the service: after that, only a person knows where the data is. */
+/** The settings are removed with the service. After that, only `--data-dir` locates the data. */
 export function settingsOf(
   variables: Variables,
   { dataDir }: Pick<UninstallFlags, "dataDir">,
@@ -130,7 +133,7 @@ async function memberIn(dataDirectory: string): Promise<Member | undefined> {
   return { clusterId, nodeId: (await loadOrCreateIdentity(dataDirectory)).nodeId };
 }
 
-/** With force it does without an engine that does not answer. */
+/** Lists the node's volumes. With force, tolerates an unreachable engine. */
 async function survey(
   { note }: Session,
   holdings: Holdings,
@@ -140,12 +143,12 @@ async function survey(
     return { holdings, volumes: await holdings.volumes() };
   } catch (error) {
     if (!force) throw new CliError("unreachable", `${messageOf(error)}\n${forceHint}`);
-    note(`${messageOf(error)}\nIts containers, volumes and images stay.\n`);
+    note(`${messageOf(error)}\nIts containers, volumes and images are kept.\n`);
     return {};
   }
 }
 
-/** The last machine stays a member: its data is the cluster. */
+/** Plans leaving the cluster. The last node stays a member, since its data is the cluster. */
 async function leaving(
   session: Session,
   settings: Settings,
@@ -155,7 +158,7 @@ async function leaving(
   if (isRemoved(data)) return [];
   const status = await statusAt(apiSocket, session.signal);
   if (status === undefined) {
-    const what = "The daemon does not answer, so this machine cannot leave its cluster.";
+    const what = "The daemon is not responding, so this node cannot leave its cluster.";
     if (!isForced) {
       throw new CliError(
         "unreachable",
@@ -172,7 +175,7 @@ async function leaving(
   const take = async () => {
     const how = { client, name, isForced, isRemoved: () => isRemoved(data), clock };
     if (!(await leaveCluster(session, how))) return;
-    // The daemon may be stopped before it gets to that.
+    // The daemon may be stopped before it does this itself.
     markRemoved(data, "its uninstall");
     dropClusterKey(data);
   };
@@ -192,7 +195,7 @@ function clearing(
   const paths = pathsOf(dataDirectory);
   const removeWays = async () => {
     await stopProxyAt(paths.proxySocket).catch(() => undefined);
-    // A proxy that hangs, or one that an upgrade has retired.
+    // Also kill a hung proxy, or one that an upgrade retired.
     await succeeds("systemctl", "kill", "--signal=KILL", "skein");
     await rm(sharedMemoryOf(nodeId), { recursive: true, force: true });
     await clearNetwork(paths);
@@ -214,15 +217,15 @@ function purging(
   if (holdings !== undefined) {
     const list = volumes.map((name) => `\n  DELETE the volume ${name}`).join("");
     steps.push({
-      says: `DELETE the images that it brought${list}`,
+      says: `DELETE the images that Skein added${list}`,
       take: () => holdings.removeData(volumes),
     });
   }
-  // A directory that somebody chose may hold more than what the daemon put there.
+  // A custom directory may also contain files that are not the daemon's.
   if (data !== systemDataDirectory || !existsSync(data)) return steps;
   const take = async () => {
     for (const name of readdirSync(data)) await rm(join(data, name), { recursive: true });
-    // It may be a disk of its own.
+    // It may be a mount point.
     await rmdir(data).catch(() => undefined);
   };
   return [...steps, { says: `DELETE ${data}: services, secrets, certificates and keys`, take }];

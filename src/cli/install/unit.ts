@@ -1,3 +1,5 @@
+// Renders the systemd unit, and reads the settings of an existing one in order to take it over.
+
 import { globSync } from "node:fs";
 import { Command, type Option } from "commander";
 import { CliError } from "../session/cli-error.ts";
@@ -5,13 +7,16 @@ import { places } from "./places.ts";
 import { textOf } from "./system.ts";
 import { readVariables, type Variables, variablesOf, wordsOf } from "./variables.ts";
 
-/** Of the unit that earlier packages had: that name on npm is somebody else's. */
+/** A line in the unit of earlier packages. That npm name belongs to another project. */
 const strayLink = "Documentation=https://www.npmjs.com/package/skein";
+/**
+ * The first line of a generated unit. Installed units are recognized by it, so it must not change.
+ */
 const mark = "# Written anew by each install. Add to it with: systemctl edit skein";
 
-/** `shipped` is deploy/skein.service; `program` is where the command's link leads. */
+/** Renders the unit. `template` is deploy/skein.service; `program` is the command link's target. */
 export function unitText(shipped: string, dataDirectory: string, program: string): string {
-  // npm deletes the link with a package of that name, whoever has made it.
+  // npm deletes the link when it removes a package of that name, even if it did not create it.
   const relink = `ExecStartPre=-/bin/sh -c '[ -e ${places.command} ] || ln -sf ${program} ${places.command}'`;
   const quoted = JSON.stringify(dataDirectory.replaceAll("%", "%%"));
   return shipped
@@ -23,15 +28,16 @@ export function unitText(shipped: string, dataDirectory: string, program: string
 type Places = Readonly<Record<"unit" | "dropIns" | "settings", string>>;
 
 export type Setup = {
-  /** What the daemon is started with today. */
+  /** The daemon's current environment. */
   readonly variables: Variables;
-  /** Of a unit that somebody wrote: the files that say all else of it from now on, by path. */
+  /** For a hand-written unit: the drop-ins that preserve its other directives, by path. */
   readonly dropIns: ReadonlyMap<string, string>;
 };
 
 /**
- * How this machine is set up, by `skein install` or by hand.
- * @throws CliError `conflict` for a unit that would not do the same once it is taken over.
+ * Reads the current setup, whether generated or hand-written.
+ *
+ * @throws CliError `conflict` if taking the unit over would change its behaviour
  */
 export function readSetup(shipped: string, options: readonly Option[], at: Places = places): Setup {
   const unit = textOf(at.unit);
@@ -67,7 +73,7 @@ function isSetting(line: string): boolean {
   return /^(ExecStart|Environment|EnvironmentFile)=/.test(line);
 }
 
-/** An empty one takes back those before it. */
+/** Returns a directive's values. An empty assignment resets the list. */
 function valuesOf(lines: readonly string[], key: string): readonly string[] {
   const values = lines.flatMap((line) =>
     line.startsWith(`${key}=`) ? line.slice(key.length + 1) : [],
@@ -93,12 +99,12 @@ function startedWith(
   }
   const assigned = valuesOf(lines, "Environment").flatMap(wordsOf);
   const open = /[$%]\S*/.exec(words.join(" ")) ?? /%./.exec(assigned.join(" "));
-  if (open !== null) throw refuse(`only systemd knows what ${open[0]} stands for`);
+  if (open !== null) throw refuse(`only systemd can expand ${open[0]}`);
   const daemon = new Command().exitOverride();
   for (const option of options) daemon.addOption(option);
   const { operands, unknown } = daemon.parseOptions(words.slice(2));
   const [stray] = [...unknown, ...operands];
-  if (stray !== undefined) throw refuse(`${stray} is no flag of the daemon`);
+  if (stray !== undefined) throw refuse(`${stray} is not a flag of the daemon`);
   const files = valuesOf(lines, "EnvironmentFile").map((file) => textOf(file.replace(/^-/, "")));
   return {
     ...Object.fromEntries(assigned.map((pair) => pair.split(/=(.*)/, 2))),

@@ -2,7 +2,7 @@ import { resolve } from "node:path";
 import type { Option } from "commander";
 import { type DaemonFlags, SettingsError } from "../../node/settings.ts";
 
-/** The environment of the installed daemon, in which each of its flags has a variable. */
+/** The environment file of the installed daemon, with one variable per flag. */
 export type Variables = Readonly<Record<string, string>>;
 
 function variableOf(option: Option): string {
@@ -10,7 +10,7 @@ function variableOf(option: Option): string {
   return `SKEIN_${name.toUpperCase().replaceAll("-", "_")}`;
 }
 
-/** What `skein daemon` would go by if it were started so: a flag, else its variable. */
+/** Converts daemon flags to variables. As in `skein daemon`, a flag overrides the environment. */
 export function variablesOf(
   options: readonly Option[],
   flags: DaemonFlags,
@@ -18,7 +18,7 @@ export function variablesOf(
 ): Variables {
   const divided = flags.label?.find((label) => label.includes(","));
   if (divided !== undefined) {
-    throw new SettingsError("usage", `--label: "${divided}" has a comma. Give each by itself`);
+    throw new SettingsError("usage", `--label: "${divided}" contains a comma. Use one --label for each`);
   }
   const given = new Map(Object.entries(flags));
   const pairs = options.flatMap((option) => {
@@ -26,7 +26,7 @@ export function variablesOf(
     const value = given.get(option.attributeName())?.toString() ?? environment[name];
     if (value === undefined) return [];
     if (/\p{Cc}/u.test(value)) {
-      throw new SettingsError("usage", `${option.long}: the value has to be one line of text`);
+      throw new SettingsError("usage", `${option.long}: the value must be a single line of text`);
     }
     // A service starts in another directory.
     const isPath = name.endsWith("_DIR")
@@ -37,7 +37,7 @@ export function variablesOf(
   return Object.fromEntries(pairs);
 }
 
-/** As `EnvironmentFile=` of systemd.exec(5) takes it. An empty value is none. */
+/** Formats an `EnvironmentFile=` of systemd.exec(5). Empty values are omitted. */
 export function variablesText(variables: Variables): string {
   const lines = Object.entries(variables)
     .filter(([, value]) => value !== "")
@@ -50,7 +50,7 @@ export function readVariables(text: string): Variables {
   return Object.fromEntries(lines.map(([, name, value = ""]) => [name, wordsOf(value).join(" ")]));
 }
 
-/** Divided at blanks, but for those within quotes or behind a backslash. */
+/** Splits at whitespace that is neither quoted nor escaped. */
 export function wordsOf(text: string): readonly string[] {
   const words = text.match(/(?:"(?:\\.|[^"\\])*"|'[^']*'|\\.|\S)+/g) ?? [];
   return words.map((word) =>

@@ -1,4 +1,4 @@
-/** What `import … from "skein"` gives: the command line's own way to a daemon, for programs. */
+/** The client library, `import … from "skein"`. It connects to a daemon like the CLI does. */
 
 import type { RouteName } from "../../api/contract/index.ts";
 import { routeNames } from "../../api/contract/io/route-index.ts";
@@ -21,7 +21,7 @@ export const connect: Connect = ({ host, context, token, tokenFile } = {}) => {
     { ...process.env, ...(token && { SKEIN_TOKEN: token }) },
     chosen && { ...chosen, ...(token && { token }) },
   );
-  // The daemon fills in what a request leaves out, which the inner client's types ask for.
+  // The inner client's types require fields that the daemon fills with defaults.
   return {
     call: async (name: RouteName, request?: Request) =>
       await client.call(...argumentsOf(name, request)),
@@ -36,5 +36,5 @@ function argumentsOf(
   { signal = new AbortController().signal, ...rest }: Request = {},
 ) {
   if (routeNames.includes(name)) return [name, { ...rest, signal }] as [never, never];
-  throw new CliError("usage", `There is no route "${name}". There are: ${routeNames.join(", ")}`);
+  throw new CliError("usage", `Unknown route "${name}". Routes are: ${routeNames.join(", ")}`);
 }

@@ -1,5 +1,5 @@
-// A program that imports the client brings its own Node, which may be Debian 12's 18.20. The bundle
-// calls these in place of what that lacks, and changes nothing global.
+// Ponyfills for the client library, whose users may run a Node as old as Debian 12's 18.20. The
+// bundle calls these instead of the missing built-ins, and changes no globals.
 
 import { createRequire } from "node:module";
 
@@ -21,7 +21,7 @@ export function withResolvers<Value>(): PromiseWithResolvers<Value> {
   return resolvers;
 }
 
-/** Of either alphabet. */
+/** Accepts base64 and base64url. */
 export function fromBase64(text: string): Uint8Array {
   return Buffer.from(text, "base64");
 }

@@ -5,7 +5,10 @@ import type { Contracts } from "../../api/contract/routes.ts";
 type Input<Contract, Part extends string> =
   Contract extends Record<Part, infer Schema> ? z.input<Schema> : undefined;
 
-/** In the package, `scripts/library-types.ts` has spelt this out: its users have no zod. */
+/**
+ * The request and response (`answer`) types of each route. `scripts/library-types.ts` expands them
+ * for the package, so that its users need no zod.
+ */
 export type Routes = {
   readonly [Name in RouteName]: {
     readonly request: {

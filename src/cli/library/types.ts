@@ -1,14 +1,16 @@
+// The public types of the client library.
+
 import type { Routes } from "./routes.ts";
 
-/** Where none of these is given, the daemon is found as the command line finds it. */
+/** Without options, the daemon is located in the same way as by the CLI. */
 export type ConnectOptions = {
   /** `HOST[:PORT]` of any node, an `ssh://` URL, or a socket path. Default: `SKEIN_HOST`. */
   readonly host?: string | undefined;
   /** The name of one of this user's contexts. Default: `SKEIN_CONTEXT`, or the current one. */
   readonly context?: string | undefined;
-  /** Default: that of the context, or `SKEIN_TOKEN`. A socket needs none. */
+  /** Default: the context's token, or `SKEIN_TOKEN`. A socket needs none. */
   readonly token?: string | undefined;
-  /** A file that holds the token. Default: `SKEIN_TOKEN_FILE`. */
+  /** A file that contains the token. Default: `SKEIN_TOKEN_FILE`. */
   readonly tokenFile?: string | undefined;
 };
 
@@ -21,12 +23,12 @@ export type StreamName = {
 
 export type CallName = Exclude<RouteName, StreamName>;
 
-/** What a route takes; `signal` gives it up. */
+/** The request of a route. `signal` aborts it. */
 export type RequestOf<Name extends RouteName> = Routes[Name]["request"] & {
   readonly signal?: AbortSignal | undefined;
 };
 
-/** What a route answers; of a stream, each document. */
+/** The response of a route, or each document of a stream. */
 export type AnswerOf<Name extends RouteName> = Routes[Name]["answer"];
 
 type Arguments<Name extends RouteName> =
@@ -38,14 +40,14 @@ type Arguments<Name extends RouteName> =
 export interface Client {
   /** Rejects with a `SkeinError`, or with the reason of the signal. */
   call<Name extends CallName>(name: Name, ...request: Arguments<Name>): Promise<AnswerOf<Name>>;
-  /** Until the daemon ends it, the loop is left, or the signal aborts. */
+  /** Yields documents until the daemon ends the stream, the loop exits or the signal aborts. */
   stream<Name extends StreamName>(
     name: Name,
     ...request: Arguments<Name>
   ): AsyncIterable<AnswerOf<Name>>;
 }
 
-/** Throws a `SkeinError` where the options cannot be used; whether a daemon answers, a call tells. */
+/** Throws a `SkeinError` for invalid options. It does not contact the daemon. */
 export type Connect = (options?: ConnectOptions) => Client;
 
 /** `code` is for programs, such as `not_found`, `conflict` or `unreachable`; `message` for people. */

@@ -7,7 +7,7 @@ type Machines = Pick<StatusView, "closedPorts" | "portAddresses">;
 type ClosedPort = StatusView["closedPorts"][number];
 type Run = PortSpec & { readonly published: number; count: number };
 
-/** Where services answer, a line for each port, range and host name. */
+/** Formats where services are reachable: one line per port, port range and host name. */
 export function describeAddresses(services: readonly Served[], machines: Machines): string {
   const without = (words: string, isMeant: (closed: ClosedPort) => boolean) => {
     const nodes = new Set(machines.closedPorts.filter(isMeant).map(({ node }) => node));
@@ -16,17 +16,17 @@ export function describeAddresses(services: readonly Served[], machines: Machine
   const lines = services.flatMap((service) =>
     [
       ...runsOf(service.spec.ports).map(
-        (run) => describeRun(run, machines) + without(" but", (closed) => isIn(run, closed)),
+        (run) => describeRun(run, machines) + without(" except", (closed) => isIn(run, closed)),
       ),
       ...runsOf(service.spec.template.hostPorts).map((run) => describeRun(run, machines)),
-      // Host names are served on one port of each node, which may be another one on each.
-      ...urlsOf(service).map((url) => url + without(", not by way of", ({ isHttp }) => isHttp)),
+      // Each node serves all host names on one port, which may differ between nodes.
+      ...urlsOf(service).map((url) => url + without(", except through", ({ isHttp }) => isHttp)),
     ].map((line) => `${service.name}: ${line}\n`),
   );
   return lines.join("");
 }
 
-/** Ports on which these services do not answer, such as one that another program has. */
+/** Warns about ports on which the services are unreachable, such as one used by another program. */
 export function portWarnings(services: readonly Served[], machines: Machines): readonly string[] {
   const runs = services.flatMap(({ spec }) => runsOf(spec.ports));
   const hasHosts = services.flatMap(urlsOf).length > 0;
@@ -38,12 +38,12 @@ export function portWarnings(services: readonly Served[], machines: Machines): r
   const absent = runs
     .filter(({ address = "" }) => machines.portAddresses?.[address]?.length === 0)
     .map(
-      ({ address }) => `no machine has the address ${address}; its ports answer once one has it.`,
+      ({ address }) => `no node has the address ${address}; its ports open once a node has it.`,
     );
   return [...closed, ...new Set(absent)];
 }
 
-/** Its endpoints, with ranges as one. URLs beyond `urlsMax` are only counted. */
+/** Formats endpoints with ranges collapsed. URLs beyond `urlsMax` are only counted. */
 export function shortEndpoints(
   service: Served,
   { urlsMax = Number.POSITIVE_INFINITY } = {},
@@ -70,7 +70,7 @@ function urlsOf({ endpoints }: Served): readonly string[] {
   return endpoints.filter((endpoint) => endpoint.includes("://"));
 }
 
-/** Ports that follow each other on both sides are put together again. */
+/** Merges ports into ranges where both published and target ports are consecutive. */
 function runsOf(ports: readonly PortSpec[]): readonly Run[] {
   const runs: Run[] = [];
   const latest = new Map<string, Run>();
@@ -95,7 +95,7 @@ function runsOf(ports: readonly PortSpec[]): readonly Run[] {
 }
 
 function isIn(run: Run, { port, protocol, address, isHttp, isHttps }: ClosedPort): boolean {
-  // It is the range that keeps host names from that port.
+  // The range itself is what blocks HTTPS ingress on that port.
   if (isHttps && run.count > 1) return false;
   const isThere = (protocol ?? "tcp") === run.protocol && (address === run.address || isHttp);
   return isThere && run.published <= port && port < run.published + run.count;

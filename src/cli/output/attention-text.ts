@@ -1,10 +1,10 @@
 import type { Attention } from "../../api/contract/index.ts";
 import { age, factsText } from "./table.ts";
 
-/** What needs a person, in the daemon's own words: the page and the terminal show the same. */
+/** Formats alerts with the daemon's text, which the dashboard and the terminal UI also show. */
 export function attentionText(attention: readonly Attention[], nowMs: number): string {
   const count = attention.length;
-  if (count === 0) return "Nothing needs you.\n";
+  if (count === 0) return "No alerts.\n";
   const things = attention.map(({ severity, object, since, cause, remedy, actions }) =>
     factsText(
       [
@@ -16,5 +16,5 @@ export function attentionText(attention: readonly Attention[], nowMs: number): s
       12,
     ),
   );
-  return [`${count === 1 ? "1 thing needs" : `${count} things need`} you:\n`, ...things].join("\n");
+  return [`${count === 1 ? "1 alert" : `${count} alerts`}:\n`, ...things].join("\n");
 }

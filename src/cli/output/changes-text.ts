@@ -2,7 +2,7 @@ import type { AppliedChanges } from "../../api/contract/index.ts";
 import { type ChangeLine, pairChangeLines } from "../../model/reasons/legacy/change-lines.ts";
 import { shortImage } from "./table.ts";
 
-/** What an accepted change does to each service, a line for each. */
+/** Formats the effect of a change, one line per service. */
 export function describeChanges({ changes }: AppliedChanges, isDryRun: boolean): string {
   if (changes.every((change) => change.action === "none")) return "no changes\n";
   const marks = { create: "+", update: "~", none: "=" };
@@ -17,7 +17,7 @@ export function describeChanges({ changes }: AppliedChanges, isDryRun: boolean):
   return lines.join("") + (isDryRun ? "nothing was changed (dry run)\n" : "");
 }
 
-/** In a difference, being stopped is a fact like any other. */
+/** Shows a diff of the `stopped` field as an action. */
 function spoken({ text, change }: ChangeLine): string {
   if (change?.field !== "stopped" || change.kind === "changed") return text;
   return change.kind === "added" ? "stopping" : "starting again";

@@ -2,8 +2,8 @@ import { CliError } from "../session/cli-error.ts";
 import { parseDurationFlag } from "../session/duration.ts";
 
 /**
- * A time in the past: RFC 3339, `14:05` or `14:05:07` by this machine's clock (of yesterday
- * where that is still to come today), or `-10m`.
+ * Parses a past time: RFC 3339, `-10m`, or a local `14:05` or `14:05:07`. A time of day in the
+ * future means yesterday.
  */
 export function parseTimeMs(flag: string, text: string, nowMs: number): number {
   if (text.startsWith("-")) return nowMs - parseDurationFlag(flag, text.slice(1));
@@ -18,11 +18,11 @@ export function parseTimeMs(flag: string, text: string, nowMs: number): number {
   if (!Number.isNaN(ms)) return ms;
   throw new CliError(
     "usage",
-    `${flag}: "${text}" is no time. Write 2026-01-31T14:05:00Z, 14:05 or -10m`,
+    `${flag}: invalid time "${text}". Write 2026-01-31T14:05:00Z, 14:05 or -10m`,
   );
 }
 
-/** Since when: a time in the past, or how long ago, as Compose has it: `10m`. */
+/** Parses a past time or, as in Compose, a duration such as `10m`. */
 export function parseSinceMs(flag: string, text: string, nowMs: number): number {
   return /^(?:[\d.]+[a-zµ]+)+$/.test(text)
     ? nowMs - parseDurationFlag(flag, text)

@@ -1,17 +1,19 @@
+// Fits a table to the width of the terminal.
+
 import { widestWord, widthOf, wrapped } from "../../ui/tui/text-width.ts";
 
-/** Its first cell is the heading. */
+/** The first cell is the heading. */
 type Column = { readonly cells: readonly string[]; readonly width: number };
 
 const gap = 2;
-/** In less room than this, sentences are read better below their row. */
+/** Below this width, messages are printed under their row. */
 const minSentenceWidth = 32;
 const minCellWidth = 12;
 
 /**
- * Lays out rows, of which the first holds the headings, within a width. Until they fit: a last
- * column `MESSAGE` goes below its rows, `spare` columns are left out in their order, cells go on in
- * the next line, and the columns are spread over several tables.
+ * The first row holds the headings. Applies these steps until the table fits: move a final
+ * `MESSAGE` column below its rows, drop the `spare` columns in order, wrap cells, and split into
+ * several tables.
  */
 export function fitTable(
   rows: readonly (readonly string[])[],
@@ -50,7 +52,7 @@ function spanOf(columns: readonly Column[]): number {
   return columns.reduce((sum, { width }) => sum + width + gap, -gap);
 }
 
-/** Takes from the widest first, and from none more than it can give. */
+/** Shrinks the widest columns first, each at most to its minimum. */
 function narrowed(
   columns: readonly Column[],
   width: number,
@@ -68,7 +70,7 @@ function narrowed(
   return result;
 }
 
-/** Each part begins with the first column, which names the rows. */
+/** Splits the columns into tables that each repeat the first column. */
 function spread(columns: readonly Column[], width: number): readonly (readonly Column[])[] {
   const names = columns.slice(0, 1);
   let part = [...names];

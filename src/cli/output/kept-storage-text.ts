@@ -2,7 +2,7 @@ import type { Removed, VolumeView } from "../../api/contract/index.ts";
 
 type Kept = NonNullable<Removed["storage"]>[number];
 
-/** Says where removed services have left their data, and how Compose can go on with it. */
+/** Describes where removed services left their data, and how to use it with Compose. */
 export function describeKeptStorage(
   answers: readonly Removed[],
   volumes: Removed["volumes"],
@@ -26,10 +26,10 @@ export function describeKeptStorage(
     const where = nodes.length === 1 ? ` on ${nodes[0]}` : "";
     if (nodes.length > 1)
       lines.push(
-        `Compose sees one node, and the data is on ${nodes.join(", ")}. Bring it together first.`,
+        `Compose runs on one node, but the data is on ${nodes.join(", ")}. Move it to one node first.`,
       );
     lines.push(
-      `To go ${isFromCompose ? "back to" : "on with"} Compose, run in the project's folder${where}: docker compose up -d --force-recreate`,
+      `To ${isFromCompose ? "go back to" : "continue with"} Compose, run in the project's folder${where}: docker compose up -d --force-recreate`,
     );
     for (const [node, copies] of Map.groupBy(outdated, (each) => each.node))
       lines.push(

@@ -3,7 +3,7 @@ import { quoted } from "../../lib/index.ts";
 
 type Removal = Pick<RouteResponse<"removeNode">, "volumes" | "storage">;
 
-/** The data on nodes that leave the cluster, as `of volume shop_db`, and what its services do. */
+/** Describes the data on nodes that leave the cluster, and the effect on its services. */
 export function describeLeftData({
   volumes,
   storage,

@@ -1,11 +1,13 @@
+// Summarizes a service spec in Compose terms for `skein inspect`.
+
 import { renderManifest } from "../../compose/render/render-manifest.ts";
 import type { ServiceSpec } from "../../model/spec/index.ts";
 import type { Facts } from "./table.ts";
 
-/** Who inspects a service is told these by how they stand now. */
+/** Keys for which `inspect` shows the live state instead. */
 const toldElsewhere = new Set(["image", "replicas", "networks", "depends_on"]);
 
-/** A service in the words of a Compose file, a line for each key that is not as by default. */
+/** Returns one row per key that differs from its default. */
 export function specFacts(spec: ServiceSpec): Facts {
   const { services } = renderManifest({ namespace: spec.namespace, services: [spec] });
   return entriesOf(services).flatMap(([name, keys]): Facts => {
@@ -21,7 +23,7 @@ function entriesOf(value: unknown): readonly (readonly [string, unknown])[] {
   return typeof value === "object" && value !== null ? Object.entries(value) : [];
 }
 
-/** Of variables only the names: others may see the screen. */
+/** Omits the values of environment variables, which may be secret. */
 function lineOf(key: string, value: unknown): string {
   if (typeof value !== "object") return String(value).replaceAll("$$", "$");
   const parts = entriesOf(value).map(([name, part]) => {

@@ -1,6 +1,8 @@
+// Formats tables, name-value lists and their common cells.
+
 import { formatDurationCompact } from "../../lib/units.ts";
 
-/** With a digest shortened to what tells it apart. */
+/** Shortens an image's digest to 12 characters. */
 export function shortImage(image: string): string {
   return image.replace(/(@(?:sha256|content):[a-f0-9]{12})[a-f0-9]+$/, "$1");
 }
@@ -9,18 +11,15 @@ type Rows = readonly (readonly string[])[];
 type Fitting = (rows: Rows, spare: readonly string[]) => string;
 
 type OnTerminal = {
-  /** Headings of the columns that a narrow one goes without, the least needed first. */
+  /** Headings of the columns that a narrow terminal may drop, least important first. */
   readonly spare?: readonly string[];
-  /** For a part of one screen: how many rows it has, and the command that shows all. */
+  /** Truncates the table after this many rows, and names the command that shows all. */
   readonly cut?: { readonly after: number; readonly see: string };
 };
 
 let fitting: Fitting | undefined;
 
-/**
- * From now on tables fit the terminal, of which a process has one. `shown` is what becomes of a
- * text on its way there.
- */
+/** Makes all later tables fit the terminal. `sanitize` is applied to cells before measuring. */
 export async function fitTablesTo(
   terminal: { readonly columns: number },
   shown: (text: string) => string,
@@ -29,14 +28,14 @@ export async function fitTablesTo(
   fitting = (rows, spare) =>
     fitTable(
       rows.map((row) => row.map((cell) => shown(cell).replaceAll("\t", " "))),
-      // A terminal that was never given a size says 0.
+      // A terminal without a size reports 0.
       { width: terminal.columns || 80, spare },
     );
 }
 
 /**
- * Lays out rows under headings, two spaces between columns and none at the end. For a pipe, cells
- * keep their text whole, on one line.
+ * Lays out rows under headings, with two spaces between columns. In a pipe, cells are neither
+ * truncated nor wrapped.
  */
 export function table(
   headings: readonly string[],
@@ -59,7 +58,9 @@ export function table(
 
 export type Facts = readonly (readonly [name: string, value: string])[];
 
-/** Names with their values, which for a pipe begin at `indent` or later. Empty ones are left out. */
+/**
+ * Formats name-value pairs, omitting empty values. In a pipe, values start at `indent` or later.
+ */
 export function factsText(facts: Facts, indent: number): string {
   const told = facts.filter(([, value]) => value !== "");
   const width = Math.max(indent, ...told.map(([name]) => name.length + 1));
@@ -75,12 +76,12 @@ function oneLine(text: string): string {
   return text.replace(/\s*[\r\n]\s*/g, " ");
 }
 
-/** How long until then, in the units of {@link age}. */
+/** Formats the time until then, in the units of {@link formatAge}. */
 export function remaining(until: string, nowMs: number): string {
   return formatDurationCompact(Date.parse(until) - nowMs);
 }
 
-/** How long ago, for a table: `3m`, `2h`, `5d`. */
+/** Formats an age for a table: `3m`, `2h`, `5d`. */
 export function age(since: string, nowMs: number): string {
   return formatDurationCompact(nowMs - Date.parse(since));
 }

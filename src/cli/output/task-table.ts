@@ -1,10 +1,12 @@
+// Formats the task table of `skein ps`.
+
 import type { ImageTransfer, ServiceView, TaskView } from "../../api/contract/index.ts";
 import type { Session } from "../session/session.ts";
 import { shortEndpoints } from "./addresses-text.ts";
 import { age, table } from "./table.ts";
 import { transfersNow, transferText } from "./transfer-watch.ts";
 
-/** The machines are asked only where something may wait for an image. */
+/** Queries image transfers only if a task may be waiting for an image. */
 export async function transfersFor(
   session: Session,
   tasks: readonly TaskView[],
@@ -38,7 +40,7 @@ export function taskTable(
     "AGE",
     "MESSAGE",
   ];
-  // `shop/web.1` only where another namespace has a `web`, too.
+  // Print `shop/web.1` only if another namespace also has a `web`.
   const namesakes = Map.groupBy(services, ({ name }) => name);
   const nameOf = ({ namespace, service, name }: TaskView) =>
     namesakes.get(service)?.some((each) => each.namespace !== namespace)
@@ -52,7 +54,7 @@ export function taskTable(
   const unplaced = new Map(services.map((each) => [each, unplacedRows(each, tasks)]));
   const serviceOf = (task: TaskView) =>
     namesakes.get(task.service)?.find(({ namespace }) => namespace === task.namespace);
-  // The row of what waits to take its place stands for one that is gone.
+  // Hide a stopped task if the row of its pending replacement is shown.
   const shown = tasks.filter((task) => {
     const service = serviceOf(task);
     return !(task.hasStopped && service && unplaced.get(service)?.length);
@@ -81,7 +83,7 @@ export function taskTable(
   });
 }
 
-/** By the task itself, or by a successor that is made only once the image is there. */
+/** Whether the task waits for the transfer, or its replacement does before it is created. */
 function isAwaited(
   { node, image }: ImageTransfer,
   task: TaskView,
@@ -92,7 +94,7 @@ function isAwaited(
   return node === task.node && users.some((user) => user.image === image);
 }
 
-/** While two versions serve, as beside a canary: which one this is. */
+/** Names the revision while two are serving, as during a canary. */
 function revisionText({ revision }: TaskView, service: ServiceView | undefined): string {
   return service?.job === null && service.running > service.updated ? `Revision ${revision}.` : "";
 }
@@ -103,7 +105,7 @@ function messageText({ throttledPercent, message }: TaskView): string {
     : `CPU throttled ${throttledPercent} %. ${message}`.trimEnd();
 }
 
-/** What waits for room has no task yet; whoever looks for it looks here. */
+/** Adds a row for pending replicas, which have no task yet. */
 function unplacedRows(service: ServiceView, tasks: readonly TaskView[]): readonly string[][] {
   const { namespace, name, desired, pending } = service;
   const placed = tasks.filter(
@@ -139,11 +141,11 @@ export function statusWord(task: TaskView): string {
   if (isPaused && status === "running") return "paused";
   if (desired === "stopped" && status === "running") return "draining";
   if (isStandby && status === "running") return "standby";
-  // What a job is there for; of others it only says that they ended.
+  // Completion is a success only for a job.
   return status === "completed" && run !== null ? "succeeded" : status;
 }
 
-/** Of a pod, how many of the containers that run as long as it does are as they should be: ` 1/2`. */
+/** Formats the ready count of a pod's containers, without init containers: ` 1/2`. */
 function readyText({ containers }: TaskView): string {
   const lasting = containers.filter(({ role }) => role !== "init");
   if (lasting.length === 0) return "";

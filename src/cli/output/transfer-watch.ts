@@ -1,3 +1,5 @@
+// Prints the progress of image pulls and transfers between nodes.
+
 import type { ImageTransfer } from "../../api/contract/index.ts";
 import { systemClock, timeoutSignal } from "../../lib/io/system.ts";
 import { formatBytes, formatElapsed } from "../../lib/units.ts";
@@ -5,11 +7,11 @@ import type { Session } from "../session/session.ts";
 import { shortImage } from "./table.ts";
 
 const lookEveryMs = 1_500;
-/** The longer it takes, the fewer lines there are. */
+/** Polling slows down to this interval, so that a long transfer prints fewer lines. */
 const lookAtLeastEveryMs = 6_000;
 const answerMs = 2_500;
 
-/** Says how far images have come on their way to machines, until it is disposed of. */
+/** Prints progress until disposed. */
 export function watchTransfers(
   session: Pick<Session, "client" | "signal" | "now" | "note">,
   of: { readonly namespace?: string; readonly image?: string },
@@ -37,12 +39,12 @@ export function watchTransfers(
       await look();
     }
   };
-  // An older daemon does not know the question, and of one that is gone the command itself tells.
+  // An older daemon lacks the route, and the command itself reports an unreachable one.
   watch().catch(() => undefined);
   return { [Symbol.dispose]: () => done.abort() };
 }
 
-/** Those under way now. None where the daemon is too old or too slow to say: it is only an addition. */
+/** Fetches the active transfers. Best effort: empty if the daemon is too old or too slow. */
 export async function transfersNow(
   session: Session,
   namespace?: string,

@@ -1,3 +1,3 @@
-/** For whoever takes one of three machines out. */
+/** Printed when a cluster shrinks from three nodes to two. */
 export const twoMachines =
-  "notice: of the two machines that stay, only one votes and holds the cluster's key. Which, shows there: skein node ls\n";
+  "notice: only one of the two remaining nodes is a voter and holds the cluster key. To see which, run there: skein node ls\n";

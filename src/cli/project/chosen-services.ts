@@ -3,8 +3,9 @@ import { containersOf, type Manifest, type ServiceSpec } from "../../model/spec/
 import { CliError } from "../session/cli-error.ts";
 
 /**
- * The services of the file that have these names; all where there are none. A container of a pod
- * stands for the pod.
+ * Selects the named services of a manifest, or all without names. A container's name selects its
+ * pod.
+ *
  * @throws CliError `not_found`
  */
 export function namedServices(

@@ -1,9 +1,10 @@
+// Remembers which folder this user last deployed to which cluster and namespace.
+
 import { hash } from "node:crypto";
 import { readdirSync, readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { createDirectorySync, writeFileAtomicSync } from "../../lib/io/atomic-file.ts";
 
-/** A project, by its folder and namespace, in a cluster. */
 export type Deployment = {
   readonly folder: string;
   readonly namespace: string;
@@ -11,8 +12,8 @@ export type Deployment = {
 };
 
 /**
- * What this user has deployed last, from where and to where. A small file for each fact, so that
- * commands side by side need no lock. It only serves warnings: where it cannot be kept, it is not.
+ * Stores one small file per entry, so that concurrent commands need no lock. The history only feeds
+ * warnings, so IO errors are ignored.
  */
 export class Deployments {
   readonly #directory: string | undefined;
@@ -22,12 +23,12 @@ export class Deployments {
     this.#directory = state ? join(state, "skein/deployments") : undefined;
   }
 
-  /** From where the namespace of that cluster came. */
+  /** Returns the folder that the namespace was last deployed from. */
   lastFolder({ clusterId, namespace }: Deployment): string | undefined {
     return this.#read(clusterId, namespace);
   }
 
-  /** Where the project of that folder went. */
+  /** Returns the cluster that the project was last deployed to. */
   lastCluster({
     folder,
     namespace,
@@ -36,7 +37,7 @@ export class Deployments {
     return id && text ? { id, text } : undefined;
   }
 
-  /** The namespaces of that cluster which came from the folder. */
+  /** Returns the cluster's namespaces that were deployed from the folder. */
   namespacesFrom({ folder, clusterId }: Omit<Deployment, "namespace">): readonly string[] {
     const ending = fileName(clusterId, "");
     return (this.#use(clusterId, "", (path) => readdirSync(dirname(path))) ?? [])

@@ -1,24 +1,23 @@
 import { type ParseManifestOptions, parseManifest } from "../../compose/parse-manifest.ts";
 import type { Session } from "../session/session.ts";
 
-/** More names than this nobody reads. */
 const maxNames = 20;
 
 /**
- * Names the services of the namespace that the files do not have: whoever takes one out of a
- * file, or renames it, has it running still. What other profiles of the files have is theirs.
+ * Warns about deployed services that are not in the files, for example after a rename. Services of
+ * other profiles do not count.
  */
 export function noteLeftOver(
   session: Session,
   options: ParseManifestOptions,
-  /** `shop/old`, as the daemon tells of them. */
+  /** Qualified names, such as `shop/old`. */
   others: readonly string[],
-  /** Where the namespace has come from so far: then they may well be another project's. */
+  /** Set if the namespace was last deployed from another folder, which may own the services. */
   otherFolder?: string,
 ): void {
   if (others.length === 0) return;
   const whole = parseManifest({ ...options, profiles: ["*"] });
-  // Profiles may exclude each other, as by one port. Whose the services are is not known then.
+  // Profiles may conflict, for example over a port. Orphans cannot be identified then.
   if (whole.kind === "invalid") return;
   const { namespace, services } = whole.manifest;
   const known = new Set(services.map(({ name }) => `${namespace}/${name}`));
@@ -28,8 +27,8 @@ export function noteLeftOver(
   const more = names.length > shown.length ? `, and ${names.length - shown.length} more` : "";
   const next =
     otherFolder === undefined
-      ? `If nobody needs them: skein rm ${shown.join(" ")}`
-      : `It was last deployed from ${otherFolder}, whose project they may be of.`;
+      ? `If they are no longer needed: skein rm ${shown.join(" ")}`
+      : `It was last deployed from ${otherFolder}, so they may belong to that project.`;
   session.note(
     `warning: not in the file, and still in namespace "${namespace}": ${shown.map((name) => name.slice(namespace.length + 1)).join(", ")}${more}. ${next}\n`,
   );

@@ -1,3 +1,5 @@
+// Finds and reads a project's Compose files, `.env` variables and profiles.
+
 import { existsSync, readdirSync } from "node:fs";
 import { basename, delimiter, dirname, join, resolve } from "node:path";
 import { formatProblem } from "../../compose/load/diagnostics.ts";
@@ -27,14 +29,14 @@ export type ManifestFlags = {
   readonly allowIgnored?: boolean;
 };
 
-/** Checks the files that `manifestOptions` has read, and tells what is worth knowing of them. */
+/** Parses the files that `loadManifestFiles` read, and prints their notices. */
 export function readManifest(
   session: Session,
   flags: ManifestFlags,
   options: ParseManifestOptions,
 ): Manifest {
   const parsed = parseManifest(options);
-  // Also where the file is refused: a variable that is not set may be the cause.
+  // Print notices even for an invalid file: an unset variable may be the cause.
   showNotices(session, parsed.notices);
   if (parsed.kind === "invalid") {
     const foreign = options.files.find(
@@ -48,7 +50,7 @@ export function readManifest(
     }
     throw new CliError("usage", parsed.problems.map(formatProblem).join("\n"));
   }
-  // What `COMPOSE_PROFILES` names may be meant for other files.
+  // Check only the flag: `COMPOSE_PROFILES` may be meant for other files.
   noteUnknown(session, flags.profile ?? [], parsed.profiles);
   return parsed.manifest;
 }
@@ -57,7 +59,7 @@ function showNotices(session: Place, notices: readonly ManifestProblem[]): void 
   for (const line of noticeLines(notices)) session.note(`notice: ${line}\n`);
 }
 
-/** What is to be said of several places is said at the first of them. */
+/** Formats notices, reporting a repeated one only at its first location. */
 export function noticeLines(notices: readonly ManifestProblem[]): readonly string[] {
   const alike = Map.groupBy(notices, ({ message, hint }) => `${message}; ${hint}`);
   return [...alike.values()].flatMap(([first, ...others]) => {
@@ -67,7 +69,7 @@ export function noticeLines(notices: readonly ManifestProblem[]): readonly strin
   });
 }
 
-/** A profile that no service has changes nothing, so it is mostly misspelt. */
+/** Warns about profiles that no service has, which are usually typos. */
 function noteUnknown(session: Session, asked: readonly string[], known: readonly string[]): void {
   for (const name of asked) {
     if (name === "*" || known.includes(name)) continue;
@@ -79,8 +81,8 @@ function noteUnknown(session: Session, asked: readonly string[], known: readonly
 }
 
 /**
- * The Compose files that `-f` or `COMPOSE_FILE` name, or the one that lies here, with all that they
- * may name: variables, profiles, further files.
+ * Reads the files named by `-f` or `COMPOSE_FILE`, or the default file, with their variables and
+ * profiles.
  */
 export async function manifestOptions(
   session: Place,
@@ -120,8 +122,9 @@ function listFiles(directory: string): readonly string[] | undefined {
 }
 
 /**
- * The namespace that `skein up` would use here, or that `COMPOSE_PROJECT_NAME` gives without a file.
- * @throws CliError `usage` where there is no file to read
+ * Returns the namespace that `skein up` would use. `COMPOSE_PROJECT_NAME` works without a file.
+ *
+ * @throws CliError `usage` if there is no file to read
  */
 export async function namespaceHere(
   place: Place,
@@ -133,7 +136,7 @@ export async function namespaceHere(
   return options.projectName ?? outlineOfFiles(options)?.namespace;
 }
 
-/** @throws CliError `usage` where there is no file to read */
+/** @throws CliError `usage` if there is no file to read */
 export async function outlineHere(
   place: Place,
   flags: ManifestFlags,
@@ -141,7 +144,7 @@ export async function outlineHere(
   return outlineOfFiles(await manifestOptions(place, flags));
 }
 
-/** Whether a command knows its file here without `-f`. */
+/** Whether a Compose file can be found without `-f`. */
 export function findsManifest({ workingDirectory, environment }: Place): boolean {
   const { values } = readVariables(usualDotEnv(workingDirectory, "."), definedOnly(environment));
   return (filesOf(values) ?? firstIn(workingDirectory, defaultFiles)) !== undefined;
@@ -151,7 +154,7 @@ function firstIn(directory: string, names: readonly string[]): string | undefine
   return names.find((name) => existsSync(resolve(directory, name)));
 }
 
-/** What `COMPOSE_FILE` names; like all variables of Compose it may stand in `.env`. */
+/** Parses `COMPOSE_FILE`, which like all Compose variables may come from `.env`. */
 function filesOf(variables: Variables): readonly string[] | undefined {
   const separator = variables["COMPOSE_PATH_SEPARATOR"] || delimiter;
   const names = variables["COMPOSE_FILE"]?.split(separator).filter(Boolean) ?? [];
@@ -163,7 +166,7 @@ function profilesOf(variables: Variables): readonly string[] {
   return names.map((name) => name.trim()).filter(Boolean);
 }
 
-/** The file that lies here, and the one beside it that overrides it. */
+/** Finds the default Compose file and its override file. */
 function defaultFile(directory: string): readonly string[] {
   const found = firstIn(directory, defaultFiles);
   if (found === undefined) {
@@ -176,14 +179,14 @@ function defaultFile(directory: string): readonly string[] {
   return override === undefined ? [found] : [found, override];
 }
 
-/** What the files say, over which goes what is set outside. */
+/** Reads env files. The process environment overrides them. */
 function readVariables(files: readonly ManifestFile[], outside: Variables) {
   const read = readDotEnvFiles(files, outside);
   if (read.kind === "valid") return { ...read, values: { ...read.values, ...outside } };
   throw new CliError("usage", read.problems.map(formatProblem).join("\n"));
 }
 
-/** `.env` beside the manifest, where it is. */
+/** Reads the `.env` next to the manifest, if there is one. */
 function usualDotEnv(workingDirectory: string, projectPath: string): readonly ManifestFile[] {
   const name = join(projectPath, ".env");
   const text = readTextFile(resolve(workingDirectory, name), name);

@@ -7,7 +7,7 @@ import { CodedError } from "../../lib/index.ts";
 import type { Session } from "../session/session.ts";
 import { Deployments } from "./deployments.ts";
 
-/** A service or a project that was renamed finds its address taken, by its own former name. */
+/** Explains an address conflict that a renamed service or project has with its former name. */
 export async function withRenameHint(
   session: Session,
   error: unknown,
@@ -18,10 +18,10 @@ export async function withRenameHint(
   const { message, details: { service, owner, summary, remedy } = {} } = error;
   const [stack, ownerName] = owner?.split("/") ?? [];
   if (stack !== undefined && ownerName === service?.split("/")[1]) {
-    // Most likely the same service, which is not to be removed for its copy.
+    // This is probably the same service, so do not suggest removing it.
     const hint =
       session.namespace === undefined && !(await isOfOtherFolder(session, stack, files))
-        ? ` If this very file was deployed as ${stack}, and that is to change, add -n ${stack} to this command.`
+        ? ` If this file was deployed as ${stack} and you mean to update that, add -n ${stack} to this command.`
         : "";
     return new CodedError("port_taken", `${summary}. ${remedy} for this one.${hint}`, {
       cause: error,
@@ -37,7 +37,7 @@ export async function withRenameHint(
   return new CodedError("port_taken", `${message}\n${hint}`, { cause: error });
 }
 
-/** Whether this user has deployed the namespace from another folder, which is still there. */
+/** Whether this user deployed the namespace from another folder that still exists. */
 async function isOfOtherFolder(
   { client, signal, environment, workingDirectory }: Session,
   namespace: string,

@@ -2,8 +2,8 @@ import type { Session } from "../session/session.ts";
 import { Deployments } from "./deployments.ts";
 
 /**
- * For a project of which nothing runs: the names under which this folder's files do run, as after
- * `stack deploy` or `up -n`. Undefined where there are none.
+ * If this folder's project is not running, suggests the namespaces that the folder was deployed to
+ * instead, as with `stack deploy` or `up -n`.
  */
 export async function otherNameText(session: Session): Promise<string | undefined> {
   const { client, signal, environment, workingDirectory: folder } = session;
@@ -18,5 +18,5 @@ export async function otherNameText(session: Session): Promise<string | undefine
   const others = deployed.filter((namespace) => running.includes(namespace));
   if (others.length === 0 || running.includes(project)) return undefined;
   const flags = others.map((namespace) => `-n ${namespace}`).join(" or ");
-  return `You have deployed from this folder under another name. For that, add ${flags}`;
+  return `This folder was deployed under another name. To select it, add ${flags}`;
 }

@@ -1,3 +1,5 @@
+// Creates a command's `Session` from the global flags and this process's environment and stdio.
+
 import { isatty } from "node:tty";
 import { visible, visibleWithColours } from "../../lib/visible.ts";
 import { checkedNamespace } from "../session/checked-namespace.ts";
@@ -32,14 +34,14 @@ export function makeSession(
   let client: Session["client"] | undefined;
   let project: Promise<string | undefined> | undefined;
   const session: Session = {
-    // Not before it is needed: some commands only read files.
+    // Lazy, because some commands only read files.
     get client() {
       client ??= connect();
       return client;
     },
     output,
     environment: process.env,
-    // Nor this: most commands work also where the directory is gone.
+    // Lazy, because most commands also work if the directory was deleted.
     get workingDirectory() {
       return workingDirectory();
     },
@@ -64,19 +66,19 @@ export function makeSession(
   return session;
 }
 
-/** On a terminal, unless `-o wide` asks for all. */
+/** Fits tables to the terminal, unless `-o wide` is given. */
 export async function fitTables(options: Shared): Promise<void> {
   if (!isatty(1) || options.output === "wide") return;
   const { fitTablesTo } = await import("../output/table.ts");
   await fitTablesTo(process.stdout, (text) => visible(asResult(text, options)));
 }
 
-/** A result is full of people's own texts, and may be about other projects than that of the file. */
+/** Adds only cluster flags to commands in results, which contain user text and other projects. */
 function asResult(text: string, asked: Asked): string {
   return typedHere(text, { ...asked, project: [] });
 }
 
-/** Empty at the end of the input. The terminal itself edits the line, so Ctrl-C stays a signal. */
+/** Returns an empty string at EOF. The terminal does the line editing, so Ctrl-C still signals. */
 async function readAnswer(prompt: string, signal: AbortSignal): Promise<string> {
   const { createInterface } = await import("node:readline");
   process.stderr.write(visible(prompt));
@@ -91,7 +93,7 @@ function workingDirectory(): string {
   try {
     return process.cwd();
   } catch {
-    throw new CliError("usage", "This directory does not exist any more. Change to one that does.");
+    throw new CliError("usage", "The current directory no longer exists. Change to one that does.");
   }
 }
 
@@ -99,5 +101,5 @@ export function outputOf({ json, output = "table" }: Shared): Session["output"] 
   if (json === true) return "json";
   if (output === "wide") return "table";
   if (output === "table" || output === "json") return output;
-  throw new CliError("usage", `"${output}" is no output form. Forms are: table, wide, json`);
+  throw new CliError("usage", `Unknown output format "${output}". Formats are: table, wide, json`);
 }

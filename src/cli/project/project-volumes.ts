@@ -6,9 +6,10 @@ import { CliError } from "../session/cli-error.ts";
 import type { Session } from "../session/session.ts";
 
 /**
- * What `down -v` deletes with these services: volumes that the cluster has made for them and that
- * nobody else uses. As with Compose, external ones stay, and so does what stands for a folder.
- * @throws CliError `unreachable` while a machine is silent: its data would be back with it
+ * Selects the volumes that `down -v` deletes: those that the cluster created for these services and
+ * no other service uses. As in Compose, external volumes and folders are kept.
+ *
+ * @throws CliError `unreachable` if a node is down, since its data would return with it
  */
 export async function volumesGoingWith(
   { client, signal, note }: Session,
@@ -20,7 +21,7 @@ export async function volumesGoingWith(
     const nodes = unanswered.map(({ node }) => node).join(", ");
     throw new CliError(
       "unreachable",
-      `The volumes of ${nodes} are not known now, so nothing was removed. Try again later, or leave -v out. See: skein status`,
+      `Cannot list the volumes of ${nodes}, so nothing was removed. Try again later, or leave -v out. See: skein status`,
     );
   }
   const { deleted, spared } = planProjectDeletion([...volumes, ...lost], {
@@ -29,7 +30,7 @@ export async function volumesGoingWith(
     declares: (volume) => specs.some((spec) => isDeclaredBy(spec, volume)),
   });
   for (const { volume, why } of spared)
-    note(`warning: the volume ${volume.name} on ${volume.node} stays: ${why}\n`);
+    note(`warning: the volume ${volume.name} on ${volume.node} is kept: ${why}\n`);
   return deleted;
 }
 

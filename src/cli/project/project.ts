@@ -8,9 +8,10 @@ import type { ManifestFlags } from "./manifest-files.ts";
 import { defaultFiles, defaultOverrides } from "./usual-files.ts";
 
 /**
- * The namespace that `skein up` would use here. It takes the whole parser to say that exactly, so
- * it is asked for only where a name is in doubt.
- * @throws CliError `usage` for files that were named and cannot be read
+ * Finds the namespace that `skein up` would use in this folder. This loads the whole parser, so
+ * call it only to resolve an ambiguous name.
+ *
+ * @throws CliError `usage` if an explicitly named file is unreadable
  */
 export async function findProject(
   session: Session,
@@ -39,7 +40,7 @@ export async function findProjectWith(
   });
 }
 
-/** For a command that reads no manifest itself, and yet keeps to the cluster of the project. */
+/** Enforces the project's `x-context` for a command that does not read the manifest itself. */
 export async function checkClusterOfProject(session: Session, flags: ManifestFlags): Promise<void> {
   const wanted = await unlessUnreadable(flags, async () => {
     const { outlineHere } = await import("./manifest-files.ts");
@@ -48,7 +49,9 @@ export async function checkClusterOfProject(session: Session, flags: ManifestFla
   await refuseOtherCluster(session, wanted);
 }
 
-/** What merely lies here must not keep anybody from looking at the cluster. */
+/**
+ * Ignores an unreadable default file, which must not block commands that only query the cluster.
+ */
 async function unlessUnreadable(
   flags: ManifestFlags,
   read: () => Promise<string | undefined>,
@@ -77,17 +80,17 @@ function mayHaveProject(session: Session, flags: ManifestFlags): boolean {
 }
 
 const nameLine = /^name: +(["']?)([a-z0-9][a-z0-9_-]*)\1\s*$/;
-/** At the margin: what says nothing of the project's name. */
+/** Matches lines that cannot affect the project name. */
 const otherLine =
   /^(?:$|[\s#]|---\s*$|(?:services|volumes|networks|secrets|configs|version|include|x-(?!namespace)[\w-]+):)/;
 
-/** The project's name where it takes no parser to see it, as in most folders. */
+/** Reads the project name without the parser, which works in most folders. */
 function plainName(session: Session, flags: ManifestFlags): string | undefined {
   const { workingDirectory } = session;
   const textOf = (names: readonly string[]) => {
     const path = names.map((name) => join(workingDirectory, name)).find(existsSync);
     if (path === undefined) return "";
-    if (!statSync(path).isFile()) throw new Error("It might never end.");
+    if (!statSync(path).isFile()) throw new Error("Not a regular file.");
     return readFileBounded(path).toString();
   };
   try {
@@ -99,7 +102,7 @@ function plainName(session: Session, flags: ManifestFlags): string | undefined {
       .findLast((line) => !otherLine.test(line));
     return last === undefined ? basename(workingDirectory) : nameLine.exec(last)?.[2];
   } catch {
-    // The parser knows what to make of a file that cannot be read.
+    // Leave unreadable files to the parser.
     return undefined;
   }
 }

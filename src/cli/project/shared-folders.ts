@@ -13,7 +13,7 @@ export async function warnOfSharedFolders(
 ): Promise<void> {
   const own = specs.flatMap(syncedPaths);
   if (own.length === 0) return;
-  // The deploy stands without this advice.
+  // Best effort: the deployment does not depend on this warning.
   const answers = await Promise.all([
     client.call("status", { signal }),
     client.call("listServices", { query: {}, signal }),

@@ -1,7 +1,7 @@
 import { existsSync } from "node:fs";
 import { dirname, join } from "node:path";
 
-/** In the order in which Compose looks for them. */
+/** The default Compose file names, in Compose's search order. */
 export const defaultFiles = [
   "compose.yaml",
   "compose.yml",
@@ -16,12 +16,12 @@ export const defaultOverrides = [
 ];
 
 /**
- * A sentence that names the nearest project above, if there is one. Compose would take that; here a
- * stray file high up must not decide what `down` removes.
+ * Points to the nearest project in a parent folder, if any. Compose would use it, but a stray file
+ * higher up must not decide what `down` removes.
  */
 export function aboveText(directory: string): string {
   const parent = dirname(directory);
   if (parent === directory) return "";
   const isProject = defaultFiles.some((name) => existsSync(join(parent, name)));
-  return isProject ? ` For the project in ${parent}, go there.` : aboveText(parent);
+  return isProject ? ` For the project in ${parent}, change to that folder.` : aboveText(parent);
 }

@@ -1,3 +1,5 @@
+// Prints the files, namespace and cluster that a command acts on, and warns if they look wrong.
+
 import { existsSync } from "node:fs";
 import { resolve } from "node:path";
 import { clusterText, refuseOtherCluster } from "../../api/client/right-cluster.ts";
@@ -8,15 +10,14 @@ import type { Session } from "../session/session.ts";
 import { type Deployment, Deployments } from "./deployments.ts";
 
 type Whereabouts = {
-  /** The person at the terminal was warned of a wrong folder or cluster. */
+  /** An interactive user was warned about the folder or cluster, and should confirm. */
   readonly isInDoubt: boolean;
-  /** From where the namespace was deployed last, if that was another folder. */
+  /** The folder that the namespace was last deployed from, if it differs. */
   readonly otherFolder: string | undefined;
-  /** To be called once the project is deployed. */
+  /** Records the deployment. Call it after deploying. */
   readonly remember: () => void;
 };
 
-/** Says which files, namespace and cluster a command acts on, and what speaks against them. */
 export async function tellWhereabouts(
   session: Session,
   { files, projectPath = "" }: ParseManifestOptions,
@@ -40,8 +41,8 @@ export async function tellWhereabouts(
   const deployments = new Deployments(session.environment);
   const last = deployments.lastFolder(here);
   const otherFolder = last === here.folder ? undefined : last;
-  // A pipeline deploys to one cluster after the other, and from a new folder each time: it is told
-  // only of a folder that is still there.
+  // Pipelines deploy to several clusters, from a new folder each time. Warn them only about a
+  // folder that still exists.
   const isAtTerminal = session.ask !== undefined;
   const doubts = isAtTerminal ? [...otherCluster(deployments, here)] : [];
   if (isAtTerminal || (otherFolder !== undefined && existsSync(otherFolder))) {
@@ -74,14 +75,14 @@ function otherProject(
     services.map(({ name, template }) => [name, repositoryOf(template.image)]),
   );
   const hit = running.filter(({ name }) => images.has(name));
-  const remedy = "If that is another project, give this one a `name:` of its own.";
+  const remedy = "If that is another project, give this one its own `name:`.";
   if (folder !== undefined) {
     const names = hit.map(({ name }) => name).join(", ");
     return [
       `namespace ${here.namespace}${names && `, which has ${names} too,`} was deployed from ${folder}. ${remedy}`,
     ];
   }
-  // Of what other people have deployed, only the services themselves can tell.
+  // There is no history of other users' deployments, so compare the images.
   const strangers = hit
     .filter(({ name, image }) => images.get(name) !== repositoryOf(image))
     .map(({ name, image }) => `${name} runs ${repositoryOf(image)}, not ${images.get(name)}`);

@@ -4,7 +4,7 @@ import { confirm } from "../session/confirm.ts";
 import type { Session } from "../session/session.ts";
 import { aboveText } from "./usual-files.ts";
 
-/** What a command means without a name: the project, never the cluster. */
+/** Lists the services that a command without names acts on: the project's, never the cluster's. */
 export async function servicesOfProject(
   session: Session,
   action: string,
@@ -25,7 +25,7 @@ export async function servicesOfProject(
   return { namespace, all };
 }
 
-/** Those of the project that `restart`, `stop` and `start` are for. */
+/** Selects the project's services that `restart`, `stop` or `start` applies to. */
 export async function servicesToSteer(
   session: Session,
   action: "restart" | "stop" | "start",
@@ -36,7 +36,7 @@ export async function servicesToSteer(
     const key = `${namespace}/${service.name}`;
     if (action === "stop" && service.spec.schedule !== undefined) {
       session.note(
-        `notice: the schedule of ${key} is left as it is. To halt it: skein cron suspend ${key}\n`,
+        `notice: the schedule of ${key} is unchanged. To suspend it: skein cron suspend ${key}\n`,
       );
     } else if (action === "restart" && service.spec.isStopped) {
       session.note(`notice: ${key} stays stopped. To run it: skein start ${key}\n`);
@@ -49,7 +49,10 @@ export async function servicesToSteer(
   );
 }
 
-/** The project of this folder, if it runs. Not for a script, which gets the same wherever it stands. */
+/**
+ * Returns this folder's project if it is deployed. Undefined in scripts, whose results must not
+ * depend on the folder.
+ */
 export async function projectAtTerminal(session: Session): Promise<string | undefined> {
   const { client, signal, ask, output } = session;
   const namespace = ask === undefined || output === "json" ? undefined : await session.project?.();
@@ -58,7 +61,10 @@ export async function projectAtTerminal(session: Session): Promise<string | unde
   return services.length === 0 ? undefined : namespace;
 }
 
-/** Compose's `run` takes a service. Many are called as their image is, so this is no error: a person is asked. */
+/**
+ * Warns if the image given to `run` is also a service name, which Compose's `run` would take. Many
+ * services are named after their image, so this asks instead of failing.
+ */
 export async function noteServiceAsImage(session: Session, image: string): Promise<void> {
   if (/[:/@]/.test(image)) return;
   const query = { namespace: session.namespace };
@@ -68,17 +74,17 @@ export async function noteServiceAsImage(session: Session, image: string): Promi
   const project = inFile ?? (namesakes.length === 0 ? undefined : await session.project?.());
   const own = namesakes.find(({ namespace }) => namespace === project);
   if (own === undefined && inFile === undefined) return noteNamesake(session, namesakes, image);
-  const instead = inFile ? " For the service of the file, type once in the place of run." : "";
-  session.note(`notice: "${image}" is taken for an image, not for the service.${instead}\n`);
+  const instead = inFile ? " To run the service of the file, use once instead of run." : "";
+  session.note(`notice: "${image}" is treated as an image, not as the service.${instead}\n`);
   if (own !== undefined && hasImage(own, image)) return;
-  await confirm(session, { question: `Fetch and run an image that is called "${image}"?` });
+  await confirm(session, { question: `Pull and run the image "${image}"?` });
 }
 
 function noteNamesake({ note }: Session, namesakes: readonly ServiceView[], image: string): void {
   const [other] = namesakes;
   if (other === undefined || namesakes.some((each) => hasImage(each, image))) return;
   note(
-    `notice: "${image}" is taken for an image, not for the service ${other.namespace}/${image}. For that, type once in the place of run, in the folder of its file.\n`,
+    `notice: "${image}" is treated as an image, not as the service ${other.namespace}/${image}. To run that, use once instead of run, in its project's folder.\n`,
   );
 }
 

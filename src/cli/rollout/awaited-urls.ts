@@ -1,16 +1,17 @@
+// Waits briefly for new certificates after `skein up`, so that it can print HTTPS URLs.
+
 import { setTimeout as sleep } from "node:timers/promises";
 import type { RouteView, ServiceView } from "../../api/contract/index.ts";
 import { counted } from "../../lib/index.ts";
 import type { Session } from "../session/session.ts";
 
-/** An issuer mostly takes some seconds. */
+/** Issuance usually takes a few seconds. */
 const patienceMs = 15_000;
 const pollMs = 500;
 const maxWarnings = 5;
 
 /**
- * The services of one namespace with the URLs that they have once their certificates have come.
- * Warns of those that do not come.
+ * Returns the services of one namespace with their final URLs. Warns about missing certificates.
  */
 export async function withAwaitedUrls(
   session: Session,
@@ -20,7 +21,7 @@ export async function withAwaitedUrls(
   const namespace = services.find(({ spec }) => spec.ingress.length > 0)?.namespace;
   if (namespace === undefined) return services;
   const ask = async () => {
-    // An older daemon does not know the question, and what was submitted stands without the answer.
+    // Best effort: an older daemon lacks the route.
     const all = await client.call("listRoutes", { query: { namespace }, signal }).catch(() => []);
     return all.filter(({ service }) => services.some(({ name }) => name === service));
   };
@@ -31,7 +32,7 @@ export async function withAwaitedUrls(
   }
   const warnings = [...new Set(routes.flatMap(warningsOf))];
   const more = warnings.splice(maxWarnings).length;
-  if (more > 0) warnings.push(`the like for ${counted(more, "more name")}. See: skein route ls`);
+  if (more > 0) warnings.push(`similar problems for ${counted(more, "more name")}. See: skein route ls`);
   if (routes.some(({ urls }) => urls.some((url) => url.startsWith("https:"))))
     warnings.push(...(await oldProxies(session)));
   for (const warning of warnings) session.note(`warning: ${warning}\n`);
@@ -45,12 +46,12 @@ export async function withAwaitedUrls(
   });
 }
 
-/** A certificate is not enough for a URL to answer there. */
+/** Warns about proxies that predate an upgrade, where a certificate alone does not enable HTTPS. */
 async function oldProxies({ client, signal }: Session): Promise<readonly string[]> {
   const { attention = [] } = (await client.call("status", { signal }).catch(() => undefined)) ?? {};
   const [first, ...others] = attention.filter(({ reason }) => reason === "proxy_old");
   if (first === undefined) return [];
-  const more = others.length === 0 ? "" : ` The like on ${counted(others.length, "more machine")}.`;
+  const more = others.length === 0 ? "" : ` This also affects ${counted(others.length, "more node")}.`;
   return [`${first.cause}${more} See: skein status`];
 }
 
@@ -60,7 +61,7 @@ function isPending({ certificate }: RouteView): boolean {
 
 function warningsOf(route: RouteView): readonly string[] {
   const { host, certificate: { problem, endsAt } = {} } = route;
-  const until = endsAt === undefined ? "" : `, good until ${endsAt.slice(0, 10)}`;
+  const until = endsAt === undefined ? "" : `, valid until ${endsAt.slice(0, 10)}`;
   if (problem !== undefined)
     return [`the certificate of ${host}${until}: ${problem.cause} ${problem.remedy}`];
   return isPending(route) ? [`${host} has no certificate yet. See: skein route ls`] : [];

@@ -1,12 +1,14 @@
+// Checks whether the target of a rollback has failed before.
+
 import type { RevisionView, ServiceView } from "../../api/contract/index.ts";
 import type { Session } from "../session/session.ts";
 
-/** Longer than any pause between the starts of a task that keeps failing. */
+/** Longer than the maximum restart backoff of a failing task. */
 const lastMomentsMs = 300_000;
 
 /**
- * What speaks against going back to a revision, as the end of a sentence about it. Updates are
- * judged by the cluster; of a first deployment only the events tell. `history` has the newest first.
+ * Returns the risk as a sentence predicate, if any. The cluster records failed updates; a failed
+ * first deployment shows only in events. `history` is newest first.
  */
 export async function doubtAbout(
   { client, signal }: Session,
@@ -29,7 +31,7 @@ export async function doubtAbout(
   return last?.type === "Warning" ? "was failing shortly before it was replaced" : undefined;
 }
 
-/** The one that the cluster goes back to where none is named. */
+/** Returns the revision that the cluster rolls back to by default. */
 export function revisionBefore(history: readonly RevisionView[]): number | undefined {
   return history.find((each) => isSound(each) && each.changesBack?.length)?.revision;
 }

@@ -4,7 +4,7 @@ import { messageOf } from "../../lib/index.ts";
 import type { Session } from "../session/session.ts";
 import { followRollout } from "./follow.ts";
 
-/** Follows the roll-outs of one change that concerns several namespaces. */
+/** Follows the rollouts of a change that spans several namespaces. */
 export async function followNamespaces(session: Session, all: readonly Change[]): Promise<void> {
   const failures: unknown[] = [];
   const byNamespace = Map.groupBy(all, (change) => change.namespace);
@@ -15,7 +15,7 @@ export async function followNamespaces(session: Session, all: readonly Change[])
       await followRollout(session, names, { namespace, isUpdate: true, changes });
     } catch (error) {
       failures.push(error);
-      // The others are worth to wait for all the same, unless nobody can say how they are.
+      // Continue with other namespaces after a failed rollout, but not after other errors.
       const isOfServices = error instanceof RolloutError;
       if (!isOfServices || session.signal.aborted) break;
     }

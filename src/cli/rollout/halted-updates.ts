@@ -1,7 +1,10 @@
 import type { Change } from "../../api/contract/index.ts";
 import type { Session } from "../session/session.ts";
 
-/** "No changes" is about what was submitted last, which need not be what runs. */
+/**
+ * Warns about paused rollouts and failed jobs among unchanged services. "No changes" compares with
+ * the last submitted spec, which may not be running.
+ */
 export async function noteHaltedUpdates(
   { client, signal, note }: Session,
   changes: readonly Change[],
@@ -16,6 +19,6 @@ export async function noteHaltedUpdates(
     if (rollout === "paused")
       note(`warning: the update of ${key} is paused. See: skein inspect ${key}\n`);
     else if (job?.schedule === null && job.runs.at(-1)?.state === "failed")
-      note(`warning: the last run of ${key} has failed. See: skein inspect ${key}\n`);
+      note(`warning: the last run of ${key} failed. See: skein inspect ${key}\n`);
   }
 }

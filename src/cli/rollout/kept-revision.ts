@@ -1,6 +1,9 @@
 import type { RevisionView } from "../../api/contract/index.ts";
 
-/** A revision that came back may be kept under a newer number only. `history` has the newest first. */
+/**
+ * Returns the number under which a revision is still stored: a rollback copies it to a newer one.
+ * `history` is newest first.
+ */
 export function keptAs(history: readonly RevisionView[], wanted: number): number {
   const alike = new Set([wanted]);
   for (const { revision, source, status } of history.toReversed()) {

@@ -2,7 +2,7 @@ import type { ServiceView } from "../../api/contract/index.ts";
 import { formatCause } from "../../features/services/io/rollout/rollout-failures.ts";
 import type { Session } from "../session/session.ts";
 
-/** One machine that could not start a service, in the words of its last attempt. */
+/** A node that could not start a service, with the error of its last attempt. */
 export type RefusedStart = {
   readonly node: string;
   readonly service: string;
@@ -10,8 +10,8 @@ export type RefusedStart = {
 };
 
 /**
- * Machines that have failed to start a task of these services since then, and run none: others do
- * it, so that nothing else would tell of a full disk or a missing driver.
+ * Finds nodes that failed to start these services and run none of their tasks. Other nodes took
+ * over, so a full disk or a missing driver would otherwise go unnoticed.
  */
 export async function refusedStarts(
   { client, signal }: Session,

@@ -1,12 +1,11 @@
+// Warns that stopped or removed tasks may still run on unreachable nodes.
+
 import type { Session } from "../session/session.ts";
 
-/** Without a name: all of the namespace. */
+/** Without `name`, the whole namespace. */
 export type Stopped = { readonly namespace: string; readonly name?: string };
 
-/**
- * Says where what was stopped may still run. The cluster forgets the tasks of a machine that it has
- * given up, so every silent one is named.
- */
+/** Names every unreachable node, because the cluster forgets the tasks of a failed one. */
 export async function warnOfSilentNodes(
   { client, signal, note }: Session,
   stopped: readonly Stopped[],
@@ -15,7 +14,7 @@ export async function warnOfSilentNodes(
   const [nodes, tasks] = await Promise.all([
     client.call("listNodes", { signal }),
     client.call("listTasks", { query: {}, signal }),
-    // The change stands without the answer.
+    // Best effort: the change is already committed.
   ]).catch(() => [[], []] as const);
   const unknown = tasks.filter(
     (task) =>
@@ -32,7 +31,7 @@ export async function warnOfSilentNodes(
     const which = [...new Set(left.map((task) => `${task.namespace}/${task.name}`))].join(", ");
     const tasksThere = which === "" ? "Any tasks that it had" : `Its tasks (${which})`;
     note(
-      `warning: ${who} does not answer. ${tasksThere} may still run and serve; those that are to stop do so when it is back. See: skein node ls\n`,
+      `warning: ${who} is not responding. ${tasksThere} may still run and serve traffic; stops take effect when it returns. See: skein node ls\n`,
     );
   }
   const areReady = nodes.length > 0 && nodes.every(({ status }) => status === "ready");

@@ -7,7 +7,7 @@ export async function warnOfStorage(
   shown: readonly string[] = [],
 ): Promise<void> {
   const query = name === undefined ? {} : { service: name };
-  // An older daemon lacks the route, and the change stands without the answer.
+  // Best effort: an older daemon lacks the route.
   const warnings = await client
     .call("storageWarnings", { params: { namespace }, query, signal })
     .catch(() => []);

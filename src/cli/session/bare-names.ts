@@ -1,7 +1,11 @@
+// Qualifies short object names with the project in the current folder.
+
 import { agrees, type YesFlag } from "./confirm.ts";
 import { claimantOf, findService, type Session, servicesCalled } from "./session.ts";
 
-/** For the history, which knows more than services: `web.2` is `shop/web.2` if the project has `web`. */
+/**
+ * Resolves `web.2` to `shop/web.2` if the project has `web`. Other event objects stay unchanged.
+ */
 export async function objectInProject(session: Session, text: string): Promise<string> {
   if (text.includes("/")) return text;
   const { client, signal } = session;
@@ -24,7 +28,9 @@ export async function objectInProject(session: Session, text: string): Promise<s
 
 type Named = readonly { readonly name: string }[];
 
-/** Of volumes, secrets and configs: `data` is the project's `shop_data`, unless there is a `data`. */
+/**
+ * Resolves a volume, secret or config `data` to the project's `shop_data`, unless `data` exists.
+ */
 export async function nameInProject(session: Session, text: string, known: Named): Promise<string> {
   const alike = known.map(({ name }) => name).filter((name) => name.endsWith(text));
   if (alike.every((name) => name === text)) return text;
@@ -32,11 +38,11 @@ export async function nameInProject(session: Session, text: string, known: Named
   const own = `${namespace}_${text}`;
   if (namespace === undefined || !alike.includes(own)) return text;
   if (!alike.includes(text)) return own;
-  session.note(`notice: this is the one called just "${text}"; that of this project is ${own}\n`);
+  session.note(`notice: using the one named exactly "${text}"; this project's is ${own}\n`);
   return text;
 }
 
-/** The same for a command that makes what is not there: only a person can say which is meant. */
+/** Resolves a name for a command that can also create it. The user has to decide which is meant. */
 export async function nameToFill(
   session: Session,
   text: string,
@@ -45,8 +51,8 @@ export async function nameToFill(
 ): Promise<string> {
   const own = await nameInProject(session, text, known);
   if (own === text) return text;
-  const question = `This project has ${own}. Take that, instead of making a new "${text}"?`;
+  const question = `This project has ${own}. Use it instead of creating a new "${text}"?`;
   if (session.ask !== undefined && !yes) return (await agrees(session, { question })) ? own : text;
-  session.note(`notice: "${text}" is a new one; that of this project is called ${own}\n`);
+  session.note(`notice: "${text}" is new; this project's is named ${own}\n`);
   return text;
 }

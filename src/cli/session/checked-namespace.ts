@@ -2,8 +2,9 @@ import { namespaceProblem } from "../../model/state/names.ts";
 import { CliError } from "./cli-error.ts";
 
 /**
- * A namespace as somebody typed it. As Compose does with the name of a project, it is refused
- * where it cannot be one and never changed into one that can: nobody would find their services.
+ * Validates a namespace. As in Compose, an invalid name is rejected instead of normalized, since
+ * users would not find their services under another name.
+ *
  * @throws CliError `usage`
  */
 export function checkedNamespace(text: string): string {

@@ -1,6 +1,6 @@
 import { CodedError } from "../../lib/index.ts";
 
-/** What a command ends with when it is not the daemon that refuses. */
+/** An error raised by the CLI itself, as opposed to one returned by the daemon. */
 export class CliError extends CodedError<
   | "usage"
   | "no_quorum"

@@ -1,16 +1,18 @@
+// Looks up commands and options in commander's command tree.
+
 import type { Command, Option } from "commander";
 
 export function subcommandOf(command: Command, word: string | undefined): Command | undefined {
   return command.commands.find((each) => [each.name(), ...each.aliases()].includes(word ?? ""));
 }
 
-/** The command that the first words name; the program where they name none. */
+/** Returns the deepest command that the leading words name, or else `command` itself. */
 export function commandAt(command: Command, [word, ...rest]: readonly string[]): Command {
   const below = subcommandOf(command, word);
   return below === undefined ? command : commandAt(below, rest);
 }
 
-/** `node`, `ls`; nothing for the program. */
+/** Returns a path such as `["node", "ls"]`. Empty for the root. */
 export function pathOf(command: Command): readonly string[] {
   return command.parent === null ? [] : [...pathOf(command.parent), command.name()];
 }
@@ -19,7 +21,7 @@ export function optionOf(command: Command, flag: string): Option | undefined {
   return command.options.find(({ short, long }) => flag === short || flag === long);
 }
 
-/** A command line: what stands before the name of one of our commands, and the rest from there. */
+/** Splits a command line before the first native command name. */
 export function splitAtCommand(program: Command, argv: readonly string[]) {
   const start = argv.findIndex(
     (word, at) =>

@@ -1,17 +1,19 @@
+// Resolves the names of a pod's sidecars, which commands accept in place of the service name.
+
 import type { ServiceView } from "../../api/contract/index.ts";
 
-/** Its own name, and those that the file has for the containers of its pod. */
+/** Returns the service's name and the names of its pod's containers. */
 export function namesOf(service: ServiceView): readonly string[] {
   const { name, spec } = service;
   return [...new Set([name, spec.template.pod?.main ?? name, ...companionsOf(service)])];
 }
 
-/** The containers of its pod besides the main one, also those that run first. */
+/** Returns the pod's containers other than the main one, including init containers. */
 export function companionsOf({ spec }: ServiceView): readonly string[] {
   return spec.template.pod?.others.map(({ name }) => name) ?? [];
 }
 
-/** The companion by whose name, as in `side` or `shop/side`, this service was found. */
+/** Returns the sidecar that `text`, such as `side` or `shop/side`, names. */
 export function companionCalled(service: ServiceView, text: string): string | undefined {
   const name = text.slice(text.indexOf("/") + 1);
   return name !== service.name && companionsOf(service).includes(name) ? name : undefined;

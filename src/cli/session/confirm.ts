@@ -1,21 +1,24 @@
+// Asks for confirmation on a terminal.
+
 import { CliError } from "./cli-error.ts";
 import type { Session } from "./session.ts";
 
 export type YesFlag = { readonly yes?: boolean | undefined };
 
 type Question = YesFlag & {
-  /** What would happen, in whole lines. A function is called only if somebody is asked. */
+  /** Whole lines that describe the effect. A function is called only if the user is prompted. */
   readonly would?: string | (() => Promise<string>);
   readonly question: string;
-  /** What has to be typed instead of `y`. */
+  /** A word to type instead of `y`. */
   readonly word?: string;
-  /** The error where there is neither a terminal nor `--yes`. Without one, a script goes on. */
+  /** The error without a terminal or `--yes`. If unset, scripts proceed. */
   readonly refusal?: string;
 };
 
 /**
- * Returns if the person at the terminal agrees.
- * @throws CliError `interrupted` for any other answer, `usage` with the `refusal`
+ * Resolves if the user confirms.
+ *
+ * @throws CliError `interrupted` if the user declines, `usage` with `refusal`
  */
 export async function confirm(
   session: Pick<Session, "ask" | "note">,
@@ -24,7 +27,7 @@ export async function confirm(
   if (!(await agrees(session, question))) throw new CliError("interrupted", "Nothing was changed.");
 }
 
-/** As {@link confirm}, for a command that goes on after a no. */
+/** Like {@link confirm}, but returns false if the user declines. */
 export async function agrees(
   { ask, note }: Pick<Session, "ask" | "note">,
   { yes, would, question, word, refusal }: Question,

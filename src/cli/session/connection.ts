@@ -1,3 +1,5 @@
+// Creates the API client for a command: over the local socket, TLS or SSH.
+
 import { accessSync, constants, existsSync } from "node:fs";
 import type { ApiClient } from "../../api/client/client.ts";
 import { createApiClient } from "../../api/client/io/create-client.ts";
@@ -18,9 +20,9 @@ export { chosenContext } from "./contexts/chosen-context.ts";
 const defaultPort = 7946;
 const systemSocket = "/run/skein/skein.sock";
 const toStartService =
-  "Name another node with --host, or look after the service here: it may still be starting, as in an upgrade, or the machine was removed from its cluster.\nWhy it has ended, and what helps: sudo journalctl -u skein\nIf it was only stopped: sudo systemctl start skein";
+  "Name another node with --host, or check the local service: it may still be starting, as in an upgrade, or the node was removed from its cluster.\nTo see why it exited: sudo journalctl -u skein\nIf it was only stopped: sudo systemctl start skein";
 
-/** Where the daemon's local socket may be: as root, else under the user's own data directory. */
+/** Returns the possible paths of the local daemon's socket, in order of preference. */
 export function defaultSocketPaths(environment: NodeJS.ProcessEnv): readonly string[] {
   const own = environment["SKEIN_DATA_DIR"];
   return [
@@ -38,10 +40,9 @@ export function findLocalSocket(environment: NodeJS.ProcessEnv): string {
 }
 
 /**
- * The daemon to talk to: one of a context's; `--host` or `SKEIN_HOST` with `SKEIN_TOKEN` or a file
- * that holds the token; else this machine's own. A host that is a path (or `unix:PATH`) names a
- * socket, and an `ssh://` URL that of another node. There is no flag for the token itself: `ps`
- * shows arguments to everybody.
+ * Connects to the context's hosts, else to `--host` or `SKEIN_HOST`, else to the local daemon. A
+ * path or `unix:PATH` names a socket, and an `ssh://` URL the socket of another node. The token
+ * comes from `SKEIN_TOKEN` or a file, never from a flag, which `ps` would show.
  */
 export function connect(
   options: { readonly host?: string; readonly context?: string; readonly tokenFile?: string },
@@ -49,7 +50,7 @@ export function connect(
   context?: ChosenContext,
 ): ApiClient {
   if (context !== undefined) {
-    // Not SKEIN_TOKEN, which may be for another cluster, or for joining one.
+    // Ignore SKEIN_TOKEN, which may be a join token or belong to another cluster.
     const token = () => readToken(options.tokenFile, {}) ?? context.token;
     return createApiClient(transportTo(context.hosts, environment, token));
   }
@@ -120,13 +121,13 @@ function wayTo(
   if (text === undefined || text === "") {
     throw new CliError(
       "usage",
-      `To talk to ${host}, set SKEIN_TOKEN to a token (or --token-file to a file that holds it) made on a cluster node with: \`skein token create --role admin\``,
+      `To connect to ${host}, set SKEIN_TOKEN to a token (or --token-file to a file that holds it) created on a cluster node with: \`skein token create --role admin\``,
     );
   }
   const address = hostAndPort(host);
   return () =>
     madeWhenUsed(async () => {
-      // Only here: what reads tokens takes longer to load than all else of a connection.
+      // Imported lazily: the token codec takes longer to load than the rest of the client.
       const { decodeToken } = await import("../../transport/token.ts");
       const { tokenId, secret, caFingerprint } = decodeToken(text);
       return tlsTransport({ ...address, tokenId, secret, caFingerprint });
@@ -154,7 +155,7 @@ function madeWhenUsed(make: () => Promise<HttpTransport>): HttpTransport {
   };
 }
 
-/** What the command line says outranks the environment. */
+/** Reads the token. `--token-file` overrides the environment. */
 export function readToken(
   tokenFile: string | undefined,
   environment: NodeJS.ProcessEnv,
@@ -165,7 +166,7 @@ export function readToken(
   try {
     return readFileBounded(file).toString().trim();
   } catch (error) {
-    throw new CliError("usage", `The token file ${file} cannot be read: ${messageOf(error)}`);
+    throw new CliError("usage", `Cannot read the token file ${file}: ${messageOf(error)}`);
   }
 }
 
@@ -174,7 +175,7 @@ export function hostAndPort(text: string): { readonly host: string; readonly por
   const host = match?.[1] ?? match?.[2];
   const port = match?.[3] === undefined ? defaultPort : Number(match[3]);
   if (host === undefined || port < 1 || port > 65_535) {
-    throw new CliError("usage", `"${text}" is no address. Write HOST or HOST:PORT`);
+    throw new CliError("usage", `Invalid address "${text}". Write HOST or HOST:PORT`);
   }
   return { host, port };
 }

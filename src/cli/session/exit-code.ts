@@ -1,6 +1,6 @@
 import { codeOf } from "../../lib/index.ts";
 
-/** Exit statuses: part of the contract with scripts. */
+/** The CLI's exit codes. Scripts depend on them. */
 export const exitCode = {
   done: 0,
   failed: 1,
@@ -12,10 +12,10 @@ export const exitCode = {
   conflict: 7,
   notAllowed: 8,
   unreachable: 9,
-  /** Of `plan --exit-code`: there are changes. */
+  /** `plan --exit-code` or `pull` found changes. */
   changes: 10,
   interrupted: 130,
-  /** As a shell reports a program that SIGPIPE has ended. */
+  /** The code that a shell reports for SIGPIPE. */
   readerGone: 141,
 } as const;
 
@@ -41,7 +41,7 @@ const byCode: Readonly<Record<string, number>> = {
   interrupted: exitCode.interrupted,
 };
 
-/** The exit status for anything that was thrown. */
+/** Maps a thrown error to an exit code. */
 export function exitCodeOf(error: unknown): number {
   return byCode[codeOf(error) ?? ""] ?? exitCode.failed;
 }

@@ -1,3 +1,5 @@
+// Resolves arguments such as `web`, `shop/web.3` or `web/ID` to services and tasks.
+
 import type { ServiceView, TaskView } from "../../api/contract/index.ts";
 import { namespaceProblem } from "../../model/state/names.ts";
 import { CliError } from "./cli-error.ts";
@@ -5,17 +7,17 @@ import { companionCalled, namesOf } from "./companions.ts";
 import { withKind } from "./kinds.ts";
 import { findService, type Session, servicesCalled } from "./session.ts";
 
-/** A service, and what a text says of its tasks and containers. */
+/** A service with the task and sidecar that an argument selects. */
 export type Named = {
   readonly service: ServiceView;
   readonly task: string | undefined;
-  /** Where it was called by a container of its pod that is not the main one. */
+  /** Set if the argument named a sidecar instead of the service. */
   readonly companion: string | undefined;
 };
 
 /**
- * The task that a text means: `[NAMESPACE/]SERVICE`, then `.3` or `/3` for the third replica,
- * or `/ID`. Of a service alone it is the first task that runs.
+ * Resolves `[NAMESPACE/]SERVICE`, optionally followed by `.3`, `/3` or `/ID`. A service alone
+ * selects its first running task.
  */
 export async function findTask(session: Session, text: string): Promise<TaskView> {
   return await taskOf(session, await findNamed(session, text));
@@ -25,7 +27,7 @@ export async function taskOf(session: Session, named: Named): Promise<TaskView> 
   return (await tasksOf(session, named))[0];
 }
 
-/** Of a service alone all that run; where none does, with `orEnded`, the newest that has run. */
+/** A service alone selects all its running tasks or, with `orEnded`, else the newest exited one. */
 export async function tasksOf(
   session: Session,
   { service, task: asked }: Named,
@@ -41,17 +43,17 @@ export async function tasksOf(
       (await firstInReach(session, running)) ?? (orEnded ? newestAtRest(tasks) : undefined);
     if (first !== undefined) return [first, ...running.filter((task) => task !== first)];
     const why = service.isAsleep ? "It is asleep, and the next request wakes it." : see;
-    throw new CliError("not_found", `No task of ${service.name} runs. ${why}`);
+    throw new CliError("not_found", `${service.name} has no running task. ${why}`);
   }
   const isAsked = ({ id, name, slot }: TaskView) => [id, name, String(slot)].includes(asked);
-  // What is asked for by name is found though it does not run: to say so is better.
+  // Also return a named task that is not running, so that the caller can report its status.
   const found = running.find(isAsked) ?? tasks.findLast(isAsked);
   if (found !== undefined) return [found];
   const name = asked.includes(".") ? asked : `${service.name}/${asked}`;
   throw new CliError("not_found", `There is no task ${name}. ${see}`);
 }
 
-/** One that has ended, or that is between two of its starts. */
+/** Returns the newest task that has exited or is between restarts. */
 function newestAtRest(tasks: readonly TaskView[]): TaskView | undefined {
   return tasks
     .filter(({ status, restarts }) => ["completed", "failed"].includes(status) || restarts > 0)
@@ -59,7 +61,7 @@ function newestAtRest(tasks: readonly TaskView[]): TaskView | undefined {
     .at(-1);
 }
 
-/** What a machine has said last of its tasks stands for a while after it has fallen silent. */
+/** Prefers a task on a reachable node. An unreachable node's tasks look running for a while. */
 async function firstInReach(
   { client, signal, note }: Session,
   running: readonly TaskView[],
@@ -75,36 +77,36 @@ async function firstInReach(
   );
   const task = running.find(({ nodeId }) => inReach.some(({ id }) => id === nodeId)) ?? first;
   if (task !== first)
-    note(`notice: ${first.node} may be out of reach, so this is ${task.name}, not ${first.name}\n`);
+    note(`notice: ${first.node} may be unreachable, so using ${task.name} instead of ${first.name}\n`);
   return task;
 }
 
-/** The service that such a text names, and what it says of a task. */
+/** Resolves an argument to its service, task name and sidecar. */
 export async function findNamed(session: Session, text: string): Promise<Named> {
   const { service: called, task } = await splitTaskName(session, text);
   const service = await findService(session, called);
   const bare = called.slice(called.indexOf("/") + 1);
   return {
     service,
-    // The tasks of `shop_web`, and of a container of its pod, are called as those of `web`.
+    // Tasks are named after `web`, even if it was found as `shop_web` or by a sidecar.
     task: task?.startsWith(`${bare}.`) ? service.name + task.slice(bare.length) : task,
     companion: companionCalled(service, called),
   };
 }
 
-/** The service that the name of a task begins with, and the task; undefined: any of it. */
+/** Splits an argument into service and task. An undefined task means any. */
 export async function splitTaskName(
   session: Session,
   text: string,
 ): Promise<{ readonly service: string; readonly task: string | undefined }> {
   const parts = text.split("/");
   if (parts.length > 3 || parts.includes("")) {
-    throw new CliError("usage", `"${text}" names no task. Write SERVICE, SERVICE/TASK or web.3`);
+    throw new CliError("usage", `Invalid task name "${text}". Write SERVICE, SERVICE/TASK or web.3`);
   }
   const [first = "", second, third] = parts;
   if (third !== undefined) return { service: `${first}/${second}`, task: third };
   if (second === undefined && !first.includes(".")) return { service: first, task: undefined };
-  // Services may have names that no namespace can have.
+  // Some valid service names are not valid namespaces.
   if (second !== undefined && namespaceProblem(first) !== undefined) {
     return { service: first, task: second };
   }
@@ -114,7 +116,7 @@ export async function splitTaskName(
   });
   const names = new Set(services.flatMap(namesOf));
   if (second === undefined) return withSlot(first, names);
-  // `a/b` is a service of a namespace where there is such a one.
+  // Prefer reading `a/b` as NAMESPACE/SERVICE if that exists.
   const inNamespace = withSlot(second, names);
   if (names.has(inNamespace.service))
     return { ...inNamespace, service: `${first}/${inNamespace.service}` };
@@ -122,13 +124,13 @@ export async function splitTaskName(
   const inReach = await session.client.call("listServices", { query, signal: session.signal });
   if (servicesCalled(inReach, first).length > 0) return { service: first, task: second };
   if (withKind.test(text)) return await splitTaskName(session, second);
-  // There is no such thing either way. It is missed as what it most likely is.
+  // Neither reading exists. Pick the likelier one for the error message.
   return /^\d+$/.test(second)
     ? { service: first, task: second }
     : { ...inNamespace, service: `${first}/${inNamespace.service}` };
 }
 
-/** `web.3`; but a service may have dots in its own name. */
+/** Splits `web.3`, unless the dot is part of a service name. */
 function withSlot(
   text: string,
   services: ReadonlySet<string>,

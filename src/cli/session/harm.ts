@@ -4,11 +4,14 @@ import { counted } from "../../lib/index.ts";
 import { confirm, type YesFlag } from "./confirm.ts";
 import type { Session } from "./session.ts";
 
-/** On a terminal: says what would be lost, and in which cluster, and asks. Of nothing it does not. */
+/**
+ * Asks for confirmation before a destructive action. Skipped with `--yes`, without a TTY, or when
+ * nothing would be affected.
+ */
 export async function confirmHarm(
   session: Session,
   { yes }: YesFlag,
-  /** Goes on "this …", as `removes` does. */
+  /** Completes "this …", for example `removes`. */
   does: string,
   what: () => Promise<readonly string[]> | readonly string[],
 ): Promise<void> {
@@ -17,7 +20,7 @@ export async function confirmHarm(
   if (lines.length === 0) return;
   const status = await session.client.call("status", { signal: session.signal });
   const would = `In ${clusterText(status)} this ${does}:\n${lines.join("")}`;
-  await confirm(session, { would, question: "Go on?" });
+  await confirm(session, { would, question: "Continue?" });
 }
 
 export function serviceLoss({ namespace, name, running }: ServiceView): string {

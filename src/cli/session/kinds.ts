@@ -1,3 +1,3 @@
-/** `deploy/web`, as kubectl names what is a service or a task here. */
+/** Matches kubectl's `KIND/NAME` for services and tasks, such as `deploy/web`. */
 export const withKind =
   /^(deployments?|deploy|statefulsets?|sts|daemonsets?|ds|services?|svc|pods?|po|jobs?|cronjobs?)(?:\.apps|\.batch)?\/([^/]+)$/;

@@ -1,16 +1,19 @@
+// Handles a closed stdout or stderr, as in `skein logs | head`.
+
 import type { Command } from "commander";
 import { codeOf } from "../../lib/index.ts";
 import { exitCode } from "./exit-code.ts";
 
-/** These would print for ever, and have no result but what they print. */
+/** Commands whose only result is an endless output. They exit with 0. */
 const endless = new Set(["logs", "events", "top", "daemon"]);
-/** These pass on what a process prints, and are not there for its exit code. */
+/** Commands that relay a process's output. They exit without learning its exit code. */
 const attached = new Set(["exec", "run", "once"]);
 
 /**
- * Decides what follows when a reader has seen enough, as `head` has. A command goes on without it,
- * so that a change is made whole and the status is that of its outcome. A full disk ends any.
- * @returns whether an error is nothing but the loss of a reader
+ * Installs the handlers. Other commands continue after EPIPE, so that a change completes and the
+ * exit code reflects its outcome. Any other write error, such as a full disk, exits.
+ *
+ * @returns a predicate for the EPIPE errors that were ignored
  */
 export function watchReaders(program: Command): (error: unknown) => boolean {
   let status: number | undefined;

@@ -4,32 +4,32 @@ import type { ServiceView } from "../../api/contract/index.ts";
 import { CliError } from "./cli-error.ts";
 import { namesOf } from "./companions.ts";
 
-/** What every command works with: where to ask, where to write, when to stop. */
+/** The context of a running command: API client, output streams, project and abort signal. */
 export type Session = {
   readonly client: ApiClient;
   readonly output: "table" | "json";
   readonly environment: NodeJS.ProcessEnv;
   readonly workingDirectory: string;
   readonly namespace: string | undefined;
-  /** The name of the context by which `client` goes, where it goes by one. */
+  /** The name of the context that `client` uses, if any. */
   readonly context?: string | undefined;
-  /** The asked namespace, else that of the project in this folder: where a bare name is sought first. */
+  /** The selected namespace, else this folder's project. Short names resolve there first. */
   readonly project?: () => Promise<string | undefined>;
   /**
-   * The namespace of the project in this folder, if its file has such a service and it is not
-   * `besides`: that it is that one can mostly be seen without a parser.
+   * Returns this folder's project if its file defines `service` and it is not `besides`. That can
+   * usually be ruled out without loading the parser.
    */
   readonly projectWith?: (service: string, besides?: string) => Promise<string | undefined>;
   /**
-   * Results. Control codes are made visible. With `asItStands`, a pipe gets every byte and a
+   * Prints results, with control characters escaped. With `verbatim`, a pipe gets every byte and a
    * terminal also gets colours.
    */
   readonly print: (text: string, how?: { readonly asItStands: boolean }) => void;
-  /** Progress and warnings, on stderr. */
+  /** Prints progress and warnings on stderr. */
   readonly note: (text: string) => void;
-  /** Shows a prompt and reads a line. Undefined where nobody sits at a terminal. */
+  /** Shows a prompt and reads a line. Undefined without a terminal. */
   readonly ask?: ((prompt: string) => Promise<string>) | undefined;
-  /** Adds the names that are near to a mistyped one, for a command that tells its errors itself. */
+  /** Adds name suggestions to an error, for commands that print their own errors. */
   readonly explain?: (error: unknown) => Promise<unknown>;
   readonly setExitCode: (code: number) => void;
   readonly now: () => number;
@@ -37,20 +37,20 @@ export type Session = {
   readonly signal: AbortSignal;
 };
 
-/** Prints a result in the asked form: a list as one JSON array, or as a table. */
+/** Prints a result as one JSON document or as text. */
 export function show<T>(session: Session, value: T, asTable: (value: T) => string): void {
   session.print(
     session.output === "json" ? `${JSON.stringify(value, undefined, 2)}\n` : asTable(value),
   );
 }
 
-/** Says on stderr when the cluster cannot decide: what is shown may be old, and changes wait. */
+/** Warns if there is no quorum: the output may be stale, and changes are queued. */
 export async function warnWithoutQuorum(session: Session): Promise<void> {
   const { quorum } = await session.client.call("status", { signal: session.signal });
   if (quorum.hasQuorum) return;
   if (quorum.voters === 0) {
     session.note(
-      "not caught up: this node has not heard from its cluster yet; what is shown is not all\n",
+      "not caught up: this node has not synced with its cluster yet, so the output is incomplete\n",
     );
     return;
   }
@@ -58,9 +58,9 @@ export async function warnWithoutQuorum(session: Session): Promise<void> {
 }
 
 /**
- * The service that a name means: `NAMESPACE/NAME`, or a bare name in the asked namespace, else
- * in the project of this folder, else in the only one that has it. On a terminal, what the
- * project's file names is sought nowhere else. A container of a pod stands for the pod.
+ * Resolves `NAMESPACE/NAME` or a short name. A short name is looked up in the selected namespace,
+ * else in this folder's project, else in the only namespace that has it. On a terminal, a name that
+ * the project defines never resolves elsewhere. A container's name selects its pod.
  */
 export async function findService(session: Session, text: string): Promise<ServiceView> {
   const { client, signal } = session;
@@ -87,13 +87,16 @@ export async function findService(session: Session, text: string): Promise<Servi
     const names = found.map((service) => service.namespace).join(", ");
     throw new CliError(
       "usage",
-      `Service "${name}" exists in several namespaces (${names}). Say which with -n`,
+      `Service "${name}" exists in several namespaces (${names}). Select one with -n`,
     );
   }
   return first;
 }
 
-/** Not for scripts: they may deploy a folder with `-n`, and rely on finding its services without. */
+/**
+ * Returns this folder's project if it defines the service. Undefined in scripts, which may deploy
+ * with `-n` and then rely on short names.
+ */
 export async function claimantOf(
   session: Session,
   service: string,
@@ -102,22 +105,22 @@ export async function claimantOf(
   return session.ask && (await session.projectWith?.(service, besides));
 }
 
-/** What a person would be refused, a script is told. */
+/** In a script, prints a notice where an interactive user would get an error. */
 async function noteStranger(session: Session, { namespace, name }: ServiceView): Promise<void> {
   const project = session.ask ? undefined : await session.projectWith?.(name, namespace);
   if (project === undefined) return;
   session.note(
-    `notice: this is ${namespace}/${name}, not that of this folder's project ${project}, where no ${name} is deployed. --here keeps to the project.\n`,
+    `notice: using ${namespace}/${name}, because this folder's project ${project} has no ${name} deployed. --here limits names to the project.\n`,
   );
 }
 
-/** Those of this name; else those that Swarm calls so, as `shop_web`; else those that have such a container. */
+/** Matches by name, else by Swarm's `shop_web`, else by container name. */
 export function servicesCalled(all: readonly ServiceView[], text: string): readonly ServiceView[] {
   const ways = [
     all.filter(({ name }) => name === text),
     all.filter((each) => `${each.namespace}_${each.name}` === text),
     all.filter((each) => namesOf(each).includes(text)),
-    // Of `container_name`.
+    // Aliases come from `container_name`.
     all.filter(({ spec }) => spec.network?.aliases?.includes(text)),
   ];
   return ways.find((found) => found.length > 0) ?? [];
@@ -125,9 +128,9 @@ export function servicesCalled(all: readonly ServiceView[], text: string): reado
 
 function notDeployed(name: string, project: string, others: readonly ServiceView[]): CliError {
   const keys = others.map((each) => `${each.namespace}/${each.name}`).join(" or ");
-  const instead = keys === "" ? "" : ` For that of another project, write ${keys}.`;
+  const instead = keys === "" ? "" : ` For another project's service, write ${keys}.`;
   return new CliError(
     "not_found",
-    `There is no service "${name}" in namespace "${project}": the project of this folder has it, but it is not deployed.${instead} To deploy the project: skein up`,
+    `There is no service "${name}" in namespace "${project}": this folder's project defines it, but it is not deployed.${instead} To deploy the project: skein up`,
   );
 }

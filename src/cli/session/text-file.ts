@@ -1,3 +1,5 @@
+// Reads Compose and env files as size-limited UTF-8 text.
+
 import { closeSync, constants, openSync, readSync, type Stats, statSync } from "node:fs";
 import { basename, resolve } from "node:path";
 import { formatProblem } from "../../compose/load/diagnostics.ts";
@@ -12,8 +14,8 @@ import type { Session } from "./session.ts";
 type ReadText = string | UnreadableFile | undefined;
 
 /**
- * Reads files that the command line names. They may be pipes, as of `<(…)` and `-`, whose end is
- * waited for until Ctrl-C.
+ * Reads files named on the command line. Pipes, as from `<(…)` or `-`, are read until EOF or
+ * Ctrl-C.
  */
 export async function readGivenFiles(
   { workingDirectory, signal }: Pick<Session, "workingDirectory" | "signal">,
@@ -27,17 +29,14 @@ export async function readGivenFiles(
   return files;
 }
 
-/** The text, where there must be one. @throws CliError that says why there is none. */
+/** Returns the text of a required file. @throws CliError with the reason if it is unreadable */
 export function requireText(text: ReadText, name: string): string {
   if (typeof text === "string") return text;
   if (text?.kind === "no_text") throw new CliError("usage", formatProblem(text.problem));
   throw new CliError("usage", `Cannot read ${name}: ${text?.reason ?? "it does not exist"}`);
 }
 
-/**
- * Text of a file that people write: bounded, and UTF-8. `undefined` when there is no such file.
- * Never waits, so a pipe is refused.
- */
+/** Returns undefined if the file does not exist. Never blocks, so it rejects pipes. */
 export function readTextFile(path: string, name: string): ReadText {
   try {
     const there = statSync(path, { throwIfNoEntry: false });
@@ -51,7 +50,7 @@ export function readTextFile(path: string, name: string): ReadText {
   }
 }
 
-/** A directory called `.env`, which Compose passes over, too. */
+/** Whether this is a directory named `.env`, which Compose also skips. */
 function isPythonEnvironment(path: string, there: Stats): boolean {
   return there.isDirectory() && basename(path) === ".env";
 }
@@ -85,7 +84,7 @@ function textOf(bytes: Buffer, name: string): string | UnreadableFile {
   }
 }
 
-/** One byte more than a file may have, also of what has no end. */
+/** Reads at most one byte over the limit, even from an endless device. */
 function readBounded(path: string): Buffer {
   const descriptor = openSync(path, constants.O_RDONLY | constants.O_NONBLOCK);
   try {
@@ -102,7 +101,7 @@ function readBounded(path: string): Buffer {
   }
 }
 
-/** Of the first byte that is no UTF-8. */
+/** Returns the position of the first invalid UTF-8 byte. */
 function placeOfBadByte(bytes: Buffer): { readonly line: number; readonly column: number } {
   // Decoding replaces bad bytes, so the first difference lies in the first bad character.
   const replaced = Buffer.from(bytes.toString());

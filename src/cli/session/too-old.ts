@@ -1,13 +1,13 @@
 import { hasReason } from "../../api/contract/problem.ts";
 import { CliError } from "./cli-error.ts";
 
-/** For `catch`: says so where a daemon knows no such route, or no such kind of console. */
+/** A `catch` handler that reports an unknown route or field as a daemon that is too old. */
 export function refuseOldDaemon(error: unknown): never {
   const isUnknown = hasReason(error, "unknown_route") || hasReason(error, "unknown_field");
   if (!isUnknown) throw error;
   throw new CliError(
     "failed",
-    "The daemon that was asked is too old for this. Ask another, or upgrade it: skein upgrade",
+    "The daemon is too old for this command. Connect to another node, or upgrade it: skein upgrade",
     { cause: error },
   );
 }

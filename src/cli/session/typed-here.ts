@@ -1,11 +1,14 @@
+// Adds the user's `--host`, `--context` and `-f` flags to the `skein` commands in messages, so that
+// they can be pasted as printed.
+
 import { quoted } from "../../lib/index.ts";
 
-/** By which options a command was told whom to ask, and about which files. */
+/** The flags that selected the cluster and the project. */
 export type Asked = {
   readonly host?: string;
   readonly context?: string;
   readonly tokenFile?: string;
-  /** The words that have chosen a Compose file and its namespace. */
+  /** The arguments that selected the Compose files and the namespace. */
   readonly project?: readonly string[];
 };
 
@@ -16,16 +19,13 @@ export type Asked = {
 const given = /(?<=[:;,] |\()skein (?=[a-z])/g;
 
 /**
- * One that reads a Compose file, and names none itself, nor a namespace. Behind a place in that
- * file ours stand between backticks: any other is the file's own text.
+ * Matches a command that reads a Compose file but names no file or namespace. After a file
+ * position, only commands in backticks match; others are quoted from the file.
  */
 const ofFile =
   /(?<=: |`)skein (?<!:\d+:\d+: .*: skein )(?=(?:up|once|build|convert)\b(?![^`\n]* (?:-[fn]|--env-file|--profile) ))/g;
 
-/**
- * A message whose commands work as typed where this one was: whoever has named a node with `--host`
- * or `--context`, or a file with `-f`, has to name it again.
- */
+/** Adds the flags to each suggested command in a message. */
 export function typedHere(text: string, { host, context, tokenFile, project = [] }: Asked): string {
   if (host === undefined && context === undefined) return withOptions(text, ofFile, project);
   const options = { "--host": host, "--context": context, "--token-file": tokenFile };
@@ -35,7 +35,7 @@ export function typedHere(text: string, { host, context, tokenFile, project = []
   return withOptions(withOptions(text, ofFile, [...words, ...project]), given, words);
 }
 
-/** The same for a note on a habit, whose commands stand between backticks. */
+/** Does the same for the note of a compatibility alias, whose commands are in backticks. */
 export function notedHere(
   note: string,
   cluster: readonly string[],
@@ -48,7 +48,7 @@ export function notedHere(
   );
 }
 
-/** The options that choose the same files and namespace again. */
+/** Returns the arguments that select the same files and namespace again. */
 export function projectWords(
   namespace: string | undefined,
   {
@@ -74,7 +74,7 @@ function withOptions(text: string, commands: RegExp, words: readonly string[]): 
   );
 }
 
-/** What stands between quotation marks is somebody's own text, or what a program has printed. */
+/** Whether the offset is in double quotes, which enclose user text or program output. */
 function isCited(text: string, offset: number): boolean {
   const from = text.lastIndexOf("\n", offset) + 1;
   const [line = ""] = text.slice(from).split("\n", 1);

@@ -1,7 +1,7 @@
 import { CliError } from "./cli-error.ts";
 import type { Session } from "./session.ts";
 
-/** `NAME=VALUE`, or `NAME` for the value that it has here; of a name without one it is said. */
+/** Parses `-e NAME=VALUE`, or `-e NAME` for the local value. Warns if that is unset. */
 export function variablesOf(
   pairs: readonly string[],
   { environment, note }: Pick<Session, "environment" | "note">,

@@ -7,7 +7,7 @@ import { writeFileAtomic } from "../../lib/io/atomic-file.ts";
 import { CliError } from "./cli-error.ts";
 import type { Session } from "./session.ts";
 
-/** Writes an archive to a new file, which is there only once it is whole, or (`-`) to stdout. */
+/** Writes an archive atomically to a new file, or to stdout for `-`. */
 export async function saveArchive(
   session: Session,
   archive: AsyncIterable<Uint8Array>,
@@ -16,16 +16,16 @@ export async function saveArchive(
   const packing = isPacked ? createGzip({ level: 1 }) : new PassThrough();
   if (file === "-") {
     if (process.stdout.isTTY)
-      throw new CliError("usage", "An archive is nothing for a terminal. Name a file.");
+      throw new CliError("usage", "Cannot write an archive to a terminal. Name a file.");
     return await pipeline(archive, packing, process.stdout, { end: false });
   }
   const path = resolve(session.workingDirectory, file);
-  if (existsSync(path)) throw new CliError("conflict", `${file} exists already. Name a new file.`);
+  if (existsSync(path)) throw new CliError("conflict", `${file} already exists. Name a new file.`);
   if (!existsSync(dirname(path)))
     throw new CliError(
       "usage",
-      `There is no directory ${dirname(path)} for ${file}. Make it first.`,
+      `There is no directory ${dirname(path)} for ${file}. Create it first.`,
     );
-  pipeline(archive, packing).catch(() => undefined); // The reader of `packing` gets the failure.
+  pipeline(archive, packing).catch(() => undefined); // The reader of `packing` gets the error.
   await writeFileAtomic(path, packing, { isShared: true }).finally(() => packing.destroy());
 }

@@ -3,7 +3,7 @@ import { formatSeconds } from "../../lib/units.ts";
 import { CliError } from "./cli-error.ts";
 import type { Session } from "./session.ts";
 
-/** Waits for a change that was accepted. 0 is no limit, as in Compose and kubectl. */
+/** Limits the wait for an accepted change. 0 means no limit, as in Compose and kubectl. */
 export async function within<Result>(
   session: Session,
   timeoutMs: number,
@@ -17,7 +17,7 @@ export async function within<Result>(
     if (!limit.aborted) throw error;
     throw new CliError(
       "timed_out",
-      `Not all runs after ${formatSeconds(timeoutMs)}. What was accepted goes on. See: skein ls`,
+      `Timed out after ${formatSeconds(timeoutMs)}: not all services are running. The accepted change continues. See: skein ls`,
       { cause: error },
     );
   }

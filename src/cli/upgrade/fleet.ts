@@ -1,3 +1,5 @@
+// Connects to the nodes of an upgrade, and takes the cluster-wide upgrade lock.
+
 import { randomUUID } from "node:crypto";
 import { hostname } from "node:os";
 import { claimMs, startWithinMs } from "../../api/contract/cluster/upgrade.ts";
@@ -15,23 +17,23 @@ import { type Ask, enter } from "./remote-shell.ts";
 const releaseTimeoutMs = 10_000;
 const retryMs = 500;
 
-/** A machine, and the way to ask it. Without a standing, asking fails. */
+/** A node and its request channel. Requests fail if the node has no status. */
 export type Reached = Machine & { readonly ask: Ask; readonly via: "cluster" | "ssh" };
 
-/** Each over the cluster's connections where that can be, else through `rsh` if there is one. */
+/** Connects through the cluster if the daemon supports it, or else through `rsh` if given. */
 export async function reach(
   session: Session,
   nodes: readonly NodeView[],
   { rsh, tarball }: { readonly rsh: string | undefined; readonly tarball: LoadedPiece | undefined },
 ): Promise<readonly Reached[]> {
   const machines: Reached[] = [];
-  // One after the other: a remote shell may ask for a password.
+  // Sequential, because a remote shell may prompt for a password.
   for (const node of nodes) {
     const { name } = node;
     if (node.version.startsWith("0.1.")) {
       throw new CliError(
         "conflict",
-        `${name} runs Skein ${node.version}, which cannot read the log once a later version has written it, and so could not be fallen back to. Install the package there by hand, and restart the daemon.`,
+        `${name} runs Skein ${node.version}, which cannot read a Raft log written by a later version, so a failed upgrade could not be rolled back. Install the package there by hand, and restart the daemon.`,
       );
     }
     let ask = named(name, overCluster(session, name));
@@ -76,7 +78,7 @@ function named<Args extends unknown[], Result>(
 
 export type Claim = AsyncDisposable & { readonly renew: () => Promise<unknown> };
 
-/** Keeps other upgrades out, by a claim on the machine that all of them ask first. */
+/** Excludes concurrent upgrades with a lease on the node that every upgrade contacts first. */
 export async function claim(session: Session, { ask }: Reached): Promise<Claim> {
   const run = randomUUID();
   const over = new AbortController();
@@ -89,7 +91,7 @@ export async function claim(session: Session, { ask }: Reached): Promise<Claim> 
   const keep = async () => {
     for (;;) {
       await clock.sleep(claimMs / 6, { signal });
-      // That machine has its turn too. A claim that was lost shows before the next one's.
+      // Renewal fails while that node restarts. A lost lease is detected before the next node.
       await renew().catch(() => undefined);
     }
   };
@@ -103,7 +105,7 @@ export async function claim(session: Session, { ask }: Reached): Promise<Claim> 
     [Symbol.asyncDispose]: async () => {
       over.abort();
       await keeping;
-      // Else it ends by itself.
+      // If the release fails, the lease expires.
       await release({ signal: timeoutSignal(releaseTimeoutMs) }).catch(() => undefined);
     },
   };

@@ -7,8 +7,8 @@ import type { Session } from "../session/session.ts";
 import type { Package } from "./packages.ts";
 
 /**
- * Has this user's `skein` be of the package; without one, the installed one again. Where the daemon
- * is somebody else's its files are not to be run, so the user gets a copy from the package itself.
+ * Switches this user's `skein` command to the package, or back to the installed version without
+ * one. The user gets a separate copy, because files of another user's daemon must not be run.
  */
 export async function followWithCommand(
   { environment }: Session,
@@ -16,7 +16,7 @@ export async function followWithCommand(
 ): Promise<void> {
   const root = dirname(import.meta.dirname);
   const { HOME: home, SKEIN_INSTALLED: installed = root } = environment;
-  // Sources are run to see what they do.
+  // A source checkout always runs its own code.
   if (home === undefined || !existsSync(join(root, "dist"))) return;
   const directory = join(home, ".cache", "skein", "versions");
   leadCommand(directory, undefined);

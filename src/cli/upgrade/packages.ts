@@ -1,3 +1,5 @@
+// Loads and validates the release package of an upgrade, and the Node runtime that it pins.
+
 import { execFile } from "node:child_process";
 import { createHash } from "node:crypto";
 import { existsSync, statSync } from "node:fs";
@@ -20,17 +22,17 @@ import type { Session } from "../session/session.ts";
 const maxTarballBytes = 160 * 2 ** 20;
 const maxManifestBytes = 2 ** 20;
 
-/** A parcel with its bytes, the package's first. */
+/** A release descriptor and its blobs, starting with the package. */
 export type Shipment = { readonly parcel: Parcel; readonly pieces: readonly LoadedPiece[] };
 
 export type Package = {
   readonly version: Version;
   readonly piece: LoadedPiece;
-  /** With the Node that it pins, where the machine has another. */
+  /** Includes the pinned Node runtime if the node has a different one. */
   readonly shipmentFor: (machine: Pick<Standing, "node" | "arch">) => Promise<Shipment>;
 };
 
-/** Reads a package of Skein, and runs nothing of it. Two builds of one version get two names. */
+/** Reads a package without running any of it. The name includes its digest, so builds differ. */
 export async function loadPackage(
   session: Session,
   source: string,
@@ -46,14 +48,14 @@ export async function loadPackage(
   if (manifest.skein === undefined) {
     throw new CliError(
       "usage",
-      `${source} is older than this command, and could not say whether it is well. To take the last upgrade back: skein upgrade --rollback`,
+      `${source} is older than this CLI and does not support upgrade verification. To roll back the last upgrade: skein upgrade --rollback`,
     );
   }
   const missing = ["bin/skein", "dist/main.mjs"].find((path) => !paths.has(path));
   if (missing !== undefined)
     throw new CliError(
       "usage",
-      `${source} has no ${missing}: it was packed without being built. Let npm run scripts.`,
+      `${source} has no ${missing}: it was packed without being built. Pack it with npm scripts enabled.`,
     );
   const name = `${manifest.version.split("+")[0]}+${piece.digest.slice("sha256:".length).slice(0, 8)}`;
   const nodes = new Map<string, Promise<LoadedPiece>>();
@@ -116,7 +118,7 @@ async function load<About>(session: Session, source: string, parse: (manifest: s
 function unusable(source: string, cause: unknown): CliError {
   return new CliError(
     "usage",
-    `${source} cannot be used: ${messageOf(cause)}. Name a tarball that \`npm pack\` has made.`,
+    `Cannot use ${source}: ${messageOf(cause)}. Name a tarball created by \`npm pack\`.`,
     { cause },
   );
 }
@@ -132,7 +134,7 @@ async function tarballOf(
   } catch (cause) {
     throw unusable(source, cause);
   }
-  // A mistyped file must not be looked up in a registry, where anybody may have that name.
+  // Never look up a mistyped file name in a registry, where anyone could publish under it.
   if (found === undefined && (/^[./]/.test(source) || !/.[@:]/.test(source))) {
     throw new CliError(
       "usage",
@@ -153,10 +155,10 @@ async function tarballOf(
     (cause: unknown) => {
       const isUnpacked = existsSync(join(path, "dist")) && !existsSync(join(path, "scripts"));
       const said = isUnpacked
-        ? "it is an unpacked package, and no checkout. Name its tarball."
+        ? "it is an unpacked package, not a checkout. Name its tarball."
         : messageOf(cause).trim();
       const why = codeOf(cause) === "ENOENT" ? "npm is not installed." : said;
-      throw new CliError("failed", `${source} cannot be packed: ${why}`, { cause });
+      throw new CliError("failed", `Cannot pack ${source}: ${why}`, { cause });
     },
   );
   const [file = ""] = await readdir(scratch.path);

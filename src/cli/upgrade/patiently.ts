@@ -1,3 +1,5 @@
+// Retries requests during an upgrade, while daemons restart.
+
 import { type Abortable, codeOf } from "../../lib/index.ts";
 import { systemClock as clock, timeoutSignal } from "../../lib/io/system.ts";
 import type { Session } from "../session/session.ts";
@@ -7,12 +9,12 @@ const answerTimeoutMs = 15_000;
 
 type Patience = {
   readonly withinMs: number;
-  /** So much longer, by what the attempts have found. */
+  /** Extends the deadline, depending on what the attempts found. */
   readonly graceMs?: () => number;
   readonly everyMs?: number;
 };
 
-/** Tries until it succeeds: daemons restart, also the one that is asked. */
+/** Retries until the deadline. Authorization and usage errors are final. */
 export async function patiently<T>(
   session: Session,
   { withinMs, graceMs = () => 0, everyMs = pollMs.cluster }: Patience,

@@ -1,3 +1,5 @@
+// Sends upgrade requests over SSH to nodes whose daemon is too old to accept them.
+
 import { execFile } from "node:child_process";
 import {
   type Question,
@@ -15,12 +17,12 @@ export type Ask = (
   options: { readonly signal: AbortSignal; readonly pieces?: readonly LoadedPiece[] },
 ) => Promise<Standing>;
 
-/** The status with which ssh says that the failure is its own. */
+/** The exit code of ssh for its own errors. */
 const sshFailed = 255;
 
 /**
- * Prints the daemon's process, its Node, its package, and a stand-in if there is one. Only processes
- * of the one who enters count, and none in a container: what they name is going to be run.
+ * Prints the daemon's pid, Node binary and package root, and its `stand-in.mjs` if there is one.
+ * These paths will be executed, so only the SSH user's processes outside containers count.
  */
 const find = `
 for file in $(grep -lsa main.mjs /proc/[0-9]*/cmdline); do
@@ -30,7 +32,7 @@ for file in $(grep -lsa main.mjs /proc/[0-9]*/cmdline); do
   main=$(tr '\\0' '\\n' <"$file" | grep -x -B1 -m1 daemon | grep '^/.*/main.mjs$') || continue
   set -- "$@" "\${at#/proc/}" "$(readlink "$at/exe")" "\${main%/*/*}"
 done
-[ $# = 3 ] || { echo "$(id -un) runs $(($# / 3)) daemons there, not one. Enter as the user of the daemon." >&2; exit 1; }
+[ $# = 3 ] || { echo "$(id -un) runs $(($# / 3)) daemons there, not one. Log in as the user of the daemon." >&2; exit 1; }
 [ -x "$2" ] || { echo "Its package was replaced since the daemon started. Restart that first." >&2; exit 1; }
 printf '%s\\t' "$@"
 ls -t "$3/dist/stand-in.mjs" "$3"/upgrade-*/dist/stand-in.mjs 2>/dev/null | head -n 1`;
@@ -46,8 +48,9 @@ sync -f "$1.$$"
 mv "$1.$$" "$1"`;
 
 /**
- * Asks a machine through a remote shell. A daemon that is older than upgrades gets the stand-in of
- * `tarball`; without that, this changes nothing, and resolves with undefined where there is none.
+ * Opens a request channel through a remote shell. If the daemon's package lacks `stand-in.mjs`,
+ * unpacks `tarball` to provide it. Without a tarball, changes nothing and may resolve with
+ * undefined.
  */
 export async function enter(
   session: Session,
@@ -79,12 +82,12 @@ export async function enter(
   };
 }
 
-/** As with ssh, the command is one word for a shell over there. Gives the last line that it prints. */
+/** Returns a runner that passes one quoted command, as ssh expects, and yields the last line. */
 function remote(rsh: string, { name, address }: NodeView, env: NodeJS.ProcessEnv) {
   const host = address.replace(/:\d+$/, "").replace(/^\[|\]$/g, "");
-  // A member says its own address, which must not be read as an option or as a command.
+  // A node reports its own address, which must not be parsed as an option or a command.
   if (!/^[\w:][\w.:%-]*$/.test(host))
-    throw new CliError("failed", `"${host}" is no host to enter.`);
+    throw new CliError("failed", `"${host}" is not a valid host for a remote shell.`);
   const pattern = /\{(host|name)\}/.test(rsh) ? rsh : `${rsh} {host}`;
   const shell = pattern.replaceAll("{host}", host).replaceAll("{name}", name);
   return (argv: readonly string[], { signal, pieces = [] }: Parameters<Ask>[1]) => {
@@ -92,12 +95,12 @@ function remote(rsh: string, { name, address }: NodeView, env: NodeJS.ProcessEnv
     const args = ["-c", `exec ${shell} "$1"`, "sh", argv.map(shellWord).join(" ")];
     const child = execFile("/bin/sh", args, { env, signal }, (error, stdout, stderr) => {
       if (error === null) return resolve(stdout.trimEnd().split("\n").at(-1) ?? "");
-      const why = stderr.trim() || `\`${shell}\` has failed without a word.`;
+      const why = stderr.trim() || `\`${shell}\` failed without an error message.`;
       reject(
         new CliError(error.code === sshFailed || signal.aborted ? "unreachable" : "conflict", why),
       );
     });
-    // One that ends before it has read all says why by its status.
+    // If the command exits before reading its input, its exit code reports the error.
     child.stdin?.on("error", () => undefined).end(Buffer.concat(pieces.map(({ bytes }) => bytes)));
     return promise;
   };

@@ -1,3 +1,5 @@
+// Switches one node to another version, and waits for its verification and the cluster's health.
+
 import {
   type Question,
   type Standing,
@@ -13,8 +15,8 @@ import type { Reached } from "./fleet.ts";
 import { patiently, pollMs } from "./patiently.ts";
 
 /**
- * The members, once all are ready and one leads: only then can one be missed. A daemon that an
- * earlier run has restarted gets the time to try its version, and to fall back.
+ * Waits until all nodes are ready and there is a leader, so that one can safely restart. A daemon
+ * that an earlier run restarted gets time to verify its version and to fall back.
  */
 export function whenWell(session: Session, withinMs: number): Promise<readonly NodeView[]> {
   let awaited: string | undefined;
@@ -33,12 +35,12 @@ export function whenWell(session: Session, withinMs: number): Promise<readonly N
     if (why === undefined) return nodes;
     throw new CliError(
       "conflict",
-      `No daemon is stopped while ${why}. Bring machines back, or remove those that are gone for good. See: skein node ls`,
+      `Cannot restart a daemon while ${why}. Bring nodes back, or remove those that are permanently gone. See: skein node ls`,
     );
   });
 }
 
-/** Waits for the verdict on a machine, and until the cluster sees it run the version that it chose. */
+/** Waits until a node's verification ends and the cluster sees the resulting version. */
 export async function afterTrial(
   session: Session,
   machine: Reached,
@@ -47,7 +49,7 @@ export async function afterTrial(
   const patience = { withinMs: trialMs(watchMs) + startWithinMs, everyMs: pollMs[machine.via] };
   const standing = await patiently(session, patience, async (wanted) => {
     const now = await machine.ask({ kind: "look" }, wanted);
-    if (now.onTrial !== undefined) throw new Error("Its trial has not ended.");
+    if (now.onTrial !== undefined) throw new Error("Its verification has not finished.");
     return now;
   }).catch(notBack(machine));
   await untilSeen(session, machine, standing.current.name);
@@ -59,7 +61,7 @@ function untilSeen(session: Session, machine: Reached, version: string): Promise
     const nodes = await session.client.call("listNodes", wanted);
     const node = nodes.find(({ name }) => name === machine.name);
     if (node?.status !== "ready" || node.version !== version)
-      throw new Error(`It is not seen to run ${version}.`);
+      throw new Error(`The cluster does not see it running ${version}.`);
   }).catch(notBack(machine));
 }
 
@@ -67,20 +69,20 @@ function notBack({ name }: Reached) {
   return (cause: unknown): never => {
     throw new CliError(
       "timed_out",
-      `${name} has not come back; the log of its daemon may say why. ${messageOf(cause)}`,
+      `${name} did not come back; check the log of its daemon. ${messageOf(cause)}`,
       { cause },
     );
   };
 }
 
-/** One machine's turn. It goes to its end without this command, whichever end that is. */
+/** Once the switch has started, the node completes it or falls back without this command. */
 export async function takeTurn(
   session: Session,
   { machine, to }: Move<Reached>,
   question: Extract<Question, { watchMs: number }>,
 ): Promise<void> {
   await machine.ask(question, session).catch((error: unknown) => {
-    // It may have begun, and stopped before its answer was out.
+    // The daemon may have started the switch and exited before responding.
     if (codeOf(error) !== "unreachable") throw error;
   });
   if (to.isMute) return await untilSeen(session, machine, to.name);
@@ -92,6 +94,6 @@ export async function takeTurn(
   if (current.name === to.name) return;
   throw new CliError(
     "failed",
-    `${to.name} has failed on ${machine.name}: ${failure}. ${machine.name} is back on ${current.name}.\nAll that it printed is in the log of that daemon. For the service, type there: sudo journalctl -u skein`,
+    `${to.name} failed on ${machine.name}: ${failure}. ${machine.name} is back on ${current.name}.\nThe full output is in that daemon's log. For the systemd service, run there: sudo journalctl -u skein`,
   );
 }

@@ -1,3 +1,5 @@
+// Implements `skein backup` and `skein restore`.
+
 import { resolve } from "node:path";
 import type { Change, NamespaceView } from "../../../api/contract/index.ts";
 import { counted } from "../../../lib/index.ts";
@@ -21,15 +23,15 @@ import { followNamespaces } from "../../rollout/follow-namespaces.ts";
 import { CliError } from "../../session/cli-error.ts";
 import type { Session } from "../../session/session.ts";
 
-/** Of the services in one request, well below what one entry of the log takes. */
+/** Size limit for the services in one request, well below that of a Raft log entry. */
 const maxBatchBytes = 512 * 1024;
 
 type Quota = NamespaceView["quota"];
 
-/** By these names a backup goes where the results of commands go. */
+/** File names that mean stdout. */
 const standardOutput = ["-", "/dev/stdout"];
 
-/** `skein backup FILE`: what the cluster agreed to run, at one index of the log. */
+/** `skein backup FILE`: saves the desired state at one Raft log index. */
 export async function backup(
   session: Session,
   file: string,
@@ -45,7 +47,7 @@ export async function backup(
   };
   if (!taken.isConfirmed) {
     session.note(
-      "degraded: no quorum confirmed that this node knows the newest state; the backup is what this node knows\n",
+      "degraded: no quorum; the backup has this node's copy of the state, which may be stale\n",
     );
   }
   const isPrinted = standardOutput.includes(file);
@@ -56,11 +58,11 @@ export async function backup(
   say(
     session.output === "json"
       ? `${JSON.stringify({ file, index, services: services.length })}\n`
-      : `${amountsOf(taken)} as of entry ${index} are in ${isPrinted ? "this backup" : file}. It holds their environment: keep it secret.\n`,
+      : `Saved ${amountsOf(taken)} as of log index ${index} in ${isPrinted ? "this backup" : file}. It contains environment variables: keep it secret.\n`,
   );
 }
 
-/** `skein restore FILE`: runs in this cluster what the file describes. */
+/** `skein restore FILE`: recreates the content of a backup in this cluster. */
 export async function restore(
   session: Session,
   file: string,
@@ -71,14 +73,14 @@ export async function restore(
   const values = await checkValues(session, { ...content, services: files.services }, flags);
   const { services } = values;
   const isTable = session.output !== "json";
-  if (content.services.length === 0 && isTable) session.print(`${file} holds no services.\n`);
+  if (content.services.length === 0 && isTable) session.print(`${file} contains no services.\n`);
   const batches = batchesOf(services);
-  // All of it is looked at before any of it is changed.
+  // Validate everything before changing anything.
   const jobs: string[] = [];
   for (const batch of batches) jobs.push(...(await checkServices(session, batch)));
   const quotas = await newQuotas(session, content);
   const owners = await checkOwners(session, content.owners);
-  // What they did once may be in a volume still, or may be gone with it: a backup cannot know.
+  // A backup cannot tell whether the results of a job survived in its volume.
   if (jobs.length > 0) session.note(`These jobs run again: ${jobs.join(", ")}\n`);
   await files.store();
   await values.store();
@@ -94,7 +96,7 @@ export async function restore(
   }
   await owners.store();
   await restoreSettings(session, { quotas, maxVoters: content.maxVoters });
-  // How a job has ended that was here before is no news of the restore.
+  // The outcome of a job that already existed does not belong to this restore.
   const isOldJob = ({ action, namespace, name }: Change) =>
     action === "none" &&
     services.some((each) => each.namespace === namespace && each.name === name && runsAtOnce(each));
@@ -102,7 +104,11 @@ export async function restore(
   if (!detach) await followNamespaces(session, followed);
 }
 
-/** The jobs that would run at once. @throws CliError where a service runs in another form. */
+/**
+ * Dry-runs the services and returns the jobs that would start immediately.
+ *
+ * @throws CliError if a service exists with a different spec
+ */
 async function checkServices(
   { client, signal }: Session,
   services: readonly ServiceSpec[],
@@ -114,7 +120,7 @@ async function checkServices(
     const key = `${other.namespace}/${other.name}`;
     throw new CliError(
       "conflict",
-      `Service ${key} runs here already, in another form. A backup is restored into a new cluster; or remove it first: skein rm ${key}`,
+      `Service ${key} already exists with a different spec. Restore into a new cluster, or remove it first: skein rm ${key}`,
     );
   }
   const nameOf = (service: { readonly namespace: string; readonly name: string }) =>
@@ -130,7 +136,11 @@ function runsAtOnce({ mode, schedule, isStopped }: ServiceSpec): boolean {
   return mode.kind.endsWith("-job") && schedule === undefined && isStopped !== true;
 }
 
-/** The quotas that are not set here yet. @throws CliError where another one is. */
+/**
+ * Returns the quotas that are not set yet.
+ *
+ * @throws CliError if a namespace has a different quota
+ */
 async function newQuotas(
   { client, signal }: Session,
   { quotas }: BackupContent,
@@ -143,7 +153,7 @@ async function newQuotas(
     if (!isSameQuota(quota, other)) {
       throw new CliError(
         "conflict",
-        `Namespace ${namespace} has another quota here. A backup is restored into a new cluster; or take it away first: skein ns quota ${namespace} --none`,
+        `Namespace ${namespace} already has a different quota. Restore into a new cluster, or remove the quota first: skein ns quota ${namespace} --none`,
       );
     }
     wanted.delete(namespace);
@@ -167,7 +177,7 @@ async function restoreSettings(
   const print = (text: string) => {
     if (output !== "json") session.print(text);
   };
-  // After the services: what is over its quota already may stay.
+  // Set quotas after the services, so that services that already exceeded them are restored.
   for (const [namespace, quota] of quotas) {
     await client.call("setQuota", { params: { namespace }, body: quota, signal });
     print(`quota of namespace ${namespace} set\n`);
@@ -175,10 +185,10 @@ async function restoreSettings(
   const count = voterCounts.find((allowed) => allowed === maxVoters);
   if (count === undefined) return;
   await client.call("setMaxVoters", { body: { maxVoters: count }, signal });
-  print(`at most ${count} are to vote\n`);
+  print(`maximum number of voters set to ${count}\n`);
 }
 
-/** "3 services and 1 quota". */
+/** Summarizes a backup, as in "3 services and 1 quota". */
 function amountsOf({
   services,
   quotas,

@@ -3,17 +3,17 @@ import { CliError } from "../../session/cli-error.ts";
 import { type Session, show } from "../../session/session.ts";
 import { refuseOldDaemon } from "../../session/too-old.ts";
 
-/** `skein cluster-name [NAME]` */
+/** `skein cluster-name [NAME]`: shows or sets the name of the cluster. */
 export async function clusterName(session: Session, name: string | undefined): Promise<void> {
   const { client, signal } = session;
   if (name !== undefined) {
     if (!contextName.test(name)) {
-      throw new CliError("usage", `A cluster cannot be called "${name}": use ${contextNameRule}.`);
+      throw new CliError("usage", `Invalid cluster name "${name}": use ${contextNameRule}.`);
     }
     await client.call("nameCluster", { body: { name }, signal }).catch(refuseOldDaemon);
   }
   const status = await client.call("status", { signal });
   const view = { id: status.clusterId, name: status.clusterName ?? null };
   show(session, view, () => `${view.name ?? view.id}\n`);
-  if (view.name === null) session.note("that is its id: nobody has given it a name\n");
+  if (view.name === null) session.note("the cluster has no name, so its id is shown\n");
 }

@@ -1,3 +1,5 @@
+// Implements `skein ctx`, which manages the saved cluster connections without calling a daemon.
+
 import { contextName, contextNameRule } from "../../../model/spec/service-name.ts";
 import { decodeToken } from "../../../transport/token.ts";
 import { remaining, table } from "../../output/table.ts";
@@ -9,9 +11,8 @@ import { chosenContext, findContext, localContext } from "../../session/contexts
 import { changeContexts, readContexts } from "../../session/contexts/context-file.ts";
 import { type Session, show } from "../../session/session.ts";
 
-/** None of these asks a daemon. */
 
-/** `skein ctx ls`: never the tokens. */
+/** `skein ctx ls`. Tokens are never printed. */
 export function listContexts(session: Session): void {
   const { current = localContext, contexts } = readContexts(session.environment);
   const rows = [
@@ -25,11 +26,11 @@ export function listContexts(session: Session): void {
     Date.parse(time) <= session.now() ? "expired" : remaining(time, session.now());
   show(session, rows, () =>
     table(
-      ["NAME", "CURRENT", "HOSTS", "NAMESPACE", "TOKEN ENDS IN"],
+      ["NAME", "CURRENT", "HOSTS", "NAMESPACE", "TOKEN EXPIRES IN"],
       rows.map(({ name, isCurrent, hosts, namespace, expiresAt }) => [
         name,
         isCurrent ? "*" : "",
-        hosts.join(", ") || "(this machine)",
+        hosts.join(", ") || "(this host)",
         namespace ?? "-",
         expiresAt === null ? "-" : leftOf(expiresAt),
       ]),
@@ -42,12 +43,12 @@ function expiryOf(token: string): string | null {
   try {
     return new Date(decodeToken(token).expiresAtMs).toISOString();
   } catch {
-    // Whoever uses the context is told what is wrong with it.
+    // A malformed token is reported when the context is used.
     return null;
   }
 }
 
-/** `skein ctx show`: the one by which a command would go now. */
+/** `skein ctx show`: prints the context that commands would use. */
 export function showContext(session: Session, options: Shared): void {
   const { environment } = session;
   const name = chosenContext(options, environment)?.name;
@@ -64,13 +65,13 @@ export function useContext(session: Session, name: string): void {
     if (name !== localContext) findContext(file, name);
     return { ...file, current: name === localContext ? undefined : name };
   });
-  show(session, { current: name }, () => `commands go to ${name} now\n`);
+  show(session, { current: name }, () => `switched to context ${name}\n`);
   noteOverruled(session);
 }
 
 function noteOverruled({ environment, note }: Session): void {
   const set = ["SKEIN_HOST", "SKEIN_CONTEXT", "SKEIN_DATA_DIR"].find((each) => environment[each]);
-  if (set !== undefined) note(`notice: ${set} is set, and goes before the current context\n`);
+  if (set !== undefined) note(`notice: ${set} is set and overrides the current context\n`);
 }
 
 /** `skein ctx add NAME HOST...` */
@@ -82,7 +83,7 @@ export function addContext(
 ): void {
   if (!contextName.test(name) || name === localContext) {
     const rule = `${contextNameRule}, and not ${localContext}`;
-    throw new CliError("usage", `A context cannot be called "${name}": use ${rule}.`);
+    throw new CliError("usage", `Invalid context name "${name}": use ${rule}.`);
   }
   const hosts = [...new Set(given.flatMap((each) => each.split(",")).filter(Boolean))];
   const remote = hosts.filter((host) => (socketPathOf(host) ?? parseSshUrl(host)) === undefined);
@@ -95,33 +96,33 @@ export function addContext(
   };
   changeContexts(session.environment, (file) => {
     if (Object.hasOwn(file.contexts, name) && !options.replace) {
-      throw new CliError("conflict", `There is a context "${name}" already. Add --replace.`);
+      throw new CliError("conflict", `Context "${name}" already exists. Add --replace.`);
     }
     return { ...file, contexts: { ...file.contexts, [name]: context } };
   });
   show(session, { added: name }, () => `added ${name}\n`);
-  session.note(`to have commands go there: skein ctx use ${name}\n`);
+  session.note(`to switch to it: skein ctx use ${name}\n`);
 }
 
 function clientToken({ environment }: Session, { tokenFile }: Shared): string {
-  const remedy = "made on a member with: `skein token create --role admin`";
+  const remedy = "created on a member with: `skein token create --role admin`";
   const text = readToken(tokenFile, environment)?.trim();
   if (!text) {
     throw new CliError("usage", `Set SKEIN_TOKEN, or --token-file, to a token ${remedy}`);
   }
   if (decodeToken(text).role !== "node") return text;
-  throw new CliError("usage", `This token only lets machines join. A context takes one ${remedy}`);
+  throw new CliError("usage", `This is a join token. A context needs an API token ${remedy}`);
 }
 
-/** `skein ctx rm NAME...`: all or none. */
+/** `skein ctx rm NAME...`: removes all of the named contexts, or none on error. */
 export function removeContexts(session: Session, names: readonly string[]): void {
   changeContexts(session.environment, (file) => {
     if (names.includes(localContext))
-      throw new CliError("usage", `${localContext} is always there.`);
+      throw new CliError("usage", `The built-in context ${localContext} cannot be removed.`);
     for (const name of names) findContext(file, name);
     const kept = Object.entries(file.contexts).filter(([name]) => !names.includes(name));
     const isGone = names.includes(file.current ?? "");
-    if (isGone) session.note(`commands go to ${localContext} now\n`);
+    if (isGone) session.note(`switched to context ${localContext}\n`);
     return { ...file, ...(isGone && { current: undefined }), contexts: Object.fromEntries(kept) };
   });
   show(session, { removed: names }, () => names.map((name) => `removed ${name}\n`).join(""));

@@ -2,9 +2,9 @@ import type { NodeDetail, ServiceView, VolumeView } from "../../../api/contract/
 import { saveCommand } from "../../output/save-volume.ts";
 import type { Session } from "../../session/session.ts";
 
-const stays = "A task stays where the data of its volume is.";
+const stays = "A task stays on the node that has its volume.";
 
-/** What helps the tasks that a drain cannot move. No room helps one whose data lies there. */
+/** Suggests how to move the tasks that block a drain: add capacity, or move their volumes. */
 export async function wayOut(
   session: Session,
   { name, pendingReasons = [] }: NodeDetail,
@@ -12,9 +12,9 @@ export async function wayOut(
   const { client, signal } = session;
   const held = pendingReasons.map(({ details }) => details.volume);
   const volumes = [...new Set(held.filter((each) => each !== undefined))];
-  if (volumes.length === 0) return "It moves when there is room. ";
+  if (volumes.length === 0) return "It moves when there is capacity. ";
   const known = await client.call("listVolumes", { signal }).catch(() => undefined);
-  // Any machine might have another replica's data.
+  // Without the volume list no target is safe: it might hold another replica's data.
   if (known === undefined) return `${stays} See: skein volume ls\n`;
   const services = await client.call("listServices", { query: {}, signal });
   const machines = (await client.call("listNodes", { signal }))
@@ -33,15 +33,15 @@ export async function wayOut(
     if (!volume.includes("/")) return move;
     return `${move}Or to start ${volume} on new anonymous volumes: skein volume reset ${volume} --node ${name}\n`;
   });
-  const rest = held.includes(undefined) ? "The others move when there is room. " : "";
+  const rest = held.includes(undefined) ? "The others move when there is capacity. " : "";
   return `${stays}\n${[...new Set(moves)].join("")}${rest}`;
 }
 
 type Around = {
-  /** Of the volume, on all machines. */
+  /** The copies of the volume on all nodes. */
   readonly copies: readonly VolumeView[];
   readonly services: readonly ServiceView[];
-  /** Those that take tasks, the emptiest first. */
+  /** Schedulable nodes, least loaded first. */
   readonly machines: readonly string[];
 };
 
@@ -52,24 +52,24 @@ function moveText(
 ): string {
   const holders = (...statuses: readonly string[]) =>
     copies.filter(({ status }) => statuses.includes(status)).map(({ node }) => node);
-  // Other replicas have data of their own there.
+  // These nodes hold the data of other replicas.
   const taken = holders("used", "kept").filter((node) => node !== from);
   const free = machines.filter((machine) => !taken.includes(machine));
-  // First a machine on which no copy would have to go.
+  // Prefer a node where no copy would be overwritten.
   const spare = holders("left", "unused");
   const target = free.find((machine) => !spare.includes(machine)) ?? free[0];
   if (target === undefined)
-    return `No other machine could take that now, so let one join. To save it meanwhile: ${saveCommand(session, volume, from)}\n`;
+    return `No other node can take the volume, so add one. To save it meanwhile: ${saveCommand(session, volume, from)}\n`;
   const bound = constrainedUser(copies, services);
   if (bound !== undefined)
-    return `${bound} has placement constraints: take a machine that meets them, or change them first. Then: skein volume copy ${volume} --to NODE --from ${from}\n`;
+    return `${bound} has placement constraints: choose a node that meets them, or change them first. Then: skein volume copy ${volume} --to NODE --from ${from}\n`;
   return spare.includes(target)
     ? `${target} has another copy, perhaps with newer data. To save that one: ${saveCommand(session, volume, target)}\n` +
         `To delete it, and move this one there: skein volume copy ${volume} --to ${target} --from ${from} --replace\n`
     : `To move it: skein volume copy ${volume} --to ${target} --from ${from}\n`;
 }
 
-/** A service that uses the volume, and cannot follow it to just any machine. */
+/** Finds a service that uses the volume and has placement constraints. */
 function constrainedUser(
   copies: readonly VolumeView[],
   services: readonly ServiceView[],

@@ -1,3 +1,5 @@
+// Implements `skein ns`: lists and removes namespaces, and sets their quotas.
+
 import type { NamespaceView, Removed, VolumeView } from "../../../api/contract/index.ts";
 import { formatBytesCompact, formatCpusCompact, parseBytes } from "../../../lib/units.ts";
 import { readCpuMillis } from "../../../model/spec/values.ts";
@@ -14,7 +16,7 @@ import { type QueueFlags, queueQuery } from "./queue.ts";
 /** `skein ns ls` */
 export async function listNamespaces(
   session: Session,
-  // Not SKEIN_NAMESPACE: who lists them looks for others.
+  // Only `-n` filters this list; SKEIN_NAMESPACE would hide what the user is looking for.
   { namespace }: { readonly namespace?: string },
 ): Promise<void> {
   const views =
@@ -31,10 +33,10 @@ async function findNamespace(
   const views = await client.call("listNamespaces", { signal });
   const found = views.find((view) => view.namespace === namespace);
   if (found !== undefined) return found;
-  throw new CliError("not_found", `There is nothing in namespace "${namespace}".`);
+  throw new CliError("not_found", `Namespace "${namespace}" is empty or does not exist.`);
 }
 
-/** What is asked for, and of a quota how much there may be. */
+/** Formats the reservations of each namespace, as used/limit where there is a quota. */
 function namespaceTable(views: readonly NamespaceView[]): string {
   const of = (used: string, most: number | undefined, text: (amount: number) => string) =>
     most === undefined ? used : `${used}/${text(most)}`;
@@ -68,7 +70,7 @@ export async function namespaceQuota(
   const params = { namespace };
   const quota = quotaOf(flags);
   if (flags.none === true && Object.keys(quota).length > 0) {
-    throw new CliError("usage", "--none takes the quota away; give no amounts with it");
+    throw new CliError("usage", "--none removes the quota and cannot be combined with limits");
   }
   if (flags.none !== true && Object.keys(quota).length === 0) {
     show(session, await findNamespace(session, namespace), (view) => namespaceTable([view]));
@@ -97,14 +99,14 @@ function amountOf(
   if (text === undefined) return {};
   const amount = read(text);
   if (amount !== undefined) return { [key]: amount };
-  throw new CliError("usage", `"${text}" is no amount for ${flag}. Write for example ${example}`);
+  throw new CliError("usage", `Invalid value "${text}" for ${flag}. Write for example ${example}`);
 }
 
 function readCount(text: string): number | undefined {
   return /^\d{1,7}$/.test(text) ? Number(text) : undefined;
 }
 
-/** `skein ns rm NAMESPACE`: all that is in it, on every node. */
+/** `skein ns rm NAMESPACE`: removes all services of the namespace. */
 export async function removeNamespace(
   session: Session,
   namespace: string,
@@ -135,14 +137,14 @@ export async function emptyNamespace(
   return done;
 }
 
-/** What is gone, and what data was left where it is. Resolves with the number of those volumes. */
+/** Prints the removed services and the data that was kept. Returns the number of kept volumes. */
 export async function showRemoved(session: Session, answers: readonly Removed[]): Promise<number> {
   const removed = answers.flatMap((each) => each.removed).sort();
   const volumes = answers.flatMap((each) => each.volumes);
   const unnamedOn = new Set(answers.flatMap((each) => each.unnamedVolumesOn));
   if (unnamedOn.size > 0) {
     session.note(
-      `volumes without a name stay on ${[...unnamedOn].join(", ")}. See: skein volume ls\n`,
+      `anonymous volumes are kept on ${[...unnamedOn].join(", ")}. See: skein volume ls\n`,
     );
   }
   const { client, signal } = session;
@@ -171,7 +173,7 @@ export async function showRemoved(session: Session, answers: readonly Removed[])
   return found.length;
 }
 
-/** The cluster says where data may lie. Whether a volume was ever made, only the machines know. */
+/** Narrows the possible locations in the replicated state to the volumes that nodes report. */
 function asFound(kept: Removed["volumes"], existing: readonly VolumeView[]): Removed["volumes"] {
   const copies = Map.groupBy(existing, ({ name }) => name);
   return kept.flatMap(({ volume }) => {

@@ -1,3 +1,5 @@
+// Implements `skein node inspect`, `label`, `drain` and `resume`.
+
 import type { NodeDetail } from "../../../api/contract/index.ts";
 import { counted } from "../../../lib/index.ts";
 import {
@@ -29,16 +31,16 @@ function nodeText(node: NodeDetail, nowMs: number): string {
   const usedCpu = cpu.usedMillis === null ? "" : `${formatCpuUsage(cpu.usedMillis)} used, `;
   const usedMemory = memory.usedBytes === null ? "" : `${formatBytes(memory.usedBytes)} used, `;
   const rows: Facts = [
-    ["name", `${node.name}${node.isSelf ? " (the node you talk to)" : ""}`],
+    ["name", `${node.name}${node.isSelf ? " (the connected node)" : ""}`],
     ["id", node.id],
     ["address", node.address],
     ["status", stateText(node)],
     ["last seen", node.lastSeenAt === null ? "never" : seenText(node, nowMs)],
     ...(node.isDialOutOnly
-      ? [["reached", "only over connections that it opens itself"] as const]
+      ? [["reached", "only over its outbound connections"] as const]
       : []),
-    ["role", node.feeder === null ? node.role : `${node.role}, gets the log from ${node.feeder}`],
-    ["version", node.version === "" ? "not known" : `skein ${node.version}`],
+    ["role", node.feeder === null ? node.role : `${node.role}, replicates from ${node.feeder}`],
+    ["version", node.version === "" ? "unknown" : `skein ${node.version}`],
     ["runtime", node.runtime],
     ["platform", node.platform],
     ["labels", labels.length === 0 ? "none" : labels.join(", ")],
@@ -53,13 +55,13 @@ function nodeText(node: NodeDetail, nowMs: number): string {
     [
       "disk",
       disk === null
-        ? "not known"
+        ? "unknown"
         : `${formatBytes(disk.usedBytes)} used of ${formatBytes(disk.capacityBytes)}`,
     ],
     [
       "log",
       node.logIndex === null
-        ? "not known"
+        ? "unknown"
         : `applied up to ${node.logIndex}${digest === null ? "" : `, digest ${digest.value} at ${digest.index}`}`,
     ],
     ["joined", `${age(node.admittedAt, nowMs)} ago`],
@@ -69,7 +71,7 @@ function nodeText(node: NodeDetail, nowMs: number): string {
 }
 
 function stateText({ status, eligibility }: NodeDetail): string {
-  return eligibility === "drain" ? `${status}, drained: gets no work` : status;
+  return eligibility === "drain" ? `${status}, drained: accepts no tasks` : status;
 }
 
 function seenText({ status, lastSeenAt }: NodeDetail, nowMs: number): string {
@@ -115,7 +117,7 @@ function parseLabel(text: string): readonly [string, string | null] {
   if (match?.[1] === undefined) {
     throw new CliError(
       "usage",
-      `"${text}" is no label. Write NAME=VALUE, or NAME- to take the label away`,
+      `Invalid label "${text}". Write NAME=VALUE, or NAME- to remove the label`,
     );
   }
   return [match[1], match[2] ?? null];
@@ -124,10 +126,10 @@ function parseLabel(text: string): readonly [string, string | null] {
 type DrainOptions = { readonly wait?: string; readonly detach?: boolean };
 
 const pollMs = 300;
-/** Without any progress for this long, what nobody else can take counts as stuck. */
+/** A drain with unschedulable tasks counts as stuck after this long without progress. */
 const patienceMs = 10_000;
 
-/** `skein node drain NAME`: gives its work to others and follows that to its end. */
+/** `skein node drain NAME`: moves the node's tasks elsewhere and waits until it is empty. */
 export async function drainNode(
   session: Session,
   name: string,
@@ -143,7 +145,7 @@ export async function drainNode(
   const end = isDone ? node : await followDrain(session, node, limitMs);
   show(session, end, ({ name: shown, taskList }) =>
     taskList.length === 0
-      ? `${shown} is drained: nothing runs there. Give it work again with: skein node resume ${shown}\n`
+      ? `${shown} is drained and runs no tasks. To schedule tasks on it again: skein node resume ${shown}\n`
       : `${shown} is being drained, ${counted(taskList.length, "task")} left. See: skein node inspect ${shown}\n`,
   );
 }
@@ -171,10 +173,10 @@ async function followDrain(
     if (node.status === "failed" || node.status === "left") {
       throw new CliError(
         "failed",
-        `${name} is ${node.status}: its tasks start elsewhere, but it cannot be told to stop its own. If it is gone for good, this removes it, or first names data that only it has: skein node rm ${name}\nIt stays drained when it is back, until: skein node resume ${name}`,
+        `${name} is ${node.status}: its tasks are replaced elsewhere, but its containers cannot be stopped. If it is permanently gone, remove it (data that only it has is listed first): skein node rm ${name}\nIf it returns, it stays drained until: skein node resume ${name}`,
       );
     }
-    // What may take long to stop is on its way, and a successor may wait for just that.
+    // A slow stop is still progress, and a replacement may be waiting for it.
     const isStopping = node.taskList.some(({ desired }) => desired === "stopped");
     const isStuck = node.pending.length > 0 && !isStopping;
     if (isStuck && session.now() - progressedAt > patienceMs) {
@@ -187,16 +189,16 @@ async function followDrain(
     if (limitMs !== undefined && session.now() - startedAt > limitMs) {
       throw new CliError(
         "timed_out",
-        `${name} is not empty yet: ${counted(node.taskList.length, "task")} left. The drain goes on; see: skein node inspect ${name}`,
+        `${name} is not empty yet: ${counted(node.taskList.length, "task")} left. The drain continues; see: skein node inspect ${name}`,
       );
     }
     await new Promise((resolve) => setTimeout(resolve, pollMs));
   }
 }
 
-/** What is left on a drained machine has no other place. */
+/** The remaining tasks of a draining node cannot be scheduled elsewhere. */
 export class StuckDrain extends CliError {
-  /** Why, and what helps; for whoever takes the drain back. */
+  /** The causes and the remedy, for callers that cancel the drain themselves. */
   readonly reasons: string;
 
   constructor({ name, taskList, pending, pendingReasons = [] }: NodeDetail, wayOut: string) {
@@ -204,13 +206,13 @@ export class StuckDrain extends CliError {
       pendingReasons.some(({ details }) => details.task?.startsWith(`${key}.`));
     const others = taskList
       .filter((task) => !isNamed(`${task.namespace}/${task.name.replace(/\.[^.]*$/, "")}`))
-      .map((task) => `${task.namespace}/${task.name} stays until its successor serves.`);
+      .map((task) => `${task.namespace}/${task.name} stays until its replacement is ready.`);
     const lines = [...pending, ...others].map((reason) => `\n  ${reason}`).join("");
     const stuck = Math.max(1, taskList.length - others.length);
     const what = `${counted(stuck, "task")} cannot run elsewhere now`;
     super(
       "not_placeable",
-      `${name} stays drained, but ${what}. What is left there runs on. ${wayOut}To take the drain back: skein node resume ${name}${lines}`,
+      `${name} stays drained, but ${what}. Its remaining tasks keep running. ${wayOut}To cancel the drain: skein node resume ${name}${lines}`,
     );
     this.reasons = `${what}:${lines}\n${wayOut.trimEnd()}`;
   }
@@ -223,20 +225,20 @@ async function lookAt(session: Session, name: string): Promise<NodeDetail> {
     return await client.call("getNode", { params: { node: name }, signal });
   } catch (error) {
     if (signal.aborted) {
-      const way = `skein node inspect ${name}, or take it back with: skein node resume ${name}`;
-      throw new CliError("interrupted", `Detached; the drain goes on. See: ${way}`);
+      const way = `skein node inspect ${name}, or cancel it with: skein node resume ${name}`;
+      throw new CliError("interrupted", `Detached; the drain continues. See: ${way}`);
     }
     throw error;
   }
 }
 
-/** Where nothing lacks a place, tasks wait for others that do not serve yet, as in a slow update. */
+/** Explains a drain that has nothing pending but waits for replacements, as in a slow rollout. */
 function waitingText({ taskList }: NodeDetail): string {
   const namespaces = new Set(taskList.map(({ namespace }) => namespace));
   const lines = [...namespaces]
     .slice(0, 5)
     .map((namespace) => `To see those: skein ps -n ${namespace}\n`);
-  return `A task stays until its successor serves, which an update may hold up.\n${lines.join("")}`;
+  return `A task stays until its replacement is ready, which a rollout may delay.\n${lines.join("")}`;
 }
 
 function progressOf({ name, taskList }: NodeDetail): string {
@@ -253,5 +255,5 @@ export async function resumeNode(session: Session, name: string): Promise<void> 
     body: { eligibility: "active" },
     signal: session.signal,
   });
-  show(session, node, (view) => `${view.name} gets work again\n`);
+  show(session, node, (view) => `${view.name} accepts tasks again\n`);
 }

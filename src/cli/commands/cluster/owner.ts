@@ -1,3 +1,5 @@
+// Implements `skein owner`: lists, sets and releases the namespace that owns a shared resource.
+
 import {
   type Resource,
   resourceKey,

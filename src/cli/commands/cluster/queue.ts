@@ -1,3 +1,5 @@
+// Implements `skein queue`, for changes that wait on a node until there is a quorum.
+
 import { ApiError, type IntentView } from "../../../api/contract/index.ts";
 import { codeOf, messageOf } from "../../../lib/index.ts";
 import { age, table } from "../../output/table.ts";
@@ -5,14 +7,14 @@ import { CliError } from "../../session/cli-error.ts";
 import { exitCode } from "../../session/exit-code.ts";
 import { type Session, show } from "../../session/session.ts";
 
-/** `--no-queue`: fail at once where there is no quorum. */
+/** `--no-queue`: fail immediately without a quorum. */
 export type QueueFlags = { readonly queue?: boolean };
 
 export function queueQuery({ queue = true }: QueueFlags): { readonly queue: "true" | "false" } {
   return { queue: queue ? "true" : "false" };
 }
 
-/** One after the other; that one was queued keeps the others from nothing. */
+/** Runs `act` on each item in order. "Queued" errors are collected and thrown at the end. */
 export async function eachEvenIfQueued<Item>(
   items: readonly Item[],
   act: (item: Item) => Promise<void>,
@@ -37,7 +39,7 @@ export async function listQueue(session: Session): Promise<void> {
   );
 }
 
-/** Beneath the services: what somebody asked for and nobody has agreed to. */
+/** Prints the queued, uncommitted changes below the service list. */
 export async function showQueued(session: Session): Promise<void> {
   if (session.output === "json") return;
   const intents = await session.client.call("listIntents", { signal: session.signal });
@@ -77,7 +79,7 @@ export async function cancelQueued(session: Session, numbers: readonly string[])
   }
 }
 
-/** `skein queue apply NUMBER`: also over what others have changed since. */
+/** `skein queue apply NUMBER`: applies a queued change even if it conflicts with later ones. */
 export async function applyQueued(session: Session, text: string): Promise<void> {
   const params = { number: numberOf(text) };
   const { left } = await session.client.call("applyIntent", {
@@ -96,5 +98,5 @@ export async function applyQueued(session: Session, text: string): Promise<void>
 function numberOf(text: string): number {
   const number = Number(text);
   if (Number.isSafeInteger(number) && number > 0) return number;
-  throw new CliError("usage", `"${text}" is no number of a queued change. See: skein queue ls`);
+  throw new CliError("usage", `"${text}" is not the number of a queued change. See: skein queue ls`);
 }

@@ -1,3 +1,5 @@
+// Implements `skein recover`, which restores a lost quorum from the surviving nodes.
+
 import type { RecoveryView } from "../../../api/contract/index.ts";
 import { markRemoteCommands } from "../../../model/reasons/legacy/errors.ts";
 import { describeLeftData } from "../../output/left-data.ts";
@@ -7,13 +9,14 @@ import type { Session } from "../../session/session.ts";
 
 type RecoverOptions = { readonly yes?: boolean };
 
-/** Only voters have it, and for a short while those that are about to vote or just did. */
+/** Only voters hold the cluster key, and briefly nodes that are being promoted or demoted. */
 const keyLoss = `
-No voter is left, so expect the cluster's key to be lost: then no machine can join, no certificate is renewed, and secrets reach no further machine.
-Services run on, but plan to restore a backup in a new cluster.
+No voter is left, so the cluster key is probably lost. Without it no node can join, no certificate
+is renewed, and no further node receives secrets. Services keep running, but plan to restore a
+backup in a new cluster.
 `;
 
-/** `skein recover`: shows what is lost with the quorum, asks, and goes on with the survivors. */
+/** Shows what recovery may lose, asks for confirmation and removes the unreachable nodes. */
 export async function recover(session: Session, { yes }: RecoverOptions): Promise<void> {
   const { client, signal, output } = session;
   const view = await client.call("recovery", { signal });
@@ -24,17 +27,17 @@ export async function recover(session: Session, { yes }: RecoverOptions): Promis
   }
   if (view.refusal !== null) throw new CliError("conflict", markRemoteCommands(view.refusal));
   if (!isJson) session.print(describe(view));
-  const refusal = "To go on without being asked, say: skein recover --yes";
-  await confirm(session, { yes, question: "\nGo on?", word: "recover", refusal });
+  const refusal = "To skip the confirmation, run: skein recover --yes";
+  await confirm(session, { yes, question: "\nContinue?", word: "recover", refusal });
   const lost = view.nodes.filter(({ position }) => position === null).map(({ id }) => id);
   const { index } = await client.call("recover", { body: { lost }, signal });
   const next = view.nodes.some(({ isVoter, position }) => isVoter && position !== null)
-    ? "Back to three voters: join other machines, see: skein token create"
-    : "Whether its key is lost shows within a minute: skein status";
+    ? "To return to three voters, join more nodes. See: skein token create"
+    : "A lost cluster key is reported within a minute: skein status";
   session.print(
     isJson
       ? `${JSON.stringify({ ...view, index }, undefined, 2)}\n`
-      : `The cluster works again. See: skein node ls\n${next}\n`,
+      : `The cluster has a quorum again. See: skein node ls\n${next}\n`,
   );
 }
 
@@ -51,16 +54,16 @@ function describe({ nodes, commitIndex, volumes, storage }: RecoveryView): strin
   const last = nodes.find(({ isSelf }) => isSelf)?.position?.index ?? 0;
   const open = last - commitIndex;
   const data = describeLeftData({ volumes, storage }).map(
-    ({ which, effect }) => `  data    ${which} goes with them: ${effect}\n`,
+    ({ which, effect }) => `  data    ${which} is lost with them: ${effect}\n`,
   );
-  return `The quorum is lost: ${answering.length} of ${voters.length} voters answer.
+  return `The quorum is lost: ${answering.length} of ${voters.length} voters respond.
 
   stays   ${names(staying)}
   goes    ${names(gone)}: their membership ends, their tasks start elsewhere
 ${data.join("")}${answering.length === 0 ? keyLoss : ""}
-May be lost: whatever was agreed after entry ${last} of the log without ${names(staying)}.
-${open > 0 ? `The last ${open === 1 ? "entry" : `${open} entries`} of this log may never have been agreed; ${open === 1 ? "it" : "they"} will count as agreed.\n` : ""}
-If a machine of ${names(gone)} can still come back with its disk, start it instead: then nothing is lost.
-Whichever comes back later is told to rejoin as a new member.
+May be lost: changes committed after log index ${last} without ${names(staying)}.
+${open > 0 ? `The last ${open === 1 ? "entry" : `${open} entries`} of this log may be uncommitted; ${open === 1 ? "it" : "they"} will be treated as committed.\n` : ""}
+If any of ${names(gone)} can still come back with its disk, start it instead: then nothing is lost.
+A node that returns later must rejoin as a new member.
 `;
 }

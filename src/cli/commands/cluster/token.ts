@@ -1,3 +1,5 @@
+// Implements `skein token` and `skein whoami`.
+
 import type { CreatedToken, TokenView } from "../../../api/contract/index.ts";
 import { hasReason } from "../../../api/contract/problem.ts";
 import { codeOf, counted } from "../../../lib/index.ts";
@@ -13,7 +15,7 @@ type TokenOptions = {
   readonly ttl: string;
   readonly uses?: string;
   readonly name?: string;
-  /** Every `-n`; and the last one, also where `-p` or a project has given it. */
+  /** Every `-n` value. `namespace` is the last one, or comes from `-p` or the project. */
   readonly namespaces?: readonly string[];
   readonly namespace?: string;
   readonly allNamespaces?: boolean;
@@ -21,14 +23,14 @@ type TokenOptions = {
 
 const roles = ["node", "viewer", "deploy", "admin"] as const;
 
-/** As the API has them. */
+/** The limits that the API enforces. */
 const minTtlMs = 1_000;
 const maxTtlMs = 365 * 86_400_000;
 
 /**
- * `skein token create [--role ROLE] [--ttl 24h] [--uses N|any]`. A script gets the token
- * alone, for any number of machines; a person also the command for the next one, and a token that
- * is good for that one.
+ * `skein token create [--role ROLE] [--ttl 24h] [--uses N|any]`. In a script, prints only the
+ * token, with unlimited uses. On a terminal, a join token is single-use and comes with the join
+ * command.
  */
 export async function createToken(
   session: Session,
@@ -38,13 +40,13 @@ export async function createToken(
   const { name } = options;
   const role = roles.find((each) => each === options.role);
   if (role === undefined) {
-    throw new CliError("usage", `"${options.role}" is no role. Roles are: ${roles.join(", ")}`);
+    throw new CliError("usage", `Unknown role "${options.role}". Roles are: ${roles.join(", ")}`);
   }
   const isForPerson = isTerminal && session.output !== "json";
   const uses = usesOf(options.uses ?? (role === "node" && isForPerson ? "1" : "any"));
   if (role !== "node" && uses !== undefined) {
     const message =
-      "--uses counts machines that join. A token for clients is good until it ends: give it a short --ttl";
+      "--uses limits how many nodes may join. An API token is valid until it expires: give it a short --ttl";
     throw new CliError("usage", message);
   }
   const ttlMs = ttlOf(options.ttl);
@@ -58,21 +60,21 @@ export async function createToken(
   const created = await session.client
     .call("createToken", { body, signal: session.signal })
     .catch((error: unknown) => {
-      // Our own checks leave a daemon that knows them nothing to say of these.
+      // The fields were validated above, so only an older daemon rejects them.
       if (!hasReason(error, "unknown_field")) throw error;
-      const message = "The daemon that was asked knows no roles or names of tokens.";
-      throw new CliError("conflict", `${message} Upgrade all machines first.`, { cause: error });
+      const message = "This daemon does not support token roles or names.";
+      throw new CliError("conflict", `${message} Upgrade all nodes first.`, { cause: error });
     });
   show(session, created, tokenText);
-  // What a script writes on stderr is kept in its log.
+  // A script's stderr usually ends up in a log, which must not contain the token.
   if (created.joinCommand === "" || !isForPerson) return;
-  const machines = uses === undefined ? "any number of machines" : counted(uses, "machine");
+  const machines = uses === undefined ? "any number of nodes" : counted(uses, "node");
   const address = created.joinCommand.split(" ").at(-1);
-  // The daemon's: after an upgrade this command may be older. A package's name lacks the digest.
+  // Use the daemon's version, since the CLI may be older. Package names omit the digest.
   const status = await session.client.call("status", { signal: session.signal });
   const [version] = status.version.split("+");
   const lines = [
-    `join another machine with (good for ${machines}), beside a copy of the package:`,
+    `to join another node (valid for ${machines}), run this next to a copy of the package:`,
     `  sudo npx -y ./skein-${version}.tgz install --join ${address} --token ${created.token}`,
     "or, where Skein is installed and you run the daemon yourself:",
     `  ${created.joinCommand}`,
@@ -86,7 +88,7 @@ export function ttlOf(text: string): number {
   throw new CliError("usage", `--ttl takes a duration from 1s to 365d, not "${text}"`);
 }
 
-/** A client's token is never wider than the selected namespace. Undefined: all. */
+/** Returns the token's namespaces, or undefined for all. A selected namespace always limits it. */
 function namespacesOf(
   session: Session,
   role: (typeof roles)[number],
@@ -97,17 +99,17 @@ function namespacesOf(
   const refuse = (source: string, remedy: string) =>
     new CliError(
       "usage",
-      `A token of the role ${role} is for the whole cluster, but ${source}. Use --role deploy for a namespace, or ${remedy}`,
+      `A token with the role ${role} applies to the whole cluster, but ${source}. Use --role deploy for a namespace, or ${remedy}`,
     );
   if (typed.length > 0) {
     if (allNamespaces) throw new CliError("usage", "Give either -n or --all-namespaces, not both");
     if (isLimitable) return typed.map(checkedNamespace);
     if (role === "admin") throw refuse(`-n limits it to ${typed.join(", ")}`, "leave out -n");
     session.note(
-      "warning: this token lets machines join the whole cluster, and -n has no effect on it. For one namespace, use --role deploy\n",
+      "warning: a join token applies to the whole cluster, so -n has no effect. For one namespace, use --role deploy\n",
     );
   }
-  // A default namespace says nothing about the nodes that may join.
+  // A default namespace does not apply to join tokens.
   if (session.namespace === undefined || role === "node") return undefined;
   const source = session.environment["SKEIN_NAMESPACE"] ? "SKEIN_NAMESPACE" : "the context";
   if (!isLimitable) throw refuse(`${source} selects ${session.namespace}`, "add --all-namespaces");
@@ -128,12 +130,12 @@ export async function whoami(session: Session): Promise<void> {
     ...(name === null ? [] : [["name", name] as const]),
     ["role", role],
     ["namespaces", namespaces?.join(", ") ?? "all"],
-    ...(expiresAt === null ? [] : [["ends in", remaining(expiresAt, session.now())] as const]),
+    ...(expiresAt === null ? [] : [["expires in", remaining(expiresAt, session.now())] as const]),
   ];
   show(session, view, () => factsText(rows, 12));
 }
 
-/** Undefined where it may admit any number. */
+/** Parses `--uses`. Undefined means unlimited. */
 function usesOf(text: string): number | undefined {
   if (text === "any") return undefined;
   const uses = Number(text);
@@ -141,7 +143,7 @@ function usesOf(text: string): number | undefined {
   throw new CliError("usage", `--uses takes a whole number from 1, or any, not "${text}"`);
 }
 
-/** `skein token ls`: never the secrets, which nobody keeps. */
+/** `skein token ls`. The cluster does not store token secrets, so none are shown. */
 export async function listTokens(session: Session): Promise<void> {
   const tokens = await session.client.call("listTokens", { signal: session.signal });
   show(session, tokens, (views) => tokenTable(views, session.now()));
@@ -165,13 +167,13 @@ function tokenTable(tokens: readonly TokenView[], nowMs: number): string {
 /** `skein token revoke ID …` */
 export async function revokeTokens(session: Session, ids: readonly string[]): Promise<void> {
   const { client, signal } = session;
-  // Not repeated in the message: it may be the secret token itself.
+  // Do not echo the argument: it may be the secret token itself.
   if (!ids.every((id) => /^[\w-]{1,64}$/.test(id)))
     throw new CliError("usage", "Name a token by its id, as listed by: skein token ls");
   const own = (await client.call("whoami", { signal }).catch(() => undefined))?.tokenId;
   for (const id of ids.toSorted((a, b) => Number(a === own) - Number(b === own))) {
     await client.call("revokeToken", { params: { id }, signal }).catch(async (error: unknown) => {
-      // What a revoked token has under way is ended, and so is this request.
+      // Revoking a token aborts its open requests, including this one.
       if (id === own && codeOf(error) === "unauthorized") return;
       throw codeOf(error) === "not_found" ? await withNamesakes(session, id, error) : error;
     });
@@ -181,19 +183,19 @@ export async function revokeTokens(session: Session, ids: readonly string[]): Pr
   }
 }
 
-/** Several tokens may have one name, so a name revokes none. */
+/** Suggests the ids of the tokens with this name. Names are not unique, so they revoke nothing. */
 async function withNamesakes({ client, signal }: Session, name: string, error: unknown) {
   const named = (await client.call("listTokens", { signal })).filter((each) => each.name === name);
   if (named.length === 0) return error;
   const ids = named.map(({ id }) => id).join(", ");
   return new CliError(
     "not_found",
-    `${name} is a name; a token goes by its id. Did you mean ${ids}?`,
+    `${name} is a token name, but revoke takes an id. Did you mean ${ids}?`,
     { reason: "has_suggestion" },
   );
 }
 
-/** The token alone on stdout, so that a script can take it. */
+/** Only the token goes to stdout, so that scripts can capture it. */
 function tokenText({ token }: CreatedToken): string {
   return `${token}\n`;
 }

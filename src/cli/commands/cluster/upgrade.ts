@@ -1,3 +1,5 @@
+// Implements `skein upgrade`: a rolling upgrade or rollback of Skein itself, one node at a time.
+
 import { clusterText } from "../../../api/client/right-cluster.ts";
 import { startWithinMs, watchMaxMs } from "../../../api/contract/cluster/upgrade.ts";
 import type { NodeView } from "../../../api/contract/index.ts";
@@ -20,7 +22,7 @@ import { followWithCommand } from "../../upgrade/own-command.ts";
 import { loadPackage, type Package } from "../../upgrade/packages.ts";
 import { afterTrial, takeTurn, whenWell } from "../../upgrade/turns.ts";
 
-/** For an election, as after an interrupted upgrade has restarted the leader. */
+/** Long enough for an election, as after an interrupted upgrade restarted the leader. */
 const firstPatienceMs = 8_000;
 
 type Options = YesFlag & {
@@ -32,7 +34,7 @@ type Options = YesFlag & {
   readonly rsh?: string;
 };
 
-/** Without a round it is the way back. */
+/** A plan without `round` is a rollback. */
 type Plan = { readonly moves: readonly Move<Reached>[]; readonly round?: number };
 
 /** `skein upgrade PACKAGE`, `skein upgrade --rollback` */
@@ -53,7 +55,7 @@ export async function upgrade(
       : await loadPackage(session, source, options.nodePackage ?? []);
   const cluster = clusterText(await session.client.call("status", { signal: session.signal }));
   const nodes = await whenWell(session, firstPatienceMs);
-  // Without a tarball nothing changes. For a package, the plan does without the remote shell.
+  // Without a tarball this changes nothing. Planning an upgrade needs no remote shell.
   const seen = await reach(session, nodes, {
     rsh: dryRun || rollback ? rsh : undefined,
     tarball: undefined,
@@ -74,7 +76,7 @@ export async function upgrade(
       await confirm(session, {
         yes: options.yes,
         would: tableOf(rowsOf(plan, nodes)),
-        question: "Go on?",
+        question: "Continue?",
       });
     const found =
       given && !seen.every(answers)
@@ -87,17 +89,17 @@ export async function upgrade(
     if (held !== undefined) {
       await carryOut(session, { ...plan, given, held, watchMs });
       await followWithCommand(session, given).catch((error: unknown) =>
-        session.note(`warning: this command stays as it was installed: ${messageOf(error)}\n`),
+        session.note(`warning: the local CLI was not upgraded: ${messageOf(error)}\n`),
       );
     }
   }
   const rows = rowsOf(plan, nodes);
   show(session, { isDryRun: dryRun, machines: rows }, () => {
     if (dryRun && rows.length > 0) return tableOf(rows);
-    if (given) return `all machines run ${given.version.name}\n`;
+    if (given) return `all nodes run ${given.version.name}\n`;
     return rows.length === 0
-      ? "no upgrade is left to take back\n"
-      : `took back ${counted(rows.length, "machine")}\n`;
+      ? "no upgrade to roll back\n"
+      : `rolled back ${counted(rows.length, "node")}\n`;
   });
   if (rollback) tellLeftBehind(leftBehind(machines, plan.moves));
 }
@@ -122,7 +124,7 @@ function tellLeftBehind(machines: readonly Reached[]): void {
   const list = machines.map(({ name, standing }) => `${name} (${standing?.current.name})`);
   throw new CliError(
     "failed",
-    `There is no way back for ${list.join(", ")}: that version was installed there, not brought by the upgrade. Upgrade to the former package, or install it there.`,
+    `Cannot roll back ${list.join(", ")}: that version was installed directly, not by the upgrade. Upgrade to the former package, or install it there.`,
   );
 }
 
@@ -130,10 +132,10 @@ function refuseOlder(machines: readonly Reached[], nodes: readonly NodeView[]): 
   const names = machines.filter(({ via }) => via === "ssh").map(({ name }) => name);
   if (names.length === 0) return;
   const asked = nodes.find(({ name, isSelf }) => isSelf && names.includes(name));
-  const why = asked ? `the daemon of ${asked.name}, which is asked, is` : "the daemon there is";
+  const why = asked ? `the connected daemon, on ${asked.name}, is` : "the daemon there is";
   throw new CliError(
     "conflict",
-    `No package can be sent to ${names.join(", ")}: ${why} older than this command. Add --ssh to go through a remote shell; --rsh 'ssh -l root' says how. Nothing was changed.`,
+    `Cannot send the package to ${names.join(", ")}: ${why} older than this CLI. Add --ssh to use a remote shell, or --rsh 'ssh -l root' to set its command. Nothing was changed.`,
   );
 }
 
@@ -149,16 +151,18 @@ function warnOfRules(session: Session, moves: Plan["moves"]): void {
   );
   if (mayRaise)
     session.note(
-      "warning: this version may bring newer rules; then there is no way back after the last machine\n",
+      "warning: this upgrade may raise the cluster version; if so, it cannot be rolled back after the last node\n",
     );
 }
 
-/** As they are once no other run can change them, and the trial that an earlier one left is over. */
+/**
+ * Refreshes each node's status under the upgrade lock, after any earlier verification has ended.
+ */
 async function atRest(session: Session, machines: readonly Reached[]): Promise<readonly Reached[]> {
   const rested: Reached[] = [];
   for (const machine of machines) {
     const { onTrial } = machine.standing ?? {};
-    if (onTrial !== undefined) session.note(`${machine.name}: still trying ${onTrial.name}\n`);
+    if (onTrial !== undefined) session.note(`${machine.name}: still verifying ${onTrial.name}\n`);
     const standing =
       machine.standing && (await afterTrial(session, machine, onTrial?.watchMs ?? 0));
     if (onTrial !== undefined) session.note(`${machine.name}: runs ${standing?.current.name}\n`);
@@ -181,13 +185,13 @@ async function carryOut(
   try {
     if (given) for (const { machine } of moves) await bring(session, machine, given);
     for (;;) {
-      // Anew each time: another machine may lead by now.
+      // Reorder each time, because the leader may have changed.
       const [move, ...rest] = inTurn(left, await whenWell(session, startWithinMs));
       if (move === undefined) return;
       await held.renew();
       const { name } = move.to;
       session.note(
-        `${move.machine.name}: trying ${name} (${moves.length - rest.length} of ${moves.length})\n`,
+        `${move.machine.name}: verifying ${name} (${moves.length - rest.length} of ${moves.length})\n`,
       );
       await takeTurn(
         session,
@@ -213,7 +217,7 @@ async function bring(
 ): Promise<void> {
   for (let now = standing; now?.staged.includes(given.version.name) === false; ) {
     const { parcel, pieces } = await given.shipmentFor(now);
-    // A machine answers in between, and is asked again.
+    // A node may respond before staging is done; the request is then repeated.
     if (now === standing) {
       session.note(`${name}: unpacking ${parcel.name}${parcel.node ? " and its Node" : ""}\n`);
     }
@@ -231,11 +235,11 @@ function stopped(
   }: { readonly done: number; readonly all: number; readonly mayGoBack: boolean },
 ): Error {
   const why = signal.aborted
-    ? "Interrupted. A machine that is trying a version finishes that by itself."
+    ? "Interrupted. A node that is verifying a version finishes on its own."
     : messageOf(cause);
-  const back = mayGoBack && done > 0 ? " To go back: skein upgrade --rollback" : "";
-  const next = signal.aborted ? "The same command" : "Once that is mended, the command";
-  const where = `Stopped with ${done} of ${counted(all, "machine")} changed. ${next} goes on from here.${back}`;
+  const back = mayGoBack && done > 0 ? " To roll back: skein upgrade --rollback" : "";
+  const next = signal.aborted ? "The same command" : "Once that is fixed, the command";
+  const where = `Stopped with ${done} of ${counted(all, "node")} changed. ${next} resumes from here.${back}`;
   return new CodedError(
     signal.aborted ? "interrupted" : (codeOf(cause) ?? "failed"),
     `${why}\n${where}`,

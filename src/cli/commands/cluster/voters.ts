@@ -3,7 +3,7 @@ import { voterCounts } from "../../../model/state/voter-counts.ts";
 import { CliError } from "../../session/cli-error.ts";
 import { type Session, show } from "../../session/session.ts";
 
-/** `skein voters [COUNT]`: how many nodes vote, and how many of them may fail. */
+/** `skein voters [COUNT]`: shows or sets the number of voters, and the failure tolerance. */
 export async function voters(session: Session, count: string | undefined): Promise<void> {
   const { client, signal } = session;
   if (count !== undefined) {
@@ -11,7 +11,7 @@ export async function voters(session: Session, count: string | undefined): Promi
     if (maxVoters === undefined) {
       throw new CliError(
         "usage",
-        `"${count}" is no number of voters. Take ${voterCounts.join(", ")}: an even number bears no more failures.`,
+        `Invalid number of voters "${count}". Use ${voterCounts.join(", ")}: an even number tolerates no more failures.`,
       );
     }
     await client.call("setMaxVoters", { body: { maxVoters }, signal });

@@ -1,3 +1,5 @@
+// Implements `skein scale`, `restart`, `stop`, `start`, `rm` and `node rm`.
+
 import type { ServiceView, VolumeView } from "../../../api/contract/index.ts";
 import { counted } from "../../../lib/index.ts";
 import { adviceOn, adviceText } from "../../hints/advice.ts";
@@ -37,10 +39,10 @@ export async function scale(
     const why = inPodText(service, companion);
     const key = `${service.namespace}/${service.name}`;
     if (service.spec.mode.kind === "replicated" && replicas < service.desired)
-      throw new CliError("usage", `${why} For fewer of that: skein scale ${key}=${replicas}`);
+      throw new CliError("usage", `${why} To scale the pod down: skein scale ${key}=${replicas}`);
     session.note(`notice: ${why}\n`);
   }
-  // One that finds no place keeps no other from being scaled.
+  // Submit all changes before waiting, so that an unschedulable service does not block the rest.
   const waits: (() => Promise<unknown>)[] = [];
   await eachEvenIfQueued(found, async ({ service, replicas }) => {
     const { namespace, name } = service;
@@ -65,7 +67,7 @@ export async function scale(
   );
 }
 
-/** `web 2` */
+/** Rejects `web 2` and suggests `web=2`. */
 function refuseSpacedPairs(words: readonly string[]): void {
   const typed = words.join(" ");
   const meant = typed.replace(/(?<=^| )([^ =]+) (?:= )?(\d+)(?= |$)/g, "$1=$2");
@@ -100,7 +102,7 @@ export async function steer(
     });
     show(session, applied, () => `${steered[action]} ${namespace}/${name}\n`);
     if (action === "start" && service.spec.isStopped) await warnOfStorage(session, service);
-    // Who starts a service wants it to run, whatever became of its last update.
+    // A start succeeds once the service runs, regardless of how its last rollout ended.
     const options = { namespace, isUpdate: action === "restart", changes: applied.changes };
     waits.push(() =>
       action === "stop"
@@ -116,8 +118,8 @@ export async function steer(
 }
 
 /**
- * Each service once. A companion stands for its pod; but who names only that has not said that
- * the main container is to go.
+ * Resolves names to distinct services. A sidecar's name selects its pod, but is not enough to stop
+ * or remove the main container.
  */
 async function findWhole(
   session: Session,
@@ -145,13 +147,13 @@ async function findWhole(
 }
 
 /**
- * Makes a stopped service of one that has ended, so that a start gives it new tasks. A restart would
- * be an update, which is rolled back when they fail.
+ * Stops a service whose tasks have exited, so that a start creates new ones. A restart would be an
+ * update, which is rolled back if they fail.
  */
 async function clear(session: Session, { namespace, name }: ServiceView): Promise<void> {
   await session.client.call("steerService", {
     params: { namespace, name },
-    // Nobody would be there to start it when a quorum is back.
+    // If the stop were queued, nothing would start the service once the quorum returns.
     query: queueQuery({ queue: false }),
     body: { action: "stop" },
     signal: session.signal,
@@ -165,7 +167,7 @@ function noteNoReplicas(session: Session, { namespace, name, spec }: ServiceView
     session.note(`notice: ${key} has no replicas. To run one: skein scale ${key}=1\n`);
 }
 
-/** With Compose, people edit a mounted file and restart. */
+/** Notes that a restart does not pick up edits to mounted files, unlike in Compose. */
 function noteSubmittedFiles(session: Session, { namespace, name, spec }: ServiceView): void {
   const { template } = spec;
   const paths = [template, ...(template.pod?.others ?? [])]
@@ -173,11 +175,13 @@ function noteSubmittedFiles(session: Session, { namespace, name, spec }: Service
     .flatMap(({ delivery }) => (delivery?.pieces.length ? delivery.path : []));
   if (paths.length === 0) return;
   session.note(
-    `notice: ${namespace}/${name} keeps ${[...new Set(paths)].join(", ")} as submitted. Only \`up\` brings what you have edited since.\n`,
+    `notice: ${namespace}/${name} keeps ${[...new Set(paths)].join(", ")} as deployed. Only \`up\` syncs your later edits.\n`,
   );
 }
 
-/** Whether all of its tasks have, by themselves. Says where else a start changes nothing. */
+/**
+ * Whether all tasks have exited on their own. If only some have, notes that a start has no effect.
+ */
 async function hasEnded(session: Session, service: ServiceView): Promise<boolean> {
   const { namespace, name, spec, job, completed } = service;
   const key = `${namespace}/${name}`;
@@ -193,7 +197,7 @@ async function hasEnded(session: Session, service: ServiceView): Promise<boolean
   if (ended.length === 0) return false;
   if (ended.length === tasks.length) return true;
   session.note(
-    `notice: ${ended.map((task) => task.name).join(", ")} ended, and is not started while other tasks run. To run all anew: skein restart ${key}\n`,
+    `notice: ${ended.map((task) => task.name).join(", ")} exited, and is not started while other tasks run. To restart all: skein restart ${key}\n`,
   );
   return false;
 }
@@ -202,7 +206,7 @@ const steered = { restart: "restarting", stop: "stopping", start: "starting" } a
 
 const maxReplicas = 10_000;
 
-/** `web=5` */
+/** Parses `SERVICE=NUMBER`. */
 export function parsePair(text: string): { readonly name: string; readonly replicas: number } {
   const match = /^([^=]+)=(\d+)$/.exec(text);
   if (match?.[1] === undefined) {
@@ -244,16 +248,16 @@ export async function removeNodes(
   names: readonly string[],
   { force = false, yes }: YesFlag & { readonly force?: boolean },
 ): Promise<void> {
-  await confirmHarm(session, { yes }, "removes for good", () =>
+  await confirmHarm(session, { yes }, "permanently removes", () =>
     Array.fromAsync(names, async (node) => {
       const { name, status, tasks } = await session.client.call("getNode", {
         params: { node },
         signal: session.signal,
       });
-      return `machine ${name} (${status}, ${counted(tasks, "task")}); the data of its volumes stays behind`;
+      return `node ${name} (${status}, ${counted(tasks, "task")}); its volume data stays on the host`;
     }),
   );
-  // Afterwards nobody can ask them. With force they are mostly gone, and not waited for.
+  // List volumes before the nodes are removed. With --force they are usually unreachable.
   const copies = force ? [] : await ownVolumes(session);
   for (const node of names) {
     const { name, volumes, storage } = await session.client.call("removeNode", {

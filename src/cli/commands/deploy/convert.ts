@@ -9,7 +9,10 @@ import { type ManifestFlags, manifestOptions } from "../../project/manifest-file
 import { CliError } from "../../session/cli-error.ts";
 import type { Session } from "../../session/session.ts";
 
-/** `skein convert`: the first file with `x-ingress` for Traefik's labels, and what is left. */
+/**
+ * `skein convert`: translates the Traefik labels of the first file to `x-ingress`, and reports the
+ * rest.
+ */
 export async function convert(
   session: Session,
   flags: ManifestFlags & { readonly write?: boolean },
@@ -26,14 +29,14 @@ export async function convert(
     if (parsed.kind === "valid") return parsed.manifest;
     throw new CliError("usage", [refusal, ...parsed.problems.map(formatProblem)].join("\n"));
   };
-  const { services, configs, secrets } = parse(file.text, "Mend these first:");
+  const { services, configs, secrets } = parse(file.text, "Fix these first:");
   const conversion = convertManifest(file.text, services, options.environment, {
     ...options,
     configs,
     secrets,
   });
   const { text } = conversion;
-  parse(text, "Nothing was converted, as the result would be refused. Add `x-ingress` by hand:");
+  parse(text, "Nothing was converted, because the result would be invalid. Add `x-ingress` by hand:");
 
   if (flags.write && text !== file.text)
     replace(resolve(session.workingDirectory, file.name), text);
@@ -53,12 +56,12 @@ function reportOf({ converted, left }: Conversion): readonly string[] {
     ]),
     ...left.map(({ service, what, why }) => `not converted: ${service}: ${what}: ${why}`),
     converted.length === 0
-      ? "Nothing was converted. The labels of a service that has `x-ingress` already are not read."
-      : "Until a host has its certificate, its routes answer in plain HTTP. If Traefik runs in another project, its configuration was not read: what that demands of all requests does not hold here.",
+      ? "Nothing was converted. Services that already have `x-ingress` are skipped."
+      : "Until a host has its certificate, its routes serve plain HTTP. If Traefik runs in another project, its configuration was not read, so its global middleware does not apply here.",
   ];
 }
 
-/** A full disk leaves the file as it was. */
+/** Replaces the file atomically, so that a full disk leaves it intact. */
 function replace(path: string, text: string): void {
   const there = statSync(path, { throwIfNoEntry: false });
   if (!there?.isFile())

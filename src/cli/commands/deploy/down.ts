@@ -1,3 +1,5 @@
+// Implements `skein down`, which removes a project's services and optionally their volumes.
+
 import type { Removed, ServiceView, VolumeView } from "../../../api/contract/index.ts";
 import { isOfAFile, orphansAmong } from "../../../features/services/io/deploy/orphans.ts";
 import { originOf, type ServiceSpec } from "../../../model/spec/index.ts";
@@ -26,23 +28,23 @@ type DownOptions = QueueFlags &
   };
 
 type Going = {
-  /** As far as it is known, also what is gone already: its volumes may still be there. */
+  /** Includes services that are already removed, if known, since their volumes may remain. */
   readonly specs: readonly ServiceSpec[];
   readonly present: readonly ServiceView[];
-  /** They go too, but the file says nothing of their volumes. */
+  /** Also removed, but the file does not describe their volumes. */
   readonly orphans?: readonly ServiceView[];
 };
 
 /**
- * `skein down`: the services of the file, whichever profile they have, and nothing else. With
- * `-n` and neither a file nor names it is the whole namespace.
+ * Removes the services of the file, in all profiles. With `-n` and no file or names, removes the
+ * whole namespace.
  */
 export async function down(
   session: Session,
   options: DownOptions,
   names: readonly string[] = [],
 ): Promise<void> {
-  // Not by SKEIN_NAMESPACE: nobody sees it when typing.
+  // Only an explicit -n counts: SKEIN_NAMESPACE is not visible on the command line.
   const whole = options.file === undefined && names.length === 0 ? options.namespace : undefined;
   if (whole !== undefined) await checkClusterOfProject(session, options);
   if (whole !== undefined && options.ifDeployed && (await isEmpty(session, whole)))
@@ -66,13 +68,13 @@ export async function down(
   if (present.length === 0 && volumes.length === 0) {
     if (options.ifDeployed) return await showNothing(session, specs);
     const sought = specs.map(({ namespace, name }) => `${namespace}/${name}`).join(", ");
-    throw new CliError("not_found", `None of these services is there: ${sought}. See: skein ls`);
+    throw new CliError("not_found", `None of these services is deployed: ${sought}. See: skein ls`);
   }
   await confirmHarm(session, options, "removes", () => [
     ...present.map(serviceLoss),
-    ...volumes.map(({ name, node }) => `the data of volume ${name} on ${node}, for good`),
+    ...volumes.map(({ name, node }) => `the data of volume ${name} on ${node}, permanently`),
   ]);
-  // Nobody would be there to delete the volumes when a quorum is back.
+  // If the change were queued, nothing would delete the volumes once the quorum returns.
   const flags = options.volumes ? { queue: false } : options;
   const there = [...specs, ...orphans.map(({ spec }) => spec)].filter(({ name }) =>
     present.some((each) => each.name === name),
@@ -86,7 +88,7 @@ export async function down(
   const kept = await showRemoved(session, left);
   if (options.volumes && kept > 0) {
     session.note(
-      "-v leaves external volumes, and the copies of folders that came with the file, as they may have been written to. See: skein volume ls\n",
+      "-v keeps external volumes and synced folders, which may have been written to. See: skein volume ls\n",
     );
   }
   await warnOfSilentNodes(session, there);
@@ -99,7 +101,7 @@ async function isEmpty({ client, signal }: Session, namespace: string): Promise<
 async function showNothing(session: Session, sought: readonly Stopped[]): Promise<void> {
   const next = (await otherNameText(session).catch(() => undefined)) ?? "For others: skein ls";
   session.note(
-    `nothing of it is deployed in ${sought[0]?.namespace ?? "its namespace"}. ${next}\n`,
+    `the project is not deployed in ${sought[0]?.namespace ?? "its namespace"}. ${next}\n`,
   );
   await showRemoved(session, []);
   await warnOfSilentNodes(session, sought);
@@ -110,7 +112,7 @@ async function ofFile(
   options: DownOptions,
   names: readonly string[],
 ): Promise<Going> {
-  // What was deployed without some keys is to go without them too.
+  // A file deployed with --allow-ignored must also be removable.
   const flags = { profile: ["*"], ...options, allowIgnored: true };
   const files = { ...(await manifestOptions(session, flags)), services: names };
   const manifest = readManifest(session, flags, files);
@@ -135,7 +137,7 @@ async function ofNamespace({ client, signal }: Session, namespace: string): Prom
   if (present.length > 0) return { specs: present.map(({ spec }) => spec), present };
   throw new CliError(
     "not_found",
-    `Namespace "${namespace}" has no services. For volumes that they have left: skein volume prune -n ${namespace}`,
+    `Namespace "${namespace}" has no services. To delete leftover volumes: skein volume prune -n ${namespace}`,
   );
 }
 
@@ -146,7 +148,7 @@ async function removeInOrder(
 ): Promise<readonly Removed[]> {
   if (services.length === 0) return [];
   const { quorum } = await session.client.call("status", { signal: session.signal });
-  // Without a quorum nothing can be awaited: the whole file is one change, kept for later.
+  // Without a quorum there is nothing to wait for: queue the whole file as one change.
   const groups = quorum.hasQuorum ? dependentsFirst(services) : [services];
   const answers: Removed[] = [];
   for (const group of groups) {
@@ -175,7 +177,7 @@ async function deleteVolumes(
   }
 }
 
-/** The daemon has answered that it keeps them. */
+/** Drops the deleted volumes from those that the daemon reported as kept. */
 function without(deleted: readonly VolumeView[], answer: Removed): Removed {
   const unnamed = deleted.filter(({ labels }) => "skein.service" in labels);
   return {
@@ -188,14 +190,14 @@ function without(deleted: readonly VolumeView[], answer: Removed): Removed {
   };
 }
 
-/** Groups to stop one after the other: what depends on others before those. */
+/** Groups services in stop order: dependents before their dependencies. */
 function dependentsFirst(services: readonly ServiceSpec[]): readonly (readonly ServiceSpec[])[] {
   const groups: (readonly ServiceSpec[])[] = [];
   let left = services;
   while (left.length > 0) {
     const needed = new Set(left.flatMap(({ dependsOn = [] }) => dependsOn.map((on) => on.service)));
     const outer = left.filter(({ name }) => !needed.has(name));
-    // The parser refuses cycles; if there were one, it would be stopped at once.
+    // The parser rejects cycles. If there were one, its services would stop together.
     const group = outer.length === 0 ? left : outer;
     groups.push(group);
     left = left.filter((service) => !group.includes(service));

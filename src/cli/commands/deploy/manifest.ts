@@ -1,3 +1,5 @@
+// Implements `skein config`, `lint` and `export`, which print or check Compose files.
+
 import { lintManifest } from "../../../compose/lint.ts";
 import { formatProblem } from "../../../compose/load/diagnostics.ts";
 import {
@@ -24,7 +26,7 @@ type ConfigFlags = ManifestFlags & {
   readonly images?: boolean;
 };
 
-/** `skein config`: what the files say once merged, with every variable replaced. */
+/** `skein config`: prints the merged files with variables interpolated. */
 export async function config(session: Session, flags: ConfigFlags): Promise<void> {
   if (flags.schema) {
     session.print(`${JSON.stringify(manifestSchema(), undefined, 2)}\n`);
@@ -45,7 +47,7 @@ export async function config(session: Session, flags: ConfigFlags): Promise<void
   printManifest(session, manifest, isJson);
 }
 
-/** `skein lint`: what is allowed, but rarely meant. */
+/** `skein lint`: warns about settings that are valid but probably unintended. */
 export async function lint(
   session: Session,
   flags: ManifestFlags & { readonly strict?: boolean; readonly all?: boolean },
@@ -68,7 +70,7 @@ export async function lint(
   if (flags.strict && warnings.length > 0) session.setExitCode(1);
 }
 
-/** `skein export [NAMESPACE]`: a manifest that means what the cluster agreed to run there. */
+/** `skein export [NAMESPACE]`: prints a namespace's desired state as a Compose file. */
 export async function exportManifest(
   session: Session,
   wanted: string | undefined,
@@ -102,7 +104,7 @@ function onlyNamespace(
     const names = [only, ...others].join(", ");
     throw new CliError(
       "usage",
-      `There are several namespaces (${names}). Say which, for example: skein export ${only}`,
+      `There are several namespaces (${names}). Name one, for example: skein export ${only}`,
     );
   }
   return only;
@@ -120,5 +122,5 @@ function printManifest(session: Session, manifest: RenderedManifest, isJson: boo
 function formOf(session: Session, format: string | undefined): "yaml" | "json" {
   if (format === undefined) return session.output === "json" ? "json" : "yaml";
   if (format === "yaml" || format === "json") return format;
-  throw new CliError("usage", `"${format}" is no form of a manifest. Forms are: yaml, json`);
+  throw new CliError("usage", `Unknown manifest format "${format}". Formats are: yaml, json`);
 }

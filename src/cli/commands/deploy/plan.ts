@@ -30,7 +30,7 @@ type PlanOptions = ManifestFlags &
     readonly values?: boolean;
   };
 
-/** `skein plan`: what a file, or an event, would change. Changes nothing. */
+/** `skein plan`: previews the effect of a file or a hypothetical event, such as a node failure. */
 export async function plan(session: Session, options: PlanOptions): Promise<void> {
   const { kill = [], addNode = [], scale = [] } = options;
   const loads = (options.load ?? []).map(parseLoad);
@@ -47,7 +47,7 @@ export async function plan(session: Session, options: PlanOptions): Promise<void
         files,
       })
     : { services: [], adoptions: [] };
-  // The files may be pipes, which are not read twice.
+  // The files may be pipes, which cannot be read twice.
   const projectWith = async (service: string, besides?: string) =>
     services.find(({ namespace, name }) => name === service && namespace !== besides)?.namespace;
   const place = files
@@ -60,7 +60,7 @@ export async function plan(session: Session, options: PlanOptions): Promise<void
   }
   const load = await Promise.all(
     loads.map(async ({ service, ...amounts }) => {
-      // That of the file need not run yet.
+      // A service in the file need not be deployed yet.
       const { namespace, name } =
         services.find((each) => [each.name, `${each.namespace}/${each.name}`].includes(service)) ??
         (await findService(place, service));
@@ -92,19 +92,19 @@ export async function plan(session: Session, options: PlanOptions): Promise<void
   }
   for (const notice of view.notices ?? []) session.note(`warning: ${notice}\n`);
   await noteHaltedUpdates(session, view.changes);
-  // A file that changes nothing is not what moves the tasks of other projects.
+  // Task moves in other projects are not caused by an unchanged file.
   const moved = view.services.filter((each) => isSupposed || isOf(services[0]?.namespace, each));
   const isChange = moved.length > 0 || view.changes.some(({ action }) => action !== "none");
   if (options.exitCode && isChange) session.setExitCode(exitCode.changes);
 }
 
-/** With a `project`, what lies outside of it stands apart: it need not be the file's doing. */
+/** Formats the plan. Tasks outside `project` are listed separately, as they may move anyway. */
 function planText(view: WhatIfView, project: string | undefined): string {
   const changes = view.changes.length === 0 ? "" : describeChanges({ index: 0, ...view }, false);
   const isOwn = (each: OfService) => isOf(project, each);
   const none = view.services.some(isOwn) ? "" : "no task would start, stop or move\n";
   const others = tasksText(view, (each) => !isOwn(each));
-  const open = view.isComplete ? "" : "The plan is longer than what was looked at.\n";
+  const open = view.isComplete ? "" : "The plan is incomplete: the simulation reached its limit.\n";
   const undecided = view.undecided === "" ? "" : `${view.undecided}\n`;
   const loads = (view.loads ?? []).map(
     ({ service, replicas, reason }) =>
@@ -115,7 +115,7 @@ function planText(view: WhatIfView, project: string | undefined): string {
     ...loads,
     none,
     tasksText(view, isOwn),
-    others && `In other projects, with what is under way there anyhow:\n${others}`,
+    others && `In other projects, including changes already in progress:\n${others}`,
     open,
     undecided,
   ].join("");
@@ -139,20 +139,20 @@ function tasksText({ services, pending }: WhatIfView, isShown: (of: OfService) =
   return [...moves, ...pending.filter(isShown).map(pendingText)].join("");
 }
 
-/** `web=200`, `web=1.5cpu`, `web=200,1.5cpu` */
+/** Parses `web=200`, `web=1.5cpu` or `web=200,1.5cpu`. */
 function parseLoad(text: string) {
   const [, service, requests = "0", cpus = "0"] =
     /^([^=]+)=(?=.)(?:(\d{1,9})(?:,(?=.)|$))?(?:(\d{1,6}(?:\.\d+)?)cpus?)?$/i.exec(text) ?? [];
   if (service === undefined) {
     throw new CliError(
       "usage",
-      `"${text}" is not a load such as web=200 (requests at a time) or web=3cpu`,
+      `"${text}" is not a load such as web=200 (concurrent requests) or web=3cpu`,
     );
   }
   return { service, concurrency: Number(requests), cpuMillis: Number(cpus) * 1_000 };
 }
 
-/** `4cpu/8g` */
+/** Parses `4cpu/8g`. */
 function parseMachine(text: string): { readonly cpuMillis: number; readonly memoryBytes: number } {
   const [, cpu = "", memory = ""] = /^([\d.]+)cpus?\/([\d.]+ ?[a-z]*)$/i.exec(text) ?? [];
   const cpuMillis = readCpuMillis(cpu);
@@ -160,5 +160,5 @@ function parseMachine(text: string): { readonly cpuMillis: number; readonly memo
   if (cpuMillis !== undefined && memoryBytes !== undefined && memoryBytes > 0) {
     return { cpuMillis, memoryBytes };
   }
-  throw new CliError("usage", `"${text}" is not a machine such as 4cpu/8g`);
+  throw new CliError("usage", `"${text}" is not a node size such as 4cpu/8g`);
 }

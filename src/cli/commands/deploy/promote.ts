@@ -15,7 +15,7 @@ type PromoteOptions = {
   readonly detach?: boolean;
 };
 
-/** `skein promote NAME --from NS --to NS`: what runs in one namespace, to the digest, in another. */
+/** `skein promote NAME --from NS --to NS`: deploys a service's exact image in another namespace. */
 export async function promote(
   session: Session,
   text: string,
@@ -24,7 +24,7 @@ export async function promote(
   if (to === undefined) {
     throw new CliError(
       "usage",
-      "Say to which namespace, for example: --to prod\nA canary goes on with `rollout resume`. For the machines that vote, see: skein voters",
+      "Name the target namespace, for example: --to prod\nTo promote a canary, use `rollout resume`. For Raft voters, see: skein voters",
     );
   }
   const { client, signal, output } = session;
@@ -46,14 +46,14 @@ export async function promote(
   }
   if (!shown.isPinned && !shown.image.startsWith("/")) {
     session.note(
-      `The image is not known by a digest, only as ${shown.image}: each machine runs what it has under that name, or pulls it.\n`,
+      `The image ${shown.image} is not pinned to a digest: each node runs its local image of that name, or pulls it.\n`,
     );
   }
   if (dryRun || !isChange) {
     if (isJson) session.print(`${JSON.stringify(shown, undefined, 2)}\n`);
     return;
   }
-  const refusal = "To promote without being asked, add --yes.";
+  const refusal = "To skip the confirmation, add --yes.";
   await confirm(session, { yes, question: `Run this in "${to}"?`, refusal });
   const applied = await client
     .call("promoteService", {
@@ -68,14 +68,14 @@ export async function promote(
   await followRollout(session, new Set([name]), { namespace: to, isUpdate: true, changes });
 }
 
-/** The usual advice is to remove who has the address, and here that is the source. */
+/** Replaces the usual remedy for an address conflict, which would remove the source service. */
 function explainTaken(target: string): (error: unknown) => never {
   return (error) => {
     const taken = hasReason(error, "address_taken") ? error.details?.summary : undefined;
     if (taken === undefined) throw error;
     throw new CliError(
       "conflict",
-      `${taken}. Deploy it in "${target}" once with a port or host name of its own, which a promotion then keeps. With a Compose file that says so: skein up -n ${target}`,
+      `${taken}. Deploy it in "${target}" once with its own port or host name, which promotions then keep. With such a Compose file: skein up -n ${target}`,
       { cause: error },
     );
   };

@@ -17,7 +17,7 @@ type Options = QueueFlags & {
   readonly detach?: boolean;
 };
 
-/** `skein rollback NAME [--to REV]` */
+/** `skein rollback NAME [--to REV]`: returns a service to an earlier revision. */
 export async function rollBack(
   session: Session,
   text: string,
@@ -29,12 +29,12 @@ export async function rollBack(
   if (to !== undefined && !/^[1-9]\d{0,8}$/.test(to))
     throw new CliError("usage", `"${to}" is not a revision. See: skein history ${key}`);
   if (to === undefined && rollout === "rolled_back") {
-    const outcome = unlessUndone ? "Nothing is changed." : "This goes back one version further.";
+    const outcome = unlessUndone ? "Nothing is changed." : "This rolls back one more revision.";
     session.note(
-      `notice: the last update of ${key} was rolled back already. ${outcome} See: skein history ${key}\n`,
+      `notice: the last update of ${key} was already rolled back. ${outcome} See: skein history ${key}\n`,
     );
     if (unlessUndone) return;
-    await confirm(session, { question: "Go back further?" });
+    await confirm(session, { question: "Roll back further?" });
   }
   await askAboutWaiting(session, service);
   const params = { namespace, name };
@@ -54,7 +54,7 @@ export async function rollBack(
   await warnOfStorage(session, service);
 }
 
-/** The request for the revision that is named, or else for the one before; asks where that is in doubt. */
+/** Builds the request for the named or previous revision. Asks for confirmation if it is risky. */
 async function chosenRevision(
   session: Session,
   params: Pick<ServiceView, "namespace" | "name">,
@@ -68,12 +68,15 @@ async function chosenRevision(
     const key = `${params.namespace}/${params.name}`;
     const which = to ?? revision;
     session.note(`warning: revision ${which} of ${key} ${doubt}. See: skein history ${key}\n`);
-    await confirm(session, { question: "Bring it back all the same?" });
+    await confirm(session, { question: "Roll back to it anyway?" });
   }
   return to === undefined ? {} : { revision };
 }
 
-/** The old migration's success would do for the new application, which then starts on the old data. */
+/**
+ * Asks for confirmation if another rollout waits for this service. The old migration would satisfy
+ * the new application, which would then start on unmigrated data.
+ */
 async function askAboutWaiting(session: Session, { namespace, name }: ServiceView): Promise<void> {
   const all = await session.client.call("listServices", {
     query: { namespace },
@@ -86,7 +89,7 @@ async function askAboutWaiting(session: Session, { namespace, name }: ServiceVie
   for (const other of waiting) {
     const key = `${namespace}/${other.name}`;
     session.note(
-      `warning: the update of ${key} waits for ${name}, and goes on when the former ${name} is ready. To take that back first: skein rollback ${key}\n`,
+      `warning: the update of ${key} waits for ${name}, and continues once the previous ${name} is ready. To roll that back first: skein rollback ${key}\n`,
     );
   }
   if (waiting.length > 0) await confirm(session, { question: `Roll back only ${name}?` });

@@ -1,3 +1,5 @@
+// Implements `skein rollout status`, `pause` and `resume`.
+
 import type { Change, ServiceView } from "../../../api/contract/index.ts";
 import { codeOf } from "../../../lib/index.ts";
 import { originOf } from "../../../model/spec/index.ts";
@@ -9,7 +11,9 @@ import { withKind } from "../../session/kinds.ts";
 import { findService, type Session, show } from "../../session/session.ts";
 import { within } from "../../session/within.ts";
 
-/** `skein rollout status [NAME …]`: ends as the `up` that began it would have. */
+/**
+ * `skein rollout status [NAME …]`: waits for rollouts and exits like the `up` that started them.
+ */
 export async function awaitRollout(
   session: Session,
   texts: readonly string[],
@@ -21,7 +25,7 @@ export async function awaitRollout(
       ? await deployed(session)
       : await Array.fromAsync(withKindJoined(texts), (text) => findWorkload(session, text));
   const ended = await within(session, timeoutMs, async (limited) => {
-    // What a schedule has begun is no part of a project's deployment.
+    // Scheduled runs are not part of a project's deployment, so wait only if they are named.
     if (texts.length > 0) for (const service of named) await followScheduled(limited, service);
     return await follow(limited, named);
   });
@@ -41,7 +45,7 @@ async function follow(
   return ended;
 }
 
-/** Of a job with a schedule: the run that goes on, else the last that took place. */
+/** Follows the active run of a scheduled job, or else its last run. */
 async function followScheduled(
   session: Session,
   { namespace, name, job }: ServiceView,
@@ -59,10 +63,13 @@ async function deployed(session: Session): Promise<readonly ServiceView[]> {
   const { namespace, all } = await servicesOfProject(session, "follow");
   const lasting = all.filter(({ spec }) => originOf(spec) === undefined);
   if (lasting.length > 0) return lasting;
-  throw new CliError("not_found", `Namespace "${namespace}" has nothing to follow. See: skein ls`);
+  throw new CliError("not_found", `Namespace "${namespace}" has no services to wait for. See: skein ls`);
 }
 
-/** What these wait for is followed with them. That it was rolled back once is not their failure. */
+/**
+ * Returns the transitive dependencies as no-op changes: they are followed too, but their earlier
+ * rollbacks do not count as failures.
+ */
 async function dependencies(
   { client, signal }: Session,
   namespace: string,
@@ -82,14 +89,14 @@ async function dependencies(
   return changes;
 }
 
-/** `deployment web` as `deployment/web`. A service may well be called `job`, or `service`. */
+/** Rewrites `deployment web` as `deployment/web`. `job` and `service` may be service names. */
 function withKindJoined(texts: readonly string[]): readonly string[] {
   const [kind = "", ...names] = texts;
   const isKind = /^(?:deploy|deployments?|statefulsets?|sts|daemonsets?|ds)$/.test(kind);
   return isKind && names.length > 0 ? names.map((name) => `${kind}/${name}`) : texts;
 }
 
-/** These commands have kubectl's names, so they get its `deploy/web`. A namespace so called goes first. */
+/** Finds a service, also by kubectl's `deploy/web`. A namespace of that name takes precedence. */
 async function findWorkload(session: Session, text: string): Promise<ServiceView> {
   try {
     return await findService(session, text);
@@ -111,10 +118,10 @@ export async function pauseRollout(session: Session, text: string): Promise<void
     signal,
   });
   const service = `${namespace}/${name}`;
-  show(session, paused, () => `paused ${service}; go on with: skein rollout resume ${service}\n`);
+  show(session, paused, () => `paused ${service}; continue with: skein rollout resume ${service}\n`);
 }
 
-/** `skein rollout resume NAME`: and follows it to its end. */
+/** `skein rollout resume NAME`: resumes a rollout and waits for it. */
 export async function resumeRollout(
   session: Session,
   text: string,

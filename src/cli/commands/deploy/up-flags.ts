@@ -3,7 +3,7 @@ import { namedServices } from "../../project/chosen-services.ts";
 import { CliError } from "../../session/cli-error.ts";
 import { parsePair } from "./change.ts";
 
-/** `--scale web=3`: as if the file said so. */
+/** Overrides the manifest's replica counts with `--scale web=3`. */
 export function withScales(manifest: Manifest, pairs: readonly string[]): Manifest {
   const scaled = new Map<ServiceSpec, ServiceSpec>();
   for (const { name, replicas } of pairs.map(parsePair)) {
@@ -12,7 +12,7 @@ export function withScales(manifest: Manifest, pairs: readonly string[]): Manife
       if ((spec.mode.kind !== "replicated" && !isJobOff) || spec.autoscale !== undefined) {
         throw new CliError(
           "usage",
-          `"${name}" has no fixed number of replicas: leave its --scale out.`,
+          `"${name}" has no fixed number of replicas: remove its --scale.`,
         );
       }
       const { schedule: _schedule, ...rest } = spec;

@@ -1,3 +1,5 @@
+// Implements `skein up`, which deploys a Compose project.
+
 import { type DeployOptions, deploy } from "../../../features/services/io/deploy/deploy.ts";
 import { codeOf } from "../../../lib/index.ts";
 import { describeAddresses, portWarnings } from "../../output/addresses-text.ts";
@@ -36,7 +38,7 @@ type UpOptions = ManifestFlags &
     readonly dryRun?: boolean;
   };
 
-/** `skein up`: reads the file, submits it, shows the change and follows it to its end. */
+/** Reads and submits the manifest, prints the changes and waits for the rollout. */
 export async function up(
   session: Session,
   options: UpOptions,
@@ -49,7 +51,7 @@ export async function up(
   const chosen = options.deps === false ? named : withDependencies(manifest, named);
   const { isInDoubt, otherFolder, remember } = await tellWhereabouts(session, files, manifest);
   if (isInDoubt && !options.dryRun)
-    await confirm(session, { yes: options.yes, question: "Deploy it all the same?" });
+    await confirm(session, { yes: options.yes, question: "Deploy anyway?" });
   const { submitted, applied, removed, preparedAtMs } = await deploy(session, manifest, {
     isDryRun: options.dryRun ?? false,
     onConflict: options.onConflict,
@@ -66,10 +68,10 @@ export async function up(
     inPlace: options.inPlace,
     sync: options.sync,
     confirmStop: async (would, areAllReplaced) => {
-      // A habitual --yes must not stop the containers of another project.
+      // A routine --yes must not stop the containers of another project.
       if (options.yes) return areAllReplaced;
       if (session.ask === undefined) return false;
-      await confirm(session, { would, question: "Stop them and go on with their data?" });
+      await confirm(session, { would, question: "Stop them and take over their data?" });
       return true;
     },
     confirmRemoval: (orphans) =>
@@ -93,7 +95,7 @@ export async function up(
     await noteNameless(session, namespace);
     if (!isJson && applied.changes.some(({ action }) => action !== "none"))
       session.note(
-        `accepted, and may not run yet. To wait until it does: skein rollout status -n ${namespace}\n`,
+        `accepted, but may not be running yet. To wait for it: skein rollout status -n ${namespace}\n`,
       );
     return;
   }
@@ -104,7 +106,7 @@ export async function up(
       changes: applied.changes,
     }),
   ).catch(async (error: unknown) => {
-    // It may be why they fail.
+    // Missing service discovery may be the cause.
     if (["failed", "timed_out"].includes(codeOf(error) ?? ""))
       await noteNameless(session, namespace);
     throw error;
@@ -113,18 +115,18 @@ export async function up(
   const status = await session.client.call("status", { signal: session.signal });
   if (isJson) session.print(`${JSON.stringify({ ...applied, services }, undefined, 2)}\n`);
   else session.print(describeAddresses(services, status));
-  // The tasks run all the same, so that this is no failure.
+  // The tasks are running, so these are only warnings.
   for (const warning of portWarnings(services, status)) session.note(`warning: ${warning}\n`);
   const since = new Date(preparedAtMs);
   for (const { node, service, message } of await refusedStarts(session, services, since)) {
-    session.note(`warning: ${node} could not start ${service}, others run it: ${message}\n`);
+    session.note(`warning: ${node} could not start ${service}, which runs on other nodes: ${message}\n`);
   }
   await warnOfStorage(session, { namespace }, applied.notices);
   await noteNameless(session, namespace);
 }
 
 async function noteNameless({ client, signal, note }: Session, namespace: string): Promise<void> {
-  // An older daemon does not know the question, and what was submitted stands without the answer.
+  // Best effort: an older daemon lacks the route, and the deployment does not depend on it.
   const notices = await client.call("nameless", { params: { namespace }, signal }).catch(() => []);
   for (const notice of notices) note(`warning: ${notice}\n`);
 }

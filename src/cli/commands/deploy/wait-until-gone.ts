@@ -10,8 +10,8 @@ const hasEnded = new Set(["completed", "failed"]);
 type Waited = { readonly namespace: string; readonly service?: string };
 
 /**
- * Waits until no node that can be reached runs any of the removed tasks. Those of a service
- * that somebody submits again meanwhile are not among them.
+ * Waits until no reachable node runs a removed task. Ignores the tasks of a service that is
+ * deployed again meanwhile.
  */
 export async function waitUntilGone(session: Session, query: Waited): Promise<void> {
   await waitForTasks(session, query, async (tasks) =>
@@ -20,13 +20,14 @@ export async function waitUntilGone(session: Session, query: Waited): Promise<vo
 }
 
 /**
- * Waits until a service that was stopped runs nowhere.
- * @throws CliError `conflict` when somebody starts it again.
+ * Waits until a stopped service has no tasks.
+ *
+ * @throws CliError `conflict` if it is started again
  */
 export async function waitUntilStopped(session: Session, query: Required<Waited>): Promise<void> {
   const { namespace, service: name } = query;
   await waitForTasks(session, query, async (tasks) => {
-    // Its tasks are told to stop one by one, so all of them count.
+    // The scheduler stops tasks one by one, so wait for all of them.
     if (tasks.length > 0 && (await runsAgain(session, query))) {
       const what = `${namespace}/${name} was started again while it was being stopped. See: skein ls`;
       throw new CliError("conflict", what);
@@ -41,7 +42,7 @@ async function runsAgain(session: Session, query: Required<Waited>): Promise<boo
     const { spec } = await session.client.call("getService", { params, signal: session.signal });
     return spec.isStopped !== true;
   } catch (error) {
-    // Removed by somebody: its tasks are stopped all the same.
+    // The service was removed, which also stops its tasks.
     if (codeOf(error) === "not_found") return false;
     throw error;
   }
@@ -61,7 +62,7 @@ async function waitForTasks(
       const tasks = await client.call("listTasks", { query, signal });
       const awaited = await waitedFor(tasks.filter((task) => task.status !== "unknown"));
       if (awaited.length === 0) return;
-      // Those that have ended, as a job's earlier runs, are only cleared away.
+      // Finished tasks, such as a job's earlier runs, only await cleanup.
       const left = awaited.filter(({ status }) => !hasEnded.has(status)).length;
       if (left !== shown && left > 0) session.note(`stopping ${counted(left, "task")} …\n`);
       shown = left;

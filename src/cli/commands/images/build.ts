@@ -12,7 +12,7 @@ type BuildFlags = ManifestFlags & {
   readonly quiet?: boolean;
 };
 
-/** `skein build [SERVICE…]`: on this machine; no daemon is asked. */
+/** `skein build [SERVICE…]`: builds images on this host, without a daemon. */
 export async function build(
   session: Session,
   names: readonly string[],
@@ -46,7 +46,7 @@ export async function build(
   );
 }
 
-/** Those that are named, and those that they are made of. */
+/** Selects the named builds and those that they use as build contexts. */
 function chosen(builds: readonly BuildSpec[], names: readonly string[]): readonly BuildSpec[] {
   if (names.length === 0) return builds;
   const wanted = new Set(names);
@@ -56,7 +56,7 @@ function chosen(builds: readonly BuildSpec[], names: readonly string[]): readonl
       const others = builds.map(({ service }) => service).join(", ") || "none";
       throw new CliError(
         "not_found",
-        `There is no service "${name}" with \`build\`. Those that have it: ${others}`,
+        `There is no service "${name}" with \`build\`. Services that have it: ${others}`,
       );
     }
     for (const context of Object.values(found.keys.additional_contexts))

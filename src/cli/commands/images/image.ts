@@ -1,3 +1,5 @@
+// Implements `skein image ls`, `push` and `prune`.
+
 import { deliverImage } from "../../../features/images/io/deploy/deliver-image.ts";
 import { findLocalImage } from "../../../features/images/io/deploy/docker-command.ts";
 import { formatBytes, formatBytesCompact } from "../../../lib/units.ts";
@@ -9,7 +11,7 @@ import type { YesFlag } from "../../session/confirm.ts";
 import { confirmHarm } from "../../session/harm.ts";
 import { type Session, show } from "../../session/session.ts";
 
-/** `skein image ls`: those that services use or Skein has brought, and where they are. */
+/** `skein image ls`: lists the images that services use or Skein fetched, with their nodes. */
 export async function listImages(session: Session): Promise<void> {
   const { client, signal, namespace } = session;
   const { images, failures } = await client.call("listImages", { signal });
@@ -32,7 +34,7 @@ export async function listImages(session: Session): Promise<void> {
   for (const { node, message } of failures) session.note(`warning: ${node}: ${message}\n`);
 }
 
-/** `skein image push IMAGE`: that of this machine, else that of a member. */
+/** `skein image push IMAGE`: distributes the local image, or else a node's copy. */
 export async function pushImage(
   session: Session,
   name: string,
@@ -45,7 +47,7 @@ export async function pushImage(
     ? undefined
     : await findLocalImage(session, name).catch(() => undefined);
   if (local === undefined)
-    session.note(`${shortImage(name)}: looking for it on the machines of the cluster\n`);
+    session.note(`${shortImage(name)}: looking for it on the cluster's nodes\n`);
   const notices = local ? await deliverImage(session, name, { ...local, isBuilt: false }) : [];
   for (const notice of notices) session.note(`warning: ${notice}\n`);
   const image = local ? pinnedByContent(name, local.fingerprint) : name;
@@ -55,16 +57,16 @@ export async function pushImage(
     nodes
       .map(
         ({ node, bytes: count }) =>
-          `${node}: ${count === 0 ? "has it" : `received ${formatBytes(count)}`}\n`,
+          `${node}: ${count === 0 ? "already present" : `received ${formatBytes(count)}`}\n`,
       )
       .join(""),
   );
   requireAll(pushed.failures);
-  // The push is done, whatever becomes of this question.
+  // The push has succeeded even if this check fails.
   await warnOfOtherBuilds(session, name).catch(() => undefined);
 }
 
-/** A service is held to one build: another of the same name is no help to it. */
+/** Warns about services that are pinned to a different, missing build of the same image name. */
 async function warnOfOtherBuilds({ client, signal, note }: Session, name: string): Promise<void> {
   const { images, failures } = await client.call("listImages", { signal });
   const waiting = images
@@ -72,11 +74,11 @@ async function warnOfOtherBuilds({ client, signal, note }: Session, name: string
     .flatMap(({ services }) => services);
   if (waiting.length === 0 || failures.length > 0) return;
   note(
-    `warning: that is no help to ${waiting.join(", ")}: no machine has the build of ${withoutPin(name)} that was deployed. Push that one from where it is, or deploy again to run this one.\n`,
+    `warning: this does not help ${waiting.join(", ")}: no node has the deployed build of ${withoutPin(name)}. Push that build from the host that has it, or deploy again to run this one.\n`,
   );
 }
 
-/** `skein image prune`: what the hourly clean-up would remove in the end. */
+/** `skein image prune`: removes now what the hourly cleanup would eventually remove. */
 export async function pruneImages(
   session: Session,
   { dryRun = false, yes }: YesFlag & { readonly dryRun?: boolean },

@@ -8,8 +8,8 @@ import { type Session, show } from "../../session/session.ts";
 import { projectWords } from "../../session/typed-here.ts";
 
 /**
- * `skein pull [SERVICE…]`: which tags have moved. A service keeps its digest until it is told
- * otherwise, so that `pull && up` would update nothing: where there is news, the status is not 0.
+ * `skein pull [SERVICE…]`: reports tags that point to a newer image. Services stay pinned to their
+ * digest, so `pull && up` would update nothing; the exit code is therefore nonzero if a tag moved.
  */
 export async function pull(
   session: Session,
@@ -21,7 +21,7 @@ export async function pull(
   if (image !== undefined) {
     throw new CliError(
       "usage",
-      `${image} need not be pulled: each machine pulls what its tasks need. Here pull takes services of the Compose file.`,
+      `${image} need not be pulled: each node pulls the images of its tasks. This command takes services of the Compose file.`,
     );
   }
   const files = { ...(await manifestOptions(session, flags)), services: names };
@@ -52,13 +52,13 @@ export async function pull(
   const isUnsure = fresh.notices.some((notice) => !plain.notices.includes(notice));
   const noNews = isUnsure
     ? "not every image could be looked up, so there may be newer ones\n"
-    : "no newer image is known; machines pull what they lack when a task starts\n";
+    : "no newer image found; nodes pull missing images when a task starts\n";
   show(session, moved, () => lines.join("") || noNews);
   if (isUnsure && !flags.ignorePullFailures) session.setExitCode(exitCode.failed);
   if (moved.length === 0) return;
   const lenience = flags.allowIgnored ? ["--allow-ignored"] : [];
   const sameFiles = [...projectWords(session.namespace, flags), ...lenience, ...names].map(quoted);
   const update = ["skein up --pull always", ...sameFiles].join(" ");
-  session.note(`Services keep the images that they run. To update them: ${update}\n`);
+  session.note(`Services keep their current images. To update them: ${update}\n`);
   session.setExitCode(exitCode.changes);
 }

@@ -1,3 +1,5 @@
+// Implements `skein registry`, which manages the cluster's registry credentials.
+
 import { createInterface } from "node:readline/promises";
 import { dockerLoginFor } from "../../../features/images/io/deploy/docker-logins.ts";
 import { storeLogin } from "../../../features/images/io/deploy/store-login.ts";
@@ -24,10 +26,10 @@ export async function logIn(
   const { client, namespace, signal } = session;
   const registry = registryAt(address);
   if (!/^[\w.:[\]-]+$/.test(registry) || registryOf(`${registry}/image`) !== registry) {
-    // Not quoted: it may be `USER:PASSWORD@HOST`.
+    // Do not echo the address: it may be `USER:PASSWORD@HOST`.
     throw new CliError(
       "usage",
-      "Name the registry as its images do: HOST[:PORT], such as registry.example.com:5000",
+      "Name the registry as in image names: HOST[:PORT], such as registry.example.com:5000",
     );
   }
   const login = await loginFrom(session, registry, options);
@@ -36,8 +38,8 @@ export async function logIn(
     signal,
   });
   if (verdict === "refused")
-    throw new CliError("failed", `${registry} refuses this login, so it is not stored: ${reason}`);
-  if (verdict === "unknown") session.note(`warning: the login could not be tried: ${reason}\n`);
+    throw new CliError("failed", `${registry} rejected this login, so it is not stored: ${reason}`);
+  if (verdict === "unknown") session.note(`warning: the login could not be verified: ${reason}\n`);
   await storeLogin(session, loginName(registry, namespace), login);
   show(
     session,
@@ -73,7 +75,7 @@ async function loginFrom(
 }
 
 async function askPassword({ note, signal }: Session): Promise<string> {
-  // Without an output, nothing that is typed is shown.
+  // Without an output stream, readline does not echo the input.
   using lines = createInterface({ input: process.stdin, terminal: true, signal });
   note("Password: ");
   const { done, value } = await lines[Symbol.asyncIterator]().next();
@@ -110,12 +112,12 @@ export async function logOut(session: Session, address: string): Promise<void> {
     if (other.registry !== registry || other.namespace === null || other.namespace === namespace)
       continue;
     session.note(
-      `${other.namespace} has a login of its own. To remove that: skein registry logout ${registry} -n ${other.namespace}\n`,
+      `${other.namespace} has its own login. To remove that: skein registry logout ${registry} -n ${other.namespace}\n`,
     );
   }
   const scopes = logins.filter((each) => each.registry === registry).map((each) => each.namespace);
   if (scopes.length > 0 && !scopes.includes(namespace ?? null)) {
-    const which = namespace === undefined ? "that all namespaces share" : `of ${namespace}`;
+    const which = namespace === undefined ? "that all namespaces share" : `for ${namespace}`;
     throw new CliError("not_found", `${registry} has no login ${which}.`);
   }
   await client.call("removeValue", {

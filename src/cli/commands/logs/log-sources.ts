@@ -1,3 +1,5 @@
+// Resolves the arguments of `skein logs` to log requests, and merges their streams.
+
 import { once } from "node:events";
 import { PassThrough } from "node:stream";
 import type { ServiceView } from "../../../api/contract/index.ts";
@@ -5,21 +7,21 @@ import { companionsOf } from "../../session/companions.ts";
 import { findNamed } from "../../session/find-task.ts";
 import type { Session } from "../../session/session.ts";
 
-/** One request for logs: a daemon reads one container of each task. */
+/** One log request. The daemon reads one container per task. */
 type Source = {
-  /** As the API has it; empty: all. */
+  /** The API's `object` filter. Empty selects all tasks. */
   readonly object: string;
-  /** Absent: the main one. */
+  /** Undefined selects the main container. */
   readonly companion?: string | undefined;
 };
 
-/** What is asked for, and how much of a task's name a line needs. */
+/** The requests to send, and how much of the task name prefixes each line. */
 export type Asked = {
   readonly sources: readonly Source[];
   readonly names: "none" | "task" | "namespace";
 };
 
-/** A name means the one container that the file has under it; a whole namespace, all of its containers. */
+/** A name selects the container of that Compose service. A namespace selects all its containers. */
 export async function askedFor(
   session: Session,
   texts: readonly string[],
@@ -53,12 +55,15 @@ export async function askedFor(
   return { sources, names: isOne ? "none" : namespaces.size > 1 ? "namespace" : "task" };
 }
 
-/** The last lines may be of a failure: the newest run may have printed nothing, or its machine is gone. */
+/**
+ * Notes that the last lines may be from a failed run, if the newest printed nothing or its node is
+ * gone.
+ */
 function noteEarlierRuns({ note }: Session, { namespace, name, job }: ServiceView): void {
   const newest = job?.runs.at(-1);
   if (newest?.state !== "succeeded" || !job?.runs.some(({ failed }) => failed > 0)) return;
   note(
-    `notice: run ${newest.number} of ${name}, the newest, has succeeded; lines may be of attempts that failed before, and those of a removed machine are gone. See: skein job runs ${namespace}/${name}\n`,
+    `notice: the newest run (${newest.number}) of ${name} succeeded; some lines may be from earlier failed attempts, and logs on removed nodes are lost. See: skein job runs ${namespace}/${name}\n`,
   );
 }
 
@@ -78,7 +83,7 @@ function joined(sources: readonly Source[]): readonly Source[] {
   }));
 }
 
-/** One stream after the other; those that have no end, as their items come. */
+/** Concatenates finite streams, or interleaves endless ones as their items arrive. */
 export async function* together<Item>(
   streams: readonly AsyncIterable<Item>[],
   { areEndless }: { readonly areEndless: boolean },

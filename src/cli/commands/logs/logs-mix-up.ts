@@ -2,7 +2,10 @@ import { quoted } from "../../../lib/index.ts";
 import { CliError } from "../../session/cli-error.ts";
 import type { Session } from "../../session/session.ts";
 
-/** Docker's `logs -n 100` and kubectl's `logs -p web` name a namespace here. Where there is none, they were meant. */
+/**
+ * Rejects Docker's `logs -n 100` and kubectl's `logs -p web` with a hint, unless a namespace of
+ * that name exists.
+ */
 export async function refuseMixUp(
   { client, namespace = "", signal }: Session,
   texts: readonly string[],
@@ -23,7 +26,7 @@ export async function refuseMixUp(
   if (services.some(({ name }) => name === namespace)) {
     throw new CliError(
       "usage",
-      `-p names a project here. What was printed before a restart comes with the rest: ${logs(namespace)}`,
+      `-p names a project here. Output from before a restart is always included: ${logs(namespace)}`,
     );
   }
 }

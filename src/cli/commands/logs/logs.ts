@@ -1,3 +1,5 @@
+// Implements `skein logs`, which prints or follows the output of tasks on all nodes.
+
 import { type LogEntry, lineMatcher, maxMatchLength } from "../../../api/contract/index.ts";
 import { parseSinceMs } from "../../output/clock-text.ts";
 import { projectAtTerminal } from "../../project/whole-project.ts";
@@ -21,10 +23,10 @@ type LogsOptions = {
   readonly allContainers?: boolean;
 };
 
-/** Of one task; the API refuses more. */
+/** The API's limit per task. */
 const maxTail = 100_000;
 
-/** With the container of a pod that has printed it, unless that is the main one or `-c` has named it. */
+/** `container` names the sidecar that printed the line, unless `-c` selected it. */
 type Line = LogEntry & { readonly container?: string };
 
 type Search = { readonly match?: string; readonly until?: string };
@@ -38,11 +40,11 @@ export async function logs(
   const { client, signal } = session;
   const { since, container } = options;
   const search = searchOf(options, session.now());
-  // As in Docker: what ends in the past has nothing to follow.
+  // As in Docker, --until in the past disables --follow.
   const follow = options.follow === true && search.until === undefined;
   const tail = tailOf(options);
   if (container !== undefined && texts.length !== 1) {
-    throw new CliError("usage", "-c names a container of one service: say of which");
+    throw new CliError("usage", "-c selects a container of one service: name exactly one service");
   }
   const sinceMs = since === undefined ? undefined : parseSinceMs("--since", since, session.now());
   await refuseMixUp(session, texts, options);
@@ -81,15 +83,15 @@ export async function logs(
   } finally {
     over.abort();
   }
-  // That is how one ends it, so there is nothing to say.
+  // Ctrl-C is the normal way to end, so print nothing.
   if (signal.aborted) session.setExitCode(exitCode.interrupted);
-  // There may always be more to come.
+  // A followed stream ends only when the daemon stops.
   else if (follow) {
-    throw new CliError("unreachable", "The daemon that was asked is stopping. Ask another node.");
+    throw new CliError("unreachable", "The daemon is shutting down. Connect to another node.");
   }
 }
 
-/** Says on stderr once for each outage which node's lines are not there. To show nothing for that reason is a failure. */
+/** Reports missing logs on stderr, once per outage. Fails the command if no line was available. */
 async function* withoutMissing(
   session: Session,
   entries: AsyncIterable<LogEntry>,
@@ -110,13 +112,13 @@ async function* withoutMissing(
       );
     } else if (!missing.has(node)) {
       missing.add(node);
-      session.note(`not answering, so what its tasks printed is missing: ${node}\n`);
+      session.note(`logs are missing from an unreachable node: ${node}\n`);
     }
   }
   if (isEmpty && (isAnyUnreadable || missing.size > 0)) session.setExitCode(exitCode.unreachable);
 }
 
-/** The runs of a job have tasks of the same names: stderr says where the lines of a later one begin. */
+/** Marks the start of each job run on stderr, since all runs use the same task names. */
 async function* withRunsNamed(
   { note }: Session,
   entries: AsyncIterable<LogEntry>,
@@ -133,7 +135,7 @@ async function* withRunsNamed(
   }
 }
 
-/** A daemon that is too old to search sends every line. */
+/** Filters on the client, because an older daemon ignores the search parameters. */
 async function* onlyFound(
   session: Session,
   entries: AsyncIterable<LogEntry>,
@@ -146,13 +148,13 @@ async function* onlyFound(
     else if (!isTold) {
       isTold = true;
       session.note(
-        "the daemon that was asked is too old to search: it is done here, and --tail counts all lines\n",
+        "this daemon is too old to search: lines are filtered locally, and --tail counts all lines\n",
       );
     }
   }
 }
 
-/** One document, as every answer that has an end; printed as it comes, for it may be longer than memory is. */
+/** Streams the entries as one JSON array, which may not fit in memory. */
 async function printList(session: Session, entries: AsyncIterable<LogEntry>): Promise<void> {
   let separator = "[";
   for await (const entry of entries) {

@@ -1,3 +1,5 @@
+// Implements `skein certificate` and `skein ca`, for the TLS certificates of ingress hosts.
+
 import { remaining, table } from "../../output/table.ts";
 import { type Session, show } from "../../session/session.ts";
 
@@ -18,9 +20,9 @@ export async function listCertificates(session: Session): Promise<void> {
     const problems = views.flatMap(({ host, problem }) => {
       if (problem === undefined) return [];
       const wait = within(problem.retryAt);
-      return `\n${host}: ${problem.cause}${wait ? ` Next try in ${wait}.` : ""}\n  ${problem.remedy}\n`;
+      return `\n${host}: ${problem.cause}${wait ? ` Next attempt in ${wait}.` : ""}\n  ${problem.remedy}\n`;
     });
-    return table(["HOST", "STATE", "ISSUER", "ENDS IN", "RENEWED IN"], rows) + problems.join("");
+    return table(["HOST", "STATE", "ISSUER", "EXPIRES IN", "RENEWS IN"], rows) + problems.join("");
   });
 }
 
@@ -41,7 +43,7 @@ export async function showAuthority(session: Session, flags: { readonly pem?: bo
 }
 
 function howToTrust(fingerprint: string): string {
-  return `The local authority of this cluster signs for names that no public issuer serves.
+  return `This cluster's local CA signs certificates for names that no public issuer serves.
 SHA-256 ${fingerprint}
 
 Save its certificate:
@@ -51,11 +53,11 @@ Trust it in one program:
   curl --cacert skein-ca.crt URL
   NODE_EXTRA_CA_CERTS=skein-ca.crt node app.js
 
-Or on a whole computer, which then believes this cluster about any name:
+Or system-wide, which trusts this cluster for every host name:
   Debian, Ubuntu  sudo cp skein-ca.crt /usr/local/share/ca-certificates/ && sudo update-ca-certificates
   Fedora, Arch    sudo trust anchor skein-ca.crt
   macOS           sudo security add-trusted-cert -d -k /Library/Keychains/System.keychain skein-ca.crt
   Windows         certutil -addstore Root skein-ca.crt
-Browsers on Linux have lists of their own: import the file as an authority in their settings.
+Browsers on Linux have their own trust stores: import the file as an authority in their settings.
 `;
 }

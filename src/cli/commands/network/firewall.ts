@@ -1,3 +1,5 @@
+// Implements `skein firewall`, which manages the host firewall of one node.
+
 import type { FirewallView } from "../../../api/contract/index.ts";
 import { atAddress, portsText } from "../../../model/spec/network/port-address.ts";
 import { table } from "../../output/table.ts";
@@ -24,7 +26,7 @@ function showFirewall(session: Session, view: FirewallView): void {
   const { node, state, secondsLeft, ports, trusted, warnings } = view;
   const heading = {
     off: "is off. It would leave open",
-    trial: "is being tried. Open",
+    trial: "awaits confirmation. Open",
     on: "is on. Open",
   }[state];
   const rows = [
@@ -32,12 +34,12 @@ function showFirewall(session: Session, view: FirewallView): void {
       `${atAddress(address, portsText(first, last - first + 1))}/${protocol}`,
       purpose,
     ]),
-    ...trusted.map((source) => ["all", `what comes from ${source}`]),
+    ...trusted.map((source) => ["all", `traffic from ${source}`]),
   ];
   show(session, view, () => `The firewall of ${node} ${heading}:\n${table(["PORT", "FOR"], rows)}`);
   for (const warning of warnings) session.note(`warning: ${warning}\n`);
   if (state !== "trial") return;
   session.note(
-    `These rules are taken back in ${secondsLeft} s. See that a new SSH connection gets in, then: skein firewall confirm\n`,
+    `These rules are reverted in ${secondsLeft} s. Check that a new SSH connection works, then: skein firewall confirm\n`,
   );
 }

@@ -5,7 +5,10 @@ import { exitCode } from "../../session/exit-code.ts";
 import { findNamed, findTask } from "../../session/find-task.ts";
 import { type Session, show, warnWithoutQuorum } from "../../session/session.ts";
 
-/** `skein why SERVICE[.SLOT] --to NAME[:PORT][/udp]`: ends with 1 when a call does not get through. */
+/**
+ * `skein why SERVICE[.SLOT] --to NAME[:PORT][/udp]`: tests a connection between services. Exits
+ * with 1 if it fails.
+ */
 export async function whyTo(session: Session, from: string, to: string): Promise<void> {
   const target = targetOf(to);
   const { service, task } = await findNamed(session, from);
@@ -18,7 +21,7 @@ export async function whyTo(session: Session, from: string, to: string): Promise
       if (codeOf(error) !== "not_found" || service.address !== undefined) throw error;
       throw new CliError(
         "conflict",
-        "The daemon that was asked knows no names of services. Upgrade every machine first.",
+        "This daemon does not support service discovery. Upgrade all nodes first.",
       );
     });
   show(session, view, reachText);
@@ -32,7 +35,7 @@ function targetOf(text: string): Target {
   if (host === undefined || Number(port) > 65_535) {
     throw new CliError(
       "usage",
-      `--to: "${text}" cannot be called. Write a name as the program does, and a port up to 65535: db:5432, db.other:5432, dns:53/udp, or just db`,
+      `--to: invalid target "${text}". Use the name that the program connects to, and a port up to 65535: db:5432, db.other:5432, dns:53/udp, or just db`,
     );
   }
   return {
@@ -62,5 +65,5 @@ function headline({ from, to, reaches, verdicts }: ReachView): string {
     return `It is not known whether ${from} reaches ${to}`;
   }
   const isPartly = verdicts.some(({ cause }) => cause === null);
-  return `${from} does not reach ${to}${isPartly ? " from everywhere" : ""}`;
+  return `${from} does not reach ${to}${isPartly ? " from every task" : ""}`;
 }

@@ -1,3 +1,5 @@
+// Implements `skein route ls` and `skein why URL`, which show and explain ingress routes.
+
 import type { RouteView, UrlView } from "../../../api/contract/index.ts";
 import { remaining, table } from "../../output/table.ts";
 import { CliError } from "../../session/cli-error.ts";
@@ -29,7 +31,7 @@ export async function listRoutes(session: Session): Promise<void> {
   await warnWithoutQuorum(session);
 }
 
-/** Of `HOST[:PORT][/PATH]`, by HTTPS where that is served. A service of that name comes first. */
+/** Expands `HOST[:PORT][/PATH]` to a URL, preferring HTTPS. Undefined if it names a service. */
 export async function urlMeantBy(
   { client, signal }: Session,
   text: string,
@@ -40,7 +42,7 @@ export async function urlMeantBy(
   const [first = ""] = text.split("/");
   const services = await client.call("listServices", { query: {}, signal });
   if (services.some(({ name }) => name === first)) return undefined;
-  // An older daemon knows of no routes.
+  // An older daemon lacks this endpoint.
   const routes = await client.call("listRoutes", { query: {}, signal }).catch(() => []);
   const names = [url.hostname, url.hostname.replace(/^[^.]+/, "*")];
   const own = routes.filter(({ host }) => names.includes(host));
@@ -53,7 +55,7 @@ export async function urlMeantBy(
   return Object.assign(url, { protocol, port }).href;
 }
 
-/** `skein why URL`: ends with 1 when nobody would answer it. */
+/** `skein why URL`: explains how a request is routed. Exits with 1 if it would not be served. */
 export async function whyUrl(
   session: Session,
   text: string,
@@ -61,7 +63,7 @@ export async function whyUrl(
 ): Promise<void> {
   const url = URL.parse(text);
   if (url === null || !/^https?:$/.test(url.protocol))
-    throw new CliError("usage", `"${text}" is no URL of a route. Write https://HOST/PATH`);
+    throw new CliError("usage", `"${text}" is not an HTTP or HTTPS URL. Write https://HOST/PATH`);
   if ((flags.at ?? flags.to) !== undefined)
     throw new CliError("usage", "--at and --to are for a service, not for a URL");
   const query = { url: url.origin + url.pathname + url.search };
@@ -95,7 +97,7 @@ function certificateText({ certificate }: RouteView, nowMs: number): string {
   if (certificate === undefined) return "-";
   const { state, issuer, endsAt } = certificate;
   if (state !== "valid" || endsAt === undefined) return state;
-  return `${URL.parse(issuer)?.host ?? issuer}, ends in ${remaining(endsAt, nowMs)}`;
+  return `${URL.parse(issuer)?.host ?? issuer}, expires in ${remaining(endsAt, nowMs)}`;
 }
 
 function valueText(value: unknown): string {

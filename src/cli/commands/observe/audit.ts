@@ -1,3 +1,5 @@
+// Implements `skein audit`, which lists the records of the audit log.
+
 import type { AuditRecord } from "../../../api/contract/index.ts";
 import { clockText } from "../../../lib/time-text.ts";
 import { askerText } from "../../output/asker-text.ts";
@@ -15,7 +17,7 @@ type AuditOptions = {
   readonly tail?: string;
 };
 
-/** The API gives no more at once. */
+/** The API's limit per request. */
 const maxTail = 10_000;
 const defaultTail = 1_000;
 
@@ -41,25 +43,25 @@ export async function audit(
   const view = await client.call("listAudit", { query, signal }).catch(refuseOldDaemon);
   show(session, view.records, (records) => auditTable(records, session.now()));
   if (view.records.length === 0 && action.length > 0) {
-    // Newer daemons may know more actions, so a typo is told by what is there.
+    // Newer daemons may have more actions, so suggest the recorded ones instead of validating.
     const others = { query: { ...query, action: "", limit: defaultTail }, signal };
     const { records } = await client.call("listAudit", others);
     const known = [...new Set(records.map((record) => record.action))].sort();
-    if (known.length > 0) session.note(`none has that action; others have: ${known.join(", ")}\n`);
+    if (known.length > 0) session.note(`no record has that action; recorded actions: ${known.join(", ")}\n`);
   }
-  // A time of day that is still to come is yesterday's.
+  // Print the resolved time: a time of day in the future means yesterday.
   if (view.records.length === 0 && query.until !== undefined)
-    session.note(`none until ${clockText(query.until, session.now())}\n`);
-  if (view.isCut) session.note("older ones are left out; see --until, --tail and OBJECT\n");
+    session.note(`no records until ${clockText(query.until, session.now())}\n`);
+  if (view.isCut) session.note("older records are omitted; see --until, --tail and OBJECT\n");
   if (!view.isWhole) {
     session.note(
-      "warning: some are missing: this machine has joined later or was away, and has not got them from the others yet\n",
+      "warning: some records are missing: this node joined later or was offline, and has not fetched them from the others yet\n",
     );
   }
   await warnWithoutQuorum(session);
 }
 
-/** A difference has a line to itself, so that a terminal cuts none of them off. */
+/** Prints each changed field on its own line, so that none is truncated. */
 function auditTable(records: readonly AuditRecord[], nowMs: number): string {
   const rows = records.flatMap(({ time, by, action, object, details, queuedAt }) => {
     const waited = queuedAt === null ? [] : [`queued at ${clockText(queuedAt, nowMs)}`];

@@ -1,3 +1,5 @@
+// Implements `skein debug bundle` and `skein debug log-level`.
+
 import { pack } from "tar-stream";
 import type { BundleFile, LogLevelsView } from "../../../api/contract/index.ts";
 import { logLevels } from "../../../lib/index.ts";
@@ -35,7 +37,7 @@ export async function bundle(
   for (const [name, why] of Object.entries(missing)) session.note(`${name} is missing: ${why}\n`);
   if (file === "-") return;
   show(session, { file, missing }, () => `wrote ${file}\n`);
-  session.note("It holds no values or secrets, but names, addresses, images and host names.\n");
+  session.note("It contains names, addresses, images and host names, but no environment values or secrets.\n");
 }
 
 async function* archiveOf(folder: string, files: AsyncIterable<Pick<BundleFile, "name" | "text">>) {

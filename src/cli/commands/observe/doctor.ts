@@ -4,7 +4,7 @@ import { table } from "../../output/table.ts";
 import { exitCode } from "../../session/exit-code.ts";
 import { type Session, show } from "../../session/session.ts";
 
-/** `skein doctor`: tests the links between the nodes; ends with 1 when something is broken. */
+/** `skein doctor`: checks the nodes and the links between them. Exits with 1 on a problem. */
 export async function doctor(session: Session): Promise<void> {
   const view = await session.client.call("doctor", { signal: session.signal });
   show(session, view, doctorText);
@@ -19,25 +19,25 @@ function doctorText(view: DoctorView): string {
     ({ severity, message, remedy }) =>
       `${severity}: ${message}\n${remedy === "" ? "" : `    ${remedy}\n`}`,
   );
-  const end = lines.length === 0 ? "nothing is wrong\n" : lines.join("");
+  const end = lines.length === 0 ? "no problems found\n" : lines.join("");
   return `${nodesText(view)}\n${linksText(view)}\n${end}`;
 }
 
 function nodesText({ nodes }: DoctorView): string {
   return table(
-    ["NODE", "VERSION", "ENGINE", "DISK SYNC", "DISK FREE", "CLOCK", "NAMES"],
+    ["NODE", "VERSION", "ENGINE", "DISK SYNC", "DISK FREE", "CLOCK", "DISCOVERY"],
     nodes.map((node) =>
       node.error === null
         ? [
             node.name,
             node.version,
-            node.engine || "does not answer",
+            node.engine || "not responding",
             node.diskSyncMs === null ? "fails" : formatLatency(node.diskSyncMs),
             node.diskFreeBytes === null ? "-" : formatBytesCompact(node.diskFreeBytes),
             node.clockAheadMs === null ? "-" : signed(node.clockAheadMs),
             namesText(node),
           ]
-        : [node.name, "no answer", "-", "-", "-", "-", "-"],
+        : [node.name, "no response", "-", "-", "-", "-", "-"],
     ),
   );
 }
@@ -45,10 +45,10 @@ function nodesText({ nodes }: DoctorView): string {
 function namesText({ names }: DoctorNode): string {
   if (names === undefined) return "-";
   const { way, untried } = names;
-  return way === "off" || untried === null ? way : `${way} (not tried: ${untried})`;
+  return way === "off" || untried === null ? way : `${way} (not tested: ${untried})`;
 }
 
-/** One row a node: how long each other node takes to answer it. */
+/** Formats the matrix of round-trip times between nodes. */
 function linksText({ nodes, links }: DoctorView): string {
   const names = nodes.map(({ name }) => name);
   const cells = new Map(

@@ -1,3 +1,5 @@
+// Implements `skein events`, which lists or follows cluster events.
+
 import type { EventsView, EventView } from "../../../api/contract/index.ts";
 import { clockText } from "../../../lib/time-text.ts";
 import { askerText } from "../../output/asker-text.ts";
@@ -18,7 +20,7 @@ type EventsOptions = {
   readonly allNamespaces?: boolean;
 };
 
-/** The API gives no more at once. */
+/** The API's limit per request. */
 const maxTail = 10_000;
 const defaultTail = 1_000;
 const headings = ["TIME", "TYPE", "REASON", "OBJECT", "NODE", "MESSAGE"];
@@ -57,11 +59,11 @@ export async function events(
   } catch (error) {
     if (!signal.aborted) throw error;
   }
-  // That is how one ends it, so there is nothing to say.
+  // Ctrl-C is the normal way to end, so print nothing.
   if (signal.aborted) session.setExitCode(exitCode.interrupted);
-  // There is always more to come.
+  // A followed stream ends only when the daemon stops.
   else {
-    throw new CliError("unreachable", "The daemon that was asked is stopping. Ask another node.");
+    throw new CliError("unreachable", "The daemon is shutting down. Connect to another node.");
   }
 }
 
@@ -87,11 +89,11 @@ function queryOf(session: Session, objects: readonly string[], options: EventsOp
 }
 
 function noteWhatLacks(session: Session, { unreachable, isCut }: EventsView): void {
-  if (isCut) session.note("older ones are left out; see --since, --tail and OBJECT\n");
+  if (isCut) session.note("older events are omitted; see --since, --tail and OBJECT\n");
   noteMissing(session, unreachable);
 }
 
-/** Parcels of one table: the columns of a later one are as wide as those before. */
+/** Formats batches of events as one table. Columns never shrink between batches. */
 class EventTable {
   readonly #nowMs: number;
   #widths: readonly number[] = headings.map(() => 0);

@@ -1,3 +1,5 @@
+// Implements `skein inspect`, which describes a service, task or node.
+
 import type { NetworkView, ServiceView, TaskView } from "../../../api/contract/index.ts";
 import { reasonsOf } from "../../../features/services/io/rollout/reasons.ts";
 import { codeOf } from "../../../lib/index.ts";
@@ -14,12 +16,12 @@ import { replicasText } from "./see.ts";
 
 type Inspected = {
   readonly service: ServiceView;
-  /** Null until all machines are upgraded. */
+  /** Null until all nodes are upgraded. */
   readonly network: NetworkView | null;
   readonly tasks: readonly TaskView[];
 };
 
-/** `skein inspect SERVICE[.SLOT]|NODE`. A service goes before a machine of its name. */
+/** `skein inspect SERVICE[.SLOT]|NODE`. A service takes precedence over a node of the same name. */
 export async function inspect(session: Session, text: string): Promise<void> {
   const { client, signal } = session;
   let named: Awaited<ReturnType<typeof findNamed>>;
@@ -69,7 +71,7 @@ async function describe(
 
 const maxPlaces = 10;
 const maxReasons = 5;
-const noAddress = "none until all machines are upgraded";
+const noAddress = "none until all nodes are upgraded";
 
 function serviceText({ service, network, tasks }: Inspected, fetching: Facts): string {
   const head = rowsText([
@@ -104,7 +106,7 @@ function serviceText({ service, network, tasks }: Inspected, fetching: Facts): s
   ];
   if (rows.length === 0) return head;
   const cut = { after: maxPlaces, see: `skein ps ${service.namespace}/${service.name}` };
-  return `${head}\n${table(["PLACE", "ADDRESS", "NODE", "STATUS", "LISTENS ON"], rows, { cut })}`;
+  return `${head}\n${table(["SLOT", "ADDRESS", "NODE", "STATUS", "LISTENS ON"], rows, { cut })}`;
 }
 
 function taskText(task: TaskView, { service: its, network }: Inspected, fetching: Facts): string {
@@ -126,7 +128,7 @@ function taskText(task: TaskView, { service: its, network }: Inspected, fetching
     ["restarts", task.restarts === 0 ? "" : String(task.restarts)],
     ["node", task.node],
     ["placed", task.placement],
-    // That of an earlier revision is not at hand.
+    // The spec of an earlier revision is not available here.
     ...(task.revision === its.revision ? specFacts(its.spec) : []),
     ["container", task.containerId ?? ""],
     ["host ports", task.ports.join(", ")],
@@ -139,7 +141,7 @@ function taskText(task: TaskView, { service: its, network }: Inspected, fetching
 
 function stateText(task: TaskView): string {
   const health = task.health === "none" ? [] : [task.health];
-  return [statusWord(task), ...health, ...(task.hasNames === false ? ["finds no names"] : [])].join(
+  return [statusWord(task), ...health, ...(task.hasNames === false ? ["no service discovery"] : [])].join(
     ", ",
   );
 }
@@ -151,14 +153,14 @@ function networkRows(network: NetworkView | null): Facts {
     aliases.length === 0 ? name : `${name} (as ${aliases.join(", ")})`,
   );
   return [
-    ["networks", `${on.join(", ") || "none"}${isInternal ? "; internal: no way out" : ""}`],
+    ["networks", `${on.join(", ") || "none"}${isInternal ? "; internal: no egress" : ""}`],
     [
       "callers",
       `${callers.join(", ") || "no other service"}${allow === null ? "" : " (by x-network.allow)"}`,
     ],
-    ["may call", callees.join(", ") || "no other service"],
+    ["may reach", callees.join(", ") || "no other service"],
     [
-      "also knows",
+      "other names",
       Object.entries(otherNames)
         .map((pair) => pair.join(" = "))
         .join(", "),

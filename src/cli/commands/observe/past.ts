@@ -6,13 +6,13 @@ import { objectInProject } from "../../session/bare-names.ts";
 import { CliError } from "../../session/cli-error.ts";
 import { type Session, show } from "../../session/session.ts";
 
-/** `skein why NAME[.SLOT] --at TIME`: out of the history, as it was kept. */
+/** `skein why NAME[.SLOT] --at TIME`: reconstructs a past state from the event history. */
 export async function whyThen(session: Session, name: string, at: string): Promise<void> {
   const atMs = parseTimeMs("--at", at, session.now());
   if (atMs > session.now()) {
-    throw new CliError("usage", `"${at}" is still to come. --at takes a time in the past`);
+    throw new CliError("usage", `"${at}" is in the future. --at takes a time in the past`);
   }
-  // `NAMESPACE/NAME` says more than `-n` or SKEIN_NAMESPACE.
+  // `NAMESPACE/NAME` overrides `-n` and SKEIN_NAMESPACE.
   const namespace = name.includes("/") ? undefined : session.namespace;
   const view = await session.client.call("whyThen", {
     query: {
@@ -26,10 +26,10 @@ export async function whyThen(session: Session, name: string, at: string): Promi
   noteMissing(session, view.unreachable);
 }
 
-/** Says on stderr whose observations are missing in what is shown. */
+/** Reports on stderr the nodes whose events are missing from the output. */
 export function noteMissing(session: Session, unreachable: readonly string[]): void {
   if (unreachable.length === 0) return;
-  session.note(`not answering, so what they saw is missing: ${unreachable.join(", ")}\n`);
+  session.note(`events are missing from unreachable nodes: ${unreachable.join(", ")}\n`);
 }
 
 function pastText(view: PastView, nowMs: number): string {
@@ -53,7 +53,7 @@ function taskText(task: PastTaskView, { at }: PastView, nowMs: number): string {
   return [head, ...historyLines(task.events, nowMs)].join("");
 }
 
-/** What happened, one line each, as `skein why` shows it too. */
+/** Formats one line per event. */
 export function historyLines(events: readonly EventView[], nowMs: number): readonly string[] {
   const width = Math.max(0, ...events.map(({ reason }) => reason.length));
   return events.map((event) => {

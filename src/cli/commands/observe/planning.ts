@@ -1,3 +1,5 @@
+// Implements `skein why`, which explains scheduling decisions, and `skein history`.
+
 import type {
   JobView,
   PendingView,
@@ -48,11 +50,11 @@ export async function why(session: Session, name: string): Promise<void> {
 }
 
 function whyText(view: WhyView, { job, spec }: ServiceView, nowMs: number): string {
-  const where = `state of log index ${view.index}, leader ${view.leader ?? "none"}`;
+  const where = `state at log index ${view.index}, leader ${view.leader ?? "none"}`;
   const nodes = view.nodes.map((node) => verdictLine(node));
   return [
     `${view.service}  revision ${view.revision}  (${where})\n`,
-    view.rollout === "" ? "" : `Its roll-out: ${view.rollout}.\n`,
+    view.rollout === "" ? "" : `Rollout: ${view.rollout}.\n`,
     job === null ? idleText(view.service, spec) : scheduleText(view.service, job, nowMs),
     scalingText(view),
     ...view.tasks.map((task) => taskText(task, view.events, nowMs)),
@@ -71,20 +73,20 @@ function idleText(key: string, { isStopped, mode, autoscale }: ServiceView["spec
 function scalingText({ scaling }: WhyView): string {
   if (scaling === undefined) return "";
   const { replicas, rule, because, now } = scaling;
-  return `Scales by itself: ${counted(replicas, "replica")}\n  rule      ${rule}\n  because   ${because}\n  now       ${now}\n`;
+  return `Autoscaled: ${counted(replicas, "replica")}\n  rule      ${rule}\n  because   ${because}\n  now       ${now}\n`;
 }
 
-/** Between its runs nothing of such a job is there to be explained. */
+/** Describes a job's schedule, since it has no tasks to explain between runs. */
 function scheduleText(service: string, { schedule, nextDueAt }: JobView, nowMs: number): string {
   if (schedule === null) return "";
   if (schedule.isSuspended) {
-    return `Its schedule is suspended. To go on with it: skein cron resume ${service}\n`;
+    return `Its schedule is suspended. To resume it: skein cron resume ${service}\n`;
   }
-  if (nextDueAt === null) return "It is never due by its schedule.\n";
-  return `It is due next at ${clockText(nextDueAt, nowMs)}, in ${remaining(nextDueAt, nowMs)}.\n`;
+  if (nextDueAt === null) return "Its schedule has no next run.\n";
+  return `The next run is at ${clockText(nextDueAt, nowMs)}, in ${remaining(nextDueAt, nowMs)}.\n`;
 }
 
-/** What `started`, `there` and the first line do not say yet. */
+/** Event reasons that the task's summary lines already cover. */
 const told = new Set(["Placed", "Started", "Healthy"]);
 const maxTold = 8;
 
@@ -95,7 +97,7 @@ function taskText(
 ): string {
   const own = events.filter(({ objectId, reason }) => objectId === task.id && !told.has(reason));
   const since = age(task.createdAt, nowMs);
-  // The age is the task's, not that of its phase.
+  // The age is that of the task, not of its phase.
   const time = task.phase === "Running" ? ` for ${since}` : `, created ${since} ago`;
   const state = task.hasStopped
     ? `Stopped on ${task.node}`
@@ -104,7 +106,7 @@ function taskText(
   const lines = [
     `${task.name}  ${state}  (revision ${task.revision}${decided})`,
     `  started   ${task.reason}`,
-    ...(task.placement === "" ? [] : [`  there     ${task.placement}`]),
+    ...(task.placement === "" ? [] : [`  placed    ${task.placement}`]),
     ...restartLines(task),
     ...(task.throttledPercent === undefined
       ? []
@@ -124,7 +126,7 @@ function restartLines({ restarts, message, exitCode: code, status }: TaskView): 
   return [`  ended     ${message || `exit code ${code}`}`];
 }
 
-/** Why a task waits, and what would help. */
+/** Explains why a task is pending and what would make it schedulable. */
 export function pendingText({
   service,
   slot,
@@ -177,7 +179,7 @@ function historyTable(revisions: readonly RevisionView[], nowMs: number): string
   );
 }
 
-/** A change is told by comparing with the revision before, which takes both. */
+/** The diff is available only while both this revision and the previous one are kept. */
 function changeText({ revision, changes }: RevisionView, all: readonly RevisionView[]): string {
   if (changes.length > 0) return changes.join(", ");
   const isKept = (number: number) =>

@@ -1,3 +1,5 @@
+// Implements `skein prometheus`, which writes a scrape job, the CA certificate and a token.
+
 import { resolve } from "node:path";
 import { proveForMetrics } from "../../../api/client/io/token-proof.ts";
 import { metricsPaths } from "../../../api/contract/index.ts";
@@ -8,7 +10,7 @@ import { CliError } from "../../session/cli-error.ts";
 import { type Session, show } from "../../session/session.ts";
 import { ttlOf } from "../cluster/token.ts";
 
-/** Any one of them tells of all machines. */
+/** Nodes to list for HTTP service discovery. Each of them returns all targets. */
 const maxAsked = 3;
 
 const names = { job: "skein-job.yaml", ca: "skein-ca.pem", token: "skein-token" };
@@ -26,19 +28,19 @@ export async function prometheus(
   const write = (name: string, text: string, mode = 0o644) => {
     try {
       createDirectorySync(pathOf("."), { mode: 0o777 });
-      // In place: the user may have given the file to Prometheus, or mounted it.
+      // Write in place: the file may be owned by Prometheus or bind-mounted.
       writeFileInPlaceSync(pathOf(name), text, { mode });
     } catch (error) {
-      throw new CliError("usage", `${pathOf(name)} cannot be written: ${messageOf(error)}`);
+      throw new CliError("usage", `Cannot write ${pathOf(name)}: ${messageOf(error)}`);
     }
   };
-  // First what needs no token, so that none is made in vain.
+  // Write these first, so that a failure leaves no unused token.
   write(names.ca, caPem);
   write(names.job, jobText(serverName, addresses.slice(0, maxAsked)));
   const body = { role: "viewer", name: "prometheus", ttlMs } as const;
   const created = await client.call("createToken", { body, signal });
   const { tokenId, secret } = decodeToken(created.token);
-  // The key itself is kept nowhere, so nobody can prove anything else with it.
+  // Only the proof for metrics is stored. The secret is discarded, so it grants nothing else.
   write(names.token, `${tokenId}.${proveForMetrics(secret, tokenId)}\n`, 0o600);
   const files = Object.values(names).map(pathOf);
   show(
@@ -54,8 +56,8 @@ The token ${tokenId} reads metrics and nothing else, until ${created.expiresAt.s
 }
 
 /**
- * Prometheus looks for files beside its configuration. Its version 2.42 has no default `type` where
- * it discovers targets. A JSON string is one of YAML too.
+ * Formats the scrape job. Paths are relative to the Prometheus configuration. Version 2.42 needs an
+ * explicit `type` in discovery configs. JSON strings are valid YAML.
  */
 function jobText(serverName: string, addresses: readonly string[]): string {
   const sources = addresses.map(

@@ -6,7 +6,7 @@ import { noteMissing } from "./past.ts";
 
 const shownEvents = 5;
 
-/** The last that happened to an object, such as `shop/web` or `node/n1`. */
+/** Fetches the latest events of an object, such as `shop/web` or `node/n1`. */
 export async function recentEvents(
   session: Session,
   object: string,
@@ -20,7 +20,7 @@ export async function recentEvents(
   return events;
 }
 
-/** As the last part of a description. */
+/** Formats the event table that ends the output of `inspect`. */
 export function recentText(events: readonly EventView[], nowMs: number): string {
   const rows = events.map(({ time, reason, object, message }) => [
     clockText(time, nowMs),
@@ -28,5 +28,5 @@ export function recentText(events: readonly EventView[], nowMs: number): string 
     object.slice(object.lastIndexOf("/") + 1),
     message,
   ]);
-  return rows.length === 0 ? "" : `\n${table(["TIME", "EVENT", "OF", "MESSAGE"], rows)}`;
+  return rows.length === 0 ? "" : `\n${table(["TIME", "EVENT", "OBJECT", "MESSAGE"], rows)}`;
 }

@@ -1,3 +1,5 @@
+// Implements `skein ls`, `ps` and `node ls`.
+
 import type { NodeView, ServiceView, TaskView } from "../../../api/contract/index.ts";
 import { formatBytesCompact, formatCpusCompact, formatCpuUsage } from "../../../lib/units.ts";
 import { shortEndpoints } from "../../output/addresses-text.ts";
@@ -42,7 +44,7 @@ function nodeTable(nodes: readonly NodeView[], nowMs: number): string {
   );
 }
 
-/** Used of all, and what tasks have reserved. */
+/** Formats usage, capacity and reservations. */
 function cpuText({ cpu }: NodeView): string {
   const used = cpu.usedMillis === null ? "" : `${formatCpuUsage(cpu.usedMillis)}/`;
   return `${used}${formatCpusCompact(cpu.capacityMillis)} (req ${formatCpusCompact(cpu.reservedMillis)})`;
@@ -100,7 +102,7 @@ function serviceTable(services: readonly ServiceView[], nowMs: number): string {
   );
 }
 
-/** `3/3`, and of a job also what is done: `1/1 (3/5 completed)`. */
+/** Formats `3/3`, or `1/1 (3/5 completed)` for a job. */
 export function replicasText(service: ServiceView): string {
   const { running, desired, completed, job, spec } = service;
   const now = `${running}/${desired}`;
@@ -143,7 +145,7 @@ export async function listTasks(
   await warnWithoutQuorum(session);
 }
 
-/** Docker lists their containers as exited. Here they have none. */
+/** Names the stopped services. Docker would list exited containers, but here they have none. */
 function noteStopped({ note }: Session, services: readonly ServiceView[]): void {
   const keys = services
     .filter(({ spec }) => spec.isStopped)

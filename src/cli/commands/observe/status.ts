@@ -1,3 +1,5 @@
+// Implements `skein status`, which prints the cluster's health and its alerts.
+
 import { withoutQuorum } from "../../../api/client/quorum-text.ts";
 import type { StatusView } from "../../../api/contract/index.ts";
 import { counted } from "../../../lib/index.ts";
@@ -7,7 +9,7 @@ import { type Facts, factsText } from "../../output/table.ts";
 import { transfersNow, transferText } from "../../output/transfer-watch.ts";
 import { type Session, show } from "../../session/session.ts";
 
-/** They come from all machines, and a silent one must not hold up the news of it. */
+/** Metrics come from all nodes, and an unreachable one must not delay the status. */
 const figuresMs = 1_000;
 
 /** `skein status` */
@@ -23,7 +25,7 @@ export async function status(session: Session): Promise<void> {
   show(session, view, (shown) => statusText(shown, { fetching, failing }, session.now()));
 }
 
-/** The worst first. */
+/** Services with failing requests, worst first. */
 type Failing = readonly (readonly [key: string, share: string])[];
 
 async function failingServices(session: Session): Promise<Failing> {
@@ -43,13 +45,14 @@ function statusText(
 ): string {
   const { attention } = view;
   const told = new Set(attention?.map(({ object }) => object));
-  // What is left is on its way. An older daemon has only these, and warnings.
+  // Services without an alert are still converging. An older daemon sends no alerts, only these and
+  // warnings.
   const unsettled = view.unsettled.filter(({ service }) => !told.has(`service/${service}`));
   const below = view.unsettled.length - unsettled.length;
   const warnings = attention === undefined ? view.warnings : [];
-  // A replica without a place, or between two attempts, has no task.
+  // A replica that is pending or backing off has no task.
   const desired = Math.max(view.tasks.desired, view.tasks.running + missingReplicas(view));
-  const unsure = view.nodes.suspect > 0 ? " when last heard of" : "";
+  const unsure = view.nodes.suspect > 0 ? " at last report" : "";
   const rows: Facts = [
     ["cluster", view.clusterName ? `${view.clusterName} (${view.clusterId})` : view.clusterId],
     ["node", `${view.node.name} (skein ${view.version})`],
@@ -59,7 +62,7 @@ function statusText(
     ["nodes", nodesText(view)],
     ["services", servicesText(view)],
     ...unsettled.flatMap(unsettledRows),
-    ...(unsettled.length > 0 && below > 0 ? [["", `and ${below} more, told below`] as const] : []),
+    ...(unsettled.length > 0 && below > 0 ? [["", `and ${below} more, see below`] as const] : []),
     ...fetching,
     ...failing.map((each) => ["failing", each.join(": ")] as const),
     ["tasks", `${view.tasks.running} of ${desired} running${unsure}`],
@@ -69,13 +72,13 @@ function statusText(
   ];
   const facts = factsText(rows, 12);
   if (attention === undefined) return facts;
-  // A lost quorum or a slow start is told only once it has lasted.
+  // A lost quorum or a slow start raises an alert only after a delay.
   const isOpen = !view.quorum.hasQuorum || view.tasks.running < desired;
   if (attention.length === 0 && isOpen)
-    return `${facts}\nSomething is still missing. If that lasts, the cause is told here.\n`;
+    return `${facts}\nThe cluster has not converged yet. If that persists, an alert appears here.\n`;
   const key = failing[0]?.[0];
   if (attention.length === 0 && key !== undefined)
-    return `${facts}\nRequests fail, though all tasks run. Read what they say: skein logs ${key}\n`;
+    return `${facts}\nRequests are failing, although all tasks run. Check their logs: skein logs ${key}\n`;
   return `${facts}\n${attentionText(attention, nowMs)}`;
 }
 
@@ -105,7 +108,7 @@ function servicesText({ services, asleep, unsettled }: StatusView): string {
   const all = asleep === undefined ? String(services) : `${services}, ${asleep} asleep`;
   return unsettled.length === 0
     ? all
-    : `${all}, ${unsettled.length} not as ${unsettled.length === 1 ? "it" : "they"} should be`;
+    : `${all}, ${unsettled.length} not converged`;
 }
 
 function unsettledRows({
@@ -120,10 +123,10 @@ function unsettledRows({
   ];
 }
 
-/** The daemon renews it, and warns where that fails. */
+/** Formats the expiry of the node certificate. The daemon renews it and warns on failure. */
 function certificateRows({ certificateExpiresAt }: StatusView, nowMs: number): Facts {
   if (certificateExpiresAt === null) return [];
   const leftMs = Date.parse(certificateExpiresAt) - nowMs;
   const days = counted(Math.floor(leftMs / 86_400_000), "day");
-  return [["certificate", leftMs <= 0 ? "has ended" : `ends in ${days}`]];
+  return [["certificate", leftMs <= 0 ? "expired" : `expires in ${days}`]];
 }

@@ -1,3 +1,5 @@
+// Implements `skein top`, which shows resource usage and request metrics, once or live.
+
 import { hasReason } from "../../../api/contract/problem.ts";
 import { backoffMs, codeOf, messageOf } from "../../../lib/index.ts";
 import { systemClock } from "../../../lib/io/system.ts";
@@ -8,7 +10,7 @@ import { type Session, show } from "../../session/session.ts";
 import { type Choice, choiceOf } from "./top/choice.ts";
 import { nameOf, type Row, sorted, topTable } from "./top/columns.ts";
 
-/** Figures are renewed every ten seconds; this is how late that may show. */
+/** Metrics are sampled every ten seconds; this bounds the added display delay. */
 const everyMs = 2_500;
 const retryMaxMs = 10_000;
 
@@ -16,7 +18,7 @@ type Flags = { readonly sort: string; readonly once?: boolean; readonly watch?: 
 type Look = {
   readonly time: string;
   readonly rows: readonly Row[];
-  /** What is missing from them. */
+  /** Warnings about missing data. */
   readonly notes: readonly string[];
 };
 
@@ -32,7 +34,7 @@ export async function top(session: Session, words: readonly string[], flags: Fla
     return warn(session, notes);
   }
   await (hasScreen ? showLive : printChanges)(session, choice, look).catch((error: unknown) => {
-    // That is how it is meant to end.
+    // Ctrl-C is the normal way to end.
     if (!session.signal.aborted) throw error;
   });
 }
@@ -73,10 +75,10 @@ async function lookAt(session: Session, choice: Choice, sort: string): Promise<L
   const { unreachable, uncounted = [] } = view;
   const notes = [
     unreachable.length > 0 &&
-      `no figures of ${unreachable.join(", ")}: not reachable, or not upgraded yet`,
+      `no metrics from ${unreachable.join(", ")}: unreachable, or not upgraded yet`,
     uncounted.length > 0 &&
       choice.kind !== "tasks" &&
-      `requests to ${uncounted.join(", ")} are not counted: the proxy does not answer, or runs since before the upgrade`,
+      `requests to ${uncounted.join(", ")} are not counted: the proxy is not responding, or predates the upgrade`,
   ];
   return {
     time: view.time,
@@ -87,10 +89,10 @@ async function lookAt(session: Session, choice: Choice, sort: string): Promise<L
 
 function tooOld(error: unknown): never {
   if (!hasReason(error, "unknown_route")) throw error;
-  throw new CliError("conflict", "The machine that was asked is too old to measure. Upgrade it.");
+  throw new CliError("conflict", "This node is too old to collect metrics. Upgrade it.");
 }
 
-/** It only writes: no mode of the terminal is changed, so none can be left behind. */
+/** Redraws the table in place. It changes no terminal mode, so none needs restoring. */
 async function showLive(session: Session, choice: Choice, look: () => Promise<Look>) {
   let last = await look();
   let trouble: string | undefined;
@@ -99,7 +101,7 @@ async function showLive(session: Session, choice: Choice, look: () => Promise<Lo
     const { rows: height, columns: width } = process.stdout;
     const notes = [...last.notes, ...(trouble === undefined ? [] : [trouble])];
     const foot = (hidden: number) =>
-      `${hidden > 0 ? `and ${hidden} more; ` : ""}as of ${clockText(last.time, session.now())}; Ctrl-C ends`;
+      `${hidden > 0 ? `and ${hidden} more; ` : ""}as of ${clockText(last.time, session.now())}; Ctrl-C quits`;
     const below = notes.flatMap((note) => wrapped(note, width || 80));
     const room = Math.max(2, (height || 24) - below.length - 2);
     let shown = Math.min(last.rows.length, room - 1);
@@ -113,7 +115,7 @@ async function showLive(session: Session, choice: Choice, look: () => Promise<Lo
     }
     steer("\x1b[J");
   };
-  // What was on the screen goes into the scrollback, not away.
+  // Scroll the previous screen content into the scrollback instead of erasing it.
   steer("\n".repeat(Math.max(0, (process.stdout.rows || 24) - 1)));
   process.stdout.on("resize", draw);
   try {

@@ -7,11 +7,11 @@ import type { Session } from "../../session/session.ts";
 type WebFlags = { readonly web?: boolean; readonly port?: string; readonly readOnly?: boolean };
 
 const refused =
-  "The cluster refuses this command's token: it has ended, or was revoked. No address leads in any more; end this with Ctrl-C, and start it with another token.\n";
+  "The cluster rejects this command's token: it expired or was revoked. The dashboard no longer works; quit with Ctrl-C and start it with another token.\n";
 
 /**
- * `skein ui --web`, until Ctrl-C. It starts no browser: every user of the machine could read the
- * address among that one's arguments, and be quicker.
+ * `skein ui --web`: serves the dashboard until Ctrl-C. It opens no browser, because other local
+ * users could read the sign-in URL from the browser's arguments and use it first.
  */
 export async function uiWeb(
   session: Session,
@@ -20,12 +20,12 @@ export async function uiWeb(
 ): Promise<void> {
   const { client, signal } = session;
   const port = portOf(flags, place);
-  // What is wrong with the connection is told here, and not in the browser.
+  // Report connection errors here instead of in the browser.
   const { node } = await client.call("status", { signal });
-  session.note(`The page of the cluster of ${node.name}, until Ctrl-C:\n`);
+  session.note(`Serving the dashboard through ${node.name}, until Ctrl-C:\n`);
   let isFirst = true;
   const onAddress = (url: string) => {
-    if (!isFirst) session.note("A browser has signed in. For one more:\n");
+    if (!isFirst) session.note("A browser has signed in. To sign in another:\n");
     isFirst = false;
     session.print(`${session.output === "json" ? JSON.stringify({ url }) : url}\n`);
   };
@@ -36,7 +36,7 @@ export async function uiWeb(
   };
   const wanted = { transport: client.transport, port, isReadOnly: flags.readOnly === true };
   await using _ = await startRelay({ ...wanted, onAddress, onRefused }).catch((error: unknown) => {
-    const why = { EADDRINUSE: "is in use", EACCES: "is for root" }[codeOf(error) ?? ""];
+    const why = { EADDRINUSE: "is in use", EACCES: "requires root" }[codeOf(error) ?? ""];
     if (why === undefined) throw error;
     throw new CliError("usage", `--port: ${port} ${why}. Name another, or leave --port out`);
   });
@@ -44,13 +44,13 @@ export async function uiWeb(
 }
 
 function portOf({ web, port = "0" }: WebFlags, place: readonly string[]): number {
-  if (!web) throw new CliError("usage", "--port is that of the page: add --web");
+  if (!web) throw new CliError("usage", "--port applies to the dashboard: add --web");
   if (place.length > 0) {
     throw new CliError(
       "usage",
-      `The page begins at its overview: leave "${place.join(" ")}" out, and type it there after a colon`,
+      `The dashboard opens on its overview: leave "${place.join(" ")}" out, and type it there after a colon`,
     );
   }
   if (/^\d{1,5}$/.test(port) && Number(port) <= 65_535) return Number(port);
-  throw new CliError("usage", `--port: "${port}" is no port. Write a number up to 65535`);
+  throw new CliError("usage", `--port: invalid port "${port}". Write a number up to 65535`);
 }

@@ -7,7 +7,7 @@ import { CliError } from "../../session/cli-error.ts";
 import type { Session } from "../../session/session.ts";
 import { type Asked, typedHere } from "../../session/typed-here.ts";
 
-/** `skein ui [PLACE]` */
+/** `skein ui [SCREEN]`: runs the terminal UI. */
 export async function ui(
   session: Session,
   place: readonly string[],
@@ -16,7 +16,7 @@ export async function ui(
   if (!isatty(0) || !isatty(1) || session.environment["TERM"] === "dumb") {
     throw new CliError(
       "usage",
-      "There is no terminal here to draw on; over SSH, ask for one with -t. For the same in text: skein status",
+      "The terminal UI needs a terminal; over SSH, request one with -t. For text output: skein status",
     );
   }
   const { client, namespace } = session;
@@ -38,7 +38,7 @@ export async function ui(
   if (endedBy !== undefined) session.setExitCode(128 + constants.signals[endedBy]);
 }
 
-/** What `inspect`, `why --at` or `doctor` would print. */
+/** Captures the output of `inspect`, `why --at` or `doctor`. */
 async function printedBy(report: Report, outer: Session): Promise<string> {
   let printed = "";
   const print = (text: string) => {

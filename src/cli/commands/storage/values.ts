@@ -1,3 +1,5 @@
+// Implements `skein secret` and `skein config-file`, which manage versioned secrets and configs.
+
 import { isUtf8 } from "node:buffer";
 import { buffer } from "node:stream/consumers";
 import type { ValueView } from "../../../api/contract/index.ts";
@@ -19,13 +21,13 @@ type SetOptions = {
   readonly file: string | undefined;
   readonly label?: readonly string[];
   readonly templateDriver?: string;
-  /** `create`: a script that makes a password anew each time relies on the refusal. */
+  /** Set by `create`. Scripts that generate a password on every run rely on the rejection. */
   readonly onlyNew?: boolean;
   readonly dryRun?: boolean;
   readonly detach?: boolean;
 };
 
-/** `skein secret|config-file set`. The value is no argument: everybody would read it in `ps`. */
+/** `skein secret|config-file set`. The content is never an argument, where `ps` would show it. */
 export async function setValue(
   session: Session,
   { kind, name }: ValueName,
@@ -43,16 +45,16 @@ export async function setValue(
   const reading = { what: `the ${it}`, maxBytes: maxValueBytes[kind] };
   const bytes = await readValueBytes(session, file, reading);
   const data = bytes.toString("base64");
-  // The command before the pipe has failed, most likely; all users would be rolled to nothing.
+  // The command before the pipe probably failed. Do not roll out an empty value.
   if (file === "-" && data === "") {
-    throw new CliError("usage", `Nothing came in for the ${it}. To empty it, name /dev/null.`);
+    throw new CliError("usage", `Standard input for the ${it} is empty. To store an empty value, name /dev/null.`);
   }
   const { client, signal } = session;
   const known = await valuesOf(session, kind);
   if (options.onlyNew && known.some((each) => each.name === name)) {
     throw new CliError(
       "conflict",
-      `The ${it} exists already. To change it, type set in place of create.`,
+      `The ${it} already exists. To change it, use set instead of create.`,
     );
   }
   const value = { kind, name: options.onlyNew ? name : await nameToFill(session, name, known) };
@@ -64,7 +66,7 @@ export async function setValue(
   const stored = await client.call("putValue", { params: value, body, signal });
   show(session, stored, ({ version, isNew, changes }) =>
     [
-      `${kind} ${value.name}: version ${version}${isNew ? "" : " holds that already"}\n`,
+      `${kind} ${value.name}: version ${version}${isNew ? "" : " (unchanged)"}\n`,
       changes.length > 0 ? describeChanges(stored, false) : "",
       dryRun ? "nothing was changed (dry run)\n" : "",
     ].join(""),
@@ -78,7 +80,7 @@ export async function setValue(
   if (!dryRun && !detach) await followNamespaces(session, stored.changes);
 }
 
-/** Half of a certificate is stored like any secret, and not served before the other half fits. */
+/** Notes that a certificate or key is served only once its counterpart matches. */
 async function noteCertificate({ client, signal, note }: Session, name: string): Promise<void> {
   const { certificateSecretsOf } = await import("../../../model/spec/index.ts");
   const rule = (await client.call("listServices", { signal }))
@@ -86,7 +88,7 @@ async function noteCertificate({ client, signal, note }: Session, name: string):
     .find((each) => certificateSecretsOf(each).includes(name));
   if (rule === undefined) return;
   const other = certificateSecretsOf(rule).find((each) => each !== name);
-  const fitting = other === undefined ? "it is valid" : `it is valid and fits the secret ${other}`;
+  const fitting = other === undefined ? "it is valid" : `it is valid and matches the secret ${other}`;
   note(`notice: ${rule.host} is served with it only if ${fitting}. See: skein certificate ls\n`);
 }
 
@@ -132,18 +134,18 @@ export async function inspectValue(
     if (session.output === "json")
       session.print(`${JSON.stringify({ data: data.toString("base64") })}\n`);
     else if (isUtf8(data)) session.print(data.toString(), { asItStands: true });
-    else throw new CliError("usage", `The config ${value.name} is no text. For base64, add --json`);
+    else throw new CliError("usage", `The config ${value.name} is not text. For base64, add --json`);
     return;
   }
   const rows = [
-    ["version", `${shown?.version} (${shown?.state}), of ${shown?.createdAt}`],
+    ["version", `${shown?.version} (${shown?.state}), created ${shown?.createdAt}`],
     ...(shown?.piece
       ? [["content", `${formatBytes(shown.piece.size)}, ${shown.piece.digest}`]]
       : []),
     ...(shown?.isTemplate ? [["template", "golang"]] : []),
     ["labels", listed(Object.entries(view.labels).map((pair) => pair.join("=")))],
     ["used by", listed(view.usedBy)],
-    ["stays", view.goesWithUsers ? "as long as its users" : "until it is removed"],
+    ["stays", view.goesWithUsers ? "while services use it" : "until it is removed"],
   ];
   show(session, view, () => table([view.kind, view.name], rows));
 }
@@ -168,7 +170,7 @@ export async function removeValues(
   const known = await valuesOf(session, kind);
   const names = await Promise.all(texts.map((text) => nameInProject(session, text, known)));
   const removed = [...new Set(names)];
-  await confirmHarm(session, flags, "deletes for good", () =>
+  await confirmHarm(session, flags, "permanently deletes", () =>
     known
       .filter(({ name }) => removed.includes(name))
       .map(({ name }) => `${kind} ${name}, with all its versions`),

@@ -1,3 +1,5 @@
+// Implements `skein volume copy`, `export` and `import`.
+
 import { hash } from "node:crypto";
 import { createReadStream } from "node:fs";
 import { resolve } from "node:path";
@@ -41,8 +43,8 @@ export async function copyVolume(
   const { client, signal } = session;
   const volume = await nameInProject(session, text, await knownVolumes(session));
   if (replace)
-    await confirmHarm(session, { yes }, "deletes for good", () => [
-      `what volume ${volume} holds on ${to}`,
+    await confirmHarm(session, { yes }, "permanently deletes", () => [
+      `the content of volume ${volume} on ${to}`,
     ]);
   const stream = client.stream("copyVolume", {
     params: { volume },
@@ -55,17 +57,17 @@ export async function copyVolume(
   show(
     session,
     { volumes, from: node, to, services },
-    () => `copied ${volumes.join(", ")} to ${to}, and checked\n`,
+    () => `copied ${volumes.join(", ")} to ${to} and verified the copy\n`,
   );
   session.note(
     services.length === 0
-      ? `the original stays on ${node}; no task used it there, so none has moved. What is in use: skein volume ls\n`
+      ? `the original stays on ${node}; no task used it there, so none was moved. To see which copy is in use: skein volume ls\n`
       : `the original stays on ${node}. To delete it: skein volume rm ${volumes.join(" ")} --node ${node}\n`,
   );
   if (!detach) await untilRunning(session, services);
 }
 
-/** `skein volume export VOLUME FILE`: the file is there only once it is whole. */
+/** `skein volume export VOLUME FILE`. The file appears only once it is complete. */
 export async function exportVolume(
   session: Session,
   text: string,
@@ -91,25 +93,25 @@ export async function exportVolume(
       if (step === "stopping") stopped = services;
       if (step !== "done" || services.length === 0) continue;
       session.note(
-        `warning: ${services.join(", ")} ran meanwhile, so the files may not be of one moment. For a database, add --stop\n`,
+        `warning: ${services.join(", ")} ran during the export, so the files may be inconsistent. For a database, add --stop\n`,
       );
     }
   }
   await saveArchive(session, archive(), { file, isPacked: /\.t?gz$/.test(file) });
   if (file === "-") {
-    // Progress would go where the archive goes.
+    // The archive occupies stdout, so do not print rollout progress.
     if (stopped.length > 0) noteRestart(session, stopped.join(", "));
     return;
   }
   show(
     session,
     { volume, file, bytes: size },
-    () => `exported ${volume} of ${source} (${formatBytes(size)}) to ${file}\n`,
+    () => `exported ${volume} from ${source} (${formatBytes(size)}) to ${file}\n`,
   );
   if (!detach) await untilRunning(session, stopped);
 }
 
-/** `skein volume import VOLUME FILE`: nothing stops before all of the file is uploaded. */
+/** `skein volume import VOLUME FILE`. No task is stopped until the upload is complete. */
 export async function importVolume(
   session: Session,
   text: string,
@@ -118,13 +120,13 @@ export async function importVolume(
 ): Promise<void> {
   const { client, signal } = session;
   const known = await knownVolumes(session);
-  // Who replaces means one that is there.
+  // --replace refers to an existing volume.
   const volume = replace
     ? await nameInProject(session, text, known)
     : await nameToFill(session, text, known, { yes });
   if (replace)
-    await confirmHarm(session, { yes }, "deletes for good", () => [
-      `what volume ${volume} holds now, for every replica that uses it; its tasks stop until ${file} is in it`,
+    await confirmHarm(session, { yes }, "permanently deletes", () => [
+      `the current content of volume ${volume}, for every replica that uses it; its tasks stop until ${file} is imported`,
     ]);
   const tell = progressLines(session);
   const pieces: Piece[] = [];
@@ -135,7 +137,7 @@ export async function importVolume(
     pieces.push(piece);
     size += piece.size;
     tell(`uploading ${file}`, `: ${formatBytes(size)}`);
-    // To be asked for keeps the first ones from being cleaned up during a long upload.
+    // Querying the earlier blobs keeps them from being garbage-collected during a long upload.
     await client.call("missingContent", {
       body: { digests: pieces.map(({ digest }) => digest) },
       signal,
@@ -158,7 +160,7 @@ export async function importVolume(
   if (!detach) await untilRunning(session, services);
 }
 
-/** By what is in it, as a pipe has no name. */
+/** Reads a tar archive. Gzip is detected from the content, since a pipe has no extension. */
 async function* unpacked(
   { workingDirectory, signal }: Session,
   file: string,
@@ -176,19 +178,21 @@ async function* unpacked(
     }
     if (first[0] === 0x1f && first[1] === 0x8b) yield* gunzipped(all());
     else if (first.toString("latin1", 257, 262) === "ustar") yield* all();
-    else throw new Error("it is no tar archive, plain or gzip");
+    else throw new Error("it is not a tar archive, plain or gzip");
   } catch (error) {
-    throw new CliError("usage", `${file} cannot be read: ${messageOf(error)}`);
+    throw new CliError("usage", `Cannot read ${file}: ${messageOf(error)}`);
   }
 }
 
 function gunzipped(packed: AsyncIterable<Uint8Array>): AsyncIterable<Uint8Array> {
   const gunzip = createGunzip();
-  pipeline(packed, gunzip).catch(() => undefined); // Its reader gets the failure.
+  pipeline(packed, gunzip).catch(() => undefined); // The reader receives the error.
   return gunzip;
 }
 
-/** Tells of the steps, and of what becomes of stopped tasks where they break off. */
+/**
+ * Prints progress for each step. If the stream breaks, notes that stopped services will restart.
+ */
 async function* followed(
   session: Session,
   steps: AsyncIterable<VolumeStep>,
@@ -217,14 +221,14 @@ async function* followed(
     if (!isDone && stopped !== "") noteRestart(session, stopped);
   }
   if (!isDone)
-    throw new CliError("unreachable", "The daemon went away before the end. See: skein volume ls");
+    throw new CliError("unreachable", "The connection to the daemon was lost during the transfer. See: skein volume ls");
 }
 
 function noteRestart({ note }: Session, services: string): void {
-  note(`the cluster starts ${services} again by itself. See: skein ps\n`);
+  note(`the cluster restarts ${services} automatically. See: skein ps\n`);
 }
 
-/** A line when something begins, and now and then how far it is. */
+/** Returns a reporter that prints each new step at once and throttles its progress updates. */
 function progressLines({ note, now }: Session): (what: string, howFar?: string) => void {
   let last = { what: "", howFar: "", atMs: 0 };
   return (what, howFar = "") => {

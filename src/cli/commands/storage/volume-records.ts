@@ -1,3 +1,5 @@
+// Implements `skein volume locations`, `reset` and `adopt`, which manage storage records.
+
 import type { StorageRecordView } from "../../../api/contract/storage/records.ts";
 import { table } from "../../output/table.ts";
 import { nameInProject } from "../../session/bare-names.ts";

@@ -1,3 +1,5 @@
+// Implements `skein volume ls`, `inspect`, `rm` and `prune`.
+
 import type { VolumeList, VolumeView } from "../../../api/contract/index.ts";
 import { planPrune, removalRefusal, usersOf } from "../../../features/volumes/deletion.ts";
 import { formatBytes } from "../../../lib/units.ts";
@@ -40,7 +42,7 @@ export async function inspectVolume(session: Session, text: string, where: Where
   show(session, views, () => views.map(describe).join("\n"));
 }
 
-/** `skein volume rm VOLUME …`: none of them where one is used. */
+/** `skein volume rm VOLUME …`. Removes nothing if any of them is in use. */
 export async function removeVolumes(
   session: Session,
   texts: readonly string[],
@@ -75,12 +77,12 @@ export async function pruneVolumes(session: Session, flags: Where & YesFlag): Pr
   if (flags.yes || isAsked) return await remove(session, views, flags);
   show(session, views, volumeTable);
   const how = planPrune(all, { isUnattended: true }).deleted.some(isChosen)
-    ? "those that are unused, with their data, add --yes"
+    ? "the unused volumes and their data, add --yes"
     : byName;
   session.note(`nothing was removed. To delete ${how}\n`);
 }
 
-function notFound(volume: string, { node = "any machine" }: Where): CliError {
+function notFound(volume: string, { node = "any node" }: Where): CliError {
   return new CliError(
     "not_found",
     `There is no volume "${volume}" on ${node}. See: skein volume ls`,
@@ -93,7 +95,7 @@ function noteLeft(session: Session, views: readonly VolumeView[]): void {
     .map(({ name, node }) => `To save it: ${saveCommand(session, name, node)}\n`);
   if (saving.length === 0) return;
   session.note(
-    `notice: a volume that is left is the original of a copy, or of a machine that was given up and has returned. The latter may hold data that the one in use lacks.\n${saving.join("")}`,
+    `notice: a volume with status left is the original of a copy, or is on a node that was marked failed and has returned. The latter may hold data that the copy in use lacks.\n${saving.join("")}`,
   );
 }
 
@@ -102,10 +104,10 @@ async function remove(
   views: readonly VolumeView[],
   flags: YesFlag,
 ): Promise<void> {
-  await confirmHarm(session, flags, "deletes for good", () =>
+  await confirmHarm(session, flags, "permanently deletes", () =>
     views.map(
       ({ name, node, isSynced }) =>
-        `the data of volume ${name} on ${node}${isSynced ? ", with all that was written to its synced folder" : ""}`,
+        `the data of volume ${name} on ${node}${isSynced ? ", including everything written to its synced folder" : ""}`,
     ),
   );
   const { client, signal } = session;
@@ -116,7 +118,10 @@ async function remove(
   show(session, views, () => "");
 }
 
-/** What a bare name may stand for. None while a machine is silent: it may have one of just that name. */
+/**
+ * Lists the volumes that a short name may resolve to. Empty if a node is unreachable, since it may
+ * have a volume with exactly that name.
+ */
 export async function knownVolumes(session: Session): Promise<readonly VolumeView[]> {
   if ((await session.project?.()) === undefined) return [];
   const list = await session.client.call("listVolumes", { signal: session.signal });
@@ -148,7 +153,7 @@ async function nodeNameOf(
 
 function answered(session: Session, list: VolumeList): readonly VolumeView[] {
   for (const { node, message } of list.unanswered)
-    session.note(`warning: without the volumes of ${node}: ${message}\n`);
+    session.note(`warning: the volumes of ${node} are not listed: ${message}\n`);
   return withLost(list);
 }
 
@@ -156,7 +161,7 @@ function withLost({ volumes, lost = [] }: VolumeList): readonly VolumeView[] {
   return [...volumes, ...lost];
 }
 
-/** By its label, not its name: `shop_old_data` may be of `shop` or of `shop_old`. */
+/** Decides by label, not by name: `shop_old_data` may belong to `shop` or to `shop_old`. */
 function isInNamespace({ namespace }: Session, { services, labels }: VolumeView): boolean {
   if (namespace === undefined || labels["skein.namespace"] === namespace) return true;
   return [...services, labels["skein.service"]].some((key) => key?.startsWith(`${namespace}/`));

@@ -1,3 +1,5 @@
+// Implements `skein cp`, which copies files between this host and a task's container.
+
 import { lstat, realpath } from "node:fs/promises";
 import { isAbsolute, posix, resolve } from "node:path";
 import { pipeline } from "node:stream/promises";
@@ -20,21 +22,21 @@ type Flags = {
   readonly container?: string;
 };
 
-/** `web:/etc/hosts`. */
+/** A path in a task, as in `web:/etc/hosts`. */
 type InTask = { readonly task: string; readonly path: string };
 
-/** `skein cp SERVICE:PATH PATH`, and the other way round. */
+/** `skein cp SERVICE:PATH PATH`, or the reverse. */
 export async function cp(session: Session, from: string, to: string, flags: Flags): Promise<void> {
   const [source, destination] = [inTask(from), inTask(to)];
   const remote = source ?? destination;
   if (remote === undefined || (source && destination) || [from, to, remote.path].includes("")) {
     throw new CliError(
       "usage",
-      `One of "${from}" and "${to}" has to be a path in a task, as web:/etc/hosts, and the other one of this machine. Write ./ before a local name with a colon.`,
+      `One of "${from}" and "${to}" must be a path in a task, such as web:/etc/hosts, and the other a local path. Write ./ before a local name with a colon.`,
     );
   }
   if ((from === "-" && isatty(0)) || (to === "-" && isatty(1))) {
-    throw new CliError("usage", "- stands for a tar archive, which is nothing for a terminal.");
+    throw new CliError("usage", "- means a tar archive, which cannot go through a terminal. Redirect it, or name a file.");
   }
   const named = await findNamed(session, remote.task);
   const tasks = await tasksOf(session, named, { orEnded: true });
@@ -55,7 +57,7 @@ export async function cp(session: Session, from: string, to: string, flags: Flag
   if (destination) noteOthers(session, tasks.slice(chosen.length));
 }
 
-/** As Docker tells them apart: what begins like a path is one of this machine. */
+/** Parses `TASK:PATH`. As in Docker, an argument that starts like a path is local. */
 function inTask(text: string): InTask | undefined {
   const colon = text.indexOf(":");
   if (colon < 1 || isAbsolute(text) || text.startsWith(".")) return undefined;
@@ -85,7 +87,7 @@ async function upload(session: Session, files: TaskFiles, copy: Copy): Promise<v
   const to = await files.look(copy.to, { follows: true });
   if (copy.from === "-") {
     requireFolder(to);
-    // A read of it that is under way would keep this command from ending.
+    // A pending read of stdin would keep the process alive.
     return await files.write(to.path, process.stdin).finally(() => process.stdin.destroy());
   }
   const follows = copy.followLink === true || namesFolder(copy.from);
@@ -97,7 +99,7 @@ async function upload(session: Session, files: TaskFiles, copy: Copy): Promise<v
 
 function handling({ note }: Session, { archive = false }: Flags) {
   const onLeftOut = (path: string) =>
-    note(`left out, as it is a device, pipe or socket: ${path}\n`);
+    note(`skipped a device, pipe or socket: ${path}\n`);
   return { keepsOwners: archive, onLeftOut };
 }
 
@@ -115,7 +117,7 @@ async function lookHere(
     return { text, path, kind: stats.isFile() ? "file" : "other" };
   } catch (error) {
     if (codeOf(error) !== "ENOENT") throw error;
-    // A link to nothing, or to a pipe as /dev/stdout is, is not to be replaced by a file.
+    // Never replace a dangling link, or a link to a pipe such as /dev/stdout.
     const isLink = await lstat(typed).then(
       () => true,
       () => false,
@@ -125,7 +127,7 @@ async function lookHere(
 }
 
 function asSource(end: End, typed: string): End & { readonly name: string } {
-  if (end.kind === undefined) throw new CliError("not_found", `There is nothing at ${end.text}`);
+  if (end.kind === undefined) throw new CliError("not_found", `No such file or folder: ${end.text}`);
   if (end.kind === "other")
     throw new CliError("usage", `${end.text} is neither a file nor a folder.`);
   if (namesFolder(typed)) requireFolder(end);
@@ -138,5 +140,5 @@ function requireFolder({ kind, text }: End): void {
 
 function noteOthers({ note }: Session, others: readonly TaskView[]): void {
   if (others.length === 0) return;
-  note(`not copied to ${counted(others.length, "other task")} of the service: --all does that\n`);
+  note(`not copied to ${counted(others.length, "other task")} of the service: add --all to include them\n`);
 }

@@ -6,7 +6,7 @@ import { findNamed, taskOf } from "../../session/find-task.ts";
 import type { Session } from "../../session/session.ts";
 import { variablesOf } from "../../session/variables.ts";
 
-/** `skein exec [-it] SERVICE[/TASK] CMD...` */
+/** `skein exec [-it] SERVICE[/TASK] CMD...`: runs a command in a task on any node. */
 export async function exec(
   session: Session,
   name: string,
@@ -52,7 +52,7 @@ export async function exec(
   });
 }
 
-/** A plain process cannot be given one, which is an error only for who has asked for it. */
+/** The process runtime has no TTYs. That is an error only if the user requested one. */
 async function hasTerminals({ client, signal }: Session, { nodeId }: TaskView): Promise<boolean> {
   const { runtime } = await client.call("getNode", { params: { node: nodeId }, signal });
   return runtime.split(" ")[0] !== "process";

@@ -1,3 +1,5 @@
+// Implements `skein job` and `skein cron`: lists jobs, starts runs and suspends schedules.
+
 import type { JobView, RunView, ServiceView } from "../../../api/contract/index.ts";
 import { age, table } from "../../output/table.ts";
 import { followRollout } from "../../rollout/follow.ts";
@@ -93,7 +95,7 @@ function runTable(runs: readonly RunView[], nowMs: number): string {
   );
 }
 
-/** `skein job run NAME` and `skein cron trigger NAME`: starts a run now and follows it to its end. */
+/** `skein job run NAME` and `skein cron trigger NAME`: starts a run and waits for it. */
 export async function triggerJob(
   session: Session,
   name: string,
@@ -105,7 +107,7 @@ export async function triggerJob(
     const key = `${namespace}/${service.name}`;
     const what = `Service ${key} has no schedule (x-schedule).`;
     const isUnderWay = service.job.runs.some(({ state }) => state === "active");
-    const instead = isUnderWay ? "It runs now." : `To start it now: skein job run ${key}`;
+    const instead = isUnderWay ? "It is running now." : `To start it now: skein job run ${key}`;
     throw new CliError("usage", `${what} ${instead}`);
   }
   const answer = await session.client.call("triggerJob", {
@@ -140,7 +142,7 @@ export async function suspendSchedule(
 async function findJob(session: Session, name: string): Promise<Job> {
   const service = await findService(session, name);
   if (isJob(service)) return service;
-  throw new CliError("usage", `Service "${name}" is not a job; it runs all the time.`);
+  throw new CliError("usage", `Service "${name}" is not a job; it runs continuously.`);
 }
 
 function isJob(service: ServiceView): service is Job {

@@ -1,3 +1,5 @@
+// Implements `skein once`, which runs a service of the Compose file as a one-off task.
+
 import { randomBytes } from "node:crypto";
 import { relative, resolve } from "node:path";
 import { isatty } from "node:tty";
@@ -46,10 +48,10 @@ type OnceOptions = ManifestFlags &
     readonly entrypoint?: string;
   };
 
-/** Leaves room for what tells one run from another. */
+/** Leaves space for the unique suffix. */
 const maxNameLength = 50;
 
-/** `skein once SERVICE [CMD...]`: what `run` is in Compose. */
+/** `skein once SERVICE [CMD...]`: the equivalent of `docker compose run`. */
 export async function once(
   session: Session,
   text: string,
@@ -67,7 +69,7 @@ export async function once(
   const [own] = namedServices(manifest, [text]);
   if (own === undefined) throw new CliError("failed", "There is nothing to run.");
   const { isInDoubt } = await tellWhereabouts(session, files, manifest);
-  if (isInDoubt) await confirm(session, { yes: options.yes, question: "Run it all the same?" });
+  if (isInDoubt) await confirm(session, { yes: options.yes, question: "Run it anyway?" });
 
   const deployed = await client.call("listServices", { query: { namespace }, signal });
   const needs = needsOf(manifest, options.deps === false ? undefined : own, deployed);
@@ -97,13 +99,13 @@ type Needs = ReturnType<typeof needsOf>;
 
 type Project = { readonly files: ParseManifestOptions; readonly manifest: Manifest };
 
-/** The service and what is missing of its dependencies, with images built and values stored. */
+/** Builds images and stores secrets for the service and its missing dependencies. */
 async function prepared(
   session: Session,
   { files, manifest, own, needs }: Project & { readonly own: ServiceSpec; readonly needs: Needs },
   { build, registryAuth }: OnceOptions,
 ) {
-  // The passwords of its routes are the running service's business.
+  // Drop the routes: their passwords belong to the deployed service.
   const services = manifest.services.map((each) => (each === own ? { ...own, ingress: [] } : each));
   const only = [own, ...needs.missing];
   const how = { isDryRun: false, only, keepsValuesInUse: true, build, registryAuth, files };
@@ -137,7 +139,7 @@ function asAsked(
   };
 }
 
-/** What a service depends on, also by way of others. What is deployed of that is not updated. */
+/** Classifies a service's transitive dependencies. Deployed ones are not updated. */
 function needsOf(
   manifest: Manifest,
   of: ServiceSpec | undefined,
@@ -145,14 +147,14 @@ function needsOf(
 ) {
   const needed = of === undefined ? [] : withDependencies(manifest, [of]).slice(1);
   const isNeeded = (name: string) => needed.some((each) => each.name === name);
-  // A migration counts also where only another service waits for it, which runs on without.
+  // Also wait for a migration that only a dependency waits for, since that may already run.
   const completions = needed
     .flatMap((each) => each.dependsOn ?? [])
     .filter(({ service, condition }) => condition === "completed" && isNeeded(service));
   const all = Map.groupBy([...(of?.dependsOn ?? []), ...completions], ({ service }) => service);
   const dependsOn = [...all.values()].flatMap(([on]) => (on ? { ...on, restart: false } : []));
   const viewOf = (name: string) => deployed.find((each) => each.name === name);
-  // What has not started yet waits in its turn, and may do so for long.
+  // A dependency that has not started waits for its own dependencies, possibly for long.
   const withAwaited = (names: readonly string[], counts: (name: string) => boolean) => {
     const found = new Set(names.filter(counts));
     for (const name of found) {
@@ -174,7 +176,7 @@ function needsOf(
   };
 }
 
-/** Until then calls may reach the former version, and a test would pass on that. */
+/** Waits for rollouts of dependencies. Otherwise a test could pass against the old version. */
 async function untilUpdated(
   session: Session,
   names: ReadonlySet<string>,
@@ -184,7 +186,7 @@ async function untilUpdated(
   }: { readonly namespace: string; readonly deployed: readonly ServiceView[] },
 ): Promise<void> {
   if (names.size === 0) return;
-  // An earlier roll-back of what they wait for is no failure of these updates.
+  // An earlier rollback of a dependency is not a failure of these rollouts.
   const changes = deployed
     .filter(({ rollout }) => rollout === "rolled_back")
     .map(({ name }) => ({ namespace, name, action: "none" as const, details: [] }));
@@ -204,7 +206,7 @@ async function submitWith(
   services: ServiceSpec[],
   { stopped, missing }: Needs,
 ): Promise<void> {
-  // Nobody waits for it any more when there is a quorum again.
+  // Do not queue: the client would be gone when the quorum returns.
   const query = { queue: "false" } as const;
   for (const { namespace, name } of stopped) {
     const params = { namespace, name };
@@ -217,7 +219,9 @@ async function submitWith(
     note(`starting ${namespace}/${name}, which it depends on\n`);
 }
 
-/** As in Compose it starts once they have started, though they may die right after. */
+/**
+ * Reports failing dependencies. As in Compose, the one-off starts even if they crash right after.
+ */
 async function noteTroubles(
   { client, signal, note }: Session,
   namespace: string,
@@ -228,7 +232,7 @@ async function noteTroubles(
   const services = await client.call("listServices", { query: { namespace }, signal });
   for (const { name, troubles: [first] = [] } of services) {
     if (first === undefined || !names.has(name)) continue;
-    note(`notice: it depends on ${namespace}/${name}, which is not well: ${first.message}\n`);
+    note(`notice: it depends on ${namespace}/${name}, which is failing: ${first.message}\n`);
   }
 }
 
@@ -236,14 +240,14 @@ function uniqueEnd(): string {
   return randomBytes(3).toString("hex");
 }
 
-/** As in Compose: input is passed on, and at a terminal it gets one. */
+/** As in Compose, forwards stdin and allocates a TTY when run from a terminal. */
 function streamsOf({ detach, terminal = true, stdin = true, tty }: OnceOptions) {
   if (detach) return { tty: false, interactive: false };
   if (terminal && tty && stdin) requireTerminal(process);
   return { tty: terminal && (tty ?? [0, 1, 2].every(isatty)), interactive: stdin };
 }
 
-/** What the command line says instead of the file. */
+/** Returns the template fields that the command line overrides. */
 function changesOf(
   session: Session,
   command: readonly string[],
@@ -251,7 +255,7 @@ function changesOf(
 ): Partial<TaskTemplate> {
   const program = entrypoint === undefined ? undefined : splitWords(entrypoint);
   if (entrypoint !== undefined && program === undefined) {
-    throw new CliError("usage", `--entrypoint has a quote that is not closed: ${entrypoint}`);
+    throw new CliError("usage", `--entrypoint has an unclosed quote: ${entrypoint}`);
   }
   return {
     environment: variablesOf(env, session),
@@ -263,7 +267,7 @@ function changesOf(
   };
 }
 
-/** With the profile of the service, and with what `-v` adds to it as one more file would. */
+/** Reads the project with the service's profile enabled. `-v` is merged like an override file. */
 async function readProject(session: Session, text: string, options: OnceOptions): Promise<Project> {
   const service = text.replace(/.*\//, "");
   const files = { ...(await manifestOptions(session, options)), services: [service] };
@@ -283,7 +287,7 @@ async function readProject(session: Session, text: string, options: OnceOptions)
   return { files, manifest: readManifest({ ...session, note: () => undefined }, options, all) };
 }
 
-/** The one of that name, else the main one. */
+/** Selects the named container, or else the main one. */
 function containerOf({ note }: Session, { name, template }: ServiceSpec, text: string) {
   const all = containersOf(template);
   const container =
@@ -298,8 +302,8 @@ function containerOf({ note }: Session, { name, template }: ServiceSpec, text: s
 }
 
 /**
- * Beside the first replica, where that may have written files. The scheduler knows where named
- * volumes lie, but not that a folder of the machine or a delivered one is meant to be the same.
+ * Pins the one-off to the first replica's node if it uses host paths or synced folders. The
+ * scheduler does that itself only for named volumes.
  */
 async function placementOf(
   { client, signal }: Session,

@@ -1,3 +1,5 @@
+// Implements `skein port-forward`, which forwards local TCP ports to a task.
+
 import { once, setMaxListeners } from "node:events";
 import type { Socket } from "node:net";
 import { messageOf } from "../../../lib/index.ts";
@@ -14,9 +16,9 @@ import { exitCode } from "../../session/exit-code.ts";
 import { findTask, splitTaskName } from "../../session/find-task.ts";
 import type { Session } from "../../session/session.ts";
 
-/** Each is a console, of which a daemon serves 256: some are left for other people. */
+/** Each connection uses one of the daemon's 256 exec sessions. Leave some for other clients. */
 const maxConnections = 200;
-/** The same failure is told once in this time. */
+/** A repeated error is printed once per interval. */
 const repeatMs = 5_000;
 
 /** `skein port-forward SERVICE [LOCAL:]REMOTE...`, until Ctrl-C. */
@@ -35,7 +37,7 @@ export async function portForward(
     const key = `${task.namespace}/${task.service}`;
     throw new CliError(
       "conflict",
-      `${task.name} does not run, it is ${task.status}. See: skein ps ${key}`,
+      `${task.name} is not running: it is ${task.status}. See: skein ps ${key}`,
     );
   }
   const isOfService = (await splitTaskName(session, name)).task === undefined;
@@ -46,14 +48,14 @@ export async function portForward(
   using local = new LocalPorts((socket, port) => {
     socket.on("error", () => undefined);
     if (open.size >= maxConnections) {
-      tell(`${maxConnections} connections are open, and one more was refused.`);
+      tell(`Refused a connection: ${maxConnections} are already open.`);
       socket.resetAndDestroy();
       return;
     }
     open.add(socket);
     carry(socket, { target, port, signal })
       .catch((error: unknown) => {
-        // A client that breaks off is no news.
+        // A client that disconnects is not worth reporting.
         if (!socket.destroyed && !signal.aborted) tell(messageOf(error));
         if (!socket.destroyed) socket.resetAndDestroy();
       })
@@ -67,18 +69,18 @@ export async function portForward(
   session.setExitCode(exitCode.interrupted);
 }
 
-/** The daemon would say so only when somebody connects. */
+/** Fails early for a viewer. The daemon would reject it only on the first connection. */
 async function refuseViewer({ client, signal }: Session): Promise<void> {
-  // Whatever else is wrong, the next call tells.
+  // The next request reports any other error.
   const who = await client.call("whoami", { signal }).catch(() => undefined);
   if (who?.role !== "viewer") return;
   throw new CliError(
     "forbidden",
-    "Forwarding a port takes a token of the role deploy or admin; this one's is viewer.",
+    "Port forwarding requires the role deploy or admin; this token has the role viewer.",
   );
 }
 
-/** Until both directions have ended. */
+/** Relays a connection until both directions have ended. */
 async function carry(
   socket: Socket,
   {
@@ -102,7 +104,7 @@ async function carry(
   await Promise.all([receive(), far.send(socket.iterator({ destroyOnReturn: false }))]);
 }
 
-/** In the words of kubectl, which scripts wait for. As JSON one document a line, as it goes on. */
+/** Uses kubectl's wording, which scripts wait for. JSON output is one document per line. */
 function printForwards({ output, print }: Session, forwards: readonly Forward[]): void {
   const lineOf = (forward: Forward) =>
     output === "json"

@@ -10,7 +10,7 @@ import type { Session } from "../../session/session.ts";
 const defaultNamespace = "default";
 const maxNameLength = 50;
 
-/** `skein run [-d] [--rm] [-it] IMAGE [CMD...]` */
+/** `skein run [-d] [--rm] [-it] IMAGE [CMD...]`: runs an image as a one-off task. */
 export async function run(
   session: Session,
   image: string,
@@ -29,7 +29,7 @@ export async function run(
     if (options.registryAuth !== false)
       await handOverLogins(session, { namespace, services: [spec] });
     const body = { services: [spec], dryRun: false, onlyNew: true };
-    // Nobody waits for it any more when there is a quorum again.
+    // Do not queue: the client would be gone when the quorum returns.
     const query = { queue: "false" } as const;
     const { signal } = session;
     const { notices } = await session.client.call("applyServices", { query, body, signal });
@@ -38,7 +38,7 @@ export async function run(
   await launch(session, { namespace, name }, { detach, tty, interactive, rm, submit });
 }
 
-/** The image's own name, as a service can be named. */
+/** Derives a valid service name from the image name. */
 function nameOf(image: string): string {
   const last = image.split("@")[0]?.split("/").at(-1)?.split(":")[0] ?? "";
   const plain = last.toLowerCase().replaceAll(/[^a-z0-9]+/g, "-");

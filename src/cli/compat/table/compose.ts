@@ -1,8 +1,10 @@
+// Compatibility aliases for Docker Compose commands.
+
 import { ofContainers, untilNow } from "../../hints/alike.ts";
 import { near, same, type Tool } from "../../hints/habit.ts";
 
 const removesRunning =
-  "Stopped containers go by themselves. Here rm takes the names of services, and removes also those that run.";
+  "Stopped containers are removed automatically. Here rm takes service names, and also removes running services.";
 
 export const compose: Tool = {
   title: "Docker Compose",
@@ -47,17 +49,17 @@ export const compose: Tool = {
     near(
       "create [SERVICE...]",
       "up --dry-run [SERVICE...]",
-      "Containers are made when they start.",
+      "Containers are created when they start.",
     ),
     near(
       "push [SERVICE...]",
       "up --build [SERVICE...]",
-      "What is built reaches the machines without a registry.",
+      "Built images are distributed to nodes without a registry.",
     ),
     near(
       "watch [SERVICE...]",
       "up --build [SERVICE...]",
-      "Files are not watched: submit them after a change.",
+      "Files are not watched: deploy again after a change.",
     ),
     ...ofContainers,
   ],

@@ -1,9 +1,11 @@
+// Compatibility aliases for Docker CLI commands.
+
 import { byContext, byFile, ofContainers, untilNow } from "../../hints/alike.ts";
 import { near, none, same, type Tool } from "../../hints/habit.ts";
 
-const ofEngine = "That is about the engine of one machine: use docker there.";
-const cleansUp = "Containers go by themselves, and images once no service or rollback needs them.";
-const spreads = "An image reaches the machines without a registry. For a registry, use docker.";
+const ofEngine = "That applies to the engine of one node: use docker there.";
+const cleansUp = "Containers are removed automatically, and images once no service or rollback needs them.";
+const spreads = "Images are distributed to nodes without a registry. To push to a registry, use docker.";
 
 export const docker: Tool = {
   title: "Docker",
@@ -11,7 +13,7 @@ export const docker: Tool = {
   habits: [
     same("run IMAGE [COMMAND...]"),
     same("ps|ls|list", "ps"),
-    near("ps -l", "ps", "There is no list of the latest only."),
+    near("ps -l", "ps", "The list cannot be limited to the latest task."),
     same("logs SERVICE"),
     same("cp FROM TO"),
     same("exec SERVICE COMMAND..."),
@@ -32,7 +34,7 @@ export const docker: Tool = {
     near(
       "login [REGISTRY]",
       "registry login [REGISTRY]",
-      "Docker's logins go along with what you submit. One can also be stored for the whole cluster.",
+      "Your Docker logins are sent with each deployment. A login can also be stored for the whole cluster.",
     ),
     near(
       "logout [REGISTRY]",
@@ -41,12 +43,12 @@ export const docker: Tool = {
     ),
     near("push IMAGE", "image push IMAGE", spreads),
     near("image push IMAGE", "image push IMAGE", spreads),
-    none("pull IMAGE", "Each machine pulls what its tasks need."),
-    none("image pull IMAGE", "Each machine pulls what its tasks need."),
+    none("pull IMAGE", "Each node pulls the images of its tasks."),
+    none("image pull IMAGE", "Each node pulls the images of its tasks."),
     near(
       "build|buildx|builder [ARGS...]",
       "build",
-      "What is built, and its name, stand under `build` and `image` in the Compose file.",
+      "Builds and their names are defined by `build` and `image` in the Compose file.",
     ),
     near("rmi|prune [IMAGE...]", "image prune --dry-run", cleansUp),
     near("image rm|remove IMAGE...", "image prune --dry-run", cleansUp),
@@ -54,12 +56,12 @@ export const docker: Tool = {
     near(
       "system df",
       "image ls",
-      "There is no total. The list of images has their sizes; a volume tells its own when inspected.",
+      "There is no total. The image list shows image sizes; inspect a volume for its size.",
     ),
-    near("volume create [VOLUME]", "volume ls", "A volume is made where a task first needs it."),
+    near("volume create [VOLUME]", "volume ls", "A volume is created on the node where a task first needs it."),
     none(
       "network [ARGS...]",
-      "Networks are made by `networks` in the Compose file. `skein inspect SERVICE` tells those of a service.",
+      "Networks are defined by `networks` in the Compose file. `skein inspect SERVICE` shows those of a service.",
     ),
     near("update|rename ARGS...", "up", byFile),
     same("context ls|list", "ctx ls"),
@@ -71,7 +73,7 @@ export const docker: Tool = {
     near(
       "diff SERVICE",
       "up --dry-run SERVICE",
-      "A container's files are compared by docker, on its machine. Here the Compose file is compared with what runs.",
+      "To compare a container's files, use docker on its node. Skein compares the Compose file with what is deployed.",
     ),
     none("commit|create|export|history|import ARGS...", ofEngine),
     none("load|manifest|plugin|save|search|tag|trust [ARGS...]", ofEngine),

@@ -1,7 +1,7 @@
 import { byHost } from "../../hints/alike.ts";
 import { type FlagHabits, near, none, same } from "../../hints/habit.ts";
 
-const inFile = "That is said in a Compose file, by the key of much the same name.";
+const inFile = "Set this in a Compose file, with the key of a similar name.";
 const noTraffic = "Ports and names stay with the service: a one-off gets none of its traffic.";
 const lists = [
   "ps",
@@ -19,8 +19,8 @@ const lists = [
 const listsBut = (...others: readonly string[]) => lists.filter((list) => !others.includes(list));
 
 /**
- * An empty right side: the flag is left out. A flag that our command has keeps its meaning, except
- * with a value that is spelt out here.
+ * Compatibility aliases for flags. An empty replacement drops the flag. A native flag keeps its
+ * meaning, except with a literal value listed here.
  */
 export const flagHabits: readonly FlagHabits[] = [
   {
@@ -29,7 +29,7 @@ export const flagHabits: readonly FlagHabits[] = [
       same("-c|--compose-file|--filename=FILE", "-f FILE"),
       none(
         "-k|--kustomize=DIR",
-        "Compose files are laid over each other by giving -f several times.",
+        "To merge Compose files, give -f several times.",
       ),
     ],
   },
@@ -42,36 +42,36 @@ export const flagHabits: readonly FlagHabits[] = [
       near(
         "--resolve-image=never",
         "",
-        "A tag is pinned to the image that it means now, wherever that can be found out.",
+        "A tag is pinned to its current digest whenever that can be resolved.",
       ),
       same("--dry-run=client|server", "--dry-run"),
       same("--quiet-pull|--quiet-build|--no-log-prefix", ""),
-      near("--no-start", "--dry-run", "Containers are made when they start."),
+      near("--no-start", "--dry-run", "Containers are created when they start."),
       near(
         "--no-recreate|--always-recreate-deps",
         "",
-        "What has changed is replaced, and nothing else.",
+        "Only changed services are replaced.",
       ),
       near(
         "-V|--renew-anon-volumes",
         "--force-recreate",
-        "Volumes without a name are not renewed: new containers keep them.",
+        "Anonymous volumes are not renewed: new containers keep them.",
       ),
-      near("-w|--watch", "--build", "Files are not watched: submit them after a change."),
+      near("-w|--watch", "--build", "Files are not watched: deploy again after a change."),
       near(
         "--abort-on-container-exit|--abort-on-container-failure|--attach-dependencies",
         "",
-        "It returns once the services run, and they go on without it.",
+        "The command returns once the services run, and they keep running.",
       ),
-      none("--exit-code", "Only plan ends with 10 on a change, and that is for the whole file."),
+      none("--exit-code", "Only plan exits with 10 on a change, and it covers the whole file."),
       none(
         "--exit-code-from=SERVICE",
-        "That service needs a profile in the file, such as `profiles: [ci]`, or up keeps it running. Then `skein up --build` deploys the others, and `skein once --build SERVICE` runs it and ends with its status.",
+        "That service needs a profile in the file, such as `profiles: [ci]`, or up keeps it running. Then `skein up --build` deploys the others, and `skein once --build SERVICE` runs it and exits with its status.",
       ),
       near(
         "--attach|--no-attach=SERVICE",
         "",
-        "It returns once the services run, and they go on without it.",
+        "The command returns once the services run, and they keep running.",
       ),
     ],
   },
@@ -81,7 +81,7 @@ export const flagHabits: readonly FlagHabits[] = [
       near(
         "-t|--timeout|--time|--grace-period=N",
         "",
-        "The time to stop is `stop_grace_period` in the Compose file.",
+        "The stop timeout is `stop_grace_period` in the Compose file.",
       ),
     ],
   },
@@ -89,7 +89,7 @@ export const flagHabits: readonly FlagHabits[] = [
     commands: ["down"],
     habits: [
       same("--detach=false", ""),
-      near("--rmi=WHICH", "", "Images go by themselves once no service or rollback needs them."),
+      near("--rmi=WHICH", "", "Images are removed automatically once no service or rollback needs them."),
     ],
   },
   {
@@ -102,7 +102,7 @@ export const flagHabits: readonly FlagHabits[] = [
     commands: ["rm"],
     habits: [
       same("-s|--stop", ""),
-      none("-k|--kustomize=DIR", "What a Compose file has deployed is removed with down."),
+      none("-k|--kustomize=DIR", "To remove what a Compose file deployed, use down."),
       near("-v|--volumes", "", "Volumes stay until they are removed by name."),
     ],
   },
@@ -112,13 +112,13 @@ export const flagHabits: readonly FlagHabits[] = [
       near(
         "-f|--force",
         "",
-        "It covers volumes that have a name too, of all projects and machines, and lists them first.",
+        "This also covers named volumes, in all projects and on all nodes, and lists them first.",
       ),
     ],
   },
   {
     commands: ["image prune", "volume prune"],
-    habits: [none("--filter=WHAT", "There are no filters; what would go is listed first.")],
+    habits: [none("--filter=WHAT", "There are no filters; the items to delete are listed first.")],
   },
   {
     commands: [...listsBut("volume ls"), "image prune", "volume prune"],
@@ -131,12 +131,12 @@ export const flagHabits: readonly FlagHabits[] = [
       near(
         "-f|--filter|--status|--field-selector|--sort-by=WHAT",
         "--json",
-        "Lists are filtered and sorted as JSON, by jq for one.",
+        "To filter or sort a list, process its JSON, for example with jq.",
       ),
-      near("--no-headers|--show-labels", "--json", "Scripts read JSON."),
+      near("--no-headers|--show-labels", "--json", "Use JSON in scripts."),
     ],
   },
-  { commands: listsBut("ps", "ls"), habits: [near("-q|--quiet", "--json", "Scripts read JSON.")] },
+  { commands: listsBut("ps", "ls"), habits: [near("-q|--quiet", "--json", "Use JSON in scripts.")] },
   { commands: ["ps", "ls"], habits: [same("-o|--output=name", "-q")] },
   {
     commands: ["top"],
@@ -146,7 +146,7 @@ export const flagHabits: readonly FlagHabits[] = [
       same("--sort-by=memory", "--sort memory"),
       same("-a|--all|--show-capacity", ""),
       near("--containers", "", "The containers of a pod are shown together."),
-      near("--no-headers", "--json", "Scripts read JSON."),
+      near("--no-headers", "--json", "Use JSON in scripts."),
     ],
   },
   {
@@ -158,7 +158,7 @@ export const flagHabits: readonly FlagHabits[] = [
       near(
         "--previous",
         "",
-        "A container that is started again keeps what it printed. Of tasks that are gone, as after a roll-back, `events` has the last words.",
+        "A restarted container keeps its earlier output. For removed tasks, as after a rollback, `events` shows the last output.",
       ),
       near("--stderr|--stdout", "--json", "In JSON each line names its stream."),
       near("--details", "", "Lines carry no labels and no variables."),
@@ -173,7 +173,7 @@ export const flagHabits: readonly FlagHabits[] = [
       near(
         "--sort-by|--filter|--field-selector|--until=WHAT",
         "",
-        "Events come in the order of time, and are chosen by name, --type, --reason and --since.",
+        "Events are sorted by time, and filtered by name, --type, --reason and --since.",
       ),
     ],
   },
@@ -187,7 +187,7 @@ export const flagHabits: readonly FlagHabits[] = [
       near(
         "-d|--detach|--privileged",
         "",
-        "A command runs with this terminal, and with the rights of its container.",
+        "A command runs attached to this terminal, with the privileges of its container.",
       ),
     ],
   },
@@ -198,7 +198,7 @@ export const flagHabits: readonly FlagHabits[] = [
       same("--restart=Never", ""),
       none(
         "-T|--no-deps|--service-ports|--build",
-        "Here run takes an image. A service of the file is run by once.",
+        "Here run takes an image. To run a service of the file, use once.",
       ),
       none("-P|--publish-all", "Name each port with -p."),
       none(
@@ -211,7 +211,7 @@ export const flagHabits: readonly FlagHabits[] = [
         inFile,
       ),
       none("--hostname|--add-host|--dns|--link|--network-alias|--expose=VALUE", inFile),
-      none("--ip=ADDRESS", "No container gets an address of one's choice: call it by its name."),
+      none("--ip=ADDRESS", "A container's address cannot be chosen: connect to it by name."),
       none(
         "--mount|--tmpfs|--volumes-from|--shm-size|--ulimit|--sysctl|--pids-limit=VALUE",
         inFile,
@@ -230,7 +230,7 @@ export const flagHabits: readonly FlagHabits[] = [
       same("--no-tty|--no-TTY", "-T"),
       near("-p|--publish=PORT", "", noTraffic),
       near("-P|--service-ports|--use-aliases", "", noTraffic),
-      near("--remove-orphans", "", "Give that to up or down."),
+      near("--remove-orphans", "", "Use this flag with up or down."),
       none("-l|--label|--pull|--cap-add|--cap-drop|--env-from-file=VALUE", inFile),
     ],
   },
@@ -238,10 +238,10 @@ export const flagHabits: readonly FlagHabits[] = [
     commands: ["build"],
     habits: [
       same("--parallel|--force-rm", ""),
-      near("--push", "", "What is built reaches the machines without a registry."),
+      near("--push", "", "Built images are distributed to nodes without a registry."),
       none(
         "-t|--tag|--target|--platform=VALUE",
-        "What is built, and its name, stand under `build` and `image` in the Compose file.",
+        "Builds and their names are defined by `build` and `image` in the Compose file.",
       ),
     ],
   },
@@ -251,7 +251,7 @@ export const flagHabits: readonly FlagHabits[] = [
       near(
         "--volumes|--profiles|--networks|--no-interpolate",
         "",
-        "The project is shown whole, as it would be submitted.",
+        "The whole project is shown, as it would be deployed.",
       ),
     ],
   },
@@ -270,7 +270,7 @@ export const flagHabits: readonly FlagHabits[] = [
   {
     commands: ["plan"],
     habits: [
-      none("--remove-orphans|--prune", "What that would remove, up shows with --dry-run."),
+      none("--remove-orphans|--prune", "To preview the removals, use up with --dry-run."),
       none("--build", "A plan compares images as they were last built. Run `skein build` first."),
     ],
   },
@@ -279,8 +279,8 @@ export const flagHabits: readonly FlagHabits[] = [
     habits: [
       same("-w|--watch", ""),
       same("--timeout=TIME", "--wait TIME"),
-      none("--watch=false", "It always waits. For how things stand now, take inspect."),
-      none("--revision=N", "It follows the newest revision, and fails if another takes its place."),
+      none("--watch=false", "It always waits. For the current status, use inspect."),
+      none("--revision=N", "It follows the newest revision, and fails if another supersedes it."),
     ],
   },
   {
@@ -298,8 +298,8 @@ export const flagHabits: readonly FlagHabits[] = [
   {
     commands: ["node drain"],
     habits: [
-      near("--force", "", "Tasks are always moved as an update moves them."),
-      none("--dry-run", "Where its tasks would go, plan shows with --kill and the machine's name."),
+      near("--force", "", "Tasks are always moved as in a rolling update."),
+      none("--dry-run", "To preview where its tasks would go, use plan with --kill and the node's name."),
     ],
   },
   {
@@ -310,7 +310,7 @@ export const flagHabits: readonly FlagHabits[] = [
   },
   {
     commands: ["restart", "rm"],
-    habits: [none("-A|--all-namespaces", "That is done in one namespace at a time.")],
+    habits: [none("-A|--all-namespaces", "This works on one namespace at a time.")],
   },
   { commands: ["node label"], habits: [same("--overwrite", "")] },
   {
@@ -319,13 +319,13 @@ export const flagHabits: readonly FlagHabits[] = [
       near(
         "-p|--password=PASSWORD",
         "--password-stdin",
-        "Every user of the machine can read a command's arguments.",
+        "Every user of the host can read a command's arguments.",
       ),
     ],
   },
   {
     commands: ["version"],
-    habits: [same("--client", ""), near("--short", "--json", "Scripts read JSON.")],
+    habits: [same("--client", ""), near("--short", "--json", "Use JSON in scripts.")],
   },
   {
     habits: [
@@ -341,10 +341,10 @@ export const flagHabits: readonly FlagHabits[] = [
       ),
       none(
         "--dry-run",
-        "This command cannot be tried out. What deletes services or data asks first, on a terminal.",
+        "This command has no dry run. On a terminal, commands that delete services or data ask first.",
       ),
       none("-l|--selector=LABEL", "Services are chosen by name or by namespace, not by label."),
-      none("-c=CONTEXT", "Where it means Docker's context, write --context."),
+      none("-c=CONTEXT", "For Docker's context flag, write --context."),
       none("-H|--kubeconfig|--server|--address=WHERE", byHost),
       none(
         "--project-directory=DIR",

@@ -1,3 +1,5 @@
+// Compatibility aliases for kubectl commands.
+
 import {
   attaching,
   byContext,
@@ -20,7 +22,7 @@ const secrets = "secret|secrets";
 const configs = "configmap|configmaps|cm";
 const volumes = "pvc|pv|persistentvolumeclaims|persistentvolumes|volumes";
 
-const waits = "What changes a service waits for it. After -d, rollout status does, also for a job.";
+const waits = "Commands that change a service wait for it. After -d, use rollout status, also for a job.";
 const oneValue = "It holds one value, which comes from a file or standard input.";
 
 export const kubectl: Tool = {
@@ -32,7 +34,7 @@ export const kubectl: Tool = {
     near(
       "create|replace -f|--filename=FILE",
       "up -f FILE",
-      "One command makes and changes services, from a Compose file.",
+      "One command creates and updates services, from a Compose file.",
     ),
     same(`get ${pods} SERVICE.N`, "inspect SERVICE.N"),
     same(`get ${pods}|tasks [SERVICE...]`, "ps [SERVICE...]"),
@@ -73,11 +75,11 @@ export const kubectl: Tool = {
     same(`rollout pause [${workloads}] SERVICE`, "rollout pause SERVICE"),
     same(`rollout resume [${workloads}] SERVICE`, "rollout resume SERVICE"),
     same(`rollout status [${workloads}] SERVICE`, "rollout status SERVICE"),
-    near("rollout promote SERVICE", "rollout resume SERVICE", "A canary that waits is let go on."),
+    near("rollout promote SERVICE", "rollout resume SERVICE", "This continues a paused canary."),
     near(
       "rollout abort SERVICE",
       "rollback --unless-undone SERVICE",
-      "An update is ended by going back.",
+      "An update is aborted by rolling back.",
     ),
     near(`wait --for=condition=available ${workloads} SERVICE`, "rollout status SERVICE", untilUp),
     near(`wait --for=condition=complete ${jobs} SERVICE`, "rollout status SERVICE", untilUp),
@@ -90,15 +92,15 @@ export const kubectl: Tool = {
     near(
       `delete ${services} SERVICE...`,
       "rm SERVICE...",
-      "A service goes together with its containers.",
+      "Removing a service also removes its containers.",
     ),
     none(
       `delete ${workloads}|${services}|all --all`,
-      "All services of a namespace go with: `skein down -n NAMESPACE`",
+      "Remove all services of a namespace with: `skein down -n NAMESPACE`",
     ),
     none(
       `delete ${secrets}|${configs}|${volumes}|${jobs}|${cronJobs}|${nodes}|${namespaces} --all`,
-      "These are removed by their names only.",
+      "These can only be removed by name.",
     ),
     near(`delete ${pods} --all`, "restart", wholeService),
     none(`delete ${pods}`, wholeService),
@@ -107,40 +109,40 @@ export const kubectl: Tool = {
     near(
       `delete ${volumes} VOLUME...`,
       "volume rm VOLUME...",
-      "A volume goes together with its data.",
+      "Removing a volume deletes its data.",
     ),
     near(
       `delete ${nodes} NODE...`,
       "node rm NODE...",
-      "A machine that is removed returns only by joining with a token.",
+      "A removed node can return only by joining with a token.",
     ),
-    near("delete SERVICE", "rm SERVICE", "A service goes together with its containers."),
+    near("delete SERVICE", "rm SERVICE", "Removing a service also removes its containers."),
     same("drain NODE", "node drain NODE"),
     same("[node] uncordon NODE", "node resume NODE"),
     near("[node] cordon NODE", "node drain NODE", noCordon),
     same(`label ${nodes} NODE LABEL...`, "node label NODE LABEL..."),
     none(
       "taint [ARGS...]",
-      "Label the machine, and keep services off it by `deploy.placement.constraints`.",
+      "Label the node, and keep services off it with `deploy.placement.constraints`.",
     ),
     same(`top ${nodes} [NODE]`, "top --once nodes [NODE]"),
     same(`top ${pods} [SERVICE]`, "top --once tasks [SERVICE]"),
     near(
       "run NAME --image=IMAGE [ARGS...]",
       "run --name NAME IMAGE [ARGS...]",
-      "An image runs once, with this terminal unless -d is given.",
+      "The image runs once, attached to this terminal unless -d is given.",
     ),
     same("create job [NAME] --from=cronjob/JOB", "cron trigger JOB"),
     same("create job [NAME] --from=job/JOB", "job run JOB"),
     near(
       `create ${namespaces} NAME`,
       "ns ls",
-      "A namespace is there once something runs in it, by a file's `name` or by `-n`.",
+      "A namespace is created by deploying to it, with a file's `name` or with `-n`.",
     ),
     near(
       "create secret docker-registry [ARGS...]",
       "registry login --help",
-      "Logins are kept apart from secrets.",
+      "Registry logins are stored separately from secrets.",
     ),
     near("create secret generic NAME --from-file=KEY=FILE", "secret create NAME FILE", oneValue),
     near("create secret generic NAME --from-file=FILE", "secret create NAME FILE", oneValue),
@@ -160,7 +162,7 @@ export const kubectl: Tool = {
     near(
       "debug SERVICE [ARGS...]",
       "exec SERVICE sh",
-      "No container is added to a task that runs.",
+      "A container cannot be added to a running task.",
     ),
     near(
       "explain|api-resources|api-versions [ARGS...]",
@@ -170,13 +172,13 @@ export const kubectl: Tool = {
     near(
       "kustomize [ARGS...]",
       "config",
-      "Compose files are laid over each other by giving -f several times.",
+      "To merge Compose files, give -f several times.",
     ),
     same("auth whoami", "whoami"),
     near(
       "auth [ARGS...]",
       "whoami",
-      "What somebody may do follows from his token's role and namespaces.",
+      "Permissions follow from the token's role and namespaces.",
     ),
     same("config get-contexts", "ctx ls"),
     same("config current-context", "ctx show"),
@@ -185,7 +187,7 @@ export const kubectl: Tool = {
     near(
       "config view [ARGS...]",
       "ctx ls",
-      "The file of contexts holds tokens, and is not printed.",
+      "The contexts file contains tokens, so it is not printed.",
     ),
     near("config view --minify [ARGS...]", "ctx ls", "The context in use is marked."),
     none(

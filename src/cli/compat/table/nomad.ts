@@ -1,3 +1,5 @@
+// Compatibility aliases for Nomad commands.
+
 import { byToken, noCordon, wholeService } from "../../hints/alike.ts";
 import { near, none, same, type Tool } from "../../hints/habit.ts";
 
@@ -37,7 +39,7 @@ export const nomad: Tool = {
     near(
       "job|deployment promote SERVICE",
       "rollout resume SERVICE",
-      "An update goes on by itself, unless it is paused.",
+      "An update continues automatically unless it is paused.",
     ),
     same("alloc status TASK", "inspect TASK"),
     same("alloc logs --tail -n=N TASK", "logs --tail N TASK"),
@@ -45,7 +47,7 @@ export const nomad: Tool = {
     same("alloc logs TASK", "logs TASK"),
     same("alloc exec TASK COMMAND...", "exec -i TASK COMMAND..."),
     near("alloc restart|stop SERVICE.N", "restart SERVICE", wholeService),
-    near("alloc fs TASK [PATH]", "exec TASK ls [PATH]", "Files are looked at from inside."),
+    near("alloc fs TASK [PATH]", "exec TASK ls [PATH]", "List files from inside the container."),
     same("deployment status SERVICE", "inspect SERVICE"),
     same("deployment pause SERVICE", "rollout pause SERVICE"),
     same("deployment resume SERVICE", "rollout resume SERVICE"),
@@ -53,7 +55,7 @@ export const nomad: Tool = {
     near(
       "deployment fail SERVICE",
       "rollback --unless-undone SERVICE",
-      "An update is ended by going back.",
+      "An update is aborted by rolling back.",
     ),
     same("eval status SERVICE", "why SERVICE"),
     same("service info SERVICE", "inspect SERVICE"),
@@ -67,27 +69,27 @@ export const nomad: Tool = {
     same("server members", "node ls"),
     near("[server] join [ARGS...]", "token create", byToken),
     same("namespace list|ls", "ns ls"),
-    near("namespace delete|rm NAME", "ns rm NAME", "A namespace goes with all that runs in it."),
+    near("namespace delete|rm NAME", "ns rm NAME", "Removing a namespace removes all its services."),
     near(
       "namespace|ns apply|create NAME",
       "ns ls",
-      "A namespace is there once something runs in it, by a file's `name` or by `-n`.",
+      "A namespace is created by deploying to it, with a file's `name` or with `-n`.",
     ),
     same("quota list", "ns ls"),
     same("volume status", "volume ls"),
     same("var list", "secret ls"),
-    near("var [ARGS...]", "secret --help", "Such values are secrets here."),
+    near("var [ARGS...]", "secret --help", "Use secrets instead of variables."),
     near(
       "acl [ARGS...]",
       "token --help",
-      "A token has a role and perhaps namespaces; there are no policies.",
+      "A token has a role and optional namespaces; there are no policies.",
     ),
     same("operator raft list-peers", "node ls"),
     same("operator snapshot save FILE", "backup FILE"),
-    near("operator snapshot restore FILE", "restore FILE", "A backup is added to what runs."),
-    near("system gc", "image prune --dry-run", "What has ended is cleaned up by itself."),
-    near("monitor", "events -f", "A daemon's own log is in the journal of its machine."),
-    near("agent [ARGS...]", "daemon --help", "Every machine runs the same daemon."),
-    near("ui", "ui", "That is a view in the terminal; with `--web` it is a page."),
+    near("operator snapshot restore FILE", "restore FILE", "A restore adds to the existing services."),
+    near("system gc", "image prune --dry-run", "Finished tasks are cleaned up automatically."),
+    near("monitor", "events -f", "The daemon's own log is in the systemd journal of its host."),
+    near("agent [ARGS...]", "daemon --help", "Every node runs the same daemon."),
+    near("ui", "ui", "This opens the terminal UI; `--web` serves the dashboard."),
   ],
 };

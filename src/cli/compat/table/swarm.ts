@@ -1,7 +1,9 @@
+// Compatibility aliases for Docker Swarm commands.
+
 import { byFile, byToken, noCordon } from "../../hints/alike.ts";
 import { near, none, same, type Tool } from "../../hints/habit.ts";
 
-const noManagers = "There are no managers: the cluster chooses which machines vote.";
+const noManagers = "There are no managers: the cluster chooses which nodes vote.";
 
 export const swarm: Tool = {
   title: "Docker Swarm",
@@ -16,7 +18,7 @@ export const swarm: Tool = {
     near(
       "stack deploy|up",
       "up",
-      "A stack without a name is called as its file or its folder says.",
+      "Without a name, the stack is named by its file or its folder.",
     ),
     same("stack rm|remove|down STACK", "down -n STACK"),
     same("stack ls|list", "ns ls"),
@@ -48,7 +50,7 @@ export const swarm: Tool = {
     near("node update --role=ROLE NODE", "voters", noManagers),
     near("node promote|demote NODE...", "voters", noManagers),
     same("node ps NODE", "inspect node/NODE"),
-    near("node ps", "ps", "The list of all tasks names their machines."),
+    near("node ps", "ps", "The task list shows the node of each task."),
     same("secret create NAME [FILE]"),
     same("secret ls|list", "secret ls"),
     same("secret rm|remove NAME...", "secret rm NAME..."),
@@ -59,20 +61,20 @@ export const swarm: Tool = {
     near(
       "swarm init --force-new-cluster",
       "recover",
-      "The survivors of a lost majority go on together.",
+      "After a lost quorum, the surviving nodes recover together.",
     ),
     none(
       "swarm init [ARGS...]",
-      "A daemon that joins no cluster begins one. Where none runs yet: `sudo skein install`",
+      "A daemon that joins no cluster starts a new one. If none runs yet: `sudo skein install`",
     ),
     near("swarm join|join-token [ARGS...]", "token create", byToken),
     none(
       "swarm leave [ARGS...]",
-      "A machine leaves when Skein is taken off it: `sudo skein uninstall`",
+      "A node leaves when Skein is uninstalled from it: `sudo skein uninstall`",
     ),
     none(
       "swarm ca|unlock|unlock-key|update [ARGS...]",
-      "Machines renew their certificates by themselves, and there is no lock.",
+      "Nodes renew their certificates automatically, and there is no lock.",
     ),
   ],
 };

@@ -5,5 +5,5 @@ import { kubectl } from "./kubectl.ts";
 import { nomad } from "./nomad.ts";
 import { swarm } from "./swarm.ts";
 
-/** Where rows of two tools fit equally well, that of the earlier counts. */
+/** The alias tables of all tools. If two aliases match equally well, the earlier tool wins. */
 export const tools: readonly Tool[] = [compose, docker, swarm, kubectl, nomad];

@@ -1,20 +1,22 @@
+// Resolves the destination of `skein cp` by the rules of `docker cp`.
+
 import { posix } from "node:path";
 import { CliError } from "../../session/cli-error.ts";
 
-/** One end of a copy. */
+/** The source or destination of a copy. */
 export type End = {
-  /** As it was typed. */
+  /** The path as typed. */
   readonly text: string;
-  /** Absolute, with the links that count followed. */
+  /** The absolute path, with links resolved if they are to be followed. */
   readonly path: string;
-  /** Undefined: nothing lies there. */
+  /** Undefined if the path does not exist. */
   readonly kind: "file" | "folder" | "link" | "other" | undefined;
 };
 
-/** Where a copy comes to lie: in a folder that is there, under a name or (`.`) as what it holds. */
+/** An existing folder and the name to create in it. `.` copies only the source's contents. */
 export type Landing = { readonly folder: string; readonly name: string };
 
-/** The rules of `docker cp`, which are those of `cp -a`. `name` is that of the source as it was typed. */
+/** Follows `docker cp`, which follows `cp -a`. `from.name` is the source's name as typed. */
 export function landingOf(from: End & { readonly name: string }, to: End): Landing {
   const isFolder = from.kind === "folder";
   if (to.kind === "folder") return { folder: to.path, name: from.name };
@@ -22,24 +24,24 @@ export function landingOf(from: End & { readonly name: string }, to: End): Landi
     throw new CliError("usage", `${to.text} is neither a file nor a folder. For a stream, write -`);
   }
   if (to.kind !== undefined && (isFolder || namesFolder(to.text))) {
-    const why = isFolder ? `the folder ${from.text} cannot take its place` : "no folder";
+    const why = isFolder ? `cannot be replaced by the folder ${from.text}` : "not a folder";
     throw new CliError("conflict", `${to.text} is a file, and ${why}.`);
   }
   if (!isFolder && namesFolder(to.text)) {
     throw new CliError(
       "not_found",
-      `There is no folder ${to.text}. Make it first, or name a file.`,
+      `There is no folder ${to.text}. Create it first, or name a file.`,
     );
   }
   return { folder: posix.dirname(to.path), name: posix.basename(to.path) };
 }
 
-/** As `a/` and `a/.` do: a link there is followed. */
+/** Whether the path must be a folder, like `a/` and `a/.`. A link at such a path is followed. */
 export function namesFolder(text: string): boolean {
   return /(?:^|[/:])\.{1,2}$|\/$/.test(text);
 }
 
-/** What a copy of this path is called in a folder: `.` for `a/.`, whose contents are meant. */
+/** Returns the name that a copy of the path gets, or `.` for `a/.`, which means its contents. */
 export function nameOf(path: string): string {
   const name = posix.basename(path);
   return name === "" || name === ".." ? "." : name;

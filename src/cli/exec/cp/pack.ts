@@ -1,3 +1,5 @@
+// Packs a local file or folder into a tar stream for `skein cp`.
+
 import { isUtf8 } from "node:buffer";
 import { once } from "node:events";
 import type { BigIntStats } from "node:fs";
@@ -7,15 +9,15 @@ import { type Header, type Pack, pack } from "tar-stream";
 import { CliError } from "../../session/cli-error.ts";
 
 export type Packing = {
-  /** In the archive; `.` for only what the folder holds. */
+  /** The root name in the archive. `.` packs only the folder's contents. */
   readonly name: string;
-  /** Else all is root's. */
+  /** If false, all entries are owned by root. */
   readonly keepsOwners: boolean;
-  /** Of a device, pipe or socket. */
+  /** Called for each skipped device, pipe or socket. */
   readonly onLeftOut: (path: string) => void;
 };
 
-/** What lies at a path of this machine as a tar archive. Links stay links. Reads as it is read. */
+/** Reads files as the archive is consumed. Symbolic links are not followed. */
 export async function* packed(path: string, packing: Packing): AsyncIterable<Uint8Array> {
   const archive = pack();
   const filling = new Packer(archive, packing).add(path, packing.name).then(
@@ -33,7 +35,7 @@ export async function* packed(path: string, packing: Packing): AsyncIterable<Uin
 class Packer {
   readonly #archive: Pack;
   readonly #packing: Packing;
-  /** Files with several names, by device and inode: the first of these. */
+  /** The first name of each hard-linked file, by device and inode. */
   readonly #firstNames = new Map<string, string>();
 
   constructor(archive: Pack, packing: Packing) {
@@ -61,7 +63,7 @@ class Packer {
     } else this.#packing.onLeftOut(path);
   }
 
-  /** Of a file that grows, as a log does, what it had when it was looked at. */
+  /** Packs a growing file, such as a log, up to its size at `lstat`. */
   async #addFile(path: string, header: Partial<Header> & { name: string; size: number }) {
     await using file = await open(path);
     const done = Promise.withResolvers<unknown>();
@@ -76,7 +78,7 @@ class Packer {
       if (entry.destroyed) return;
     }
     if (size < header.size)
-      throw new CliError("failed", `${path} became shorter while it was read.`);
+      throw new CliError("failed", `${path} was truncated while it was being read.`);
     entry.end(undefined);
     await done.promise;
   }
@@ -84,7 +86,7 @@ class Packer {
   #headerOf(name: string, stats: BigIntStats) {
     const header = { name, mode: Number(stats.mode), mtime: stats.mtime };
     if (!this.#packing.keepsOwners) return header;
-    // The header's own fields are too short for the ids of directories and user namespaces.
+    // The ustar fields are too short for ids from directory services and user namespaces.
     const pax = { uid: String(stats.uid), gid: String(stats.gid) };
     return { ...header, uid: Number(stats.uid), gid: Number(stats.gid), pax };
   }

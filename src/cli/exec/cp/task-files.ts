@@ -7,7 +7,7 @@ import type { Session } from "../../session/session.ts";
 import { ByteConsole } from "../byte-console.ts";
 import type { End } from "./landing.ts";
 
-/** The files of one container, wherever it is. */
+/** Reads and writes the files of a container on any node. */
 export class TaskFiles {
   readonly task: TaskView;
   readonly #session: Session;
@@ -19,7 +19,7 @@ export class TaskFiles {
     this.#container = container;
   }
 
-  /** What lies at a path, or with `follows` at the end of the link that lies there. */
+  /** Resolves a path and its file type. With `follows`, a link is resolved to its target. */
   async look(typed: string, { follows }: { readonly follows: boolean }): Promise<End> {
     const text = `${this.task.name}:${typed}`;
     const path = posix.resolve("/", typed);
@@ -36,7 +36,7 @@ export class TaskFiles {
   async write(folder: string, archive: AsyncIterable<Uint8Array>): Promise<void> {
     await using console = await this.#open("upload", folder);
     const ended = console.ended();
-    // An engine may be done, or refuse, before all is sent.
+    // The engine may finish or fail before everything is sent.
     await Promise.race([ended, console.send(archive).then(() => ended)]);
   }
 

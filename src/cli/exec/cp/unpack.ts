@@ -1,3 +1,5 @@
+// Safely extracts an untrusted tar stream from a container for `skein cp`.
+
 import { randomBytes } from "node:crypto";
 import { createWriteStream } from "node:fs";
 import { chmod, lchown, link, lstat, lutimes, mkdir, rename, rm, symlink } from "node:fs/promises";
@@ -10,17 +12,17 @@ import { CliError } from "../../session/cli-error.ts";
 import type { Landing } from "./landing.ts";
 
 export type Unpacking = Landing & {
-  /** What the copied thing is called in the archive; `.` where that has only what a folder holds. */
+  /** The root name in the archive, or `.` if it has only a folder's contents. */
   readonly root: string;
-  /** Else all is this user's, and no program runs as its owner. */
+  /** If false, files belong to the current user and lose their setuid and setgid bits. */
   readonly keepsOwners: boolean;
-  /** Of a device, pipe or socket. */
+  /** Called for each skipped device, pipe or socket. */
   readonly onLeftOut: (path: string) => void;
 };
 
 /**
- * Writes an archive that nobody vouches for, and nothing outside its landing: no name leads up, no
- * link is ever followed, and a file takes the place of another whole or not at all.
+ * Writes only inside the destination: rejects `..`, never follows links, and replaces files
+ * atomically.
  */
 export async function unpack(
   archive: AsyncIterable<Uint8Array>,
@@ -29,7 +31,7 @@ export async function unpack(
   const unpacker = new Unpacker(unpacking);
   const entries = extract();
   const feeding = pipeline(archive, entries as unknown as NodeJS.WritableStream);
-  feeding.catch(() => undefined); // The reader of the entries gets the failure.
+  feeding.catch(() => undefined); // The loop below receives the error.
   for await (const entry of entries) {
     await unpacker.add(entry.header, entry as AsyncIterable<Uint8Array>);
     entry.resume();
@@ -40,11 +42,11 @@ export async function unpack(
 
 class Unpacker {
   readonly #unpacking: Unpacking;
-  /** Of the copied thing. */
+  /** The destination path of the archive's root. */
   readonly #path: string;
-  /** Known to be no links. Nothing ever takes the place of a folder, so that stays true. */
+  /** Paths verified to be real folders. A folder is never replaced, so this stays true. */
   readonly #folders: Set<string>;
-  /** Folders get their modes and times last: one may forbid writing, and writing changes times. */
+  /** Folder modes and times are set last: a mode may forbid writing, and writing changes times. */
   readonly #unfinished: (readonly [string, Header])[] = [];
   readonly #written: string[] = [];
 
@@ -58,7 +60,7 @@ class Unpacker {
     const path = this.#pathOf(header.name);
     switch (header.type) {
       case "directory":
-        // The folder that was named for the contents keeps its mode.
+        // An existing destination folder keeps its mode.
         if (path === join(this.#unpacking.folder)) return;
         await this.#makeFolder(path, 0o700);
         this.#unfinished.push([path, header]);
@@ -98,7 +100,7 @@ class Unpacker {
     const { root } = this.#unpacking;
     const parts = name.split("/").filter((part) => part !== "" && part !== ".");
     if (parts.includes("..") || (root !== "." && parts.shift() !== root)) throw leadsOut(name);
-    // What the library makes of other bytes: two names could become one.
+    // The tar library decodes invalid bytes as U+FFFD, so two names could collide.
     if (name.includes("\ufffd")) {
       throw new CliError(
         "failed",
@@ -116,7 +118,7 @@ class Unpacker {
       if ((await lstat(path)).isDirectory()) return;
       throw new CliError(
         "conflict",
-        `${path} is a file or a link, and a folder cannot take its place.`,
+        `${path} is a file or a link, and cannot be replaced by a folder.`,
       );
     });
     this.#folders.add(path);
@@ -124,7 +126,7 @@ class Unpacker {
 
   async #put(path: string, make: (part: string) => Promise<void>): Promise<void> {
     const taken = () =>
-      new CliError("conflict", `${path} is a folder, and a file cannot take its place.`);
+      new CliError("conflict", `${path} is a folder, and cannot be replaced by a file.`);
     if (this.#folders.has(path)) throw taken();
     await this.#makeFolder(dirname(path), 0o777);
     const part = join(dirname(path), `.skein-${randomBytes(8).toString("hex")}.part`);
@@ -134,7 +136,7 @@ class Unpacker {
       this.#written.push(path);
     } catch (error) {
       if (codeOf(error) === "EISDIR") throw taken();
-      // Nobody knows the file by the name of its part.
+      // Report the destination path instead of the temporary one.
       throw error instanceof Error && "path" in error ? Object.assign(error, { path }) : error;
     } finally {
       await rm(part, { force: true });
@@ -155,6 +157,6 @@ class Unpacker {
 function leadsOut(name: string): CliError {
   return new CliError(
     "failed",
-    `The container's archive has "${name}", which leads out of the destination.`,
+    `The container's archive contains "${name}", which points outside the destination.`,
   );
 }

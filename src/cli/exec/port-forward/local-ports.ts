@@ -1,15 +1,17 @@
+// Opens the local listeners of `skein port-forward`.
+
 import { once } from "node:events";
 import { type AddressInfo, createServer, isIP, type Server, type Socket } from "node:net";
 import { codeOf, messageOf } from "../../../lib/index.ts";
 import { CliError } from "../../session/cli-error.ts";
 import type { PortPair } from "./port-pairs.ts";
 
-/** An address of this machine; one that it need not have is left out where it does not. */
+/** A listen address. An optional one is skipped if the host lacks it. */
 type Address = { readonly host: string; readonly isOptional?: true };
 
 export type Forward = PortPair & { readonly address: string };
 
-/** `localhost,10.0.0.5` */
+/** Parses `--address`, such as `localhost,10.0.0.5`. */
 export function addressesOf(text: string): readonly Address[] {
   return [...new Set(text.split(","))].flatMap((host): readonly Address[] => {
     if (host === "localhost") return [{ host: "127.0.0.1" }, { host: "::1", isOptional: true }];
@@ -18,7 +20,7 @@ export function addressesOf(text: string): readonly Address[] {
   });
 }
 
-/** Listens until it is disposed of. Connections come paused, and each direction ends by itself. */
+/** Listens until disposed. Connections start paused and may be half-closed. */
 export class LocalPorts implements Disposable {
   readonly forwards: Forward[] = [];
   readonly #servers: Server[] = [];
@@ -41,7 +43,7 @@ export class LocalPorts implements Disposable {
         throw refusal(error, { address: host, local: port, remote });
       }
       this.#servers.push(server);
-      // The same on all addresses, or `localhost` would mean two things.
+      // Use the same port on all addresses, so that `localhost` is unambiguous.
       port = (server.address() as AddressInfo).port;
       this.forwards.push({ address: host, local: port, remote });
     }
@@ -61,12 +63,12 @@ function refusal(error: unknown, forward: Forward): CliError {
   const remedy = `Name another port, or let one be chosen with :${forward.remote}`;
   switch (codeOf(error)) {
     case "EADDRINUSE":
-      return new CliError("conflict", `${place} is taken on this machine. ${remedy}`);
+      return new CliError("conflict", `${place} is already in use on this host. ${remedy}`);
     case "EACCES":
       return new CliError("usage", `Only root may listen on ${place}. ${remedy}`);
     case "EADDRNOTAVAIL":
-      return new CliError("usage", `--address: this machine does not have ${forward.address}`);
+      return new CliError("usage", `--address: this host does not have ${forward.address}`);
     default:
-      return new CliError("failed", `Nothing can listen on ${place}: ${messageOf(error)}`);
+      return new CliError("failed", `Cannot listen on ${place}: ${messageOf(error)}`);
   }
 }

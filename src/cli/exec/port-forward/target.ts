@@ -1,3 +1,5 @@
+// Connects forwarded ports to a task, and fails over to its replacement.
+
 import type { TaskView } from "../../../api/contract/index.ts";
 import { type Abortable, backoffMs, codeOf, taskId } from "../../../lib/index.ts";
 import { systemClock } from "../../../lib/io/system.ts";
@@ -5,16 +7,16 @@ import { findTask } from "../../session/find-task.ts";
 import type { Session } from "../../session/session.ts";
 import { ByteConsole } from "../byte-console.ts";
 
-/** How long a connection waits for a task that is being replaced, or starts again. */
+/** How long a connection waits for a task that is being replaced or restarted. */
 const patienceMs = 30_000;
 const retryBackoff = { initialMs: 100, maxMs: 2_000 };
 
-/** The task that connections go to: the same as long as it serves, then what its name means now. */
+/** Sticks to one task while it runs, then resolves the name again. */
 export class Target {
   readonly #session: Session;
   readonly #name: string;
   #task: TaskView;
-  /** Connections that fail together ask once. */
+  /** Concurrent failures share one lookup. */
   #seeking: Promise<TaskView | undefined> | undefined;
 
   constructor(
@@ -24,7 +26,7 @@ export class Target {
   ) {
     this.#session = session;
     this.#task = task;
-    // With its namespace, so that no namesake that is deployed later is taken for it.
+    // Qualify the name, so that a later service in another namespace cannot match.
     this.#name = `${task.namespace}/${task.service}${isOfService ? "" : `/${task.name}`}`;
   }
 
@@ -42,14 +44,14 @@ export class Target {
           throw error;
         const found = await this.#seek();
         if (found !== undefined && found.id !== id) continue;
-        // It runs, and it is its port that does not answer.
+        // The task is running, so the port itself is unreachable.
         if (found !== undefined && code === "unreachable") throw error;
         await systemClock.sleep(backoffMs(retry, retryBackoff), { signal });
       }
     }
   }
 
-  /** Undefined while none runs. */
+  /** Resolves with undefined if no task is running. */
   #seek(): Promise<TaskView | undefined> {
     this.#seeking ??= this.#find().finally(() => {
       this.#seeking = undefined;
@@ -63,7 +65,7 @@ export class Target {
     });
     if (found?.status !== "running") return undefined;
     if (found.id !== this.#task.id)
-      this.#session.note(`going on with ${found.name} on ${found.node}\n`);
+      this.#session.note(`switched to ${found.name} on ${found.node}\n`);
     this.#task = found;
     return found;
   }

@@ -1,15 +1,17 @@
+// Selects the context that a command connects with.
+
 import { CliError } from "../cli-error.ts";
 import { type Context, type Contexts, readContexts } from "./context-file.ts";
 
-/** Always there: the daemon of this machine, by its socket. */
+/** The built-in context: the local daemon's socket. */
 export const localContext = "local";
 
 export type ChosenContext = Context & { readonly name: string };
 
 /**
- * The context by which a command goes; undefined where it goes by a host, or asks this machine.
- * Flags come before variables, and those before the current context. A host and a context of the
- * same rank are refused: to guess would be to change the wrong cluster.
+ * Returns undefined for an explicit host or the local daemon. Flags override variables, which
+ * override the current context. A host and a context of equal precedence are an error, since a
+ * guess could change the wrong cluster.
  */
 export function chosenContext(
   options: { readonly host?: string; readonly context?: string },
@@ -17,14 +19,14 @@ export function chosenContext(
 ): ChosenContext | undefined {
   const { SKEIN_HOST, SKEIN_CONTEXT, SKEIN_DATA_DIR } = environment;
   if (options.host !== undefined && options.context !== undefined) {
-    throw new CliError("usage", "--host and --context both say whom to ask. Give one of them.");
+    throw new CliError("usage", "--host and --context conflict. Give only one of them.");
   }
   if (options.host !== undefined) return undefined;
   if (options.context === undefined && SKEIN_HOST) {
     if (!SKEIN_CONTEXT) return undefined;
     throw new CliError(
       "usage",
-      "SKEIN_HOST and SKEIN_CONTEXT both say whom to ask. Unset one of them.",
+      "SKEIN_HOST and SKEIN_CONTEXT conflict. Unset one of them.",
     );
   }
   const asked = options.context ?? (SKEIN_CONTEXT || undefined);

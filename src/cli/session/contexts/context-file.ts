@@ -1,3 +1,5 @@
+// Reads and updates the user's `contexts.json`.
+
 import { closeSync, fstatSync, openSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { codeOf, messageOf, quoted } from "../../../lib/index.ts";
@@ -9,16 +11,16 @@ import {
 import { readFileBounded } from "../../../lib/io/bounded-file.ts";
 import { CliError } from "../cli-error.ts";
 
-/** A cluster as this user reaches it. */
+/** A saved connection to a cluster. */
 export type Context = {
-  /** `HOST[:PORT]`, `ssh://` URLs or paths of sockets, in the order in which they are tried. */
+  /** `HOST[:PORT]`, `ssh://` URLs or socket paths, tried in order. */
   readonly hosts: readonly string[];
-  /** Absent where all hosts are sockets or `ssh://` URLs. */
+  /** Absent if all hosts are sockets or `ssh://` URLs. */
   readonly token?: string;
   readonly namespace?: string;
 };
 
-/** JSON, which every command reads without a parser of ours. Other keys are kept as they are. */
+/** The file is JSON so that commands need not load a parser. Unknown keys are preserved. */
 export type Contexts = {
   readonly version: number;
   readonly current?: string | undefined;
@@ -34,7 +36,7 @@ export function contextsPath(environment: NodeJS.ProcessEnv): string | undefined
   return SKEIN_CONFIG || (folder ? join(folder, "skein/contexts.json") : undefined);
 }
 
-/** @throws CliError `usage` for a file that cannot be read, or that others can */
+/** @throws CliError `usage` if the file is invalid or accessible to other users */
 export function readContexts(environment: NodeJS.ProcessEnv): Contexts {
   const path = contextsPath(environment);
   const text = path === undefined ? undefined : privateText(path);
@@ -42,16 +44,16 @@ export function readContexts(environment: NodeJS.ProcessEnv): Contexts {
   try {
     return checked(JSON.parse(text.replace(/^\uFEFF/, "")));
   } catch (error) {
-    // The parser's words would quote the file, with a token in it.
+    // The parser's message could quote a token.
     const why = error instanceof SyntaxError ? "it is not JSON" : messageOf(error);
     throw new CliError(
       "usage",
-      `The contexts in ${path} cannot be read: ${why}. Mend or remove it.`,
+      `Cannot read the contexts in ${path}: ${why}. Fix or remove the file.`,
     );
   }
 }
 
-/** Replaces the file as a whole, under a lock, so that two commands lose nothing. */
+/** Replaces the file atomically under a lock, so that concurrent commands lose no update. */
 export function changeContexts(
   environment: NodeJS.ProcessEnv,
   change: (before: Contexts) => Contexts,
@@ -60,7 +62,7 @@ export function changeContexts(
   if (path === undefined) {
     throw new CliError(
       "usage",
-      "There is no place for contexts. Set HOME, or SKEIN_CONFIG to a file.",
+      "Cannot locate the contexts file. Set HOME, or SKEIN_CONFIG to a file.",
     );
   }
   const lock = `${path}.lock`;
@@ -83,11 +85,11 @@ function takeLock(lock: string): void {
           "conflict",
           `Another command is changing the contexts. If none is: rm ${quoted(lock)}`,
         )
-      : new CliError("failed", `The contexts cannot be written: ${messageOf(error)}`);
+      : new CliError("failed", `Cannot write the contexts: ${messageOf(error)}`);
   }
 }
 
-/** Undefined where there is none for this user, as in the home of another one after `su`. */
+/** Undefined if the file is missing or inaccessible, as in another user's home after `su`. */
 function privateText(path: string): string | undefined {
   let descriptor: number;
   try {
@@ -99,10 +101,10 @@ function privateText(path: string): string | undefined {
   try {
     const facts = fstatSync(descriptor);
     if (facts.isDirectory())
-      throw new CliError("usage", `${path} is a folder, not a file of contexts.`);
+      throw new CliError("usage", `${path} is a folder, not a contexts file.`);
     if (facts.isFile() && (facts.mode & 0o077) !== 0) {
-      const what = `${path} holds tokens, and is open to other users.`;
-      throw new CliError("usage", `${what} Close it: chmod 600 ${quoted(path)}`);
+      const what = `${path} contains tokens, and is accessible to other users.`;
+      throw new CliError("usage", `${what} Restrict it: chmod 600 ${quoted(path)}`);
     }
     return readFileBounded(descriptor).toString();
   } catch (error) {
@@ -113,21 +115,21 @@ function privateText(path: string): string | undefined {
 }
 
 function unreadable(path: string, error: unknown): CliError {
-  return new CliError("usage", `The contexts in ${path} cannot be read: ${messageOf(error)}`);
+  return new CliError("usage", `Cannot read the contexts in ${path}: ${messageOf(error)}`);
 }
 
 function checked(value: unknown): Contexts {
   const file = Object(value) as Readonly<Record<keyof Contexts, unknown>>;
   const isText = (each: unknown) => typeof each === "string" && each !== "";
   const mayBeText = (each: unknown) => each === undefined || isText(each);
-  if (file.version !== version) throw new Error(`it is not of version ${version}`);
+  if (file.version !== version) throw new Error(`its version is not ${version}`);
   if (typeof file.contexts !== "object" || file.contexts === null || !mayBeText(file.current))
-    throw new Error("`contexts` has to be a map, and `current` a name");
+    throw new Error("`contexts` must be a map, and `current` a name");
   for (const [name, context] of Object.entries(file.contexts)) {
     const { hosts, token, namespace } = Object(context) as Readonly<Record<keyof Context, unknown>>;
     const hasHosts = Array.isArray(hosts) && hosts.length > 0 && hosts.every(isText);
     if (!hasHosts || !mayBeText(token) || !mayBeText(namespace))
-      throw new Error(`"${name}" needs a list of \`hosts\`; \`token\` and \`namespace\` are texts`);
+      throw new Error(`"${name}" needs a list of \`hosts\`; \`token\` and \`namespace\` are strings`);
   }
   return value as Contexts;
 }

@@ -1,10 +1,12 @@
+// Resolves the arguments of `skein top` to a metrics query and a row filter.
+
 import { codeOf } from "../../../../lib/index.ts";
 import { CliError } from "../../../session/cli-error.ts";
 import { findNamed, findTask } from "../../../session/find-task.ts";
 import type { Session } from "../../../session/session.ts";
 import { type Kind, nameOf, type Row } from "./columns.ts";
 
-/** With the words that people bring from kubectl. */
+/** Accepted names of each kind, including kubectl's. */
 const kindWords: Readonly<Record<Kind, string>> = {
   tasks: "tasks task pods pod po",
   services: "services service svc",
@@ -12,7 +14,6 @@ const kindWords: Readonly<Record<Kind, string>> = {
   routes: "routes route",
 };
 
-/** What the words after `skein top` ask for. */
 export type Choice = {
   readonly kind: Kind;
   readonly query: {
@@ -37,7 +38,7 @@ export async function choiceOf(session: Session, words: readonly string[]): Prom
   const nodes = [...new Set(found.filter((each) => typeof each === "string"))];
   const services = found.filter((each) => typeof each !== "string");
   if (nodes.length > 1 && (kind === "services" || kind === "routes")) {
-    throw new CliError("usage", `The ${kind} are shown for all machines or for one: name only one`);
+    throw new CliError("usage", `The ${kind} are shown for all nodes or for one: name only one`);
   }
   const [only] = services.length === 1 ? services : [];
   const [node] = nodes.length === 1 ? nodes : [];
@@ -62,7 +63,7 @@ function isOf(row: Row, kind: Kind, { namespace, name, task }: Named): boolean {
   return row.namespace === namespace && row.services?.includes(name) === true && isTheTask;
 }
 
-/** A service or one of its tasks, which goes before a machine of its name; or a machine's name. */
+/** Resolves a word to a service or task, or else to a node name. */
 async function find(session: Session, word: string, kind: Kind): Promise<Named | string> {
   let missing: unknown;
   if (kind !== "nodes" && !word.startsWith("node/")) {
@@ -79,5 +80,5 @@ async function find(session: Session, word: string, kind: Kind): Promise<Named |
   const nodes = await session.client.call("listNodes", { signal: session.signal });
   const node = nodes.find(({ name, id }) => wanted === name || wanted === id);
   if (node !== undefined) return node.name;
-  throw missing ?? new CliError("not_found", `There is no machine "${wanted}". See: skein node ls`);
+  throw missing ?? new CliError("not_found", `There is no node "${wanted}". See: skein node ls`);
 }

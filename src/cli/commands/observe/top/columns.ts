@@ -1,3 +1,5 @@
+// Defines the columns and sort orders of `skein top`.
+
 import type { Figures, FiguresView } from "../../../../api/contract/index.ts";
 import {
   coresText,
@@ -13,7 +15,7 @@ import { table } from "../../../output/table.ts";
 
 export type Kind = "tasks" | "services" | "nodes" | "routes";
 
-/** That of a machine has what the list of machines says of it, too. */
+/** A metrics row. Node rows also carry capacity and reservations. */
 export type Row = FiguresView["rows"][number] & {
   readonly cpuCapacityMillis?: number;
   readonly cpuReservedMillis?: number;
@@ -23,7 +25,7 @@ export type Row = FiguresView["rows"][number] & {
 
 type Column = readonly [heading: string, text: (row: Row) => string];
 
-/** `shop/web.2` of `task/shop/web.2`. */
+/** Returns `shop/web.2` for `task/shop/web.2`. */
 export function nameOf({ object }: Row): string {
   return object.slice(object.indexOf("/") + 1);
 }
@@ -101,7 +103,7 @@ const weights: Readonly<Record<string, (row: Figures) => number | null>> = {
   latency: (row) => row.p95Ms,
 };
 
-/** The most first, what is not known last. Equal rows stay in the order of their names. */
+/** Sorts descending, with unknown values last. Ties keep their order by name. */
 export function sorted(rows: readonly Row[], by: string): readonly Row[] {
   const weightOf = (row: Row) => weights[by]?.(row) ?? -1;
   return rows.toSorted((a, b) => weightOf(b) - weightOf(a));
