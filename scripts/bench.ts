@@ -17,9 +17,9 @@ import { asText, type Bench, type BenchOptions } from "./bench/report.ts";
 import { uiBench } from "./bench/ui.ts";
 
 /**
- * `npm run bench -- NAME`: a part of Skein against the program that people would use in its
- * place, both on this machine and in turns. Exits 0 when every bar holds, 1 when one is
- * missed, 2 when nothing could be measured. What it says on the way goes to standard error.
+ * `npm run bench -- NAME`: compares a part of Skein with an established alternative, alternating
+ * between them on this host. Exits with 0 if every target is met, 1 if one is missed, and 2 if
+ * nothing could be measured. Progress goes to stderr.
  */
 const benches: readonly Bench[] = [
   edgeBench,
@@ -56,13 +56,13 @@ async function main(): Promise<number> {
     const stolen = after.stolen - before.stolen;
     const percent = Math.round((100 * stolen) / (stolen + after.busy - before.busy));
     if (percent > 0)
-      options.say(`The hypervisor withheld ${percent} % of the CPU time that was asked for.`);
+      options.say(`The hypervisor stole ${percent} % of the requested CPU time.`);
     if (isJson) console.log(JSON.stringify({ bench: bench.name, cases }, undefined, 1));
     else console.log(asText(bench.name, cases));
     return cases.every(({ holds }) => holds) ? 0 : 1;
   } catch (caught) {
     const error: unknown = stop.signal.aborted ? stop.signal.reason : caught;
-    // Whatever broke, no bar was measured: that must not look like a missed one.
+    // An error must not look like a missed target.
     console.error(error instanceof UnableToRun ? error.message : error);
     return 2;
   }
@@ -118,5 +118,5 @@ function atLeastOne(name: string, text: string | undefined, otherwise: number): 
   if (text === undefined) return otherwise;
   const number = Number(text);
   if (Number.isInteger(number) && number >= 1) return number;
-  throw new UnableToRun(`--${name} must be a whole number of at least 1, and is "${text}".`);
+  throw new UnableToRun(`--${name} must be a whole number of at least 1, not "${text}".`);
 }

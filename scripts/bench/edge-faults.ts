@@ -1,3 +1,5 @@
+// Measures the errors that clients see during rolling updates and a node's power loss.
+
 import { setTimeout as sleep } from "node:timers/promises";
 import { echoService, failureKinds, loadDuring, unrepeated } from "../../test/e2e/edge/load.ts";
 import { neighbour } from "../../test/e2e/machines.ts";
@@ -9,11 +11,11 @@ import { untilWorks } from "./orchestrate-sides.ts";
 import type { Case } from "./report.ts";
 
 const errorsMaxMs = 1_500;
-/** Until the machine is given up, and its replica replaced. */
+/** Long enough for the node to be marked failed and its replica replaced. */
 const aftermathMs = 12_000;
 const socketLifeMs = 3_600_000;
 
-/** An update a round, with WebSockets that last until their replica closes them. */
+/** Runs one update per round, with WebSockets that stay open until their replica closes them. */
 export async function measureUpdates(rig: NamesRig): Promise<readonly Case[]> {
   const job = { through: numbers, ca: await serve(rig), socketLifeMs };
   const seen = await loadDuring(rig.machines, job, async () => {
@@ -25,7 +27,7 @@ export async function measureUpdates(rig: NamesRig): Promise<readonly Case[]> {
     }
   });
   rig.say([`${seen.count} requests`, ...failureKinds(seen)].join("\n"));
-  rig.say(`The slowest answer took ${seen.longestMs} ms.`);
+  rig.say(`The slowest response took ${seen.longestMs} ms.`);
   rig.say(`WebSockets were closed with: ${seen.closings.join(", ")}`);
   return [
     neverCase("updates: failed requests and messages", seen.failures.length),
@@ -33,7 +35,7 @@ export async function measureUpdates(rig: NamesRig): Promise<readonly Case[]> {
   ];
 }
 
-/** Of the third machine, while the other two are asked. Measured once. */
+/** Powers off the third node while clients use the other two. Measured once. */
 export async function measurePowerLoss(rig: NamesRig): Promise<readonly Case[]> {
   const { machines, seconds, signal } = rig;
   let lostAtMs = 0;
@@ -45,18 +47,18 @@ export async function measurePowerLoss(rig: NamesRig): Promise<readonly Case[]> 
     await sleep(aftermathMs, undefined, { signal });
   });
   const { failures, longestMs } = seen;
-  if (failures.length === 0) throw new UnableToRun("Nothing was under way to the lost machine.");
+  if (failures.length === 0) throw new UnableToRun("No request was in flight to the lost node.");
   rig.say([`${seen.count} requests`, ...failureKinds(seen)].join("\n"));
   const lastMs = Math.max(...failures.map(({ atMs, tookMs }) => atMs + tookMs)) - lostAtMs;
   const bound = { unit: "ms", limit: errorsMaxMs };
   return [
     limitCase("power-loss: until the last error", [lastMs], bound),
-    limitCase("power-loss: slowest answer", [longestMs], { ...bound, isBar: false }),
-    neverCase("power-loss: GETs not sent again", unrepeated(seen).length),
+    limitCase("power-loss: slowest response", [longestMs], { ...bound, isBar: false }),
+    neverCase("power-loss: GETs not retried", unrepeated(seen).length),
   ];
 }
 
-/** Gives the certificate by which clients trust it. */
+/** Deploys the echo service and returns the CA certificate for clients. */
 async function serve(rig: NamesRig): Promise<string> {
   await up(rig, "web", echoService(image, 0));
   for (const number of numbers) {

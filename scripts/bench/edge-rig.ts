@@ -1,3 +1,5 @@
+// Helpers that deploy and await services on the three-node cluster of the `edge` benchmark.
+
 import { execFileSync } from "node:child_process";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -12,7 +14,7 @@ import { untilWorks } from "./orchestrate-sides.ts";
 
 export const numbers = [1, 2, 3] as const;
 
-/** A web server that starts at once. Static, and alone in its directory: that is a whole image. */
+/** Builds a fast-starting static web server. Its directory serves as a complete image. */
 export function buildApp(directory: string): string {
   mkdirSync(join(directory, "image"));
   const program = join(directory, "image", "app");
@@ -25,7 +27,7 @@ export function apiOf({ machines }: NamesRig): ApiClient {
   return createApiClient(socketTransport(machines.pathOf(1, defaultSocket)));
 }
 
-/** A project with one service, both of that name. */
+/** Deploys a project with a single service of the same name. */
 export async function up(rig: NamesRig, name: string, service: object): Promise<void> {
   const file = join(rig.directory, "compose.yaml");
   writeFileSync(file, JSON.stringify({ name, services: { [name]: service } }));
@@ -45,14 +47,14 @@ export async function untilService(
     const all = await apiOf(rig).call("listServices", { query: {}, signal: rig.signal });
     if (!all.some((each) => each.name === name && holds(each))) throw new Error(`${holds}`);
   };
-  await untilWorks(`Still not true of ${name}`, look, rig);
+  await untilWorks(`Condition not met for ${name}`, look, rig);
 }
 
 export async function untilWhole(rig: NamesRig): Promise<void> {
   const look = async () => {
     const nodes = await apiOf(rig).call("listNodes", { signal: rig.signal });
     const { length } = nodes.filter(({ role }) => role === "leader" || role === "voter");
-    if (length < numbers.length) throw new Error(`${length} vote`);
+    if (length < numbers.length) throw new Error(`${length} voters`);
   };
-  await untilWorks("The cluster is not whole", look, rig);
+  await untilWorks("Not all nodes are voters", look, rig);
 }

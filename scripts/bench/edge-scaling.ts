@@ -1,3 +1,5 @@
+// Measures how quickly autoscaling follows load, and the latency of waking from zero replicas.
+
 import { setTimeout as sleep } from "node:timers/promises";
 import { startClients, stepsOf } from "../../test/e2e/autoscale/load.ts";
 import { apiOf, down, numbers, untilService, up } from "./edge-rig.ts";
@@ -12,14 +14,14 @@ const cooldownMs = 10_000;
 const wakeMarginMs = 200;
 const crowd = 500;
 const otherProjects = 8;
-/** The ports of new containers are looked at more often at first. */
+/** The ports of new containers are polled more often at first. */
 const settleMs = 15_000;
-/** One person, and a few who ask all machines at once. */
+/** Client counts: a single client, and a few that hit all nodes at once. */
 const callers = [1, 8] as const;
 
 /**
- * `most` is the least that 200 clients may be left with. They share their cores with the engines:
- * only requests that last are still 200 at a time while containers start.
+ * `minPeak` is the fewest replicas acceptable for 200 clients. Clients share cores with the
+ * engines, so only slow requests keep the concurrency at 200 while containers start.
  */
 const targets = [
   { name: "concurrency", path: "wait", rule: { min: 1, max: 12, concurrency: 20 }, most: 9 },
@@ -34,7 +36,7 @@ const app = (autoscale: object) => ({
   deploy: { update_config: { monitor: "0s" }, resources: { reservations: { cpus: "0.1" } } },
 });
 
-/** From 2 clients to 200 and back, once for each kind of target. */
+/** Ramps from 2 clients to 200 and back, once per kind of scaling target. */
 export async function measureFollowing(rig: NamesRig): Promise<readonly Case[]> {
   const cases: Case[] = [];
   for (const target of targets) cases.push(...(await follow(rig, target)));
@@ -64,7 +66,7 @@ async function follow(rig: NamesRig, { name, path, rule, most }: (typeof targets
   const wrong = steps.filter(({ from, to, atMs }) => (atMs < fellAtMs ? to < from : to > from));
   return [
     limitCase(`${name}: until all serve`, [upMs], { unit: "ms", limit: 2 * windowMs }),
-    limitCase(`${name}: until all are let go`, [downMs], {
+    limitCase(`${name}: until scaled down`, [downMs], {
       unit: "ms",
       limit: cooldownMs + windowMs,
     }),
@@ -73,7 +75,7 @@ async function follow(rig: NamesRig, { name, path, rule, most }: (typeof targets
   ];
 }
 
-/** Beside other projects a start waits for the rules that keep it from them. */
+/** With other projects on the node, a start also waits for its network isolation rules. */
 export async function measureWakingBesideOthers(rig: NamesRig): Promise<readonly Case[]> {
   const names = Array.from({ length: otherProjects }, (_, i) => `other${i}`);
   const deploy = { replicas: numbers.length, update_config: { monitor: "0s" } };
@@ -84,7 +86,7 @@ export async function measureWakingBesideOthers(rig: NamesRig): Promise<readonly
   return cases;
 }
 
-/** In each round, a request to each machine, and a start by each engine alone. */
+/** Each round wakes the service through each node, and times a bare start on each engine. */
 export async function measureWaking(rig: NamesRig, load = "wake"): Promise<readonly Case[]> {
   const name = "sleeper";
   await up(rig, name, app({ min: 0, max: 1, idle: "1s", window: "1s" }));
@@ -94,7 +96,7 @@ export async function measureWaking(rig: NamesRig, load = "wake"): Promise<reado
   for (const on of Array.from({ length: rig.rounds }, () => numbers).flat()) {
     await untilAsleep();
     bare.push(await bareStartMs(rig, on));
-    rig.say(`m${on}: by the engine alone it listens after ${bare.at(-1)} ms`);
+    rig.say(`m${on}: a bare engine start listens after ${bare.at(-1)} ms`);
     for (const { count, times } of woken) {
       await untilAsleep();
       times.push(await firstAnswerMs(rig, count, count === 1 ? [on] : numbers));
@@ -106,7 +108,7 @@ export async function measureWaking(rig: NamesRig, load = "wake"): Promise<reado
   const bound = { unit: "ms", limit: median(bare) + wakeMarginMs };
   return [
     ...woken.map(({ count, times }) =>
-      limitCase(`${load}: first answer to ${count}`, times, bound),
+      limitCase(`${load}: first response to ${count}`, times, bound),
     ),
     neverCase(`${load}: unanswered of ${crowd}`, crowd - answered),
   ];
@@ -114,15 +116,15 @@ export async function measureWaking(rig: NamesRig, load = "wake"): Promise<reado
 
 async function firstAnswerMs(rig: NamesRig, count: number, on: readonly number[]): Promise<number> {
   const { first, failures } = await startClients(rig.machines, count, "8001/", on).tally;
-  if (first === undefined) throw new UnableToRun(`It does not wake: ${failures}`);
+  if (first === undefined) throw new UnableToRun(`The service did not wake: ${failures}`);
   const { askedAtMs, listensAtMs, answeredAtMs } = first;
   rig.say(
-    `asked by ${count}: listens after ${listensAtMs - askedAtMs} ms, answers after ${answeredAtMs - askedAtMs} ms`,
+    `${count} clients: listens after ${listensAtMs - askedAtMs} ms, responds after ${answeredAtMs - askedAtMs} ms`,
   );
   return answeredAtMs - askedAtMs;
 }
 
-/** From the first word to the engine until the program listens. */
+/** Measures from the first engine request until the program listens. */
 async function bareStartMs(rig: NamesRig, on: number): Promise<number> {
   const post = <T>(path: string, body?: object) =>
     callEngine<T>(rig.machines.engineSocket(on), {

@@ -1,3 +1,5 @@
+// The `edge` benchmark: autoscaling, updates and node loss as seen by clients of three nodes.
+
 import { mkdtempDisposable } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -16,7 +18,7 @@ const needed = [
   { program: "musl-gcc", package: "musl-tools" },
 ] as const;
 
-/** They share the machines: the last one leaves only two. */
+/** The loads share their hosts, and the last one kills one of them. */
 const loads = {
   wake: measureWaking,
   "wake-beside": measureWakingBesideOthers,
@@ -27,7 +29,7 @@ const loads = {
 
 export const edgeBench: Bench = {
   name: "edge",
-  summary: "what clients of three machines see of scaling, updates and a power loss",
+  summary: "what clients of three nodes see during scaling, updates and a power loss",
   loads: Object.keys(loads),
   defaults: { rounds: 3, seconds: 3 },
   run,

@@ -1,4 +1,4 @@
-/** Nothing could be measured; the message says why and what to do about it. */
+/** A benchmark could not run. The message gives the cause and the remedy. */
 export class UnableToRun extends Error {
   override readonly name = "UnableToRun";
 }

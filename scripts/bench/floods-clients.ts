@@ -7,14 +7,14 @@ import { connect as connectTls, createSecureContext } from "node:tls";
 import { flags, frame, head, preface, setting, uint32 } from "../../test/proxy/fixtures/frames.ts";
 import { UnableToRun } from "./errors.ts";
 
-/** Clients that misbehave towards the benchmark's own proxy, on the loopback address. */
+/** Abusive clients for the `floods` benchmark. They connect only to its own proxy, on loopback. */
 
 export const host = "a.test";
 const openHead = `GET / HTTP/1.1\r\nHost: ${host}\r\n`;
 export const request = `${openHead}\r\n`;
 const returnMs = 100;
 
-/** Resolves once it is in full swing, and goes on until it is disposed. */
+/** Resolves once the flood is at full rate. It continues until disposed. */
 export type Flood = (port: number) => Promise<AsyncDisposable>;
 
 const repeated = (count: number, make: (stream: number) => readonly Buffer[]) =>
@@ -62,12 +62,12 @@ export function idle(kind: string): Flood {
   return staying(15_000, ask, kind === "tls" ? openTls : open);
 }
 
-/** The same in a process of their own. Disposing kills it: all leave at one moment. */
+/** Holds the idle clients in a child process. Disposing kills it, so all disconnect at once. */
 export async function idleApart(kind: string, port: number): Promise<AsyncDisposable> {
   const holder = fork(join(import.meta.dirname, "floods-holder.ts"), [kind, `${port}`]);
   const ended = once(holder, "exit");
   await Promise.race([once(holder, "message"), ended]);
-  if (holder.exitCode !== null) throw new UnableToRun("The idle clients do not stay.");
+  if (holder.exitCode !== null) throw new UnableToRun("The process with the idle clients exited.");
   return {
     [Symbol.asyncDispose]: async () => {
       holder.kill("SIGKILL");
@@ -84,7 +84,10 @@ function heedless(socket: Socket): Socket {
   return socket.on("error", () => undefined).resume();
 }
 
-/** So many clients send it on ten new connections a second each; every other time after a greeting. */
+/**
+ * Each client sends the payload on ten new connections a second. Every other HTTP/2 connection
+ * first waits for the server's preface.
+ */
 function returning(count: number, make: () => readonly Buffer[]): Flood {
   return async (port) => {
     const parts = make();
@@ -122,7 +125,7 @@ function staying(count: number, begin: (socket: Socket) => Promise<unknown>, dia
     };
     await Promise.all(Array.from({ length: 32 }, openSome));
     if (sockets.some(({ destroyed }) => destroyed))
-      throw new UnableToRun(`${count} connections do not stay open. Raise ulimit -Hn to 20000.`);
+      throw new UnableToRun(`Cannot keep ${count} connections open. Raise ulimit -Hn to 20000.`);
     return {
       [Symbol.asyncDispose]: async () => {
         for (const socket of sockets) socket.destroy();

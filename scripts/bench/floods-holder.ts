@@ -1,6 +1,6 @@
 import { idle } from "./floods-clients.ts";
 
-/** `floods-holder.ts plain|tls PORT`: holds the idle clients until it is killed, or its parent has gone. */
+/** `floods-holder.ts plain|tls PORT`: holds idle connections until it or its parent is killed. */
 
 process.once("disconnect", () => process.exit());
 const [kind = "", port] = process.argv.slice(2);

@@ -1,3 +1,5 @@
+// Measures the latency of other clients while 15,000 idle ones disconnect at once.
+
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -15,7 +17,7 @@ export const leavings: Readonly<Record<string, keyof Ports>> = {
 
 type LeavingRig = BenchOptions & {
   readonly directory: string;
-  /** Of our proxy. */
+  /** The ports of Skein's proxy. */
   readonly ports: Ports;
   /** The replica's script. */
   readonly app: string;
@@ -23,8 +25,8 @@ type LeavingRig = BenchOptions & {
 };
 
 /**
- * 15,000 clients leave in the middle of each round. Their own end keeps a core of this machine in
- * the kernel for a while, whoever serves them: so haproxy takes turns with ours.
+ * The disconnect happens during each round. Closing the client sockets keeps a core busy in the
+ * kernel with any server, so the result is compared with haproxy.
  */
 export async function measureLeaving(load: string, rig: LeavingRig): Promise<Case> {
   const kind = leavings[load] ?? "plain";

@@ -1,4 +1,4 @@
-// Loaded into a daemon: at each SIGUSR2 it prints the p99 of its loop's delay since the one before.
+// Preloaded into a daemon. Each SIGUSR2 prints the p99 event loop delay since the previous one.
 import { monitorEventLoopDelay } from "node:perf_hooks";
 
 const resolution = 1;

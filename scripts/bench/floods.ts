@@ -1,3 +1,5 @@
+// The `floods` benchmark: how abusive clients affect other clients and the daemon's event loop.
+
 import { execFile } from "node:child_process";
 import { mkdtempDisposable, readFile, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
@@ -21,7 +23,7 @@ const app = `http.createServer((q, a) => q.resume().on("end", () => a.end("${ans
 
 export const floodsBench: Bench = {
   name: "floods",
-  summary: "what other clients, and the daemon's loop, notice of clients that misbehave",
+  summary: "the effect of abusive clients on other clients and on the daemon's event loop",
   loads: ["none", ...Object.keys(floods), ...Object.keys(leavings)],
   defaults: { rounds: 3, seconds: 2 },
   run,
@@ -90,23 +92,23 @@ async function startNode(directory: string, started: AsyncDisposableStack) {
   await writeFile(file, JSON.stringify({ name: "floods", services: { web } }));
   started.defer(async () => void (await node.skein("down", "-f", file)));
   const { status, stderr } = await node.skein("up", "-f", file);
-  if (status !== 0) throw new UnableToRun(`The service does not start: ${stderr.trim()}`);
+  if (status !== 0) throw new UnableToRun(`The service failed to start: ${stderr.trim()}`);
   return { node, ports: { plain: port, tls: httpsPort } };
 }
 
-/** Since it was last taken. */
+/** Returns the p99 event loop delay since the previous call. */
 async function takeLoopDelay(
   { pid, dataDirectory }: DemoNode,
   signal: AbortSignal,
 ): Promise<number> {
-  if (pid === undefined) throw new UnableToRun("The daemon has ended.");
+  if (pid === undefined) throw new UnableToRun("The daemon has exited.");
   const told = async () =>
     (await readFile(`${dataDirectory}.log`, "utf8")).match(/(?<=^loop delay ).*/gm) ?? [];
   const { length } = await told();
   process.kill(pid, "SIGUSR2");
   const look = async () => {
-    if ((await told()).length === length) throw new Error("its log has no new figure");
+    if ((await told()).length === length) throw new Error("its log has no new sample");
   };
-  await untilWorks("The daemon does not tell its delay", look, { signal });
+  await untilWorks("The daemon did not report its loop delay", look, { signal });
   return Number((await told()).at(-1));
 }

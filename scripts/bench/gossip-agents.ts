@@ -3,24 +3,24 @@ import { UnableToRun } from "./errors.ts";
 
 const pollMs = 20;
 
-/** Agents of one kind that know of each other, each a process. */
+/** A gossip cluster of one implementation, Skein or serf, as the `gossip` benchmark drives it. */
 export interface Agents extends AsyncDisposable {
   readonly name: string;
   readonly names: readonly string[];
   readonly beliefs: Beliefs;
-  /** Of those that run. */
+  /** The pids of the running agents. */
   pids(): readonly number[];
   pidOf(agent: string): number;
   start(agent: string): Promise<void>;
-  /** Tells all others something of 400 octets that begins with the key. */
+  /** Broadcasts a 400-byte message that starts with the key. */
   tell(from: string, key: string): void;
 }
 
-/** What agents said that they believe, and when this process heard it. */
+/** The member statuses and messages that each agent reported, with their arrival times. */
 export class Beliefs {
   readonly #statuses = new Map<string, { readonly status: string; readonly atMs: number }>();
   readonly #heard = new Map<string, Map<string, number>>();
-  /** How often anybody was called failed. */
+  /** The number of times that any agent was marked failed. */
   failures = 0;
 
   status(on: string, of: string, status: string): void {
@@ -36,14 +36,14 @@ export class Beliefs {
     if (!receivers.has(on)) receivers.set(on, performance.now());
   }
 
-  /** An agent that begins anew knows nothing. */
+  /** Clears the view of an agent that restarts. */
   forget(on: string): void {
     for (const key of this.#statuses.keys()) {
       if (key.startsWith(`${on} `)) this.#statuses.delete(key);
     }
   }
 
-  /** When the last of `on` came to believe it, once all do. */
+  /** Waits until all observers report the status, and returns the time of the last report. */
   async whenAll(on: readonly string[], { of, status, withinMs, signal }: Wanted): Promise<number> {
     return await until(withinMs, signal, () => {
       const times: number[] = [];
@@ -51,7 +51,7 @@ export class Beliefs {
         for (const subject of of) {
           const belief = this.#statuses.get(`${each} ${subject}`);
           if (each === subject) continue;
-          if (belief?.status !== status) return `${each} believes ${subject} ${belief?.status}`;
+          if (belief?.status !== status) return `${each} sees ${subject} as ${belief?.status}`;
           times.push(belief.atMs);
         }
       }
@@ -66,7 +66,7 @@ export class Beliefs {
     return await until(withinMs, signal, () => {
       const times = on.map((each) => this.#heard.get(key)?.get(each));
       const missing = times.indexOf(undefined);
-      if (missing >= 0) return `${on[missing]} has not heard ${key}`;
+      if (missing >= 0) return `${on[missing]} has not received ${key}`;
       return Math.max(...times.filter((time) => time !== undefined));
     });
   }
@@ -79,7 +79,7 @@ type Wanted = {
   readonly signal: AbortSignal;
 };
 
-/** Looks until there is a time; a text says what is missing. */
+/** Polls until `check` returns a time. A string describes what is still missing. */
 async function until(
   withinMs: number,
   signal: AbortSignal,

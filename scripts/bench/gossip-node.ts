@@ -1,3 +1,6 @@
+// A child process of the `gossip` benchmark. It runs the daemon's identity, certificates, network
+// and gossip with the `lan` preset, reports each member's view to its parent, and exits with it.
+
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { gossipTimings, startGossip } from "../../src/gossip/index.ts";
@@ -8,18 +11,13 @@ import { loadCredentials } from "../../src/transport/io/pki/credentials.ts";
 import { loadOrCreateIdentity } from "../../src/transport/io/pki/identity.ts";
 import { nodeSigner } from "../../src/transport/io/pki/node-signer.ts";
 
-/**
- * Members of a cluster as a process: identity, certificates, network and gossip as in the daemon,
- * with the preset `lan`, and nothing above. Tells its parent what each of them believes, and ends
- * with it.
- */
 export type GossipNodeOrders = {
-  /** Of the members that run here. */
+  /** The data directories of the members in this process. */
   readonly directories: readonly string[];
   readonly members: readonly { readonly nodeId: string; readonly port: number }[];
 };
 
-/** To publish as one of the members of this process. */
+/** Publishes a record as one of this process's members. */
 export type GossipNodeCommand = { readonly as: string; readonly publish: string };
 
 export type GossipNodeNews =

@@ -9,7 +9,7 @@ import { makeMembers } from "./raft-ours.ts";
 const nodeScript = fileURLToPath(new URL("./gossip-node.ts", import.meta.url));
 const payloadBytes = 400;
 
-/** Our nodes, `perProcess` of them in each process. */
+/** Starts Skein's side of the `gossip` benchmark, with `perProcess` nodes in each process. */
 export async function startOurAgents(options: {
   readonly count: number;
   readonly perProcess: number;
@@ -29,7 +29,7 @@ class OurAgents implements Agents {
   readonly #members: GossipNodeOrders["members"];
   readonly #directories: readonly string[];
   readonly #perProcess: number;
-  /** By the place of their first node. */
+  /** Keyed by the index of their first node. */
   readonly #children = new Map<number, ChildProcess>();
 
   constructor(

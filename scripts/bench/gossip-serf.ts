@@ -1,3 +1,5 @@
+// Runs the serf side of the `gossip` benchmark.
+
 import { type ChildProcess, spawn } from "node:child_process";
 import { connect, type Socket } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -8,11 +10,11 @@ import { type Agents, Beliefs } from "./gossip-agents.ts";
 const payloadBytes = 400;
 const bindPort = 7946;
 const rpcPort = 7373;
-/** Any will do: it is there so that serf encrypts what it says, as we do. */
+/** An arbitrary key, so that serf encrypts its traffic as Skein does. */
 const key = Buffer.alloc(32, 9).toString("base64");
 const openTries = 60;
 
-/** serf agents with its profile for a LAN, each on a loopback address of its own, encrypted. */
+/** Starts encrypted serf agents with the LAN profile, each on its own loopback address. */
 export async function startSerfAgents(options: {
   readonly serf: string;
   readonly count: number;
@@ -116,7 +118,7 @@ type SerfEvent = {
 };
 type Header = { readonly Seq: number; readonly Error: string };
 
-/** serf's RPC: a header, for some followed by a body, all of it MessagePack. */
+/** A client for serf's RPC: MessagePack headers, some followed by a body. */
 class SerfClient {
   readonly #socket: Socket;
   readonly #packr = new Packr({ useRecords: false, encodeUndefinedAsNil: true });
@@ -147,7 +149,7 @@ class SerfClient {
         await client.#call("stream", { Type: "*" });
         return client;
       } catch {
-        if (tries >= openTries) throw new UnableToRun(`No serf agent answers on ${host}.`);
+        if (tries >= openTries) throw new UnableToRun(`No serf agent responds on ${host}.`);
         await sleep(100);
       }
     }
@@ -187,7 +189,7 @@ class SerfClient {
         end = until ?? end;
       });
     } catch {
-      // The last value is not all there yet.
+      // The last value is incomplete.
     }
     this.#rest = this.#rest.subarray(end);
     for (const value of values) this.#take(value);

@@ -1,3 +1,5 @@
+// The `gossip` benchmark: dissemination, failure detection and idle cost, compared with serf.
+
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -18,7 +20,7 @@ import {
 type Load = {
   readonly name: string;
   readonly count: number;
-  /** Of our nodes; a hundred Node processes would measure the machine. */
+  /** Skein nodes per process. A hundred Node processes would overload the host. */
   readonly perProcess: number;
   readonly quietSeconds: number;
 };
@@ -30,13 +32,13 @@ const loads: readonly Load[] = [
   { name: "100", count: 100, perProcess: 10, quietSeconds: 0 },
 ];
 
-/** How many times faster than serf news must be with the last node. */
+/** The required speedup over serf for a message to reach the last node. */
 const spreadBar = 5;
-/** And a node whose process was killed known as failed by all others. */
+/** The required speedup for all nodes to mark a killed node failed. */
 const killBar = 2;
-/** A frozen one is silent for both, and found no later. */
+/** A frozen node only times out in both systems, and must be detected no later. */
 const freezeBar = 1;
-/** Of a core, for a node in a cluster of ten that does nothing else. */
+/** The CPU limit of a node in an idle cluster of ten, in percent of a core. */
 const idlePercent = 1;
 const agreeMs = 240_000;
 const failMs = 60_000;
@@ -49,13 +51,12 @@ const maxFailureRounds = 3;
 const settleMs = 5_000;
 
 /**
- * Our network and gossip next to serf: the same number of processes of each on this machine, with
- * the profile of each for a LAN, both encrypted. Ours run what the daemon runs for it: identity,
- * certificates, libp2p, gossip; no log, no containers, no proxy.
+ * Both sides run the same number of nodes on this host, encrypted and with their LAN profile.
+ * Skein's run identity, certificates, libp2p and gossip, but no Raft, containers or proxy.
  */
 export const gossipBench: Bench = {
   name: "gossip",
-  summary: "3, 10, 30 and 100 nodes of our gossip next to as many agents of serf",
+  summary: "3, 10, 30 and 100 gossip nodes, compared with as many serf agents",
   loads: loads.map(({ name }) => name),
   defaults: { rounds: 3, seconds: 60 },
   run: runGossipBench,
@@ -88,9 +89,9 @@ async function runLoad(
   const from = performance.now();
   const ours = started.use(await startOurAgents({ count, perProcess, directory }));
   const oursMs = (await allAlive(ours, signal)) - from;
-  say(`${count} nodes agree: ours after ${oursMs.toFixed(0)} ms, serf ${peerMs.toFixed(0)} ms`);
+  say(`${count} nodes converged: ours after ${oursMs.toFixed(0)} ms, serf ${peerMs.toFixed(0)} ms`);
   const agreed = toCase({
-    name: `${count} nodes: from start to agreement`,
+    name: `${count} nodes: from start to convergence`,
     unit: "ms",
     better: "less",
     bar: null,
@@ -121,10 +122,10 @@ async function measureSpread(pair: Pair, { count }: Load, options: BenchOptions)
     samples.ours.push(await spreadMs(pair.ours, round, options.signal));
   }
   options.say(
-    `${count} nodes: news is everywhere after ${shown(samples.ours)} ms, serf ${shown(samples.peer)}`,
+    `${count} nodes: a message reaches all after ${shown(samples.ours)} ms, serf ${shown(samples.peer)}`,
   );
   return toCase({
-    name: `${count} nodes: news to all`,
+    name: `${count} nodes: message to all`,
     unit: "ms",
     better: "less",
     bar: count <= 30 ? spreadBar : null,
@@ -164,14 +165,14 @@ async function measureQuiet(
   return [
     toCase({ name: `${count} nodes: idle, a node`, ...idle, ours: [ours], ...limit }),
     toCase({
-      name: `${count} nodes: idle, next to serf`,
+      name: `${count} nodes: idle, compared with serf`,
       ...idle,
       ours: [ours],
       peer: [peer],
       peerName: "serf",
       bar: null,
     }),
-    noFailures(`${count} nodes: called failed in ${quietSeconds} quiet s`, {
+    noFailures(`${count} nodes: marked failed in ${quietSeconds} idle s`, {
       ours: usage(pair.ours).failures - before.ours.failures,
       peer: usage(pair.peer).failures - before.peer.failures,
     }),
@@ -194,8 +195,8 @@ async function measureThirdFrozen(
     await sleep(2 * settleMs, undefined, { signal });
     failures[kind] = agents.beliefs.failures - before;
   }
-  say(`${count} nodes: a third frozen for ${freezeMs} ms, called failed: ${failures.ours}`);
-  return noFailures(`${count} nodes: called failed, a third frozen ${freezeMs} ms`, failures);
+  say(`${count} nodes: a third frozen for ${freezeMs} ms, marked failed: ${failures.ours}`);
+  return noFailures(`${count} nodes: marked failed, a third frozen ${freezeMs} ms`, failures);
 }
 
 async function measureFailure(
@@ -251,7 +252,7 @@ function usage(agents: Agents): { readonly cpu: number; readonly failures: numbe
   return { cpu, failures: agents.beliefs.failures };
 }
 
-/** Nobody may be called failed who is not: here a ratio has no meaning. */
+/** A case that allows no false positives, for which a ratio has no meaning. */
 function noFailures(name: string, { ours, peer }: { ours: number; peer: number }): Case {
   const holds = ours === 0;
   return {

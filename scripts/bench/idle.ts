@@ -1,3 +1,5 @@
+// The `idle` benchmark: the CPU and memory use of idle daemons and their proxies.
+
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { mkdir, mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
@@ -22,7 +24,7 @@ type Load = {
   readonly name: string;
   readonly nodes: number;
   readonly tasksPerNode: number;
-  /** Whether the limit holds for it, or it is for information. */
+  /** Whether the limits apply. Otherwise the load is informational. */
   readonly hasBar: boolean;
 };
 
@@ -33,23 +35,20 @@ const loads: readonly Load[] = [
   { name: "10-0", nodes: 10, tasksPerNode: 0, hasBar: false },
 ];
 
-/** For a daemon, and as much for its proxy. */
+/** Applies to the daemon and its proxy separately. */
 const limitPercent = 1;
 const limitMib = 120;
 const startMs = 240_000;
 const pollMs = 500;
-/** After the last start, until what Node compiles when it is found to run often is compiled. */
+/** Time after the last start for the JIT to compile the hot code. */
 const settleMs = 180_000;
 
-/**
- * Real daemons in the form that is published, with their defaults for a LAN, that have nothing
- * to do: what they and their proxies use of a core. All of them share this machine's engine.
- */
+/** Runs packaged daemons with the LAN defaults. They all share this host's engine. */
 export const idleBench: Bench = {
   name: "idle",
-  summary: "real daemons that hold running tasks and have nothing else to do",
+  summary: "CPU and memory of idle daemons with running tasks",
   loads: loads.map(({ name }) => name),
-  // Single minutes differ by a quarter, and the first is the dearest.
+  // Individual minutes vary by a quarter, and the first is the most expensive.
   defaults: { rounds: 5, seconds: 60 },
   run,
 };
@@ -58,7 +57,7 @@ async function run(options: BenchOptions): Promise<readonly Case[]> {
   const cases: Case[] = [];
   const directory = await mkdtemp(join(tmpdir(), "skein-idle-"));
   try {
-    // With that variable Node reads all root certificates at its start, and keeps them.
+    // With this variable, Node loads all root certificates at startup and keeps them.
     const program = ["/usr/bin/env", "-u", "NODE_EXTRA_CA_CERTS", await buildPackage(directory)];
     for (const load of loads.filter(({ name }) => options.loads.includes(name))) {
       cases.push(...(await runLoad(load, { program, directory, options })));
@@ -113,7 +112,7 @@ async function runLoad(
   return casesOf(load, rounds);
 }
 
-/** Over the nodes: the mean share of a core, and the most memory. */
+/** The mean CPU share and the maximum memory across nodes. */
 type Round = Record<"daemon" | "proxy" | "daemonMib" | "proxyMib", number>;
 
 function casesOf({ nodes, tasksPerNode, hasBar }: Load, rounds: readonly Round[]): readonly Case[] {
@@ -192,7 +191,7 @@ async function runTasks(
   });
   started.defer(async () => void (await first.skein("down", "-f", file)));
   const up = await first.skein("up", "--detach", "-f", file);
-  if (up.status !== 0) throw new UnableToRun(`The tasks are not taken: ${up.stderr.trim()}`);
+  if (up.status !== 0) throw new UnableToRun(`The deployment was rejected: ${up.stderr.trim()}`);
   await until(`${count} tasks run`, signal, async () => {
     const list = (await first.get<readonly ServiceView[]>("/v1/services")) ?? [];
     return list.some(({ running }) => running === count);
@@ -207,16 +206,16 @@ async function until(
   const deadline = performance.now() + startMs;
   while (!(await test())) {
     if (performance.now() > deadline)
-      throw new UnableToRun(`After ${startMs} ms still not: ${what}.`);
+      throw new UnableToRun(`Timed out after ${startMs} ms waiting until ${what}.`);
     await sleep(pollMs, undefined, { signal });
   }
 }
 
 type Usage = {
-  /** Seconds of a core. */
+  /** CPU seconds. */
   readonly daemon: number;
   readonly proxy: number;
-  /** How often the daemon's main thread was woken: what an idle one costs, whatever the machine. */
+  /** Wake-ups of the daemon's main thread, a hardware-independent measure of idle cost. */
   readonly wakeUps: number;
   readonly daemonMib: number;
   readonly proxyMib: number;
@@ -225,14 +224,14 @@ type Usage = {
 function usageOf(node: DemoNode): Usage {
   const proxy = proxyOf(node);
   if (node.pid === undefined || proxy === undefined) {
-    throw new UnableToRun(`The daemon ${node.name} has ended, or its proxy.`);
+    throw new UnableToRun(`The daemon ${node.name} or its proxy has exited.`);
   }
   const wakeUps = timesWoken(node.pid);
   const [daemonMib, proxyMib] = [residentMib(node.pid), residentMib(proxy)];
   return { daemon: cpuSeconds(node.pid), proxy: cpuSeconds(proxy), wakeUps, daemonMib, proxyMib };
 }
 
-/** The process that serves a daemon's proxy socket: no child of the daemon's, which it outlives. */
+/** Finds the proxy by its socket argument. It outlives the daemon, so it is not its child. */
 function proxyOf({ dataDirectory }: DemoNode): number | undefined {
   const found = readdirSync("/proc").find((name) => {
     const file = join("/proc", name, "cmdline");

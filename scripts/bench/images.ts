@@ -1,3 +1,5 @@
+// The `images` benchmark: image distribution, compared with `docker save | ssh docker load`.
+
 import { mkdtempDisposable, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -16,7 +18,7 @@ const needed = [
   { program: "sshd", package: "openssh-server" },
 ] as const;
 
-/** Megabytes of each layer. With the small image, starts of programs are most of the time. */
+/** Layer sizes in megabytes. With the small image, process startup dominates. */
 const sizes = {
   "20mb": { layers: [12, 6, 2], bar: null },
   "500mb": { layers: [300, 150, 50], bar: 1 / 1.5 },
@@ -27,7 +29,7 @@ const patienceMs = 300_000;
 export const imagesBench: Bench = {
   name: "images",
   summary:
-    "an image of one machine until it runs on two others, next to docker save | ssh | docker load",
+    "time until one node's image runs on two others, compared with docker save | ssh | docker load",
   loads: Object.keys(sizes),
   defaults: { rounds: 5, seconds: 1 },
   run,
@@ -66,7 +68,7 @@ async function run(options: BenchOptions): Promise<readonly Case[]> {
   return cases;
 }
 
-/** To both at once, and with a container started on each. */
+/** Copies to both receivers in parallel, and starts a container on each. */
 async function bySsh(rig: Rig, image: string): Promise<number> {
   const ssh = "ssh -F none -i key -o StrictHostKeyChecking=no -o UserKnownHostsFile=/dev/null";
   const there = `docker load && docker run -d --name copied ${image}`;
@@ -105,7 +107,7 @@ async function bySkein(rig: Rig, image: string): Promise<number> {
   return seconds;
 }
 
-/** Of random bytes, so that no round has anything of the one before. */
+/** Builds layers of random bytes, so that no round reuses those of another. */
 async function buildImage(rig: Rig, image: string, layers: readonly number[]): Promise<void> {
   const steps = layers.map(
     (size, index) => `RUN busybox head -c ${size}000000 /dev/urandom > /${index}`,
@@ -141,7 +143,7 @@ async function startCluster(rig: Rig): Promise<void> {
 }
 
 async function timed(rig: Rig, work: () => Promise<unknown>): Promise<number> {
-  // Neither side pays for what was written before it.
+  // Flush first, so that neither side pays for earlier writes.
   await shell(rig, 1, "sync -f .");
   const from = performance.now();
   await work();
@@ -157,7 +159,7 @@ async function until(
   const deadline = performance.now() + patienceMs;
   while (!(await test(api).catch(() => false))) {
     if (performance.now() > deadline)
-      throw new UnableToRun(`Still not: ${what}.\n${machines.daemonLog(2).slice(-2_000)}`);
+      throw new UnableToRun(`Timed out waiting until ${what}.\n${machines.daemonLog(2).slice(-2_000)}`);
     await sleep(100, undefined, { signal });
   }
 }
@@ -174,6 +176,6 @@ async function shell(
     `cd "$0" && ${line}`,
     directory,
   ]);
-  if (status !== 0) throw new UnableToRun(`On machine ${number}, ${line}: ${stderr}`);
+  if (status !== 0) throw new UnableToRun(`On host ${number}, ${line}: ${stderr}`);
   return stdout.trim();
 }

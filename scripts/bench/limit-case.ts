@@ -2,7 +2,7 @@ import { type Case, toCase } from "./report.ts";
 
 type Limited = { readonly unit: string; readonly limit: number; readonly isBar?: boolean };
 
-/** A figure whose median has to stay within a fixed limit. */
+/** Creates a benchmark case whose median must stay within a fixed limit. */
 export function limitCase(
   name: string,
   ours: readonly number[],
@@ -13,9 +13,9 @@ export function limitCase(
   return toCase({ name, unit, better: "less", ours, peer, peerName: "limit", bar });
 }
 
-/** A count of what must never happen. */
+/** Creates a case for a count that must be zero. */
 export function neverCase(name: string, count: number): Case {
   const ratio = count === 0 ? 1 : 0;
-  const counted = limitCase(name, [count], { unit: "in all", limit: 0 });
+  const counted = limitCase(name, [count], { unit: "total", limit: 0 });
   return { ...counted, ratio, spread: [ratio, ratio], holds: count === 0 };
 }

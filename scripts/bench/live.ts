@@ -12,10 +12,10 @@ type Load = (crowd: Crowd, options: BenchOptions) => Promise<readonly Case[]>;
 
 const loads: Readonly<Record<string, Load>> = { change, cpu, hour };
 
-/** A daemon among played machines, and what it costs to watch it, against limits. */
+/** The `live` benchmark: the cost of the watch stream on a real daemon with simulated nodes. */
 export const liveBench: Bench = {
   name: "live",
-  summary: "the watch of a real daemon that hears of 100 machines and 5,000 tasks",
+  summary: "the watch stream of a real daemon with 100 simulated nodes and 5,000 tasks",
   loads: Object.keys(loads),
   defaults: { rounds: 3, seconds: 10 },
   run,
@@ -36,7 +36,7 @@ async function run(options: BenchOptions): Promise<readonly Case[]> {
   }
 }
 
-/** Reads all topics, as an open page does. */
+/** Watches all topics, like an open dashboard. */
 class Page implements AsyncDisposable {
   readonly last = new Cell<WatchDocument | undefined>(undefined);
   bytes = 0;
@@ -68,10 +68,10 @@ class Page implements AsyncDisposable {
   }
 }
 
-/** Long enough for the events of a change to have come too, with the next look. */
+/** Long enough for the next poll to deliver the events of a change. */
 const settleMs = 1_200;
 
-/** A container starts again, ten times a round: the worst of them. */
+/** Restarts a container ten times per round, and keeps the worst sample. */
 async function change(crowd: Crowd, { rounds, signal, say }: BenchOptions) {
   const fromMs = performance.now();
   await using page = await Page.open(crowd, signal);
@@ -104,7 +104,7 @@ async function change(crowd: Crowd, { rounds, signal, say }: BenchOptions) {
   ];
 }
 
-/** While two containers a second start again, and every five seconds a task is replaced. */
+/** Measures CPU while two containers restart per second and a task is replaced every five. */
 async function cpu(crowd: Crowd, { rounds, seconds, signal, say }: BenchOptions) {
   await crowd.ask("pace", 2);
   const measure = async (count: number) => {
@@ -120,7 +120,7 @@ async function cpu(crowd: Crowd, { rounds, seconds, signal, say }: BenchOptions)
     const tookMs = performance.now() - fromMs;
     const whole = ((cpuSeconds(crowd.pid) - before) * 100_000) / tookMs;
     const watch = whole * (await crowd.ask("stopProfile"));
-    say(`cpu, ${count} open: ${watch.toFixed(2)} % for the watch, ${whole.toFixed(1)} % in all`);
+    say(`cpu, ${count} open: ${watch.toFixed(2)} % for the watch, ${whole.toFixed(1)} % in total`);
     return watch;
   };
   const [one, ten] = [[], []] as [number[], number[]];
@@ -132,12 +132,15 @@ async function cpu(crowd: Crowd, { rounds, seconds, signal, say }: BenchOptions)
   await crowd.ask("pace", 0);
   const unit = "% of a core";
   return [
-    against("the daemon's work for one open page", unit, one, 3),
+    against("the daemon's work for one open dashboard", unit, one, 3),
     against("the same for each of ten", unit, ten, 3),
   ];
 }
 
-/** One page stays open, and each minute another comes back. The first third fills what is bounded. */
+/**
+ * Keeps one watch open while another reconnects every minute. The first 20 minutes fill the bounded
+ * buffers.
+ */
 async function hour(crowd: Crowd, { signal, say }: BenchOptions) {
   await using page = await Page.open(crowd, signal);
   const heldMb: number[] = [];
@@ -151,5 +154,5 @@ async function hour(crowd: Crowd, { signal, say }: BenchOptions) {
   }
   const [, early = Number.NaN] = heldMb;
   const percent = (100 * Math.max(...heldMb.slice(2))) / early;
-  return [against("memory, the most in an hour, of that at 20 minutes", "%", [percent], 110)];
+  return [against("peak memory in an hour, relative to minute 20", "%", [percent], 110)];
 }

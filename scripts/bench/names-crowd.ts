@@ -1,3 +1,5 @@
+// Measures the idle CPU and memory cost of service discovery with 300 services.
+
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -14,18 +16,18 @@ const projects = 10;
 const servicesEach = 30;
 const replicas = 3;
 const limitMb = 30;
-/** Of a core: what an idle daemon differs by from one minute to the next. */
+/** The minute-to-minute variation of an idle daemon, in percent of a core. */
 const noisePercent = 0.2;
-/** An idle daemon takes some clock ticks in a round only when that is so much longer than others. */
+/** Rounds are this many times longer, so that an idle daemon uses a measurable number of ticks. */
 const roundFactor = 10;
 
-/** In which Node still compiles what runs often, and young tasks are looked at more often. */
+/** Time for the JIT to settle, and for the faster polling of new tasks to end. */
 const settleMs = 180_000;
 
 /**
- * Three machines that run 300 services and have nothing to do. Two run 90 containers each: one with
- * names, the other with names off and containers without a network, whose ports nobody watches. All
- * other tasks are processes of the leader: 900 containers would be too many for one host.
+ * Uses three idle nodes. Two run 90 containers each: one with discovery, the other without it and
+ * with unnetworked containers, whose ports are not watched. The leader runs the other tasks as
+ * processes, because 900 containers are too many for one host.
  */
 export async function measureCrowd(rig: NamesRig): Promise<readonly Case[]> {
   await startCluster(rig, [["--runtime=process"], [], ["--names=off"]]);
@@ -47,13 +49,13 @@ export async function measureCrowd(rig: NamesRig): Promise<readonly Case[]> {
     const { leader } = await apiOf(rig).call("status", { signal: rig.signal });
     const addedMb = ((residentMib(proxy) - emptyMib) * 2 ** 20) / 1e6;
     const [a, b, c] = [on, off, addedMb].map((value) => value.toFixed(2));
-    rig.say(`crowd, round ${round}: ${a} % with names, ${b} % without; ${c} MB more in the proxy`);
-    // A leader has other work, with names or without.
+    rig.say(`crowd, round ${round}: ${a} % with discovery, ${b} % without; ${c} MB more in the proxy`);
+    // A leader has extra work that would distort the comparison.
     if (leader === "m1") rounds.push({ on, off, addedMb });
-    else rig.say(`crowd, round ${round} does not count: ${leader ?? "nobody"} leads, not m1`);
+    else rig.say(`crowd, round ${round} does not count: ${leader ?? "no node"} leads, not m1`);
   }
   if (rounds.length === 0) throw new UnableToRun("This host is too busy to keep m1 the leader.");
-  rig.say(`crowd: with names ${meanText(rounds.map(({ on, off }) => on - off))} % of a core more`);
+  rig.say(`crowd: discovery adds ${meanText(rounds.map(({ on, off }) => on - off))} % of a core`);
   const common = { better: "less", bar: 1 } as const;
   return [
     toCase({
@@ -70,12 +72,12 @@ export async function measureCrowd(rig: NamesRig): Promise<readonly Case[]> {
       unit: "% of a core",
       ours: rounds.map(({ on }) => on),
       peer: rounds.map(({ off }) => off + noisePercent),
-      peerName: `names off + ${noisePercent} =`,
+      peerName: `discovery off + ${noisePercent} =`,
     }),
   ];
 }
 
-/** With its standard error. */
+/** Formats the mean with its standard error. */
 function meanText(values: readonly number[]): string {
   const meanOf = (all: readonly number[]) => all.reduce((sum, each) => sum + each) / all.length;
   const mean = meanOf(values);
@@ -97,7 +99,7 @@ async function deploy(rig: NamesRig): Promise<void> {
     );
     await writeFile(file, JSON.stringify({ name: `p${project}`, services }));
     await runOn(rig, 1, rig.skein, "up", "--detach", "-f", file);
-    // All starts at once leave the voters of one small host no time for each other.
+    // Starting all projects at once would starve the voters on a small host.
     await untilRunning(rig, (project + 1) * servicesEach);
     rig.say(`crowd, project ${project + 1} of ${projects} runs`);
   }

@@ -1,3 +1,6 @@
+// Sets up the network paths that the discovery benchmark compares: Skein, haproxy and plain
+// routing.
+
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { nodeId } from "../../src/lib/index.ts";
@@ -5,30 +8,30 @@ import { makeAuthority } from "../../test/proxy/fixtures/certificates.ts";
 import { image, importLoad, type NamesRig, processOn, runOn, startCluster } from "./names-rig.ts";
 import { moveToCore, onCore } from "./processes.ts";
 
-/** A way from a container of machine 1 to a server in another container. */
+/** A path from a client container on host 1 to a server container. */
 export type Path = {
   readonly name: string;
   readonly client: string;
   readonly host: string;
   readonly port: number;
-  /** Processes that the traffic passes. */
+  /** The pids of the proxies on the path. */
   readonly proxies: readonly number[];
 };
 
-/** Near is on the same machine, far on the other. */
+/** "Near" is on the same host, "far" on the other. */
 export type Paths = Readonly<
   Record<"oursNear" | "plainNear" | "oursFar" | "plainFar" | "haproxy" | "haproxy12", Path>
 >;
 
 const loadPort = 7000;
-/** Of the pairs of haproxy, on both machines, by their version of TLS. */
+/** The port of each haproxy pair, by TLS version. */
 const pairPorts = { "1.3": 7013, "1.2": 7012 } as const;
 const command = ["/load", "serve", `${loadPort}`, "16"];
-/** On which machine each container is. */
+/** The host of each container. */
 const places = { client: 1, near: 1, far: 2 } as const;
 type Role = keyof typeof places;
 
-/** Each machine has one core for all that is measured on it, as real ones share none. */
+/** Each test host gets its own core, since real hosts share none. */
 function coreOf(machine: number): number {
   return machine - 1;
 }
@@ -59,7 +62,7 @@ export async function layPaths(rig: NamesRig): Promise<Paths> {
   };
 }
 
-/** Daemons with the defaults of users, and three services that declare no port. */
+/** Starts daemons with default settings, and three services that declare no port. */
 async function startOurs(rig: NamesRig): Promise<Omit<Path, "host">> {
   const { skein, directory } = rig;
   await startCluster(rig, [[], []]);
@@ -82,7 +85,7 @@ async function startOurs(rig: NamesRig): Promise<Omit<Path, "host">> {
   return { name: "ours", client: client.id, port: loadPort, proxies };
 }
 
-/** A container of which the cluster knows nothing. */
+/** Starts a container outside the cluster. */
 async function startPlain(rig: NamesRig, role: Role) {
   return await pin(
     rig,
@@ -98,7 +101,7 @@ async function pin(rig: NamesRig, role: Role, id: string) {
   return { id, address: await docker("inspect", "--format", format) };
 }
 
-/** In the clear, and with no address translated. */
+/** Adds a route without encryption or NAT. */
 async function route(
   rig: NamesRig,
   { machine, to, by }: { readonly machine: number; readonly to: string; readonly by: number },
@@ -109,7 +112,7 @@ iptables -t nat -I POSTROUTING -d ${to} -j ACCEPT`;
   await runOn(rig, machine, "sh", "-ec", script);
 }
 
-/** With our kind of keys and the cipher of our TLS, and no log. It resumes sessions by default. */
+/** Uses Skein's key type and cipher, without logging. haproxy resumes sessions by default. */
 async function startHaproxies(
   rig: NamesRig,
   version: keyof typeof pairPorts,

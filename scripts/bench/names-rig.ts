@@ -1,3 +1,5 @@
+// Runs a cluster on test hosts for the discovery and edge benchmarks.
+
 import { spawnSync } from "node:child_process";
 import { mkdirSync, readdirSync, readFileSync, readlinkSync } from "node:fs";
 import { dirname, join } from "node:path";
@@ -14,7 +16,7 @@ export type NamesRig = BenchOptions & {
   readonly load: string;
 };
 
-/** Static, and alone in its directory: that is a whole image. */
+/** Builds the static load generator. Its directory serves as a complete image. */
 export function buildLoad(directory: string): string {
   mkdirSync(join(directory, "image"));
   const program = join(directory, "image", "load");
@@ -32,7 +34,7 @@ export async function importLoad(rig: NamesRig, machines: readonly number[]): Pr
   for (const machine of machines) await runOn(rig, machine, "sh", "-c", script, dirname(rig.load));
 }
 
-/** What a command prints on a machine. @throws UnableToRun when it fails. */
+/** Runs a command on a host and returns its stdout. @throws UnableToRun if it fails */
 export async function runOn(
   { machines, signal }: NamesRig,
   machine: number,
@@ -41,10 +43,10 @@ export async function runOn(
   signal.throwIfAborted();
   const { status, stdout, stderr } = await machines.execAsync(machine, argv);
   if (status === 0) return stdout.trim();
-  throw new UnableToRun(`${argv.join(" ")} ends with ${status} on m${machine}: ${stderr.trim()}`);
+  throw new UnableToRun(`${argv.join(" ")} exited with ${status} on m${machine}: ${stderr.trim()}`);
 }
 
-/** A daemon on each machine, with its flags. The first one founds the cluster, and so leads it. */
+/** Starts one daemon per host with the given flags. The first creates the cluster and leads it. */
 export async function startCluster(
   rig: NamesRig,
   [first = [], ...others]: readonly (readonly string[])[],
@@ -62,10 +64,10 @@ async function startDaemon(
 ): Promise<void> {
   rig.machines.startDaemon(machine, ...flags);
   const ask = async () => void (await runOn(rig, machine, rig.skein, "ls"));
-  await untilWorks(`The daemon of m${machine} does not start`, ask, rig);
+  await untilWorks(`The daemon of m${machine} did not start`, ask, rig);
 }
 
-/** The id, on this host, of the machine's process that has the word in its command line. */
+/** Finds the outer pid of the test host's process that has `word` among its arguments. */
 export async function processOn(rig: NamesRig, machine: number, word: string): Promise<number> {
   const namespace = await runOn(rig, machine, "readlink", "/proc/self/ns/pid");
   const found = readdirSync("/proc").find((pid) => {
@@ -73,7 +75,7 @@ export async function processOn(rig: NamesRig, machine: number, word: string): P
       if (readlinkSync(`/proc/${pid}/ns/pid`) !== namespace) return false;
       return readFileSync(`/proc/${pid}/cmdline`, "utf8").split("\0").includes(word);
     } catch {
-      return false; // No process, or none any more.
+      return false; // Not a process, or it has exited.
     }
   });
   if (found === undefined) throw new UnableToRun(`No ${word} runs on m${machine}.`);

@@ -1,3 +1,5 @@
+// Measures the connection rate, latency and throughput between services.
+
 import { cpus } from "node:os";
 import { layPaths, type Path, type Paths } from "./names-paths.ts";
 import { type NamesRig, runOn } from "./names-rig.ts";
@@ -6,23 +8,23 @@ import { cpuSeconds } from "./processes.ts";
 import { type Case, toCase, warmUpSeconds } from "./report.ts";
 
 type Sample = {
-  /** Connections, exchanges or octets. */
+  /** Connections, exchanges or bytes. */
   readonly count: number;
   readonly seconds: number;
   readonly p50Us: number;
   readonly p99Us: number;
-  /** Of a core: what the proxies on the path took, and what the whole host did. */
+  /** CPU seconds of the proxies on the path, and of the whole host. */
   readonly proxySeconds: number;
   readonly hostSeconds: number;
 };
 
-/** Which of our paths is held against which other. */
+/** The pairs of paths to compare. */
 const pairings = {
-  near: { where: "same machine", ours: "oursNear", peer: "plainNear" },
-  haproxy: { where: "other machine", ours: "oursFar", peer: "haproxy" },
-  // It resumes a session without a new exchange of keys, and so connects much faster.
-  haproxy12: { where: "other machine", ours: "oursFar", peer: "haproxy12" },
-  far: { where: "other machine", ours: "oursFar", peer: "plainFar" },
+  near: { where: "same node", ours: "oursNear", peer: "plainNear" },
+  haproxy: { where: "other node", ours: "oursFar", peer: "haproxy" },
+  // TLS 1.2 resumes sessions without a key exchange, so it connects much faster.
+  haproxy12: { where: "other node", ours: "oursFar", peer: "haproxy12" },
+  far: { where: "other node", ours: "oursFar", peer: "plainFar" },
 } as const;
 
 type Figure = {
@@ -30,7 +32,7 @@ type Figure = {
   readonly unit: string;
   readonly better: "more" | "less";
   readonly of: (sample: Sample) => number;
-  /** Where it is shown; null: only for information. */
+  /** The target ratio of each pairing that is reported. Null is informational. */
   readonly bars: Readonly<Partial<Record<keyof typeof pairings, number | null>>>;
 };
 
@@ -41,7 +43,7 @@ type Load = {
 };
 
 const shown = { near: null, haproxy: null, far: null };
-/** Level with haproxy is what two rounds of the same program may differ by. */
+/** 0.95 counts as parity with haproxy: two rounds of one program differ by that much. */
 const speedBars = { near: 0.8, haproxy: 0.95, far: null };
 
 const connectFigures: readonly Figure[] = [
@@ -98,7 +100,7 @@ export async function measureTraffic(rig: NamesRig): Promise<readonly Case[]> {
   for (const path of [paths.oursNear, paths.oursFar]) {
     const attempt = async () =>
       void (await measure({ ...rig, seconds: 0 }, path, { kind: "stream", threads: 1 }));
-    await untilWorks(`The service ${path.host} does not answer`, attempt, rig);
+    await untilWorks(`The service ${path.host} is not responding`, attempt, rig);
   }
   const cases: Case[] = [];
   for (const [name, load] of Object.entries(trafficLoads)) {
@@ -134,7 +136,7 @@ async function compare(rig: NamesRig, paths: Paths, name: string, load: Load): P
 async function measure(
   rig: NamesRig,
   { client, host, port, proxies }: Path,
-  { kind, threads }: Omit<Load, "figures">,
+  { kind, threads }: Pick<Load, "kind" | "threads">,
 ): Promise<Sample> {
   const ofProxies = () => proxies.reduce((sum, pid) => sum + cpuSeconds(pid), 0);
   const before = { proxies: ofProxies(), host: busySeconds() };
@@ -147,7 +149,7 @@ async function measure(
   };
 }
 
-/** Since some moment. By what is not idle, for the kernel's work on packets has no field of its own. */
+/** A running total derived from idle time, since packet processing has no counter of its own. */
 function busySeconds(): number {
   return cpus().reduce((sum, { times }) => sum + performance.now() - times.idle, 0) / 1_000;
 }

@@ -1,3 +1,5 @@
+// The `names` benchmark: service discovery and connections between services.
+
 import { mkdtempDisposable } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -17,7 +19,7 @@ const needed = [
   { program: "taskset", package: "util-linux" },
 ] as const;
 
-/** Each gets machines of its own. */
+/** Each part gets its own test hosts. */
 const parts = [
   { loads: Object.keys(trafficLoads), count: 2, measure: measureTraffic },
   { loads: ["crowd"], count: 3, measure: measureCrowd },
@@ -25,7 +27,7 @@ const parts = [
 
 export const namesBench: Bench = {
   name: "names",
-  summary: "calls between services next to a pair of haproxy with mutual TLS, and plain routing",
+  summary: "service connections, compared with a haproxy pair with mutual TLS and with plain routing",
   loads: parts.flatMap(({ loads }) => loads),
   defaults: { rounds: 5, seconds: 2 },
   run,

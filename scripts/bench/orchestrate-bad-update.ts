@@ -1,3 +1,5 @@
+// Measures the damage done by an update to a version that crashes shortly after it starts.
+
 import { setTimeout as sleep } from "node:timers/promises";
 import {
   machineNumbers,
@@ -10,11 +12,11 @@ import { type Case, toCase } from "./report.ts";
 const replicas = 10;
 const livesSeconds = 3;
 const published = 8080;
-/** By then it has died three times, and the update is taken back. */
+/** Long enough for three crashes and the rollback. */
 const watchedMs = 25_000;
 const requestEveryMs = 10;
 
-/** By its defaults, an update to a version that dies soon replaces one task at the most. */
+/** With default settings, such an update must replace at most one task. */
 export async function measureBadUpdate(rig: OrchestrateRig): Promise<readonly Case[]> {
   const kept: number[] = [];
   const answered: number[] = [];
@@ -22,14 +24,14 @@ export async function measureBadUpdate(rig: OrchestrateRig): Promise<readonly Ca
     const seen = await updateInVain(rig);
     kept.push(seen.kept);
     answered.push(seen.answeredPercent);
-    rig.say(`a version that dies: ${seen.kept} stay, ${seen.answeredPercent} % answered`);
+    rig.say(`crashing version: ${seen.kept} kept, ${seen.answeredPercent} % answered`);
   }
   const common = { better: "more", peerName: "the limit", bar: 1 } as const;
-  const name = `update of ${replicas} to what dies after ${livesSeconds} s`;
+  const name = `update of ${replicas} to a version that crashes after ${livesSeconds} s`;
   const least = kept.map(() => replicas - 1);
   const all = answered.map(() => 100);
   return [
-    toCase({ ...common, name: `${name}: old ones that stay`, unit: "", ours: kept, peer: least }),
+    toCase({ ...common, name: `${name}: old tasks kept`, unit: "", ours: kept, peer: least }),
     toCase({ ...common, name: `${name}: answered`, unit: "%", ours: answered, peer: all }),
   ];
 }
@@ -43,7 +45,7 @@ async function updateInVain(rig: OrchestrateRig) {
       host: machines.address(machine),
       port: published,
     }));
-    // The proxies may have learnt of the last task only just now.
+    // Give the proxies time to learn of the last task.
     await sleep(rig.seconds * 1_000, undefined, { signal });
     const load = machines.startLoad({ targets, intervalMs: requestEveryMs });
     await load.started;

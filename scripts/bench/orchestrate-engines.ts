@@ -1,3 +1,5 @@
+// Tracks running containers through the Docker engines' event streams.
+
 import { type IncomingMessage, request } from "node:http";
 import type { Machines } from "../../test/e2e/machines.ts";
 import { UnableToRun } from "./errors.ts";
@@ -18,14 +20,11 @@ type Seen = {
   readonly id: string;
   readonly machine: number;
   readonly image: string;
-  /** Of the wall clock. */
+  /** Wall-clock time. */
   readonly startedAtMs: number;
 };
 
-/**
- * What runs on the machines and since when, by the engines' own events and clocks: the same
- * for whoever had the containers started.
- */
+/** Uses the engines' own events and timestamps, so both orchestrators are measured alike. */
 export class EngineWatch implements Disposable {
   readonly #machines: Machines;
   readonly #streams = new Map<number, AbortController>();
@@ -41,7 +40,7 @@ export class EngineWatch implements Disposable {
     return [...this.#running.values()];
   }
 
-  /** When the newest of those that run was started, ms of the wall clock. */
+  /** The wall-clock start time of the newest running container. */
   get lastStartAtMs(): number {
     return Math.max(0, ...this.running.map(({ startedAtMs }) => startedAtMs));
   }
@@ -50,7 +49,7 @@ export class EngineWatch implements Disposable {
     return this.#lastDeathAtMs;
   }
 
-  /** Begins to follow an engine; resolves when it has answered, so that nothing is missed. */
+  /** Subscribes to an engine's events. Resolves once the stream is open, so that none is missed. */
   async follow(machine: number): Promise<void> {
     const stop = new AbortController();
     this.#streams.set(machine, stop);
@@ -65,18 +64,18 @@ export class EngineWatch implements Disposable {
       rest = lines.pop() ?? "";
       for (const line of lines) this.#note(machine, JSON.parse(line) as EngineEvent);
     });
-    // Of a machine that loses power.
+    // Expected when the host loses power.
     response.on("error", () => undefined);
   }
 
-  /** The machine is gone, and what ran on it. */
+  /** Forgets a lost host and its containers. */
   forget(machine: number): void {
     this.#streams.get(machine)?.abort();
     this.#streams.delete(machine);
     for (const [id, seen] of this.#running) if (seen.machine === machine) this.#running.delete(id);
   }
 
-  /** Resolves as soon as an event makes it true. */
+  /** Resolves as soon as an event makes `test` true. */
   async until(
     test: () => boolean,
     options: { readonly what: string; readonly limitMs: number; readonly signal: AbortSignal },
@@ -86,7 +85,7 @@ export class EngineWatch implements Disposable {
     const { promise, resolve, reject } = Promise.withResolvers<void>();
     const look = () => test() && resolve();
     const giveUp = () => {
-      const text = `After ${limitMs / 1_000} s still not: ${what}; ${this.#running.size} run.`;
+      const text = `Timed out after ${limitMs / 1_000} s waiting for: ${what}; ${this.#running.size} running.`;
       reject(signal.aborted ? signal.reason : new UnableToRun(text));
     };
     this.#listeners.add(look);
@@ -116,7 +115,7 @@ export class EngineWatch implements Disposable {
   }
 }
 
-/** One call of an engine's API. @throws where it is refused. */
+/** Calls an engine's API. @throws on an error status */
 export async function callEngine<T>(
   socketPath: string,
   options: {
@@ -138,7 +137,7 @@ export async function callEngine<T>(
   for await (const chunk of response.setEncoding("utf8")) text += chunk;
   const status = response.statusCode ?? 0;
   if (status >= 300 && status !== 304) {
-    throw new Error(`The engine answers ${status}: ${text.slice(0, maxErrorText)}`);
+    throw new Error(`The engine returned ${status}: ${text.slice(0, maxErrorText)}`);
   }
   return (text === "" ? undefined : JSON.parse(text)) as T;
 }

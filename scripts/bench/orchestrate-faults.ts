@@ -1,3 +1,5 @@
+// Measures how quickly Skein and Swarm recover from the loss of a node or the leader.
+
 import { setTimeout as sleep } from "node:timers/promises";
 import { UnableToRun } from "./errors.ts";
 import { described } from "./orchestrate-loads.ts";
@@ -13,18 +15,18 @@ import { type Case, toCase } from "./report.ts";
 
 /** Not slower than Swarm. */
 const bar = 1;
-/** What a lost machine ran is replaced in half the time. */
+/** The tasks of a lost node must be replaced in half of Swarm's time. */
 const replacementBar = 2;
 const limitMs = 120_000;
 const lossReplicas = 6;
 const leaderLossReplicas = 4;
-/** So often the change is tried again, at the survivors in turns. */
+/** The retry interval of the change, which alternates between the survivors. */
 const tryEveryMs = 250;
 const tryLimitMs = 10_000;
-/** So that losses do not fall into one phase of anybody's timers. */
+/** Randomizes the phase of a loss relative to the orchestrators' timers. */
 const jitterMs = 500;
 
-/** From the power loss of a machine that does not lead until all replicas run elsewhere. */
+/** Measures from a non-leader's power loss until all replicas run elsewhere. */
 export async function measurePowerLoss(rig: OrchestrateRig): Promise<readonly Case[]> {
   const peer: number[] = [];
   const ours: number[] = [];
@@ -33,7 +35,7 @@ export async function measurePowerLoss(rig: OrchestrateRig): Promise<readonly Ca
     peer.push(await loseMachine(rig, rig.swarm));
     rig.say(`power loss, round ${round}: ${described({ peer, ours })}`);
   }
-  const name = "power loss of a machine to all running elsewhere";
+  const name = "power loss of a node to all running elsewhere";
   const common = { unit: "ms", better: "less", peerName: "swarm" } as const;
   return [toCase({ ...common, name, ours, peer, bar: replacementBar })];
 }
@@ -47,16 +49,16 @@ async function loseMachine(rig: OrchestrateRig, side: Side): Promise<number> {
     await sleep(rig.seconds * 1_000 + Math.random() * jitterMs, undefined, { signal });
     const lostAtMs = Date.now();
     await losePower(rig, victim);
-    const what = `${side.name} has replaced what m${victim} ran`;
+    const what = `${side.name} has replaced the tasks of m${victim}`;
     await watch.until(() => watch.running.length === lossReplicas, { what, limitMs, signal });
     const tookMs = watch.lastStartAtMs - lostAtMs;
-    rig.say(`${side.name} has replaced what m${victim} ran after ${Math.round(tookMs)} ms`);
+    rig.say(`${side.name} replaced the tasks of m${victim} after ${Math.round(tookMs)} ms`);
     await restorePower(rig, victim);
     return tookMs;
   });
 }
 
-/** From the power loss of the leader until a survivor accepts a change, and acts on it. */
+/** Measures from the leader's power loss until a survivor accepts a change and acts on it. */
 export async function measureLeaderLoss(rig: OrchestrateRig): Promise<readonly Case[]> {
   const accepted: { peer: number[]; ours: number[] } = { peer: [], ours: [] };
   const running: { peer: number[]; ours: number[] } = { peer: [], ours: [] };
@@ -81,10 +83,10 @@ async function loseLeader(rig: OrchestrateRig, side: Side) {
   const leader = await side.leader();
   const survivors = machineNumbers.filter((machine) => machine !== leader);
   const replicas = leaderLossReplicas;
-  // None of it runs at the leader, so that what starts afterwards is the new replica.
+  // Keep the service off the leader, so that the only later start is the new replica.
   const order: ServiceOrder = { replicas, version: "1", without: leader };
   return await withService(rig, { side, order }, async () => {
-    if ((await side.leader()) !== leader) throw new UnableToRun("The leader changed by itself.");
+    if ((await side.leader()) !== leader) throw new UnableToRun("The leader changed unexpectedly.");
     await sleep(rig.seconds * 1_000 + Math.random() * jitterMs, undefined, { signal });
     const lostAtMs = Date.now();
     await losePower(rig, leader);
@@ -98,7 +100,7 @@ async function loseLeader(rig: OrchestrateRig, side: Side) {
   });
 }
 
-/** New attempts do not wait for those before: a survivor may let them hang. */
+/** Attempts overlap, because a survivor may let one hang. */
 async function untilAccepted(options: {
   readonly side: Side;
   readonly survivors: readonly number[];
@@ -136,6 +138,6 @@ async function restorePower(rig: OrchestrateRig, machine: number): Promise<void>
   await watch.follow(machine);
   for (const side of [ours, swarm]) await side.boot(machine);
   for (const side of [ours, swarm]) {
-    await untilWorks(`${side.name} is not whole again`, () => side.assertHealthy(), { signal });
+    await untilWorks(`${side.name} did not recover`, () => side.assertHealthy(), { signal });
   }
 }

@@ -1,3 +1,5 @@
+// Measures how quickly Skein and Swarm create, heal and update a service.
+
 import { setTimeout as sleep } from "node:timers/promises";
 import { UnableToRun } from "./errors.ts";
 import { callEngine } from "./orchestrate-engines.ts";
@@ -14,18 +16,18 @@ import { type Case, toCase } from "./report.ts";
 /** Not slower than Swarm. */
 const bar = 1;
 const limitMs = 180_000;
-/** At each engine; more at a time are not faster. */
+/** Per engine. More parallelism is not faster. */
 const parallelStarts = 4;
 const healReplicas = 5;
-/** A container that is killed sooner is taken for one that does not work. */
+/** A container that dies sooner counts as crash-looping. */
 const settledRunMs = 2_000;
 const updateReplicas = 10;
-/** At most 1.6 times Swarm's time: it does not watch the first new one before it goes on. */
+/** At most 1.6 times Swarm's time, since Swarm does not monitor the first new task. */
 const usualUpdateBar = 1 / 1.6;
 const updateName = `update of ${updateReplicas}, one at a time, start-first`;
 const updateCase = { unit: "ms", better: "less", peerName: "swarm" } as const;
 
-/** From the command until so many containers run, and how long bare engines take for them. */
+/** Measures from the command until all replicas run, and the same on bare engines. */
 export async function measureCreate(
   rig: OrchestrateRig,
   replicas: number,
@@ -41,7 +43,7 @@ export async function measureCreate(
     async () => bare.push(await startBare(rig, replicas)),
   ];
   for (let round = 1; round <= rig.rounds; round += 1) {
-    // What one leaves behind slows whoever is next, so it is not always the same.
+    // Alternate the order, because each run's leftovers slow down the next.
     for (const turn of round % 2 === 1 ? turns : turns.toReversed()) await turn();
     rig.say(`${replicas} replicas, round ${round}: ${described({ peer, ours, bare })}`);
   }
@@ -50,7 +52,7 @@ export async function measureCreate(
     toCase({ ...common, name: `${replicas} replicas run`, peer, peerName: "swarm", bar }),
     toCase({
       ...common,
-      name: `${replicas} replicas run, next to bare engines`,
+      name: `${replicas} replicas run, compared with bare engines`,
       peer: bare,
       peerName: "bare",
       bar: null,
@@ -58,7 +60,7 @@ export async function measureCreate(
   ];
 }
 
-/** Nothing but create and start, at all engines side by side. */
+/** Only creates and starts containers, on all engines in parallel. */
 async function startBare(rig: OrchestrateRig, count: number): Promise<number> {
   const { machines, watch, signal } = rig;
   await untilQuiet(rig);
@@ -93,7 +95,7 @@ async function startBare(rig: OrchestrateRig, count: number): Promise<number> {
   return tookMs;
 }
 
-/** From the death of a container that is killed by hand until all run again. */
+/** Measures from the death of a killed container until all replicas run again. */
 export async function measureHeal(rig: OrchestrateRig): Promise<readonly Case[]> {
   const samples: { ours: number[]; peer: number[]; patient: number[] } = {
     ours: [],
@@ -131,7 +133,7 @@ async function killOne({ machines, watch, signal }: OrchestrateRig): Promise<num
   return watch.lastStartAtMs - watch.lastDeathAtMs;
 }
 
-/** From the command until the last of the old containers has ended. */
+/** Measures from the command until the last old container has exited. */
 export async function measureUpdate(rig: OrchestrateRig): Promise<readonly Case[]> {
   const ours: number[] = [];
   const peer: number[] = [];
@@ -143,7 +145,7 @@ export async function measureUpdate(rig: OrchestrateRig): Promise<readonly Case[
   return [toCase({ ...updateCase, name: `${updateName}, monitor 0 s`, ours, peer, bar })];
 }
 
-/** The same by what users get who say nothing of updates. */
+/** Measures an update with each orchestrator's default settings. */
 export async function measureUsualUpdate(rig: OrchestrateRig): Promise<readonly Case[]> {
   const ours: number[] = [];
   const peer: number[] = [];
@@ -151,9 +153,9 @@ export async function measureUsualUpdate(rig: OrchestrateRig): Promise<readonly 
   for (let round = 1; round <= rig.rounds; round += 1) {
     peer.push(await update(rig, rig.swarm, how));
     ours.push(await update(rig, rig.ours, how));
-    rig.say(`update by defaults, round ${round}: ${described({ peer, ours })}`);
+    rig.say(`update with defaults, round ${round}: ${described({ peer, ours })}`);
   }
-  const name = `update of ${updateReplicas} by defaults`;
+  const name = `update of ${updateReplicas} with defaults`;
   return [toCase({ ...updateCase, name, ours, peer, bar: usualUpdateBar })];
 }
 
@@ -177,7 +179,7 @@ async function update(
   });
 }
 
-/** The newest of each. */
+/** Formats the latest sample of each series. */
 export function described(samples: Readonly<Record<string, readonly number[]>>): string {
   return Object.entries(samples)
     .map(

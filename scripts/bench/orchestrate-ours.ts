@@ -1,3 +1,5 @@
+// Runs Skein's side of the `orchestrate` benchmark.
+
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { createApiClient } from "../../src/api/client/io/create-client.ts";
@@ -6,11 +8,11 @@ import type { Machines } from "../../test/e2e/machines.ts";
 import { UnableToRun } from "./errors.ts";
 import { machineNumbers, type ServiceOrder, type Side, untilWorks } from "./orchestrate-sides.ts";
 
-/** Swarm has 7946, and cannot be told to take another. */
+/** Swarm uses 7946, and that is not configurable. */
 const port = 7950;
 const scope = { namespace: "bench", name: "web" };
 
-/** A daemon on each machine, with the defaults of users. */
+/** Starts a daemon with default settings on each host. */
 export async function startOurs(
   machines: Machines,
   { directory, signal }: { readonly directory: string; readonly signal: AbortSignal },
@@ -19,7 +21,7 @@ export async function startOurs(
   const listen = `--listen=0.0.0.0:${port}`;
   const skein = async (...args: readonly string[]): Promise<string> => {
     const { status, stdout, stderr } = await machines.skein(1, ...args);
-    if (status !== 0) throw new UnableToRun(`skein ${args[0]} fails: ${stderr.trim()}`);
+    if (status !== 0) throw new UnableToRun(`skein ${args[0]} failed: ${stderr.trim()}`);
     return stdout.trim();
   };
   const api = (machine: number) =>
@@ -67,15 +69,15 @@ export async function startOurs(
   machines.startDaemon(1, listen);
   const first = async () => {
     const list = await nodes().catch(() => []);
-    if (list.length !== 1) throw new Error(`no answer. Its log ends:\n${logEnd(machines)}`);
+    if (list.length !== 1) throw new Error(`no response. Its log ends:\n${logEnd(machines)}`);
   };
-  await untilWorks("The first daemon does not start", first, { limitMs: 60_000, signal });
+  await untilWorks("The first daemon did not start", first, { limitMs: 60_000, signal });
   const token = await skein("token", "create");
   for (const machine of machineNumbers.slice(1)) {
     const seed = `--join=${machines.address(1)}:${port}`;
     machines.startDaemon(machine, listen, seed, "--token", token);
   }
-  await untilWorks("Our daemons are not whole", () => side.assertHealthy(), { signal });
+  await untilWorks("The Skein cluster is not healthy", () => side.assertHealthy(), { signal });
   return side;
 }
 
@@ -83,7 +85,7 @@ function logEnd(machines: Machines): string {
   return machines.daemonLog(1).slice(-2_000);
 }
 
-/** It answers like the image, for a while. */
+/** A command that serves like the image, then fails after `seconds`. */
 function dying(seconds: number): readonly string[] {
   const work = `trap "exit 0" TERM; httpd -p 80 -h /www; sleep ${seconds} & wait; exit 1`;
   return ["sh", "-c", `echo dying > /www/index.html; ${work}`];

@@ -1,3 +1,5 @@
+// The interface and helpers that Skein and Swarm share in the `orchestrate` benchmark.
+
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Machines } from "../../test/e2e/machines.ts";
 import { UnableToRun } from "./errors.ts";
@@ -8,34 +10,34 @@ export const machineNumbers = [1, 2, 3] as const;
 export type ServiceOrder = {
   readonly replicas: number;
   readonly version: "1" | "2";
-  /** How it is updated: seconds of `monitor`, else one at a time, start-first, no delay. */
+  /** The update's `monitor` period. Updates go one at a time, start-first, without delay. */
   readonly monitorSeconds?: number;
-  /** Nothing is said of updates: each side does what its users get. */
+  /** Use the orchestrator's default update settings instead. */
   readonly isUpdatedByDefaults?: boolean;
-  /** Of ours: the port on which every machine answers for it. */
+  /** Skein only: the port to publish on every node. */
   readonly published?: number;
-  /** Of ours: each container ends by itself after so long, and has failed. */
+  /** Skein only: each container fails after this long. */
   readonly livesSeconds?: number;
-  /** A machine that gets none of it. */
+  /** A host to exclude from placement. */
   readonly without?: number;
-  /** `none` where a container that ended is started again at once; else each side's default. */
+  /** `none` restarts an exited container immediately. Otherwise the default applies. */
   readonly restartDelay?: "none";
 };
 
-/** An orchestrator on the machines, with one service at most. */
+/** An orchestrator on the test hosts, with at most one service. */
 export type Side = {
   readonly name: "ours" | "swarm";
-  /** The command that a user gives, on machine 1; resolves when it has returned. */
+  /** Runs the user-facing command on host 1, and resolves when it returns. */
   create(order: ServiceOrder): Promise<void>;
-  /** Another version of the same. */
+  /** Updates the service to another version. */
   update(order: ServiceOrder): Promise<void>;
   remove(): Promise<void>;
-  /** By the API of a machine; resolves when it is accepted. */
+  /** Scales through a host's API, and resolves when the change is accepted. */
   scale(machine: number, replicas: number, signal: AbortSignal): Promise<void>;
   leader(): Promise<number>;
-  /** Throws, saying why, unless every machine is a member in full. */
+  /** Throws unless every host is a healthy, voting member. */
   assertHealthy(): Promise<void>;
-  /** Whatever has to be started on a machine that has power again. */
+  /** Starts the orchestrator on a host after a power loss. */
   boot(machine: number): Promise<void>;
 };
 
@@ -45,7 +47,7 @@ export type OrchestrateRig = {
   readonly ours: Side;
   readonly swarm: Side;
   readonly rounds: number;
-  /** Of quiet, before each measurement. */
+  /** The idle time before each measurement. */
   readonly seconds: number;
   readonly signal: AbortSignal;
   readonly say: (line: string) => void;
@@ -55,7 +57,7 @@ const pollMs = 200;
 const healthyLimitMs = 120_000;
 const emptyLimitMs = 120_000;
 
-/** Tries until it does not throw. */
+/** Retries until `attempt` succeeds or the time limit passes. */
 export async function untilWorks(
   what: string,
   attempt: () => Promise<void>,
@@ -77,10 +79,10 @@ export async function untilWorks(
   }
 }
 
-/** Both sides are whole, nothing runs, nothing is left of what ran, and some quiet has passed. */
+/** Waits until both clusters are healthy and no container is left, then idles. */
 export async function untilQuiet({ machines, ours, swarm, seconds, signal }: OrchestrateRig) {
   for (const side of [ours, swarm]) {
-    await untilWorks(`${side.name} is not whole`, () => side.assertHealthy(), { signal });
+    await untilWorks(`${side.name} is not healthy`, () => side.assertHealthy(), { signal });
   }
   const attempt = async () => {
     for (const machine of machineNumbers) {
@@ -89,11 +91,11 @@ export async function untilQuiet({ machines, ours, swarm, seconds, signal }: Orc
       if (left.length > 0) throw new Error(`${left.length} containers are left on m${machine}`);
     }
   };
-  await untilWorks("The machines do not get empty", attempt, { limitMs: emptyLimitMs, signal });
+  await untilWorks("Containers remain on the hosts", attempt, { limitMs: emptyLimitMs, signal });
   await sleep(seconds * 1_000, undefined, { signal });
 }
 
-/** Measures with one service of one side that is removed again, whatever happens. */
+/** Creates a service, runs the measurement and removes the service. */
 export async function withService<T>(
   rig: OrchestrateRig,
   { side, order }: { readonly side: Side; readonly order: ServiceOrder },

@@ -13,7 +13,7 @@ type SwarmService = {
   readonly Spec: Readonly<Record<string, unknown>>;
 };
 
-/** Docker Swarm, all three machines its managers. */
+/** Starts Docker Swarm with all three hosts as managers. */
 export async function startSwarm(machines: Machines, signal: AbortSignal): Promise<Side> {
   const docker = async (machine: number, ...args: readonly string[]) =>
     succeeded(await machines.execAsync(machine, ["docker", ...args]), args);
@@ -68,14 +68,14 @@ export async function startSwarm(machines: Machines, signal: AbortSignal): Promi
       );
       if (whole.length !== machineNumbers.length) throw new Error(`${whole.length} managers`);
     },
-    // The engine joins again by itself.
+    // The engine rejoins on its own.
     boot: async () => undefined,
   };
-  await untilWorks("Swarm is not whole", () => side.assertHealthy(), { signal });
+  await untilWorks("Swarm is not healthy", () => side.assertHealthy(), { signal });
   return side;
 }
 
 function succeeded(result: CommandResult, args: readonly string[]): CommandResult {
   if (result.status === 0) return result;
-  throw new UnableToRun(`docker ${args.slice(0, 2).join(" ")} fails: ${result.stderr.trim()}`);
+  throw new UnableToRun(`docker ${args.slice(0, 2).join(" ")} failed: ${result.stderr.trim()}`);
 }

@@ -31,13 +31,12 @@ const parts: Readonly<Record<string, (rig: OrchestrateRig) => Promise<readonly C
 };
 
 /**
- * Three machines, each with an engine of its own, that are a Swarm of three managers and a
- * cluster of three of our daemons at once. Both get the same services in turns; what runs is
- * told by the engines.
+ * The `orchestrate` benchmark. Three test hosts, each with its own engine, form both a Swarm and a
+ * Skein cluster. The two run the same services in turns, timed by the engines' events.
  */
 export const orchestrateBench: Bench = {
   name: "orchestrate",
-  summary: "services on three machines of ours next to Docker Swarm on the same machines",
+  summary: "services on three nodes, compared with Docker Swarm on the same hosts",
   loads: Object.keys(parts),
   defaults: { rounds: 3, seconds: 1 },
   run,
@@ -52,7 +51,7 @@ async function run(options: BenchOptions): Promise<readonly Case[]> {
   const directory = await mkdtemp(join(tmpdir(), "skein-bench-"));
   started.defer(() => rm(directory, { recursive: true, force: true }));
   const skein = await buildPackage(directory);
-  // Swarm asks a registry for each task, though the image is there.
+  // Swarm queries a registry for each task, even if the image is present.
   const how = { skein, resolvConf: "nameserver 127.0.0.1\n" };
   const machines = started.use(await Machines.start(machineNumbers.length, how));
   signal.throwIfAborted();

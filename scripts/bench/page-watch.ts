@@ -4,8 +4,8 @@ import type { ApiClient, ApiTransport } from "../../src/api/client/client.ts";
 import type { EventView, LiveTask, WatchDocument } from "../../src/api/contract/index.ts";
 
 /**
- * A daemon's API whose watch, after the daemon's own snapshot, is played: among 5,000 tasks a
- * daemon would take a quarter of an hour for the changes of a whole one.
+ * An API transport that follows a real snapshot with simulated watch changes. With 5,000 tasks, a
+ * daemon would need 15 minutes to produce an hour's changes.
  */
 export class PlayedWatch implements ApiTransport {
   readonly #client: ApiClient;
@@ -24,13 +24,13 @@ export class PlayedWatch implements ApiTransport {
   }
 
   static async of(client: ApiClient, signal: AbortSignal): Promise<PlayedWatch> {
-    // The first reader's snapshot may come before the events are gathered.
+    // The first reader's snapshot may arrive before the events are collected.
     for await (const { events } of client.stream("watch", { signal })) {
       if (!events?.put.length) continue;
       for await (const whole of client.stream("watch", { signal }))
         return new PlayedWatch(client, whole);
     }
-    throw new Error("The watch has told nothing.");
+    throw new Error("The watch ended without a snapshot.");
   }
 
   async send(request: Parameters<ApiTransport["send"]>[0]) {
@@ -38,7 +38,7 @@ export class PlayedWatch implements ApiTransport {
     return { status: 200, bytes: this.#stream, lines: new PassThrough() };
   }
 
-  /** A container starts again, with an event; each tenth time its task is replaced. */
+  /** Restarts a container and adds its event. Every tenth call replaces the task. */
   async playSecond(signal: AbortSignal): Promise<void> {
     this.#seconds += 1;
     const [old, oldest] = [this.#tasks.shift(), this.#events.shift()];
@@ -56,7 +56,9 @@ export class PlayedWatch implements ApiTransport {
     await sleep(2, undefined, { signal });
   }
 
-  /** A page shows this name once it has taken all before. */
+  /**
+   * Sends a marker: the dashboard shows this node name once it has processed all earlier changes.
+   */
   answerAs(node: string): string {
     const { cluster } = this.#snapshot;
     this.#tell({ cluster: cluster && { ...cluster, node } });

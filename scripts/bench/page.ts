@@ -1,3 +1,5 @@
+// The `page` benchmark: the dashboard's load time, CPU and memory in a browser.
+
 import { once } from "node:events";
 import { mkdtempDisposable } from "node:fs/promises";
 import { createServer } from "node:http";
@@ -23,7 +25,7 @@ import { against, type Bench, type BenchOptions, type Case, describeLoad } from 
 type Watched = {
   readonly crowd: Crowd;
   readonly relay: Relay;
-  /** Until then the ages of its services are told in seconds, and each second has a frame. */
+  /** Until then, service ages are shown in seconds, which renders a frame every second. */
   readonly agedAtMs: number;
 };
 
@@ -31,12 +33,12 @@ const viewport = { width: 1_440, height: 900 };
 
 const ofTheCrowd = { crowd: firstOfCrowd, change, alone, replaced, hour };
 
-/** The page in Debian's chromium, by way of `skein ui --web`, against limits. */
+/** Runs the dashboard in Debian's chromium through `skein ui --web`. */
 export const pageBench: Bench = {
   name: "page",
-  summary: "the page in a browser: its first view, and what 5,000 tasks cost it",
+  summary: "the dashboard in a browser: its first view, and its cost with 5,000 tasks",
   loads: ["first", ...Object.keys(ofTheCrowd)],
-  // As often as figures come: each span has their cost once, with changes or without.
+  // The metrics interval, so that every measurement includes one metrics refresh.
   defaults: { rounds: 5, seconds: 10 },
   run,
 };
@@ -55,10 +57,10 @@ async function run(options: BenchOptions): Promise<readonly Case[]> {
   return cases;
 }
 
-/** Whoever looks earlier takes the browser's cores. */
+/** Connecting earlier would compete with the browser for cores. */
 const undisturbedMs = 4_000;
 
-/** From the start of a browser with an empty profile to its largest paint. */
+/** Measures from the launch of a browser with an empty profile to its largest contentful paint. */
 async function coldView(address: string, within = "main:has(tr[data-row])") {
   await using profile = await mkdtempDisposable(join(tmpdir(), "skein-profile-"));
   const launchMs = Date.now();
@@ -97,7 +99,7 @@ async function first({ rounds }: BenchOptions): Promise<readonly Case[]> {
     size,
   });
   await using relay = startRelay(crowd.socketPath);
-  // In a checkout, the first request has the page bundled.
+  // In a checkout, the first request bundles the dashboard.
   await coldView(await relay.address());
   await using oneWord = createServer((_, answer) => answer.end("<!doctype html><h1>Word</h1>"));
   await once(oneWord.listen(0, "127.0.0.1"), "listening");
@@ -107,7 +109,7 @@ async function first({ rounds }: BenchOptions): Promise<readonly Case[]> {
     least.push((await coldView(`http://127.0.0.1:${port}/`, "h1")).withLaunchMs);
   });
   return [
-    against("first view of 100 tasks, from the address on", "ms", all("ms")),
+    against("first view of 100 tasks, from navigation", "ms", all("ms")),
     against("the same from the start of the browser's process", "ms", all("withLaunchMs"), 1_000),
     against("a page of one word, from the same start", "ms", least),
     against("its files, compressed", "kB", all("kB"), 60),
@@ -115,18 +117,18 @@ async function first({ rounds }: BenchOptions): Promise<readonly Case[]> {
 }
 
 async function firstOfCrowd({ relay }: Watched, { rounds }: BenchOptions) {
-  // The first has the page bundled.
+  // The first request bundles the dashboard.
   await coldView(await relay.address());
   return [against("first view of 5,000 tasks", "ms", (await coldViews(relay, rounds))("ms"))];
 }
 
-/** By the browser's own account. The whole includes reading, paint and the handing over of frames. */
+/** Chromium's metrics. The total includes reading, painting and committing frames. */
 const work = {
   whole: ["TaskDuration"],
   untilLayout: ["ScriptDuration", "RecalcStyleDuration", "LayoutDuration"],
 };
 
-/** CPU time of the page's thread. */
+/** Returns the CPU time of the tab's main thread. */
 async function busyMs(tab: BareTab): Promise<Record<keyof typeof work, number>> {
   type Metrics = { readonly metrics: readonly { readonly name: string; readonly value: number }[] };
   const { metrics } = await tab.send<Metrics>("Performance.getMetrics");
@@ -142,7 +144,7 @@ type Pace = {
   readonly order?: "restartOne" | "replaceOne";
 };
 
-/** A change with its events; less what ages and figures cost in as long a time. */
+/** Measures a change with its events, minus the idle cost of ages and metrics for the same time. */
 async function costOfChanges(
   { crowd, relay }: Watched,
   { rounds, seconds, signal, say }: BenchOptions,
@@ -170,7 +172,7 @@ async function costOfChanges(
     rests.push((100 * resting.whole) / (count * apartMs));
   }
   const isLive = await tab.evaluate(`document.querySelector(".link.live")?.checkVisibility()`);
-  if (!isLive) throw new Error("The page is not live.");
+  if (!isLive) throw new Error("The dashboard is not live.");
   say(`a change at ${address}: ${changes.map((ms) => ms.toFixed(1)).join(", ")} ms`);
   return { changes, layouts, rests };
 }
@@ -188,7 +190,7 @@ async function change(watched: Watched, options: BenchOptions) {
   return cases;
 }
 
-/** So far apart that no two events share a frame. */
+/** Spaces the changes so that no two share a frame. */
 async function costApart(watched: Watched, options: BenchOptions, pace: Pick<Pace, "order">) {
   await sleep(Math.max(0, watched.agedAtMs - performance.now()), 0, { signal: options.signal });
   return await costOfChanges(watched, options, { ...pace, address: "#/", apartMs: 1_200 });
@@ -202,7 +204,7 @@ async function alone(watched: Watched, options: BenchOptions) {
   ];
 }
 
-/** Several changes: one task is told to stop and ends, another is placed and starts. */
+/** A replacement is several changes: one task stops, and another is placed and starts. */
 async function replaced(watched: Watched, options: BenchOptions) {
   const { changes, layouts } = await costApart(watched, options, { order: "replaceOne" });
   return [
@@ -211,7 +213,7 @@ async function replaced(watched: Watched, options: BenchOptions) {
   ];
 }
 
-/** An hour's changes as fast as the page takes them; each ten minutes another view, and back. */
+/** Replays an hour's changes at full speed, switching views every five simulated minutes. */
 async function hour({ crowd }: Watched, { say, signal }: BenchOptions) {
   const played = await PlayedWatch.of(crowd.client, signal);
   const address = Promise.withResolvers<string>();
@@ -233,5 +235,5 @@ async function hour({ crowd }: Watched, { say, signal }: BenchOptions) {
   say(`hour: ${heldMb.map((mb) => mb.toFixed(1)).join(", ")} MB after each ten minutes`);
   const [, early = Number.NaN] = heldMb;
   const percent = (100 * Math.max(...heldMb.slice(2))) / early;
-  return [against("its heap, the most in an hour, of that at 20 minutes", "%", [percent], 110)];
+  return [against("peak heap in an hour, relative to minute 20", "%", [percent], 110)];
 }

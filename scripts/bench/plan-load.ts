@@ -12,7 +12,7 @@ import {
 } from "../../src/model/state/index.ts";
 import { type Plan, plan } from "../../src/scheduler/plan.ts";
 
-/** A cluster of a thousand nodes that is asked to run ten thousand tasks, all in memory. */
+/** An in-memory cluster of a given size for benchmarking the scheduler. */
 export class PlanLoad {
   state: ClusterState;
   readonly #members: ReadonlyMap<NodeId, Member>;
@@ -33,7 +33,7 @@ export class PlanLoad {
     this.#submit({ kind: "put_services", specs: specsOf(services, tasks / services), nowMs: 0 });
   }
 
-  /** One pass; its plan is applied, and what it started runs. */
+  /** Runs and applies one scheduler pass. Its new tasks are then reported as running. */
   pass(): { readonly plan: Plan; readonly ms: number } {
     const observations = this.#observations();
     const { state } = this;

@@ -1,3 +1,5 @@
+// The `plan` benchmark: the duration of a scheduler pass over a large in-memory cluster.
+
 import { PlanLoad } from "./plan-load.ts";
 import {
   type Bench,
@@ -8,11 +10,10 @@ import {
   toCase,
 } from "./report.ts";
 
-/** What a pass may take at the most, so that the leader still answers in time. */
+/** The longest pass that keeps the leader responsive. */
 const barMs = 200;
 const size = { nodes: 1_000, tasks: 10_000 };
 
-/** The planner alone, over a large cluster in memory, against a bar instead of a peer. */
 export const planBench: Bench = {
   name: "plan",
   summary: "one pass of the scheduler, 1,000 nodes and 10,000 tasks",
@@ -45,7 +46,7 @@ async function run({ rounds, loads, signal, say }: BenchOptions): Promise<readon
   });
 }
 
-/** The median pass of each kind, from an empty cluster until there is nothing left to place. */
+/** Returns the median duration of passes that place tasks, and of idle passes afterwards. */
 function measure(services: number): { readonly placing: number; readonly idle: number } {
   const load = new PlanLoad({ ...size, services });
   const placing: number[] = [];

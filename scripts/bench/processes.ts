@@ -1,3 +1,5 @@
+// Finds, starts, pins and measures the processes of a benchmark.
+
 import { type ChildProcess, spawn, spawnSync } from "node:child_process";
 import { accessSync, closeSync, constants, openSync, readFileSync } from "node:fs";
 import { connect, createServer } from "node:net";
@@ -11,10 +13,10 @@ const startTimeoutMs = 20_000;
 const stopTimeoutMs = 5_000;
 const pollMs = 50;
 
-/** A program, and the Debian package that brings it. */
+/** A required program and its Debian package. */
 export type Needed = { readonly program: string; readonly package: string };
 
-/** Absolute paths of the programs. @throws UnableToRun that says what to install. */
+/** Returns the programs' absolute paths. @throws UnableToRun naming the packages to install */
 export function findPrograms(needed: readonly Needed[]): ReadonlyMap<string, string> {
   const found = new Map(needed.map(({ program }) => [program, findProgram(program)]));
   const missing = needed.filter(({ program }) => found.get(program) === undefined);
@@ -47,19 +49,19 @@ function isExecutable(path: string): boolean {
 
 export type Running = AsyncDisposable & {
   readonly pid: number;
-  /** By SIGKILL; resolves when it is gone. */
+  /** Sends SIGKILL and waits for the exit. */
   kill(): Promise<void>;
 };
 
-/** Starts a process whose output goes to a file; disposing ends it, by its pid, and waits for that. */
+/** Starts a process that logs to a file. Disposing terminates it and waits for the exit. */
 export async function startProcess(options: {
   readonly command: readonly string[];
   readonly logPath: string;
-  /** To wait for. */
+  /** Wait until this port accepts connections. */
   readonly port?: number;
-  /** Whether to have a channel of messages to it. */
+  /** Whether to open an IPC channel. */
   readonly hasChannel?: boolean;
-  /** Variables beside this process's own. */
+  /** Additional environment variables. */
   readonly environment?: Readonly<Record<string, string>>;
   readonly signal: AbortSignal;
 }): Promise<Running> {
@@ -67,7 +69,7 @@ export async function startProcess(options: {
   const [program = "", ...args] = options.command;
   const log = openSync(options.logPath, "a");
   const stdio = ["ignore" as const, log, log];
-  // Detached: Ctrl-C in a terminal is for the benchmark, which ends them in order.
+  // Detached, so that Ctrl-C reaches only the benchmark, which stops its children in order.
   const child = spawn(program, args, {
     detached: true,
     env: { ...process.env, ...options.environment },
@@ -79,7 +81,7 @@ export async function startProcess(options: {
   let isStopping = false;
   const logEnd = () => readFileSync(options.logPath, "utf8").slice(-2_000);
   child.once("exit", (code, killedBy) => {
-    if (!isStopping) console.error(`${program} ended (${killedBy ?? code}):\n${logEnd()}`);
+    if (!isStopping) console.error(`${program} exited (${killedBy ?? code}):\n${logEnd()}`);
   });
   const running: Running = {
     pid: child.pid ?? 0,
@@ -95,14 +97,14 @@ export async function startProcess(options: {
   };
   if (child.pid === undefined) {
     await failed;
-    throw new UnableToRun(`${program} cannot be started.`);
+    throw new UnableToRun(`Cannot start ${program}.`);
   }
   try {
     if (options.port !== undefined) await untilListening(options.port, child, signal);
   } catch (error) {
     await running[Symbol.asyncDispose]();
     signal.throwIfAborted();
-    throw new UnableToRun(`${program} does not start: ${messageOf(error)}.`);
+    throw new UnableToRun(`${program} failed to start: ${messageOf(error)}.`);
   }
   return running;
 }
@@ -123,7 +125,7 @@ async function untilListening(
   const deadline = performance.now() + startTimeoutMs;
   while (!(await isListening(port))) {
     signal.throwIfAborted();
-    if (child.exitCode !== null) throw new Error(`it ended with status ${child.exitCode}`);
+    if (child.exitCode !== null) throw new Error(`it exited with status ${child.exitCode}`);
     if (performance.now() > deadline) throw new Error(`nothing listens on port ${port}`);
     await sleep(pollMs);
   }
@@ -139,7 +141,7 @@ async function isListening(port: number): Promise<boolean> {
   return answer;
 }
 
-/** Ports of the loopback address that nobody has at the moment, all different. */
+/** Returns distinct loopback ports that are currently free. */
 export async function freePorts(count: number): Promise<readonly number[]> {
   const servers = Array.from({ length: count }, () => createServer());
   const ports: number[] = [];
@@ -152,45 +154,45 @@ export async function freePorts(count: number): Promise<readonly number[]> {
   return ports;
 }
 
-/** Clock ticks a second, in which Linux counts the time of processes. */
+/** Linux reports CPU time in these ticks (`USER_HZ`). */
 const ticksPerSecond = 100;
 
-/** What a process has used so far, all its threads together. */
+/** Returns the CPU time that all threads of a process have used. */
 export function cpuSeconds(pid: number): number {
   const stat = readFileSync(`/proc/${pid}/stat`, "utf8");
-  // The name before may hold blanks and brackets.
+  // The process name may contain spaces and parentheses.
   const fields = stat.slice(stat.lastIndexOf(")") + 2).split(" ");
   return (Number(fields[11]) + Number(fields[12])) / ticksPerSecond;
 }
 
-/** Memory that a process holds, in MiB, with what it shares with others. */
+/** Returns the resident set size, including shared pages. */
 export function residentMib(pid: number): number {
   const status = readFileSync(`/proc/${pid}/status`, "utf8");
   return Number(/^VmRSS:\s+(\d+)/m.exec(status)?.[1]) / 1_024;
 }
 
-/** Whether there is a core for what is measured and another for what measures. */
+/** Whether the subject and the load generator can each have a core. */
 export const hasSpareCore: boolean = availableParallelism() > 1;
 
-/** A command that stays on one core, where there is one to spare. */
+/** Pins a command to one core, if there is more than one. */
 export function onCore(core: number, command: readonly string[]): readonly string[] {
   return hasSpareCore ? ["taskset", "-c", String(core), ...command] : command;
 }
 
-/** The same for a process that runs, with all of its threads. */
+/** Pins all threads of a running process to one core. */
 export function moveToCore(core: number, pid: number): void {
   if (!hasSpareCore) return;
   const { status } = spawnSync("taskset", ["-acp", String(core), String(pid)], { stdio: "ignore" });
-  if (status !== 0) throw new UnableToRun(`The process ${pid} cannot be put on core ${core}.`);
+  if (status !== 0) throw new UnableToRun(`Cannot pin process ${pid} to core ${core}.`);
 }
 
-/** How often the main thread of a process has gone to sleep, and so been woken, so far. */
+/** Returns the voluntary context switches of the main thread, which count its wake-ups. */
 export function timesWoken(pid: number): number {
   const status = readFileSync(`/proc/${pid}/status`, "utf8");
   return Number(/^voluntary_ctxt_switches:\s+(\d+)/m.exec(status)?.[1]);
 }
 
-/** Ticks of all cores since the boot: those at work, and those that a hypervisor has withheld. */
+/** Returns the busy and stolen ticks of all cores since boot. */
 export function hostTicks(): { readonly busy: number; readonly stolen: number } {
   const ticks = readFileSync("/proc/stat", "utf8").split(/\s+/, 9).map(Number);
   const [, user = 0, nice = 0, system = 0, , , irq = 0, softIrq = 0, stolen = 0] = ticks;

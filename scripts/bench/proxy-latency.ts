@@ -1,3 +1,5 @@
+// Measures the proxy's latency at a fixed request rate, and the cost of idle connections.
+
 import { execFileSync } from "node:child_process";
 import { once } from "node:events";
 import { connect, type Socket } from "node:net";
@@ -32,13 +34,13 @@ async function atRate(
   return { p50: Number(p50), p99: Number(p99) };
 }
 
-/** Both at the same rate: a share of the most that the peer can do. */
+/** Runs both at the same rate, a share of the peer's maximum. */
 export async function compareLatency(
   ours: Contender,
   peer: Contender,
   options: PaceOptions,
 ): Promise<readonly Case[]> {
-  // By a single look, a lucky moment of the host would overload both in all rounds.
+  // Use the median: one lucky sample would overload both in every round.
   const [rates = []] = await alternate([peer], options, (contender, seconds) =>
     countAnswers(contender, small, { ...options, seconds }),
   );
@@ -59,7 +61,7 @@ export async function compareLatency(
   );
 }
 
-/** What a crowd of idle connections costs a new process, and its other clients. Measured once. */
+/** Measures once what many idle connections cost a fresh proxy and its other clients. */
 export async function measureIdle(ours: Contender, options: PaceOptions): Promise<readonly Case[]> {
   await countAnswers(ours, small, options);
   const alone = await atRate(ours, 2_000, options);
@@ -79,7 +81,7 @@ export async function measureIdle(ours: Contender, options: PaceOptions): Promis
     const kib = ((residentMib(ours.pid) - beforeMib) * 1_024) / idleConnections;
     if (sockets.some(({ destroyed }) => destroyed)) {
       throw new UnableToRun(
-        `${idleConnections} connections do not stay open. Raise ulimit -Hn to 20000.`,
+        `Cannot keep ${idleConnections} connections open. Raise ulimit -Hn to 20000.`,
       );
     }
     return [

@@ -1,4 +1,6 @@
-/** What a browser sends along: 590 octets of head. */
+// The request loads of the `proxy` benchmark, with their targets.
+
+/** Typical browser headers, for a request head of 590 bytes. */
 const browserHeaders: readonly string[] = [
   "User-Agent: Mozilla/5.0 (X11; Linux x86_64) AppleWebKit/537.36 (KHTML, like Gecko) Chrome/129.0.0.0 Safari/537.36",
   "Accept: text/html,application/xhtml+xml,application/xml;q=0.9,image/avif,image/webp,*/*;q=0.8",
@@ -20,7 +22,7 @@ export type ProxyLoad = {
   readonly bodyBytes: number;
   readonly connections: number;
   readonly headers: readonly string[];
-  /** Who is measured too, and the ratio to reach in requests a CPU second; null for information. */
+  /** The peers and the target ratios in requests per CPU second. Null is informational. */
   readonly bars: Readonly<Partial<Record<PeerName, number | null>>>;
 };
 

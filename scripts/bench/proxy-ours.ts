@@ -19,7 +19,7 @@ import {
   servicesOf,
 } from "./proxy-rig.ts";
 
-/** The proxy process as a daemon starts and feeds it, with host routes as of ingresses. */
+/** Starts and configures Skein's proxy process as a daemon would, with ingress routes. */
 export async function startOurProxy(rig: ProxyRig & Ports): Promise<Contender> {
   const { directory, port, securePort, signal } = rig;
   const [edgePort = 0] = await freePorts(1);
@@ -41,7 +41,7 @@ export async function startOurProxy(rig: ProxyRig & Ports): Promise<Contender> {
       httpPort: port,
       httpsPort: securePort,
       tls: { key: tlsKeyPem, cert: tlsCertificatePem, ca: caPem },
-      // Of the daemon; nobody asks for them here.
+      // The daemon's endpoints, unused here.
       libp2p: { host: "127.0.0.1", port: edgePort },
       apiSocketPath: join(directory, "api.sock"),
     },

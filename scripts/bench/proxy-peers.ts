@@ -1,3 +1,5 @@
+// Starts the backends of the `proxy` benchmark, and its peers: nginx, haproxy and caddy.
+
 import { mkdir, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { onCore, startProcess } from "./processes.ts";
@@ -11,7 +13,7 @@ import {
   servicesOf,
 } from "./proxy-rig.ts";
 
-/** An nginx on the core of the load, so fast that it is never what is measured. */
+/** Starts nginx on the load generator's core. It is fast enough not to be the bottleneck. */
 export async function startBackends(
   rig: ProxyRig & { readonly nginx: string; readonly sizes: readonly number[] },
 ): Promise<AsyncDisposable> {
@@ -30,7 +32,7 @@ export async function startBackends(
   });
 }
 
-/** For information, and with the one route only. */
+/** Informational only, and with a single route. */
 export async function startNginx(
   rig: ProxyRig & Ports & { readonly nginx: string },
 ): Promise<Contender> {
@@ -98,7 +100,7 @@ http {
   return [nginx, "-e", "stderr", "-p", prefix, "-c", file];
 }
 
-/** One thread, connections kept on both sides, the same headers added as ours adds. */
+/** Uses one thread and keep-alive on both sides, and adds the same headers as Skein. */
 export async function startHaproxy(
   rig: ProxyRig & Ports & { readonly haproxy: string },
 ): Promise<Contender> {
@@ -134,7 +136,7 @@ ${backends.join("\n")}
   return await startPeer("haproxy", [rig.haproxy, "-db", "-f", file], rig);
 }
 
-/** With the one route only: it goes through all routes for each request, which is not what is compared. */
+/** Uses a single route: caddy scans all routes per request, which is not what is compared. */
 export async function startCaddy(rig: ProxyRig & Ports): Promise<Contender> {
   const { directory, port, securePort, pemPath, backendPorts } = rig;
   const file = join(directory, "Caddyfile");

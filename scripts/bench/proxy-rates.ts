@@ -1,3 +1,5 @@
+// Measures the requests per CPU second of each proxy.
+
 import { execFile } from "node:child_process";
 import { once } from "node:events";
 import { get, type IncomingMessage } from "node:http";
@@ -38,7 +40,7 @@ export async function compareRates(
   );
 }
 
-/** All of them once in each round, forwards and backwards by turns, after a warm-up. */
+/** After a warm-up, measures each contender once per round, reversing the order every round. */
 export async function alternate<Sample>(
   contenders: readonly Contender[],
   { rounds, seconds }: BenchOptions,
@@ -67,12 +69,12 @@ export async function countAnswers(
     "h2load",
     protocol === "h2" ? `--max-concurrent-streams=${streamsPerConnection}` : "--h1",
     `--clients=${connections}`,
-    // h2load never ends a run by time in which it has to connect again.
+    // A timed h2load run never ends if it has to reconnect.
     headers.includes("Connection: close")
       ? `--requests=${seconds * handshakesPerSecond}`
       : `--duration=${seconds}`,
     `--connect-to=127.0.0.1:${securePort}`,
-    // The same work for all.
+    // Give all proxies the same cryptographic work.
     "--tls13-ciphers=TLS_AES_128_GCM_SHA256",
     "--groups=X25519",
     ...headers.map((header) => `--header=${header}`),
@@ -89,20 +91,20 @@ export async function runLoad(command: readonly string[], signal: AbortSignal): 
   return (await promisify(execFile)(program, args, { signal })).stdout;
 }
 
-/** A proxy that answers wrongly may do so very fast. */
+/** Verifies a response, since a broken proxy can be very fast. */
 async function checkAnswer(
   { name, port }: Contender,
   { bodyBytes }: ProxyLoad,
   signal: AbortSignal,
 ): Promise<void> {
   const path = `/${bodyBytes}`;
-  // Not by fetch(), which does not let the host be chosen.
+  // fetch() cannot set the Host header.
   const request = get({ host: "127.0.0.1", port, path, headers: { host }, agent: false, signal });
   const [answer] = (await once(request, "response")) as [IncomingMessage];
   let received = 0;
   for await (const chunk of answer as AsyncIterable<Buffer>) received += chunk.byteLength;
   if (answer.statusCode === 200 && received === bodyBytes) return;
   throw new UnableToRun(
-    `${name} answers ${path} with status ${answer.statusCode} and ${received} octets.`,
+    `${name} returned status ${answer.statusCode} and ${received} bytes for ${path}.`,
   );
 }

@@ -1,3 +1,5 @@
+// The hosts, cores and certificate that all proxies share in the `proxy` benchmark.
+
 import { execFileSync } from "node:child_process";
 import { join } from "node:path";
 
@@ -14,11 +16,11 @@ export type ProxyRig = {
   readonly signal: AbortSignal;
 };
 
-/** What proxies are measured on; what asks and what answers share the other core. */
+/** Proxies run on one core. The load generator and the backends share the other. */
 export const proxyCore = 0;
 export const loadCore = 1;
 
-/** The one that is asked for. */
+/** The host name that requests use. */
 export const host = "app.localhost";
 export const replicas = 5;
 const services = 1_000;

@@ -22,13 +22,12 @@ const needed = [
 ] as const;
 
 /**
- * Our proxy process next to others, each with one thread on one core, and backends that keep
- * connections. What is compared first is requests a CPU second of the proxy: it also holds where the
- * load or the backends are the limit.
+ * The `proxy` benchmark. Each proxy has one thread on one core, and keep-alive backends. The main
+ * metric is requests per CPU second, which holds even if the load or the backends are the limit.
  */
 export const proxyBench: Bench = {
   name: "proxy",
-  summary: "our proxy process next to haproxy and caddy (and nginx), requests on loopback",
+  summary: "the proxy process compared with haproxy, caddy and nginx, on loopback",
   loads: [...loads.map(({ name }) => name), "latency", "idle"],
   defaults: { rounds: 5, seconds: 2 },
   run: runProxyBench,

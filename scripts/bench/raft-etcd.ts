@@ -9,7 +9,7 @@ const statusSchema = z.object({
   leader: z.string().default("0"),
 });
 
-/** Three members with etcd's own defaults for time, disk and snapshots. */
+/** Starts three etcd members with default timing, disk and snapshot settings. */
 export async function startEtcd({
   etcd,
   directory,

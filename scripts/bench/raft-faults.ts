@@ -1,3 +1,5 @@
+// Measures leader failover and follower restart in Skein's Raft and in etcd.
+
 import { setTimeout as sleep } from "node:timers/promises";
 import { UnableToRun } from "./errors.ts";
 import { fillKeys, type RaftRig } from "./raft-loads.ts";
@@ -9,11 +11,11 @@ const restarts = 5;
 const restartKeys = 100_000;
 /** Not slower than etcd. */
 const bar = 1;
-/** For heartbeats to have settled, and so that kills do not fall into one phase of them. */
+/** Lets heartbeats settle. The jitter randomizes the phase of a kill relative to them. */
 const settleMs = 1_000;
 const jitterMs = 200;
 
-/** From `kill -9` of the leader to the next put that is acknowledged at a survivor. */
+/** Measures from `kill -9` of the leader to the next put acknowledged by a survivor. */
 export async function measureFailover(rig: RaftRig): Promise<readonly Case[]> {
   const samples: { ours: number[]; peer: number[] } = { ours: [], peer: [] };
   for (let round = 1; round <= failovers; round += 1) {
@@ -34,7 +36,7 @@ async function failOver(cluster: LogCluster, signal: AbortSignal): Promise<numbe
   const survivors = cluster.members.filter((member) => member !== leader);
   const startMs = performance.now();
   const dying = leader.kill();
-  // All survivors are tried side by side: the client does not know who will lead.
+  // Try all survivors in parallel, since the next leader is unknown.
   const tries = new AbortController();
   const either = AbortSignal.any([signal, tries.signal]);
   const record = { key: "failover", value: String(startMs) };
@@ -52,8 +54,8 @@ async function failOver(cluster: LogCluster, signal: AbortSignal): Promise<numbe
 }
 
 /**
- * From the start of a follower that was killed to its first linearizable read, of a key that
- * was written while it was away: it has then loaded what it holds, and caught up.
+ * Measures from a killed follower's start to its first linearizable read of a key written while it
+ * was down. By then it has loaded its state and caught up.
  */
 export async function measureRestart(rig: RaftRig): Promise<readonly Case[]> {
   const samples: { ours: number[]; peer: number[] } = { ours: [], peer: [] };
@@ -85,6 +87,6 @@ async function restart(cluster: LogCluster, signal: AbortSignal): Promise<number
     signal,
   });
   const tookMs = performance.now() - startMs;
-  if (read !== value) throw new UnableToRun(`${cluster.name} gave a read of the past: ${read}`);
+  if (read !== value) throw new UnableToRun(`${cluster.name} returned a stale read: ${read}`);
   return tookMs;
 }

@@ -1,3 +1,5 @@
+// Measures the rate and latency of puts and linearizable reads in Skein's Raft and in etcd.
+
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { UnableToRun } from "./errors.ts";
@@ -5,12 +7,11 @@ import { type LogCluster, totalCpuSeconds } from "./raft-members.ts";
 import { type Case, toCase } from "./report.ts";
 import { measureLoad } from "./wrk.ts";
 
-/** What the parts of the benchmark work with. */
 export type RaftRig = {
   readonly ours: LogCluster;
   readonly peer: LogCluster;
   readonly wrk: string;
-  /** On the disk that is measured. */
+  /** A directory on the disk under test. */
   readonly directory: string;
   readonly rounds: number;
   readonly seconds: number;
@@ -34,7 +35,7 @@ type Load = {
 };
 
 const one = 1;
-/** Clients at a time, of the loads that ask for rates. */
+/** Concurrent clients of the throughput loads. */
 const many = 64;
 
 const putLoads: readonly Load[] = [
@@ -47,18 +48,15 @@ const readLoads: readonly Load[] = (["leader", "follower"] as const).flatMap((at
   { name: `reads, ${many} clients, ${at}`, kind: "range", at, connections: many },
 ]);
 
-/** Not behind etcd. */
+/** Not slower than etcd. */
 const bar = 1;
-/**
- * With many clients, also before one is measured: what a compiler does after some thousand
- * calls is done in the first minutes of a member's life, and not what is measured here.
- */
+/** The warm-up always uses many clients, so that JIT compilation is not measured. */
 const warmUpSeconds = 6;
-/** Written in turn by the loads of puts; reads ask for the first of them. */
+/** Puts cycle through these keys. Reads use the first `readKeys`. */
 const putKeys = 10_000;
 const readKeys = 500;
 
-/** 200 octets of value. Digits and letters in groups of four are base64. */
+/** Builds the wrk script. Values are 200 bytes, and a 12-digit key is valid base64. */
 function scriptOf(kind: Load["kind"], { first, keys }: KeyRange): string {
   const body =
     kind === "put"
@@ -83,7 +81,7 @@ export async function measurePuts(rig: RaftRig): Promise<readonly Case[]> {
   return await measureLoads(rig, putLoads);
 }
 
-/** Every read sees all that was acknowledged before it, at whichever member it is made. */
+/** Reads are linearizable on every member. */
 export async function measureReads(rig: RaftRig): Promise<readonly Case[]> {
   const fill: Load = { name: "fill", kind: "put", at: "leader", connections: many };
   for (const cluster of [rig.peer, rig.ours]) {
@@ -93,7 +91,7 @@ export async function measureReads(rig: RaftRig): Promise<readonly Case[]> {
   return await measureLoads(rig, readLoads);
 }
 
-/** Puts until so many keys are written, each by an entry of its own. */
+/** Writes `keys` keys, one log entry each. */
 export async function fillKeys(rig: RaftRig, cluster: LogCluster, keys: number): Promise<void> {
   const load: Load = { name: "fill", kind: "put", at: "leader", connections: fillConnections };
   for (let first = 0; first < keys; ) {
@@ -104,7 +102,7 @@ export async function fillKeys(rig: RaftRig, cluster: LogCluster, keys: number):
   }
 }
 
-/** Not measured: only to be done soon. */
+/** Not measured; chosen to finish quickly. */
 const fillConnections = 256;
 const fillSeconds = 4;
 
@@ -158,7 +156,7 @@ async function measure(
   return { requests, perSecond, perCpuSecond: requests / cpu, p50Ms, p99Ms };
 }
 
-/** With one client the latency is what counts, with many the rate; the rest informs. */
+/** The target is latency with one client and rate with many. The rest is informational. */
 function casesOf(
   { name, connections }: Load,
   samples: { readonly ours: readonly Sample[]; readonly peer: readonly Sample[] },

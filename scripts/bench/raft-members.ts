@@ -3,21 +3,21 @@ import { z } from "zod";
 import { UnableToRun } from "./errors.ts";
 import { cpuSeconds, type Running } from "./processes.ts";
 
-/** A replicated log of three members that take puts and reads as etcd's JSON gateway does. */
+/** A three-member Raft cluster under benchmark, with the API of etcd's JSON gateway. */
 export type LogCluster = AsyncDisposable & {
   readonly name: string;
   readonly members: readonly LogMember[];
-  /** Who leads, and how many puts it has applied. Throws where nobody leads. */
+  /** Returns the leader and its number of applied puts. Throws if there is none. */
   leader(): Promise<{ readonly member: LogMember; readonly revision: number }>;
 };
 
 export const memberCount = 3;
 const pollMs = 5;
 const settleTimeoutMs = 30_000;
-/** Of one attempt, where the same is tried again at once. */
+/** The timeout of one attempt in a tight retry loop. */
 const attemptMs = 100;
 
-/** One member, which can be killed and started again on what it left on disk. */
+/** A member that can be killed and restarted from its data on disk. */
 export class LogMember implements AsyncDisposable {
   readonly url: string;
   readonly #launch: () => Promise<Running>;
@@ -37,7 +37,7 @@ export class LogMember implements AsyncDisposable {
     this.#running = await this.#launch();
   }
 
-  /** At once, as by `kill -9`. */
+  /** Sends SIGKILL. */
   async kill(): Promise<void> {
     await this.#running?.kill();
     this.#running = undefined;
@@ -56,7 +56,7 @@ const rangeSchema = z.object({
   kvs: z.array(z.object({ value: z.string() })).default([]),
 });
 
-/** @throws where it was not acknowledged. */
+/** @throws if the put was not acknowledged */
 export async function put(
   url: string,
   { key, value }: { readonly key: string; readonly value: string },
@@ -92,7 +92,7 @@ function base64(text: string): string {
   return Buffer.from(text).toString("base64");
 }
 
-/** Tries until it succeeds: each attempt may take {@link attemptMs}, the next comes at once. */
+/** Retries without backoff until success. Each attempt may take {@link attemptMs}. */
 export async function untilDone<Value>(
   attempt: (options: { readonly signal: AbortSignal }) => Promise<Value>,
   { what, signal }: { readonly what: string; readonly signal: AbortSignal },

@@ -1,3 +1,6 @@
+// A child process of the `raft` benchmark: the daemon's network, log storage and Raft runner, with
+// a key-value map behind etcd's JSON gateway API. It exits with its parent.
+
 import type { IncomingMessage } from "node:http";
 import { flushCompileCache } from "node:module";
 import { join } from "node:path";
@@ -17,13 +20,9 @@ import { startLibp2pNetwork } from "../../src/transport/io/libp2p-network.ts";
 import { loadCredentials } from "../../src/transport/io/pki/credentials.ts";
 import { loadOrCreateIdentity } from "../../src/transport/io/pki/identity.ts";
 
-/**
- * One member of our log as a process: network, disk and runner as in the daemon, with a map of
- * keys above and etcd's JSON gateway in front. Ends with its parent.
- */
 export type RaftNodeOrders = {
   readonly directory: string;
-  /** Which of the members this is. The first one begins the cluster and takes in the others. */
+  /** This member's index. Member 0 bootstraps the cluster and adds the others. */
   readonly place: number;
   readonly members: readonly { readonly nodeId: string; readonly port: number }[];
   readonly httpPort: number;
@@ -41,23 +40,23 @@ const packr = new Packr({ useRecords: false });
 const putSchema = z.object({ key: z.string(), value: z.string() });
 const rangeSchema = z.object({ key: z.string() });
 
-/** What a snapshot holds: the texts of all keys and of all values, one behind the other. */
+/** The snapshot format: all keys and all values, each concatenated. */
 type KeyTable = {
   readonly revision: number;
-  /** 32 bits for each key, and for each value. */
+  /** A 32-bit length per key, and per value. */
   readonly keyBytes: Uint8Array;
   readonly valueBytes: Uint8Array;
   readonly keys: Buffer;
   readonly values: Buffer;
 };
 
-/** A map of keys. Values that came with a snapshot stay where they are until they are asked for. */
+/** A key-value map. Values from a snapshot stay in its buffer until they are read. */
 class KeyMap implements RaftStateMachine {
   revision = 0;
-  /** A value, or its place among the kept ones. */
+  /** A value, or its index in the snapshot buffer. */
   #values = new Map<string, string | number>();
   #kept: Buffer = Buffer.alloc(0);
-  /** Where each of the kept ones begins, and the last one ends. */
+  /** The offset of each value in the snapshot buffer, and the end of the last. */
   #starts: Uint32Array = new Uint32Array(1);
 
   apply({ data }: { readonly data: Uint8Array }): void {
@@ -118,7 +117,7 @@ const stop = new AbortController();
 process.once("SIGTERM", () => stop.abort());
 process.once("disconnect", () => stop.abort());
 await run(orders, stop.signal);
-// What may still be open has nothing to say any more.
+// Do not wait for handles that are still open.
 process.exit(0);
 
 async function run({ directory, place, members, httpPort }: RaftNodeOrders, signal: AbortSignal) {
@@ -193,11 +192,11 @@ async function run({ directory, place, members, httpPort }: RaftNodeOrders, sign
   if (place === 0 && raft.status.get().voters.length < ids.length) {
     await whenCell(network.connected, (peers) => peers.size === ids.length - 1, { signal });
     await whenCell(raft.status, ({ leader }) => leader === identity.nodeId, { signal });
-    // Members may be changed once the leader has committed an entry of its own term.
+    // The leader must commit an entry of its own term before it changes the configuration.
     await raft.barrier({ signal });
     await raft.changeConfiguration({ voters: ids, learners: [] }, { signal });
   }
-  // As the daemon does.
+  // The daemon does this too.
   flushCompileCache();
   const { promise, resolve } = Promise.withResolvers<void>();
   signal.addEventListener("abort", () => resolve(), { once: true });

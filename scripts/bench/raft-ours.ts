@@ -22,7 +22,7 @@ import type { RaftNodeOrders, RaftNodeStatus } from "./raft-node.ts";
 
 const nodeScript = fileURLToPath(new URL("./raft-node.ts", import.meta.url));
 
-/** Three members with the daemon's defaults for time, disk and snapshots. */
+/** Starts three Skein Raft members with the daemon's timing, disk and snapshot defaults. */
 export async function startOurCluster({
   directory,
   signal,
@@ -36,25 +36,25 @@ export async function startOurCluster({
   );
   const nodes = await makeMembers(directories, ports.slice(0, memberCount));
   const httpPorts = ports.slice(memberCount);
-  // As the published package is.
+  // Bundle the code, as in the published package.
   const programs = join(directory, "programs");
   await bundle({ programs: { node: nodeScript }, directory: programs });
   await using starting = new AsyncDisposableStack();
   const members: LogMember[] = [];
-  // The first one last: it takes the others in, who must be there to agree.
+  // Start member 0 last: it adds the others, which must be up to commit that.
   for (const [place, own] of [...directories.entries()].reverse()) {
     const httpPort = httpPorts[place] ?? 0;
     const orders: RaftNodeOrders = { directory: own, place, members: nodes, httpPort };
     const command = [process.execPath, join(programs, "node.mjs"), JSON.stringify(orders)];
     const logPath = `${own}.log`;
     const environment = {
-      // The daemon keeps compiled code between its starts, too.
+      // The daemon uses the compile cache too.
       NODE_COMPILE_CACHE: join(directory, "compiled"),
     };
     const launch = () => startProcess({ command, logPath, environment, hasChannel: true, signal });
     const member = starting.use(new LogMember(`http://127.0.0.1:${httpPort}`, launch));
     await member.start();
-    const what = "A member of ours does not start";
+    const what = "A Skein member did not start";
     await untilDone((options) => statusOf(member, options.signal), { what, signal });
     members.push(member);
   }
@@ -65,13 +65,13 @@ export async function startOurCluster({
     [Symbol.asyncDispose]: () => running.disposeAsync(),
   };
   const running = new AsyncDisposableStack();
-  await untilDone(() => assertComplete(members, signal), { what: "Our members", signal });
+  await untilDone(() => assertComplete(members, signal), { what: "The Skein members", signal });
   await untilServing(cluster, signal);
   running.use(starting.move());
   return cluster;
 }
 
-/** Identities and certificates, as joining would have left them in the data directories. */
+/** Creates the identities and certificates that a join would leave in the data directories. */
 export async function makeMembers(
   directories: readonly string[],
   ports: readonly number[],
@@ -106,7 +106,7 @@ async function findLeader(members: readonly LogMember[], signal: AbortSignal) {
     const { leader, self, revision } = await statusOf(member, signal);
     if (leader === self) return { member, revision };
   }
-  throw new Error("Our members have no leader.");
+  throw new Error("The Skein members have no leader.");
 }
 
 async function statusOf({ url }: LogMember, signal: AbortSignal): Promise<RaftNodeStatus> {

@@ -1,3 +1,5 @@
+// Compares durable appends to the Raft log store with raw `O_DSYNC` writes.
+
 import { close, constants, open, write } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
@@ -5,13 +7,13 @@ import type { Entry } from "../../src/raft/index.ts";
 import { openFileLogStorage } from "../../src/raft/io/file-log-storage.ts";
 import { type Case, toCase } from "./report.ts";
 
-/** Of the raw rate. */
+/** The required share of the raw rate. */
 const bar = 0.9;
-/** Short turns, many of them: what disturbs the disk for a while disturbs both. */
+/** Many short turns, so that a slow period of the disk affects both sides. */
 const appendsPerTurn = 10;
 const turnsPerRound = 100;
 const valueBytes = 200;
-/** What an entry of {@link valueBytes} takes on disk in a frame of its own. */
+/** The size on disk of a frame with one entry of {@link valueBytes}. */
 const frameBytes = 24 + 24 + valueBytes;
 const rawFileBytes = 16 * 2 ** 20;
 
@@ -19,8 +21,8 @@ const openFile = promisify(open);
 const closeFile = promisify(close);
 
 /**
- * Durable appends, one at a time, by the log's own store and by bare writes of as many octets
- * to a file of the same directory that is filled with zeros, opened with `O_DSYNC`.
+ * Appends one entry at a time. The baseline writes as many bytes to a zero-filled file in the same
+ * directory.
  */
 export async function measureStore({
   directory,
@@ -39,7 +41,7 @@ export async function measureStore({
     const tookMs = { ours: 0, peer: 0 };
     for (let turn = 0; turn < turnsPerRound; turn += 1) {
       signal.throwIfAborted();
-      // In turns also of who goes first.
+      // Alternate which side goes first.
       tookMs.peer += await msOf(raw);
       tookMs.ours += await msOf(store);
       tookMs.ours += await msOf(store);
@@ -48,7 +50,7 @@ export async function measureStore({
     const rate = (ms: number) => (2_000 * turnsPerRound * appendsPerTurn) / ms;
     return { ours: rate(tookMs.ours), peer: rate(tookMs.peer) };
   };
-  // What was measured while code and disk were cold does not count.
+  // Discard the first round, while code and disk are cold.
   await round();
   const samples: { ours: number[]; peer: number[] } = { ours: [], peer: [] };
   for (let number = 1; number <= rounds; number += 1) {
@@ -105,7 +107,7 @@ function writeAt(descriptor: number, data: Buffer, offset: number): Promise<void
   return promise;
 }
 
-/** How long one turn takes, in milliseconds. */
+/** Returns the duration of one turn in milliseconds. */
 async function msOf(writer: Writer): Promise<number> {
   const startMs = performance.now();
   for (let count = 0; count < appendsPerTurn; count += 1) await writer.append();

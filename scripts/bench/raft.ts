@@ -1,3 +1,5 @@
+// The `raft` benchmark: Skein's replicated log compared with etcd.
+
 import { mkdtemp, rm, statfs } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -15,7 +17,7 @@ const needed = [
   { program: "wrk", package: "wrk" },
 ] as const;
 
-/** Run in this order: a restart fills the logs. */
+/** These run in order, because `restart` fills the logs. */
 const clusterParts: Readonly<Record<string, (rig: RaftRig) => Promise<readonly Case[]>>> = {
   puts: measurePuts,
   reads: measureReads,
@@ -25,13 +27,12 @@ const clusterParts: Readonly<Record<string, (rig: RaftRig) => Promise<readonly C
 const storePart = "store";
 
 /**
- * Three members of our log next to three of etcd, each a process with a durable log on the
- * same disk, over loopback, asked by the same HTTP client. And the log's store by itself, next
- * to bare durable writes.
+ * Both sides have three member processes on loopback, with durable logs on the same disk and the
+ * same HTTP client. `store` measures the log store alone.
  */
 export const raftBench: Bench = {
   name: "raft",
-  summary: "three members of our log next to three of etcd, durable, over HTTP; our store alone",
+  summary: "three Raft members compared with three of etcd, durable, over HTTP; the log store alone",
   loads: [storePart, ...Object.keys(clusterParts)],
   defaults: { rounds: 5, seconds: 2 },
   run: runRaftBench,
@@ -62,7 +63,7 @@ async function runRaftBench(options: BenchOptions): Promise<readonly Case[]> {
   return cases;
 }
 
-/** What `statfs` says of tmpfs. */
+/** `TMPFS_MAGIC` in statfs(2). */
 const tmpfsType = 0x01021994;
 
 async function refuseMemoryDisk(directory: string): Promise<void> {

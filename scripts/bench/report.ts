@@ -1,10 +1,12 @@
+// The types of a benchmark, and the computation and formatting of its results.
+
 import { availableParallelism, loadavg } from "node:os";
 
 export type BenchOptions = {
   readonly rounds: number;
-  /** Of one measurement. */
+  /** The duration of one measurement. */
   readonly seconds: number;
-  /** Names of those to run. */
+  /** The names of the loads to run. */
   readonly loads: readonly string[];
   readonly signal: AbortSignal;
   readonly say: (line: string) => void;
@@ -18,7 +20,7 @@ export type Bench = {
   readonly run: (options: BenchOptions) => Promise<readonly Case[]>;
 };
 
-/** One number of ours beside the same number of a peer's. */
+/** One measurement of Skein and the same measurement of a peer. */
 export type Case = {
   readonly case: string;
   readonly unit: string;
@@ -27,14 +29,13 @@ export type Case = {
   readonly peer: number;
   readonly peerName: string;
   /**
-   * How well we do next to the peer: above 1 is better than it, also where less is better
-   * (times). The median of the rounds' own ratios, since what disturbs the machine for a
-   * while disturbs both halves of a round.
+   * Above 1 means that Skein is better, also for times. It is the median of the per-round ratios,
+   * since a disturbance of the host affects both halves of a round.
    */
   readonly ratio: number;
   /** The lowest and the highest ratio of a round. */
   readonly spread: readonly [number, number];
-  /** The ratio to reach; null where the number is only for information. */
+  /** The target ratio, or null for an informational case. The key is part of the JSON output. */
   readonly bar: number | null;
   readonly holds: boolean;
   readonly samples: { readonly ours: readonly number[]; readonly peer: readonly number[] };
@@ -65,13 +66,13 @@ export function toCase({ name, unit, better, ours, peer, peerName, bar }: Measur
     ratio: rounded(ratio),
     spread: [rounded(Math.min(...ratios)), rounded(Math.max(...ratios))],
     bar,
-    // A ratio that is no number holds no bar.
+    // NaN meets no target.
     holds: bar === null || ratio >= bar,
     samples: { ours: ours.map(rounded), peer: peer.map(rounded) },
   };
 }
 
-/** Of what has no peer, and of which less is better. Without a limit it is for information. */
+/** Creates a lower-is-better case without a peer. Without a limit it is informational. */
 export function against(name: string, unit: string, ours: readonly number[], limit?: number): Case {
   const peer = ours.map((own) => limit ?? own);
   const [peerName, bar] = limit === undefined ? ["", null] : ["the limit", 1];
@@ -100,7 +101,7 @@ export function asText(bench: string, cases: readonly Case[]): string {
       bar === null ? "" : `${holds ? "holds" : "MISSED"} ${bar.toFixed(2)}`,
     ],
   );
-  const table = [["case", "ours", "peer", "ratio", "spread", "bar"], ...rows];
+  const table = [["case", "ours", "peer", "ratio", "spread", "target"], ...rows];
   const widths = [0, 1, 2, 3, 4, 5].map((column) =>
     Math.max(...table.map((row) => row[column]?.length ?? 0)),
   );
@@ -112,7 +113,7 @@ export function asText(bench: string, cases: readonly Case[]): string {
   );
   const missed = cases.filter(({ holds }) => !holds).length;
   const barred = cases.filter(({ bar }) => bar !== null).length;
-  const verdict = missed === 0 ? `all ${barred} bars hold` : `${missed} of ${barred} bars missed`;
+  const verdict = missed === 0 ? `all ${barred} targets met` : `${missed} of ${barred} targets missed`;
   return [...lines, "", `${bench}: ${verdict}. A ratio above 1 is better than the peer.`].join(
     "\n",
   );
@@ -122,7 +123,7 @@ function text(value: number): string {
   return value >= 1_000 ? Math.round(value).toLocaleString("en-US") : String(value);
 }
 
-/** Other work on the machine spoils a benchmark: it is shown, and named when it is much. */
+/** Describes the host's load, with a warning if it is high enough to distort results. */
 export function describeLoad(): string {
   const [lastMinute = 0] = loadavg();
   const cores = availableParallelism();
@@ -130,5 +131,5 @@ export function describeLoad(): string {
   return `${cores} cores, load average ${lastMinute.toFixed(2)}${warning}`;
 }
 
-/** Until Node's compiler is done: it works on a proxy's one core, and its time would count. */
+/** Time for the JIT to finish. It runs on the proxy's only core, so its time would count. */
 export const warmUpSeconds = 5;

@@ -10,10 +10,10 @@ import { type Bench, type BenchOptions, type Case, describeLoad, toCase } from "
 
 const firstFrameMs = 200;
 
-/** The packed `skein ui` in a terminal that `script` makes, whose own start counts too. */
+/** The `ui` benchmark: the startup time of the packaged terminal UI, including that of `script`. */
 export const uiBench: Bench = {
   name: "ui",
-  summary: "from the start of the terminal view to its first frame, and to the cluster's answer",
+  summary: "from the start of the terminal UI to its first frame, and to the first response",
   loads: ["start"],
   defaults: { rounds: 15, seconds: 1 },
   run,
@@ -43,7 +43,7 @@ async function run({ rounds, signal, say }: BenchOptions): Promise<readonly Case
     toCase({ ...common, name: "first frame", ours: starts.map(([first]) => first), bar: 1 }),
     toCase({
       ...common,
-      name: "first answer",
+      name: "first response",
       ours: starts.map(([, answer]) => answer),
       bar: null,
     }),

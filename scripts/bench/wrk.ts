@@ -3,7 +3,7 @@ import { promisify } from "node:util";
 import { UnableToRun } from "./errors.ts";
 import { onCore } from "./processes.ts";
 
-/** What `wrk` saw. */
+/** The results of a `wrk` run. */
 export type Load = {
   readonly requests: number;
   readonly perSecond: number;
@@ -19,7 +19,7 @@ export type LoadOptions = {
   readonly headers?: readonly string[];
   /** A Lua file that makes the requests. */
   readonly script?: string;
-  /** Where wrk runs, when it is to stay on one core. */
+  /** The core to pin wrk to. */
   readonly core?: number;
   readonly signal: AbortSignal;
 };
@@ -27,8 +27,9 @@ export type LoadOptions = {
 const run = promisify(execFile);
 
 /**
- * As many requests as get answered, on so many connections. @throws UnableToRun when some
- * failed: an error is answered faster than a request, so the numbers would say nothing.
+ * Runs wrk at its maximum rate.
+ *
+ * @throws UnableToRun if a request failed, since fast errors would inflate the results
  */
 export async function measureLoad(options: LoadOptions): Promise<Load> {
   const { wrk, url, connections, seconds, headers = [], script, core, signal } = options;

@@ -10,9 +10,9 @@ import { root } from "../../run.ts";
 import { type CrowdSize, Players } from "./players.ts";
 import { watchShareOf } from "./profile.ts";
 
-/** The process of a crowd: a daemon with its played machines, which does what `crowd.ts` asks. */
+/** The child process of `SimulatedCluster`: a real daemon with simulated nodes, driven over IPC. */
 
-/** So often a machine reports that has nothing to tell but its load. */
+/** The report interval of a node whose only change is its load. */
 const reportMs = 5_000;
 
 const [directory = "", address = "", sizeText = ""] = process.argv.slice(2);
@@ -57,7 +57,7 @@ let timers: readonly NodeJS.Timeout[] = [];
 
 const orders = {
   gather: () => players.gather(size, address),
-  /** From now on machines report by themselves, and so many containers a second start again. */
+  /** Starts periodic reports, and this many container restarts per second. */
   pace: async (restartsPerSecond: number) => {
     for (const timer of timers) clearInterval(timer);
     timers = [setInterval(() => players.reportNext(), reportMs / size.machines)];
@@ -66,7 +66,9 @@ const orders = {
   },
   restartOne: async () => players.restartOne(),
   replaceOne: () => players.replaceOne(),
-  /** So many seconds, ten at a time: all machines report, ten containers start, a task is replaced. */
+  /**
+   * Simulates ten seconds at a time: all nodes report, ten containers restart, a task is replaced.
+   */
   hasten: async (seconds: number) => {
     for (let second = 0; second < seconds; second += 10) {
       players.together(() => {
@@ -76,7 +78,7 @@ const orders = {
       await players.replaceOne();
     }
   },
-  /** What the process holds once all garbage is collected. */
+  /** Returns the memory in use after a full garbage collection. */
   heldBytes: async () => {
     await inspector.post("HeapProfiler.collectGarbage");
     const { heapUsed, external } = process.memoryUsage();
@@ -86,7 +88,7 @@ const orders = {
     await inspector.post("Profiler.enable");
     await inspector.post("Profiler.start");
   },
-  /** The share of the daemon's work since `startProfile` that was for the watch. */
+  /** Returns the watch's share of the daemon's CPU time since `startProfile`. */
   stopProfile: async () => watchShareOf((await inspector.post("Profiler.stop")).profile),
 };
 
@@ -101,7 +103,7 @@ process.on("message", ({ id, name, value }: Order) => {
     (error: unknown) => answer({ id, error: messageOf(error) }),
   );
 });
-// Also when whoever started it has died.
+// Also fires if the parent has died.
 process.once("disconnect", () => {
   for (const timer of timers) clearInterval(timer);
   void daemon.stop({ keepProxy: false }).finally(() => process.exit(0));

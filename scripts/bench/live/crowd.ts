@@ -10,13 +10,9 @@ import type { CrowdSize } from "./players.ts";
 export const fullSize: CrowdSize = { machines: 100, tasks: 5_000, services: 100 };
 
 /**
- * A real daemon, in a process of its own, that leads a cluster of played machines: its log,
- * scheduler, history, API and proxy are the product's, and the machines' reports are decoded as if
- * gossip had brought them. Any command works against `socketPath`, as `SKEIN_HOST`.
- *
- *     await using crowd = await Crowd.start({ directory, address });
- *     await crowd.ask("pace", 2); // two containers a second start again
- *     const { taskId, restarts, atMs } = await crowd.ask("restartOne");
+ * A real daemon in a child process that leads a cluster of simulated nodes. Its log, scheduler,
+ * history, API and proxy are production code, and reports are decoded as if they came by gossip.
+ * Any command works with `socketPath` as `SKEIN_HOST`.
  */
 export class Crowd implements AsyncDisposable {
   readonly socketPath: string;
@@ -29,7 +25,7 @@ export class Crowd implements AsyncDisposable {
     this.socketPath = join(directory, "skein.sock");
     this.client = createApiClient(socketTransport(this.socketPath));
     const args = [directory, address, JSON.stringify(size)];
-    // Detached: Ctrl-C is for whoever started it, and it ends with that one.
+    // Detached, so that Ctrl-C reaches only the parent. The child exits with it.
     this.#child = fork(join(import.meta.dirname, "crowd-daemon.ts"), args, {
       detached: true,
       execArgv: [],
@@ -40,11 +36,11 @@ export class Crowd implements AsyncDisposable {
       this.#open.delete(id);
     });
     this.#child.once("exit", () => {
-      for (const { reject } of this.#open.values()) reject(new Error("The crowd has ended."));
+      for (const { reject } of this.#open.values()) reject(new Error("The simulated cluster has exited."));
     });
   }
 
-  /** Resolves when all tasks run. `directory` is the daemon's own; `address` one of loopback. */
+  /** Resolves when all tasks run. `directory` is the data directory; `address` is on loopback. */
   static async start(options: {
     readonly directory: string;
     readonly address: string;
@@ -65,7 +61,7 @@ export class Crowd implements AsyncDisposable {
     return this.#child.pid ?? 0;
   }
 
-  /** See `orders` in `crowd-daemon.ts`. */
+  /** Runs one of the `commands` of the child process. */
   async ask<Name extends keyof Orders>(
     name: Name,
     ...[value = 0]: Parameters<Orders[Name]>

@@ -20,7 +20,7 @@ import type { PeerNetwork } from "../../../src/transport/index.ts";
 const GiB = 2 ** 30;
 const maxEvents = 20;
 
-/** A machine on which every task runs at once. It reports, and answers for its events, as a daemon does. */
+/** A simulated node whose tasks start instantly. It reports and serves events like a daemon. */
 export class PlayedMachine {
   readonly id: NodeId;
   readonly name: string;
@@ -39,7 +39,7 @@ export class PlayedMachine {
     serveEvents({ network, clock: systemClock }, journal as EventJournal);
   }
 
-  /** Runs these tasks and no others. Returns whether that changes anything. */
+  /** Sets the running tasks. Returns whether they changed. */
   run(state: ClusterState, tasks: readonly Task[]): boolean {
     const known = new Map(this.#statuses.map((status) => [status.taskId, status]));
     if (tasks.length === known.size && tasks.every(({ id }) => known.has(id))) return false;
@@ -50,7 +50,7 @@ export class PlayedMachine {
     return true;
   }
 
-  /** The container of a task ends with its engine, and runs again. Returns its restarts. */
+  /** Restarts a task's container as after an engine restart. Returns its restart count. */
   restart(state: ClusterState, id: TaskId): number {
     const restarts = (this.#statuses.find(({ taskId }) => taskId === id)?.restarts ?? 0) + 1;
     const message = "The container ended with the container engine or the machine (exit code 0).";
@@ -62,7 +62,7 @@ export class PlayedMachine {
     return restarts;
   }
 
-  /** Each differs from the one before in what the machine uses. */
+  /** Encodes a report. Its CPU usage differs from that of the previous one. */
   report({ index }: ClusterState): Uint8Array {
     this.#reports += 1;
     return encodeReport({

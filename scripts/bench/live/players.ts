@@ -1,3 +1,5 @@
+// Replaces a real daemon's gossip with simulated nodes.
+
 import { generateKeyPair } from "@libp2p/crypto/keys";
 import { peerIdFromPrivateKey } from "@libp2p/peer-id";
 import { parseManifest } from "../../../src/compose/parse-manifest.ts";
@@ -21,13 +23,12 @@ export type CrowdSize = {
   readonly services: number;
 };
 
-/** What a reader of the watch knows a restart by. */
+/** Identifies a restart in the watch stream. */
 export type Restart = { readonly taskId: string; readonly restarts: number; readonly atMs: number };
 
 const { signal } = new AbortController();
 const servicesPerNamespace = 10;
 
-/** Stands in a real daemon for gossip, and plays the machines that it hears of. */
 export class Players implements Gossip {
   readonly members = new Cell<ReadonlyMap<NodeId, KnownMember>>(new Map());
   readonly records = new Cell<ReadonlyMap<NodeId, StateRecord>>(new Map());
@@ -38,7 +39,7 @@ export class Players implements Gossip {
   readonly #machines = new Map<NodeId, PlayedMachine>();
   readonly #random = seededRandom(1);
   #turn = 0;
-  /** What has been said and not handed to the daemon yet. */
+  /** Records of the current batch that the daemon has not seen yet. */
   #held: Map<NodeId, StateRecord> | undefined;
 
   constructor(
@@ -49,7 +50,7 @@ export class Players implements Gossip {
     this.#store = store;
     this.#log = log;
     this.#admit(this.#self);
-    // Only played machines are asked for anything.
+    // Route all peer RPCs to the simulated nodes.
     const near = this.#hub.join(this.#self);
     network.openStream = (...wanted) => near.openStream(...wanted);
     store.state.subscribe(() => setImmediate(() => this.#obey()));
@@ -71,7 +72,7 @@ export class Players implements Gossip {
 
   async [Symbol.asyncDispose](): Promise<void> {}
 
-  /** Resolves when all machines are members and all tasks are placed. */
+  /** Resolves when all nodes are members and all tasks are placed. */
   async gather({ machines, tasks, services }: CrowdSize, host: string): Promise<void> {
     const { state } = this.#store;
     await whenCell(state, ({ nodes }) => nodes.size > 0, { signal });
@@ -88,7 +89,7 @@ export class Players implements Gossip {
       this.#machines.set(id, machine);
       this.#admit(id);
       this.#hear(id, machine.report(state.get()));
-      // Nothing listens there.
+      // Nothing listens on this address.
       const place = { address: `${host}:${20_000 + i}`, labels: { played: "yes" } };
       const node = { id, name, ...place, eligibility: "active", admittedAtMs: nowMs } as const;
       await this.#submit({ kind: "admit_node", node, tokenId: token.id, nowMs });
@@ -99,7 +100,7 @@ export class Players implements Gossip {
     this.#obey();
   }
 
-  /** The daemon hears all reports of `action` at once, as after an exchange of records. */
+  /** Delivers all reports of `action` at once, like an anti-entropy exchange. */
   together(action: () => void): void {
     const held = new Map(this.records.get());
     this.#held = held;
@@ -108,19 +109,19 @@ export class Players implements Gossip {
     this.records.set(held);
   }
 
-  /** The next machine in turn reports, and has nothing new to say of its tasks. */
+  /** Sends the next node's periodic report, with no task changes. */
   reportNext(): void {
     this.#turn += 1;
     const machine = [...this.#machines.values()][this.#turn % this.#machines.size];
     if (machine !== undefined) this.#hear(machine.id, machine.report(this.#store.state.get()));
   }
 
-  /** Some container is started again: a change of what is observed. */
+  /** Restarts a random container, which changes the observed state. */
   restartOne(): Restart {
     const state = this.#store.state.get();
     const { id, nodeId: on } = this.#anyTask();
     const machine = this.#machines.get(on);
-    if (machine === undefined) throw new Error(`${id} is on no played machine.`);
+    if (machine === undefined) throw new Error(`${id} is not on a simulated node.`);
     const restarts = machine.restart(state, id);
     const body = machine.report(state);
     const atMs = Date.now();
@@ -128,7 +129,7 @@ export class Players implements Gossip {
     return { taskId: id, restarts, atMs };
   }
 
-  /** Some task is stopped, and the daemon's scheduler makes another: a change of what is agreed. */
+  /** Stops a random task, which the scheduler replaces. This changes the desired state. */
   async replaceOne(): Promise<void> {
     const stop = [{ id: this.#anyTask().id, reason: "Stopped by the benchmark." }];
     const nothing = { basedOn: {}, create: [], forget: [], rollouts: [] };
@@ -136,8 +137,8 @@ export class Players implements Gossip {
   }
 
   #anyTask(): Task {
-    const wanted = [...this.#store.state.get().tasks.values()].filter(isWanted);
-    const task = wanted[randomBelow(this.#random, wanted.length)];
+    const candidates = [...this.#store.state.get().tasks.values()].filter(isWanted);
+    const task = candidates[randomBelow(this.#random, candidates.length)];
     if (task === undefined) throw new Error("No task runs.");
     return task;
   }

@@ -1,10 +1,12 @@
+// Computes the watch stream's share of a daemon's CPU profile.
+
 import type { Profiler } from "node:inspector";
 
-/** What runs only because somebody watches: rows, attention, asking for events, and writing. */
+/** Code that runs only for a watcher: rows, alerts, event queries and HTTP writes. */
 const ofWatch =
   /\/src\/(?:api\/|features\/(?:watch\/|alerts\/|events\/io\/(?:cluster-events|event-exchange|events-backend)))|^node:_http_/;
 
-/** Of the samples in which code runs, those with such code on their stack: from 0 to 1. */
+/** Returns the fraction of JavaScript samples with watch code on their stack. */
 export function watchShareOf({ nodes, samples = [] }: Profiler.Profile): number {
   const byId = new Map(nodes.map((node) => [node.id, node]));
   const inside = new Set<number>();
@@ -15,7 +17,7 @@ export function watchShareOf({ nodes, samples = [] }: Profiler.Profile): number 
     for (const child of node?.children ?? []) visit(child, is);
   };
   visit(nodes[0]?.id ?? 0, false);
-  // Collecting garbage, and the work of Node itself, are then shared out alike.
+  // Excluding these spreads GC and Node's own work proportionally.
   const ofNobody = new Set(["(idle)", "(garbage collector)", "(program)"]);
   const working = samples.filter((id) => !ofNobody.has(byId.get(id)?.callFrame.functionName ?? ""));
   return working.filter((id) => inside.has(id)).length / Math.max(1, working.length);
