@@ -37,7 +37,7 @@ async function offered(line: string): Promise<string> {
   return lines.map((each) => each.split("\t")[0]).join(" ");
 }
 
-t.test("What is offered depends on the place of the word", async (t) => {
+t.test("completion offers candidates for the position of the word", async (t) => {
   const cases = {
     rol: "rollback rollout",
     _: "",
@@ -78,7 +78,7 @@ for (const [name, [start = "", setUp]] of Object.entries(shells)) {
     const shell = spawn("script", ["-qc", start, "/dev/null"], { cwd: directory, env });
     t.teardown(() => shell.kill());
     const screen = shell.stdout.setEncoding("utf8")[Symbol.asyncIterator]();
-    /** The line as it is after these keys: Ctrl-A goes to its start, to have it printed. */
+    /** Types the keys and returns the resulting line, by prefixing it with `echo` after Ctrl-A. */
     const after = async (keys: string) => {
       shell.stdin.write(`${keys} E''ND\x01echo BE''GIN \n`);
       for (let seen = ""; ; ) {
@@ -94,12 +94,12 @@ for (const [name, [start = "", setUp]] of Object.entries(shells)) {
       await after("skein up -f comp\t--pull=al\t--sca\tw\t3 deb\t"),
       "skein up -f compose.yaml --pull=always --scale web=3 debug",
     );
-    t.equal(await after("skein logs c\t"), "skein logs c", "no daemon, and no files instead");
+    t.equal(await after("skein logs c\t"), "skein logs c", "without a daemon, files are not offered instead");
   });
 }
 
 t.test(
-  "A daemon that never answers is given up, silently",
+  "completion times out silently if the daemon never responds",
   { skip: notLong ?? false },
   async (t) => {
     const folder = mkdtempSync(join(tmpdir(), "skein-mute-"));

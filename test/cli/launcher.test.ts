@@ -5,7 +5,7 @@ import t, { type Test } from "tap";
 
 const bin = new URL("../../bin", import.meta.url).pathname;
 
-t.test("the command starts from everywhere, through whatever links lead to it", async (t) => {
+t.test("the launcher works from any directory and through symlinks", async (t) => {
   const directory = t.testdir({
     "a package": { bin: t.fixture("symlink", bin) },
     "far away": { below: { skein: t.fixture("symlink", "../../a package/bin/skein") } },
@@ -26,12 +26,12 @@ t.test("the command starts from everywhere, through whatever links lead to it", 
   }
 });
 
-t.test("where the directory is gone, what needs no directory works", async (t) => {
+t.test("a command that needs no directory works in a deleted one", async (t) => {
   const { stdout, stderr } = fromGoneDirectory(t, "version");
   t.match(stdout, /^skein \S+ \(node /, stderr);
 });
 
-t.test("a directory that is gone has no manifest, not even Skein's own", async (t) => {
+t.test("a deleted directory has no manifest, not even Skein's own", async (t) => {
   const manifest = "services: {web: {image: nginx}}";
   const remade = `mkdir ../gone && echo '${manifest}' > ../gone/compose.yaml`;
   for (const meanwhile of ["true", remade]) {
@@ -41,14 +41,14 @@ t.test("a directory that is gone has no manifest, not even Skein's own", async (
   }
 });
 
-t.test("an option that Node has as well is left to the command", async (t) => {
+t.test("an option that Node also has is passed to the command", async (t) => {
   const args = ["config", "--env-file", "none.env"];
   const { status, stderr } = spawnSync(join(bin, "skein"), args, { encoding: "utf8" });
   t.match(stderr, /^skein: Cannot read none\.env: /);
   t.equal(status, 2);
 });
 
-t.test("a package that lacks a part says how to get it", async (t) => {
+t.test("an incomplete package reports how to get the missing part", async (t) => {
   const directory = t.testdir({
     unbuilt: { bin: {} },
     nodeless: { bin: {}, dist: { "main.mjs": "" } },
@@ -71,7 +71,7 @@ t.test("a package that lacks a part says how to get it", async (t) => {
 function fromGoneDirectory(t: Test, command: string, meanwhile = "true") {
   const cwd = t.testdir({ gone: {} });
   const script = [
-    // What the tests load into each Node does not start there.
+    // The test runner's preloaded modules fail in a deleted directory.
     "unset NODE_OPTIONS",
     "cd gone",
     "rmdir ../gone",

@@ -11,7 +11,7 @@ import { loadPackage } from "../../src/cli/upgrade/packages.ts";
 import { findExcess } from "../../src/compose/load/yaml-limits.ts";
 import { quietSession } from "./views.ts";
 
-t.test("YAML is refused where it exceeds a limit, before the rest is parsed", async (t) => {
+t.test("YAML over a limit is rejected before the rest is parsed", async (t) => {
   const excess = (text: string) => findExcess({ name: "c.yaml", text });
   for (const opening of ["[", "{a: ", "- ", "? "]) {
     const found = excess(opening.repeat(200_000));
@@ -22,7 +22,7 @@ t.test("YAML is refused where it exceeds a limit, before the rest is parsed", as
   t.equal(excess(`a: "${"[".repeat(999)}"\nb: |\n  ${"[".repeat(999)}\n`), undefined);
 });
 
-t.test("a file without an end is refused at its limit", async (t) => {
+t.test("an endless file is rejected at the size limit", async (t) => {
   const session = quietSession(
     createApiClient({ send: () => Promise.reject(new Error("unused")) }),
   );
@@ -41,7 +41,7 @@ t.test("a bad byte is located at the end of a very long line", async (t) => {
 });
 
 t.test(
-  "validation stops early in a large request, and lists few faults of a small one",
+  "validation stops early in a large request, and truncates the errors of a small one",
   async (t) => {
     const faults = (count: number) => {
       const { error } = z

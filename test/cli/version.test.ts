@@ -7,7 +7,7 @@ function outputOf(...args: readonly string[]): string {
   return spawnSync(process.execPath, [entry, ...args], { encoding: "utf8" }).stdout;
 }
 
-t.test("the version is said in words, or as JSON wherever the flag stands", async (t) => {
+t.test("version prints text, or JSON with the flag in any position", async (t) => {
   const { node } = process.versions;
   const version = /^skein (\S+) \(node /.exec(outputOf("version"))?.[1];
   t.ok(version);

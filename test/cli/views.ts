@@ -3,7 +3,7 @@ import type { TakeoverPlan } from "../../src/api/contract/storage/takeover.ts";
 import type { Session } from "../../src/cli/session/session.ts";
 import { serviceSpec } from "../builders.ts";
 
-/** A service of which no task runs yet, as the API shows it. */
+/** Builds the API view of a service with no running task. */
 export function serviceView(overrides: Partial<ServiceView> = {}): ServiceView {
   return {
     namespace: "shop",
@@ -30,7 +30,7 @@ export function serviceView(overrides: Partial<ServiceView> = {}): ServiceView {
   };
 }
 
-/** A task of it that starts. */
+/** Builds the view of a starting task of that service. */
 export function taskView(overrides: Partial<TaskView> = {}): TaskView {
   return {
     id: "t1",
@@ -63,7 +63,7 @@ export function taskView(overrides: Partial<TaskView> = {}): TaskView {
   };
 }
 
-/** A node that drains, with nothing left on it. */
+/** Builds the view of an empty, drained node. */
 export function nodeDetail(overrides: Partial<NodeDetail> = {}): NodeDetail {
   return {
     id: "n1",
@@ -93,7 +93,7 @@ export function nodeDetail(overrides: Partial<NodeDetail> = {}): NodeDetail {
   };
 }
 
-/** How a cluster of three is, as far as a client that waits looks at it. */
+/** Builds the status of a three-node cluster, with the fields that a waiting client reads. */
 export function statusWith({
   hasQuorum,
   votersAlive = hasQuorum ? 3 : 1,
@@ -108,7 +108,7 @@ export function statusWith({
   };
 }
 
-/** What a command works with, where nobody is there to read. */
+/** Creates a session that discards all output. */
 export function quietSession(client: Session["client"], overrides: Partial<Session> = {}): Session {
   return {
     client,

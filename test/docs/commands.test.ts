@@ -45,7 +45,7 @@ const text = `${[
 
 if (process.env["SKEIN_WRITE_DOCS"] === "1") writeFileSync(page, text);
 
-t.test("The reference page of commands is the one that the command line makes", async (t) => {
-  const hint = "Run `SKEIN_WRITE_DOCS=1 tap test/docs/commands.test.ts` to write it anew.";
+t.test("the command reference matches the CLI's help", async (t) => {
+  const hint = "Run `SKEIN_WRITE_DOCS=1 tap test/docs/commands.test.ts` to regenerate it.";
   t.equal(readFileSync(page, "utf8"), text, hint);
 });

@@ -10,7 +10,7 @@ const page = new URL("docs/contributing/coverage.md", root);
 
 type Found = { readonly file: string; readonly name: string };
 
-/** The tests whose names begin with rows' numbers, by row. */
+/** Finds the tests whose names start with requirement ids, by id. */
 function testsByRow(): ReadonlyMap<string, readonly Found[]> {
   const found = new Map<string, Found[]>();
   const files = globSync("test/**/*.{test,checks}.ts", { cwd: fileURLToPath(root) }).sort();
@@ -61,10 +61,10 @@ function coveragePage(found: ReadonlyMap<string, readonly Found[]>): string {
 }
 
 const found = testsByRow();
-// `SKEIN_WRITE_DOCS=1` writes the page anew instead of comparing it.
+// `SKEIN_WRITE_DOCS=1` regenerates the page.
 if (process.env["SKEIN_WRITE_DOCS"] === "1") writeFileSync(page, coveragePage(found));
 
-t.test("the page of what the tests cover is the one that their names make", async (t) => {
-  const hint = "Run `SKEIN_WRITE_DOCS=1 tap test/docs/coverage.test.ts` to write it anew.";
+t.test("the coverage page matches the test names", async (t) => {
+  const hint = "Run `SKEIN_WRITE_DOCS=1 tap test/docs/coverage.test.ts` to regenerate it.";
   t.equal(readFileSync(page, "utf8"), coveragePage(found), hint);
 });

@@ -10,7 +10,7 @@ const read = (path: string) => readFileSync(new URL(path, root), "utf8");
 const pages = readdirSync(new URL("docs/how-to", root)).map((name) => read(`docs/how-to/${name}`));
 
 for (const name of readdirSync(new URL("examples", root))) {
-  t.test(`a page shows examples/${name} as it is, and it needs no notice`, async (t) => {
+  t.test(`a guide shows examples/${name} verbatim, and it parses without notices`, async (t) => {
     const text = read(`examples/${name}`);
     const page = pages.find((each) => each.includes(`(../../examples/${name})`));
     t.ok(page?.includes(`\`\`\`yaml\n${text}\`\`\``));
@@ -18,7 +18,7 @@ for (const name of readdirSync(new URL("examples", root))) {
   });
 }
 
-t.test("who gets through to whom is as the page says", async (t) => {
+t.test("the network policy example allows the connections that its guide lists", async (t) => {
   const { services: specs } = valid(read("examples/network-policy.yaml"));
   const state = applyAll(
     [

@@ -17,7 +17,7 @@ function section(title: string, headings: readonly string[], rows: readonly stri
   return `\n## ${title}\n\n${lines.join("")}`;
 }
 
-/** Of the many names that kubectl has for a kind, the first. */
+/** Keeps only the first of kubectl's names for a kind. */
 function shortened(typed: string): string {
   return typed.replace(/([ [][a-z]+)(?:\|[a-z]+){2,}/g, "$1");
 }
@@ -48,12 +48,12 @@ const wanted = [
   introduction,
   marker,
   ...commands,
-  section("Flags", ["Of", "There", "Here", "Note"], flags),
+  section("Flags", ["Commands", "There", "Here", "Note"], flags),
 ].join("");
 
 if (process.env["SKEIN_WRITE_DOCS"] === "1") writeFileSync(page, wanted);
 
-t.test("The page on other tools is the one that the table of habits makes", async (t) => {
-  const hint = "Run `SKEIN_WRITE_DOCS=1 tap test/docs/habits.test.ts` to write it anew.";
+t.test("the page on other tools matches the alias tables", async (t) => {
+  const hint = "Run `SKEIN_WRITE_DOCS=1 npm test -- test/docs` to regenerate it.";
   t.equal(readFileSync(page, "utf8"), wanted, hint);
 });

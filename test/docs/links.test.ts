@@ -10,7 +10,7 @@ function proseOf(page: string): string {
   return readFileSync(join(root, page), "utf8").replaceAll(/^ *```.*?^ *```/gms, "");
 }
 
-/** Those within the repository, with paths from its root. */
+/** Returns a page's links within the repository, with paths relative to its root. */
 function linksOf(page: string) {
   const text = proseOf(page).replaceAll(/`[^`\n]*`/g, "");
   return [...text.matchAll(/\]\((?!\w+:)([^)#]*)(?:#([^)]*))?\)/g)].map(([, path, anchor]) => ({
@@ -20,7 +20,7 @@ function linksOf(page: string) {
   }));
 }
 
-/** As GitHub makes them of headings. */
+/** Derives anchors from headings as GitHub does. */
 function anchorsOf(page: string): readonly string[] {
   return [...proseOf(page).matchAll(/^#+ (.+)$/gm)].map(([, heading = ""]) =>
     heading
@@ -30,7 +30,7 @@ function anchorsOf(page: string): readonly string[] {
   );
 }
 
-t.test("every link leads to a file, and to a heading where it names one", async (t) => {
+t.test("every link points to an existing file and heading", async (t) => {
   const links = pages.flatMap(linksOf);
   t.ok(links.some(({ anchor }) => anchor !== undefined));
   const broken = links.filter(
@@ -58,7 +58,7 @@ t.test("every page is at most two links away from the README", async (t) => {
   t.strictSame(lost, [], "List a new page in docs/README.md or docs/decisions/README.md.");
 });
 
-t.test("the first hour has its pages, and no how-to is for contributors", async (t) => {
+t.test("the basic guides exist, and no how-to is for contributors", async (t) => {
   const listed = linksOf("docs/README.md").map(({ target }) => target);
   const textOf = (page: string) => readFileSync(join(root, page), "utf8");
   for (const [name, shown] of Object.entries({

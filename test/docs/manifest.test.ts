@@ -10,20 +10,20 @@ const page = new URL("../../docs/reference/manifest.md", import.meta.url);
 
 const schema = new URL("../../docs/reference/manifest.schema.json", import.meta.url);
 
-// `SKEIN_WRITE_DOCS=1` writes the pages anew instead of comparing them.
+// `SKEIN_WRITE_DOCS=1` regenerates the pages.
 if (process.env["SKEIN_WRITE_DOCS"] === "1") {
   writeFileSync(page, supportMatrix());
   writeFileSync(schema, `${JSON.stringify(manifestSchema(), undefined, 2)}\n`);
 }
 
-t.test("The published JSON Schema is the one that the parser's table makes", async (t) => {
-  // The formatter breaks its lines otherwise.
+t.test("the published JSON Schema matches the parser's key table", async (t) => {
+  // Compare values, because the formatter wraps lines differently.
   t.strictSame(JSON.parse(readFileSync(schema, "utf8")), manifestSchema());
 });
 
-t.test("The reference page of the manifest", async (t) => {
-  t.test("is the one that the parser's table makes", async (t) => {
-    const hint = "Run `SKEIN_WRITE_DOCS=1 tap test/docs/manifest.test.ts` to write it anew.";
+t.test("the manifest reference", async (t) => {
+  t.test("matches the parser's key table", async (t) => {
+    const hint = "Run `SKEIN_WRITE_DOCS=1 tap test/docs/manifest.test.ts` to regenerate it.";
     t.equal(readFileSync(page, "utf8"), supportMatrix(), hint);
   });
 

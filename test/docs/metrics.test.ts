@@ -33,10 +33,10 @@ function metricsPage(): string {
     });
   return `# Metrics
 
-What \`/metrics\` of a daemon has. [Measure use and requests](../how-to/monitoring.md) says how Prometheus gets there.
+The Prometheus metrics that each daemon serves at \`/metrics\`. [Monitoring](../how-to/monitoring.md) explains how to scrape them.
 This page is generated from the table of metrics.
 
-A machine tells of itself, of its tasks, and of the requests that entered the cluster there: sum over \`node\` for a service or a route. What is not known has no series. A route has its series from its first request on, and they begin at 0 again with the daemon.
+Each node reports on itself, its tasks, and the requests that entered the cluster through it: sum over \`node\` for a service or a route. Unknown values have no series. A route's series appear with its first request, and reset when the daemon restarts.
 
 | Name | Type | Labels | |
 |---|---|---|---|
@@ -44,18 +44,18 @@ ${rows.join("\n")}
 
 ## Alerts
 
-Those of [\`deploy/prometheus/alerts.yaml\`](../../deploy/prometheus/alerts.yaml), which has their thresholds.
+These rules are in [\`deploy/prometheus/alerts.yaml\`](../../deploy/prometheus/alerts.yaml), which has their thresholds.
 
-| Alert | Severity | After | Says |
+| Alert | Severity | After | Summary |
 |---|---|---|---|
 ${rules.join("\n")}
 `;
 }
 
-// `SKEIN_WRITE_DOCS=1` writes the page anew instead of comparing it.
+// `SKEIN_WRITE_DOCS=1` regenerates the page.
 if (process.env["SKEIN_WRITE_DOCS"] === "1") writeFileSync(page, metricsPage());
 
-t.test("The reference page of metrics is the one that their table makes", async (t) => {
-  const hint = "Run `SKEIN_WRITE_DOCS=1 tap test/docs/metrics.test.ts` to write it anew.";
+t.test("the metrics reference matches the table of metrics", async (t) => {
+  const hint = "Run `SKEIN_WRITE_DOCS=1 tap test/docs/metrics.test.ts` to regenerate it.";
   t.equal(readFileSync(page, "utf8"), metricsPage(), hint);
 });

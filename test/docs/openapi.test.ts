@@ -9,7 +9,7 @@ const root = new URL("../../", import.meta.url);
 const file = new URL("docs/reference/openapi.json", root);
 const { version } = JSON.parse(readFileSync(new URL("package.json", root), "utf8"));
 
-/** What fits on a line stands on one, so that the file is read and compared like code. */
+/** Keeps values on one line if they fit, so that the file is easy to read and diff. */
 function laidOut(value: unknown, indent = ""): string {
   const line = JSON.stringify(value);
   if (typeof value !== "object" || value === null || indent.length + line.length <= 110)
@@ -25,13 +25,13 @@ function laidOut(value: unknown, indent = ""): string {
 const wanted = `${laidOut(JSON.parse(JSON.stringify(await openApiDocument(version, await declaredHandlers()))))}\n`;
 if (process.env["SKEIN_WRITE_DOCS"] === "1") writeFileSync(file, wanted);
 
-t.test("the OpenAPI document is the one that the schemas make", async (t) => {
-  const hint = "Run `SKEIN_WRITE_DOCS=1 npm test -- test/docs` to write it anew.";
+t.test("the OpenAPI document matches the schemas", async (t) => {
+  const hint = "Run `SKEIN_WRITE_DOCS=1 npm test -- test/docs` to regenerate it.";
   t.ok(readFileSync(file, "utf8") === wanted, hint);
 });
 
 t.test(
-  "it is valid OpenAPI 3.1, and has every route with the parameters of its path",
+  "the document is valid OpenAPI 3.1, and has every route with its path parameters",
   async (t) => {
     const validator = new Validator();
     const document = JSON.parse(wanted);

@@ -5,12 +5,15 @@ import { exceptions } from "../printed/exceptions.ts";
 import { findPrinted, inMessage, inPage, inSource } from "../printed/find.ts";
 import { plan } from "../printed/plan.ts";
 
-/** The account of all printed commands; test/e2e/cli/printed.test.ts types them. */
+/**
+ * Checks that every command in docs and messages is covered. test/e2e/cli/printed.test.ts runs
+ * them.
+ */
 
 const printed = findPrinted();
 const { trials, excepted, problems } = plan(printed);
 
-t.test("every printed command is typed by a test, or it is said why not", async (t) => {
+t.test("every printed command is run by a test or has an exception", async (t) => {
   t.strictSame(problems, []);
   for (const where of ["README", "docs/", "src/", "bin/"]) {
     t.ok(
@@ -20,11 +23,11 @@ t.test("every printed command is typed by a test, or it is said why not", async 
   }
   t.comment(`${printed.length} found`);
   for (const [stage, some] of Map.groupBy(trials, (trial) => trial.stage)) {
-    t.comment(`${some.length} lines are typed on the stage of ${stage}`);
+    t.comment(`${some.length} lines run on the ${stage} testbed`);
   }
 });
 
-t.test("each exception is needed, and none leaves a command of Skein unrun", async (t) => {
+t.test("every exception is used, and none leaves a Skein command untested", async (t) => {
   for (const exception of exceptions) {
     const found = excepted.get(exception) ?? [];
     const texts = [...new Set(found.map(({ text }) => text))];
@@ -37,7 +40,7 @@ t.test("each exception is needed, and none leaves a command of Skein unrun", asy
       const code = readFileSync(new URL(`../../${exception.test}`, import.meta.url), "utf8");
       const commands = commandsIn(code).filter((command) => exception.as.test(command));
       const missing = texts.filter((text) => !commands.some((each) => hasFlagsOf(each, text)));
-      t.strictSame(missing, [], "and that test has each of them, with all its flags");
+      t.strictSame(missing, [], "that test runs each of them with all its flags");
     } else if (exception.kind !== "no command") {
       t.strictSame(
         texts.filter((text) => /^(?:sudo )?skein /.test(text)),
@@ -47,7 +50,7 @@ t.test("each exception is needed, and none leaves a command of Skein unrun", asy
   }
 });
 
-t.test("another test runs a command only where one line of it has all the flags", async (t) => {
+t.test("another test covers a command only if one of its lines has all the flags", async (t) => {
   const code = `const tool = "sudo skein";
     // skein install --in-a-comment
     t.test("skein install --in-a-name", async () => {
@@ -61,7 +64,7 @@ t.test("another test runs a command only where one line of it has all the flags"
   t.strictSame([...run, ...others].filter(isRun), run);
 });
 
-t.test("a command is told from the words around it", async (t) => {
+t.test("commands are extracted from the surrounding text", async (t) => {
   const texts = (found: readonly { text: string }[]) => found.map(({ text }) => text);
   t.strictSame(
     texts(inMessage("It waits (skein why a/b.2). See: skein ls, skein ps. Or: docker ps")),
@@ -72,7 +75,7 @@ t.test("a command is told from the words around it", async (t) => {
   t.strictSame(texts(inPage("a.md", page)), ["skein ls", "make all", "skein ps"]);
 });
 
-t.test("a new command that no test runs is told with what to add", async (t) => {
+t.test("an uncovered command is reported with what to add", async (t) => {
   const problemOf = (text: string) => plan(inSource("a.ts", `\`${text}\``)).problems.join();
   t.match(problemOf("See: skein weave"), /^a\.ts:1: no test runs `skein weave`: .*situations\.ts/);
   t.match(problemOf(`See: skein ps \${it}`), /what it stands for, in `holes`/);

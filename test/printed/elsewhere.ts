@@ -1,8 +1,8 @@
 import ts from "typescript";
 
 /**
- * The commands in the code of a test, without `sudo`: those of its lines of shell, and those that a
- * call has word by word. What is given to `t` itself is a name or an expectation, and none.
+ * Extracts the commands that a test runs, without `sudo`: its shell lines and argument lists.
+ * Arguments of `t.*` calls are names or expectations, and are skipped.
  */
 export function commandsIn(code: string): readonly string[] {
   const source = ts.createSourceFile("test.ts", code, ts.ScriptTarget.Latest, true);
@@ -22,7 +22,7 @@ export function commandsIn(code: string): readonly string[] {
     const text = textOf(node);
     if (text !== undefined && !isOfTap(node.parent)) {
       if (ts.isVariableDeclaration(node.parent)) constants.set(node.parent.name.getText(), text);
-      // What is quoted may be a command for another one to run.
+      // Quoted text may be a command that another command runs.
       lines.push(...text.split(/[;\n]/), ...text.split("'").filter((_, index) => index % 2 === 1));
     } else if (ts.isCallExpression(node) && ts.isIdentifier(node.expression)) {
       const words = node.arguments.map((each) => textOf(each) ?? "_").join(" ");

@@ -1,13 +1,15 @@
+// Turns a printed command into runnable lines by substituting its placeholders.
+
 import type { Printed } from "./find.ts";
 
-/** What stands for it, where the text of the command (followed by ` @FILE`) fits. The first counts. */
+/** A substitution. `where` must match the command followed by ` @FILE`. The first match wins. */
 type Filling = readonly [hole: RegExp, value: string, where?: RegExp];
 
 const ofJobs = /^skein (?:job|cron) |run-jobs/;
 
 /**
- * What messages fill in, by its code. A `key` has its namespace and a `name` has none, so a hint that
- * gives only the name of a service fails.
+ * Values for a message's interpolations, by their source code. A `key` includes the namespace and a
+ * `name` does not, so a hint that gives only a service's name fails.
  */
 const holes: readonly Filling[] = [
   [/^(?:reasons|unless|lines|lines\.join.*)$/, ""],
@@ -59,7 +61,7 @@ const holes: readonly Filling[] = [
   [/^route$/, "ip route replace local 198.18.0.0/15 dev lo"],
 ];
 
-/** What the reader fills in, by its word in capitals. */
+/** Values for the uppercase placeholders that a reader fills in. */
 const blanks: readonly Filling[] = [
   [/^(?:NAME|SERVICE|JOB)$/, "backup", ofJobs],
   [/^NAME$/, "shop", /-n NAME|^skein ns /],
@@ -112,7 +114,7 @@ const blanks: readonly Filling[] = [
   [/^(?:INPUT|ACCEPT)$/, "$&", /^iptables /],
 ];
 
-/** What follows where a sentence only names a command or a flag. */
+/** Arguments to append if a sentence only names a command or flag. */
 const rests: readonly (readonly [end: RegExp, rest: string])[] = [
   [
     /^skein (?:why|inspect|describe|history|rollback|rm|rollout \w+|logs|stop|start|restart)$/,
@@ -144,7 +146,7 @@ const rests: readonly (readonly [end: RegExp, rest: string])[] = [
   [/ --proxy-workers$/, "N"],
 ];
 
-/** The lines that somebody would type who reads it. @throws where a part is not known. */
+/** Returns the lines that a reader would type. @throws if a placeholder is unknown */
 export function fill({ text, file, isInSentence }: Printed): readonly string[] {
   const lookUp = (table: readonly Filling[], name: string, word: string) => {
     const found = table.find(
@@ -163,7 +165,7 @@ export function fill({ text, file, isInSentence }: Printed): readonly string[] {
   });
 }
 
-/** With and without what is `[optional]`, and with each of `one|other`. */
+/** Expands `[optional]` parts and `one|other` choices. */
 function variantsOf(line: string): readonly string[] {
   const [optional, inner] = / \[([^[\]]+)\]/.exec(line) ?? [];
   if (optional)

@@ -3,19 +3,19 @@ import { join } from "node:path";
 import ts from "typescript";
 import { root } from "../../scripts/run.ts";
 
-/** A command that somebody gets to read. */
+/** A command that appears in the docs or in a message. */
 export type Printed = {
-  /** What a message fills in stands there as its code, in «guillemets». */
+  /** Interpolations appear as their source code, in «guillemets». */
   readonly text: string;
   readonly file: string;
   readonly line: number;
-  /** A sentence may name a command without its arguments; a hint or a block has to give them. */
+  /** A sentence may omit a command's arguments; a hint or code block must not. */
   readonly isInSentence: boolean;
-  /** The Compose files that its page shows, the nearest first. */
+  /** The Compose files on the same page, nearest first. */
   readonly manifests: readonly string[];
 };
 
-/** By these a command is known within a text. In a block of shell every line is one. */
+/** Program names that identify a command in prose. In a shell block, every line is one. */
 const programs =
   `skein bin/skein sudo apt apt-get certutil chmod chown curl dnf docker docker-compose
   firewall-cmd git gpasswd htpasswd ip iptables journalctl ln loginctl modprobe newgrp nft
@@ -55,7 +55,7 @@ export function inPage(file: string, page: string): readonly Printed[] {
     if (row.startsWith("```")) fence = fence === undefined ? row.slice(3) : undefined;
     else if (row.startsWith("#!")) fence = "script";
     isTranslating = row.startsWith(isTranslating ? "|" : "| There | Here |");
-    // The table of other tools' commands: messages print its second column behind `skein`.
+    // In the alias tables, the second column is a Skein command without `skein`.
     const said = isTranslating
       ? row.replace(/^\| `[^`]+` \| (`?)/, (_, tick) => tick && "`skein ")
       : row;
@@ -72,7 +72,7 @@ type Found = Pick<Printed, "text" | "isInSentence">;
 function inRow(row: string, fence: string | undefined): readonly Found[] {
   if (row === "" || row.startsWith("```")) return [];
   if (fence === undefined) return inBackticks(row.replaceAll("\\|", "|"));
-  // What a container runs is not the reader's to type.
+  // Commands in YAML run in a container, so only comments count.
   if (fence === "yaml") return inMessage(/# .*/.exec(row)?.[0] ?? "");
   const [, prompt, text = "", comment = ""] =
     /^(\w*\$ |\w+# )?(.*?)((?:^| +)# .*)?$/.exec(row) ?? [];
@@ -88,14 +88,14 @@ function inBackticks(text: string): readonly Found[] {
 }
 
 const inText = new RegExp(
-  // Any program where a hint begins, and this one wherever it stands,
+  // Any program at the start of a hint, or `skein` anywhere,
   `(?:(?<=[:;,] |\\(|^ *|  )${start}|(?<=[ "])skein (?=[a-z«-]))` +
-    // up to a mark of the sentence around it.
+    // up to the punctuation of the surrounding sentence.
     `(?:«.*?»|'[^'\\n]*'|[$<]\\(.*?\\)|(?![.:;,](?: |$)|  )[^()"\\n])+`,
   "gm",
 );
 
-/** In a text that the product prints. */
+/** Finds the commands in a message. */
 export function inMessage(message: string): readonly Found[] {
   const hints = [...message.replace(/`[^`]+`/g, "``").matchAll(inText)].map((match) => ({
     text: match[0].trim(),

@@ -22,12 +22,12 @@ export function whyNoStage(): string | false {
   return status !== 0 && "needs namespaces, ip, nft, iptables, curl and openssl";
 }
 
-/** On a cluster in memory, from which nothing else can be reached. */
+/** Runs cases on an in-memory cluster without network access. */
 export function performIsolated(trials: readonly Trial[]): Promise<readonly Result[]> {
   return runIsolated("in-memory.ts", trials);
 }
 
-/** Gives a script of this folder its work, and reads a line for each piece. */
+/** Runs a script of this folder in new namespaces, and reads one result line per work item. */
 export async function runIsolated<Answer>(
   script: string,
   work: readonly object[],
@@ -37,5 +37,5 @@ export async function runIsolated<Answer>(
   const { status, stdout, stderr } = await collect(child);
   const lines = stdout.split("\n").slice(0, -1);
   if (status === 0 && lines.length === work.length) return lines.map((line) => JSON.parse(line));
-  throw new Error(`the stage ended at ${JSON.stringify(work[lines.length])}: ${stderr}`);
+  throw new Error(`the testbed exited at ${JSON.stringify(work[lines.length])}: ${stderr}`);
 }

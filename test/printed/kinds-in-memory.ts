@@ -3,12 +3,14 @@ import { type Crossing, cross } from "./kinds.ts";
 import { MemoryStage } from "./memory-stage.ts";
 import { Operator } from "./stage.ts";
 
-/** The first process of new namespaces: reads kinds of names, and writes a line on how each went. */
+/**
+ * Runs as pid 1 of new namespaces: reads target kinds from stdin and prints one result per line.
+ */
 
 const crossings = (await json(process.stdin)) as readonly Crossing[];
 const stage = new MemoryStage();
 await new Operator(stage, stage.directory).must("skein daemon --voters 1");
 for (const crossing of crossings)
   process.stdout.write(`${JSON.stringify(await cross(stage, crossing))}\n`);
-// The proxy ends with it.
+// The proxy exits with pid 1.
 process.stdout.write("", () => process.exit(0));

@@ -11,13 +11,13 @@ import { inMessage } from "./find.ts";
 import { hurried } from "./project.ts";
 import { Operator, type Stage } from "./stage.ts";
 
-/** Every habit that takes a name, typed with every kind of thing that a name can stand for. */
+/** Runs every alias that takes a name against every kind of target, and checks its suggestions. */
 
 type Kind = {
-  /** What is typed. */
+  /** The name to pass. */
   readonly name: string;
   readonly services: Readonly<Record<string, object>>;
-  /** Typed once they are deployed. */
+  /** A command to run after the deployment. */
   readonly after?: string;
   readonly isThere: (service: ServiceView) => boolean;
 };
@@ -29,7 +29,7 @@ const job = { image, deploy: { mode: "replicated-job" } };
 const runs = ({ running, desired }: ServiceView) => running > 0 && running === desired;
 const hasRun = ({ job }: ServiceView) => job?.runs.at(-1)?.state === "succeeded";
 
-/** The engine in memory ends what is called `migrate`, `backup` or `fetch`. */
+/** The in-memory engine makes `migrate`, `backup` and `fetch` exit. */
 export const kinds = {
   replicated: { name: "web", services: web, isThere: runs },
   global: { name: "web", services: { web: { image, deploy: { mode: "global" } } }, isThere: runs },
@@ -77,17 +77,17 @@ export type Crossing = { readonly kind: keyof typeof kinds; readonly withRunRows
 export type Crossed = {
   readonly kind: string;
   readonly habits: number;
-  /** Those that were typed, and ended well. */
+  /** The suggestions that ran successfully. */
   readonly offers: readonly string[];
   readonly problems: readonly string[];
 };
 
 const program = makeProgram("0");
 const aName = /\b(?:SERVICE|TASK|JOB)\b/;
-/** They stay with a container or a port until they are ended, or need an engine's own tools. */
+/** Commands that block until interrupted, or need a real engine. */
 const notPlayed = /^skein (?:\S+ )*?(?:port-forward|cp|build|pull|once|events)\b/;
 
-/** The lines that give a name to a row of the table, or to one of our commands with a foreign flag. */
+/** Builds a line with this name for each command alias and each approximate flag alias. */
 function linesFor(name: string): readonly string[] {
   const rows = tools.flatMap(({ names, habits }) =>
     habits.filter(({ typed }) => aName.test(typed)).map(({ typed }) => `${names[0]} ${typed}`),
@@ -111,7 +111,7 @@ function linesFor(name: string): readonly string[] {
   );
 }
 
-/** Of the lines that are run, each of ours once. */
+/** Keeps one exact alias per resulting native command. */
 function withoutRepeats(lines: readonly string[], withRunRows: boolean): readonly string[] {
   const byMeaning = lines.flatMap((line) => {
     const meant = translate(program, line.split(" ").slice(1));
@@ -139,7 +139,7 @@ export async function cross(stage: Stage, { kind, withRunRows }: Crossing): Prom
   };
   let asItWas = await setUp();
   const type = async (line: string) => {
-    // It is right to wait for a job that does not end.
+    // Waiting forever is correct for a job that never ends.
     const isEndless = kind === "job that runs" && /rollout status \S+$/.test(line);
     const bounded = isEndless ? `${line} --wait 1s` : line.replace(/(?<= logs.*) -f\b/, "");
     const outcome = await operator.try(bounded);
@@ -156,11 +156,11 @@ export async function cross(stage: Stage, { kind, withRunRows }: Crossing): Prom
   const good: string[] = [];
   for (const [offer, line] of offers) {
     if (notPlayed.test(offer) || /[<>]/.test(offer)) continue;
-    // Who submits a job that never ends waits for ever.
+    // `up` would wait forever for a job that never ends.
     const waits = kind === "job that runs" && /^skein up\b/.test(offer);
     const { status, output } = await type(waits ? offer.replace(" up", " up -d") : offer);
     if (status === 0) good.push(offer);
-    else problems.push(`\`${line}\` offers \`${offer}\`, which ends with ${status}: ${output}`);
+    else problems.push(`\`${line}\` suggests \`${offer}\`, which exits with ${status}: ${output}`);
   }
   return { kind, habits: lines.length, offers: good, problems };
 }

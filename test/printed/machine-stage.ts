@@ -5,7 +5,7 @@ import { skein } from "../../scripts/run.ts";
 import { collect, type Machines } from "../e2e/machines.ts";
 import type { Outcome, Stage, Typing } from "./stage.ts";
 
-/** One image stands for all that the pages name: busybox, with a page on their ports. */
+/** Every image named in the docs is replaced by busybox, serving HTTP on their ports. */
 const images = [
   "example/web:1",
   "example/backup:1",
@@ -19,7 +19,7 @@ const serve = 'trap "exit 0" TERM; httpd -p 5432 -h /www; httpd -f -p 80 -h /www
 
 const numberOf = (machine: string) => Number(machine.slice(1));
 
-/** Machines with a container engine each, and a shell in a real terminal. */
+/** A testbed of hosts with their own container engines, and a shell in a real terminal. */
 export class MachineStage implements Stage {
   readonly directory: string;
   readonly #machines: Machines;

@@ -6,7 +6,7 @@ import { memoryVolumes } from "../agent/runtime/memory-volumes.ts";
 
 let engines = 0;
 
-/** Has every image. A container prints a line and answers HTTP on its ports; that of a job ends. */
+/** A fake engine with every image. Containers print a line and serve HTTP; jobs exit. */
 export function memoryEngine(): NonNullable<DaemonOptions["openRuntime"]> {
   engines += 1;
   const machine: MemoryMachine = new MemoryMachine({
@@ -25,6 +25,6 @@ export function memoryEngine(): NonNullable<DaemonOptions["openRuntime"]> {
   return async (_, { nodeId, clusterId }) => ({
     runtime: Object.assign(new MemoryRuntime({ machine, nodeId, clusterId }), { volumes }),
     kind: "docker",
-    reason: "It is played in memory.",
+    reason: "It is simulated in memory.",
   });
 }

@@ -21,12 +21,12 @@ const own = {
       : join(skein, "../../dist/main.mjs"),
 };
 
-/** A line for which no shell is needed. `skein proxy` is read by the entry point. */
+/** Matches lines that need no shell. `skein proxy` is parsed by the entry point. */
 const plain = /^(?:sudo )?((?:[A-Z_]+=\S+ )*)(?:bin\/)?skein (?!proxy )([^|<>$&;'"]+)$/;
 
 /**
- * Real daemons in this process, each with its real proxy, and an engine in memory. The process has
- * a network and a /run of its own, so addresses and ports are those of the pages: `nN` is 10.0.0.N.
+ * A testbed of real daemons in this process, with real proxies and in-memory engines. The process
+ * has its own network and /run, so it can use the docs' addresses: `nN` is 10.0.0.N.
  */
 export class MemoryStage implements Stage {
   readonly directory = "/run/stage";
@@ -101,7 +101,7 @@ export class MemoryStage implements Stage {
       openRuntime: this.#engines.getOrInsertComputed(machine, memoryEngine),
       logger: silentLogger,
       ownLog: new OwnLog(settings.logLevel),
-      // As when it was removed; whoever did that stops it.
+      // Called when the node is removed. The step that removed it also stops it.
       onFatal: () => undefined,
       relaunch: () => undefined,
       print: () => undefined,

@@ -11,8 +11,8 @@ import { settle } from "./steps.ts";
 export type Result = { readonly trial: Trial; readonly problem?: string; readonly tookMs: number };
 
 /**
- * Types each line while its Compose file runs, and beside that the namespace `staging` with services
- * of the same names. The folder `shop` has that file; `elsewhere` has none.
+ * Runs each case while its Compose file is deployed, next to a namespace `staging` with the same
+ * service names. The folder `shop` has the file; `elsewhere` has none.
  */
 export async function* perform(stage: Stage, trials: readonly Trial[]): AsyncGenerator<Result> {
   for (const folder of ["shop", "elsewhere"]) furnish(join(stage.directory, folder));

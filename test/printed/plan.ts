@@ -5,11 +5,11 @@ import type { Printed } from "./find.ts";
 import { read, shop, smallShop } from "./project.ts";
 import { type Situation, situations } from "./situations.ts";
 
-/** A line to type, for all the places that print it in the same circumstances. */
+/** A line to run, shared by all locations that print it in the same situation. */
 export type Trial = {
   readonly line: string;
   readonly stage: NonNullable<Situation["stage"]>;
-  /** Its index. */
+  /** An index into `situations`. */
   readonly situation: number;
   readonly manifest: string;
   readonly folder: "shop" | "elsewhere";
@@ -36,13 +36,13 @@ export function plan(all: readonly Printed[]) {
       problems.push(`${place}: no test runs \`${text}\`: ${messageOf(error)}`);
     }
   }
-  // So that a file is deployed as seldom as may be.
+  // Sort by manifest to minimize deployments.
   const order = (a: Trial, b: Trial) =>
     a.manifest.localeCompare(b.manifest) || a.situation - b.situation;
   return { trials: [...trials.values()].sort(order), excepted, problems };
 }
 
-/** Each line once in each state and folder, with the smallest of the files that pages have for it. */
+/** Keeps each line once per situation and folder, with its smallest manifest. */
 export function oncePerLine(trials: readonly Trial[]): readonly Trial[] {
   const size = ({ manifest }: Trial) =>
     [shop, smallShop].includes(manifest) ? 0 : tasksOf(manifest);
@@ -91,7 +91,7 @@ function trialOf(line: string, printed: Printed): Trial {
     situation.manifest ??
     printed.manifests.find((each) => readsFile || isAbout(each)) ??
     (stage === "changes" ? smallShop : shop);
-  // A page is read in the project's folder; the demo has one project; a hint comes wherever one is.
+  // Docs and the demo assume the project's folder. A hint must work from any folder.
   const isHint = !/\.md$|^scripts\/demo/.test(printed.file) && !readsFile;
   const folder = isHint && stage !== "nodes" && stage !== "quorum" ? "elsewhere" : "shop";
   return { line, stage, situation: index, manifest, folder, places: [] };

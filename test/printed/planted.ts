@@ -17,7 +17,7 @@ const pages = [
   ],
 ] as const;
 
-/** With the names that are offered for them. `staging` has the services of `shop`, too. */
+/** Typos with their expected suggestions. `staging` has the same services as `shop`. */
 const typos = [
   ["logs wbe", "shop/web, staging/web"],
   ["scale shop/db=2 shpo/web=2", "shop/web, staging/web"],
@@ -39,12 +39,12 @@ function typed([line, near]: (typeof typos)[number], index: number): [Printed, R
   const offer = near === undefined ? "" : RegExp.escape(`Did you mean ${near}?\n`);
   return [
     { text: `skein ${line}`, file, line: 1, isInSentence: false, manifests: [] },
-    // `exec` keeps the usual statuses for its command.
+    // `exec` reserves the usual exit codes for its command.
     new RegExp(`ends with ${line.startsWith("exec") ? 125 : 6}:\\nskein: .*\\n${offer}$`),
   ];
 }
 
-/** Mistakes that go the way of all that is printed, and how each has to fail. */
+/** Deliberate mistakes that run like any printed command, with their expected failures. */
 export const planted: ReadonlyMap<Printed, RegExp> = new Map([
   ...typos.map(typed),
   ...[...hints, ...pages].map(([text, failure], index): [Printed, RegExp] => {

@@ -5,7 +5,7 @@ import { parse } from "yaml";
 import { root } from "../../scripts/run.ts";
 import { registryOf, serverAddressOf } from "../../src/model/spec/images/registry-login.ts";
 
-/** What hints are about, and pages that show no file of their own. */
+/** The default project, for hints and for pages without their own Compose file. */
 export const shop = `
 name: shop
 services:
@@ -20,12 +20,12 @@ volumes:
   data:
 `;
 
-/** For what starts and stops tasks, which takes time for each. */
+/** A smaller project for commands that start and stop tasks. */
 export const smallShop = shop
   .replace(/replicas: \d/g, "replicas: 1")
   .replace(/^ {4}(?:ports|x-ingress).*\n/gm, "");
 
-/** Where machines come and go. */
+/** The project for commands that add and remove nodes. */
 export const stateless = "services: {web: {image: example/web:1}}";
 
 type Service = {
@@ -44,7 +44,10 @@ export function read(manifest: string): Required<Compose> {
   }));
 }
 
-/** The file, but with at most four replicas, which are not watched for seconds; and with what a fragment depends on. */
+/**
+ * Speeds up a manifest with at most four replicas and no monitor period, and adds missing
+ * dependencies.
+ */
 export function hurried(manifest: string): string {
   const { services, ...rest }: Compose = parse(
     manifest
@@ -72,7 +75,7 @@ export function hurried(manifest: string): string {
 
 const login = { auth: btoa("deploy:secret") };
 
-/** What pages take to be beside their Compose file. */
+/** The files that the docs expect next to their Compose file. */
 const beside = {
   ".env": "DB_PASSWORD=secret\n",
   ".docker/config.json": JSON.stringify({

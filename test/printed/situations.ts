@@ -1,28 +1,28 @@
 import { shop, smallShop, stateless } from "./project.ts";
 import * as steps from "./steps.ts";
 
-/** The state in which a kind of command applies. */
+/** The cluster state that a kind of command needs. */
 export type Situation = {
-  /** Of the line as it is typed, without `sudo` and variables in front. The first that fits counts. */
+  /** Matches the line without a leading `sudo` or variables. The first match wins. */
   readonly fits: RegExp;
-  /** Only where it is printed in such a file. */
+  /** Applies only to commands printed in matching files. */
   readonly printedIn?: RegExp;
-  /** Each is a cluster of its own, by default `services`. That of `engines` has real machines. */
+  /** Each is a separate cluster; the default is `services`. `engines` uses real engines. */
   readonly stage?: "services" | "changes" | "nodes" | "quorum" | "engines";
-  /** What runs, whatever the page shows. */
+  /** Overrides the page's manifest. */
   readonly manifest?: string;
-  /** It is about the Compose file of its folder. */
+  /** The command reads the Compose file in its folder. */
   readonly readsFile?: true;
-  /** Nothing of that file runs yet. */
+  /** The file is not deployed beforehand. */
   readonly isFirst?: true;
-  /** What runs afterwards is not what the file says. */
+  /** The command changes the deployment, so the next case redeploys. */
   readonly disturbs?: true;
   readonly before?: readonly steps.Step[];
   readonly after?: readonly steps.Step[];
   readonly on?: string;
   readonly answer?: string;
   readonly isEndless?: true;
-  /** Where the page shows it ending otherwise than with 0. */
+  /** The expected exit code, if not 0. */
   readonly status?: number;
   readonly shows?: RegExp;
 };
@@ -181,7 +181,7 @@ const ofServices: readonly Situation[] = [
   { fits: /^skein registry logout /, before: [login, `${login} -n shop`] },
   { fits: /^skein plan --load web/, manifest: scaling, readsFile: true },
   { fits: /^skein (?:config|lint|convert)(?: |$)/, readsFile: true, isFirst: true },
-  // No registry can be reached from the stage.
+  // The testbed cannot reach a registry.
   { fits: /^skein pull(?: |$)/, readsFile: true, status: 1, shows: /could be looked up/ },
   { fits: /^skein (?:plan|up .*--dry-run)(?: |$)/, readsFile: true },
   { fits: /^skein owner (?:ls|set)\b/ },
@@ -253,13 +253,13 @@ const ofChanges: readonly Situation[] = (
     { fits: /^skein (?:scale|stop|rm|ns rm|run|promote)\b/, disturbs: true },
     { fits: /^skein once -d /, manifest: smallShop, readsFile: true, disturbs: true },
     { fits: /^skein down\b/, readsFile: true, disturbs: true },
-    // There is no registry to ask for the base of what the page builds.
+    // There is no registry for the base image of the page's build.
     { fits: /^skein up --pull /, manifest: smallShop, readsFile: true },
     { fits: /^skein up\b/, readsFile: true, isFirst: true },
   ] satisfies Situation[]
 ).map((each) => ({ ...each, stage: "changes" }));
 
-/** Nothing is typed that fits none of these: the stages share this host's files. */
+/** Only commands that match one of these are run, because the testbeds share this host's files. */
 export const situations: readonly Situation[] = [
   { fits: /^skein [a-z -]*--help$/ },
   { fits: /^skein /, printedIn: /^planted-typo/, manifest: shop },

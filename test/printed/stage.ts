@@ -6,25 +6,25 @@ export type Outcome = { readonly status: number; readonly output: string };
 
 export type Typing = {
   readonly folder: string;
-  /** The machine at whose terminal it is typed. */
+  /** The node to run the command on. */
   readonly on: string;
-  /** What is typed once it asks. */
+  /** The reply to a prompt. */
   readonly answer?: string | undefined;
-  /** It goes on for ever: Ctrl-C is pressed once it has shown something. */
+  /** The command never exits, so send Ctrl-C after its first output. */
   readonly isEndless?: boolean | undefined;
 };
 
-/** A cluster of `n1`, `n2` and `n3`, and terminals. */
+/** A cluster of `n1`, `n2` and `n3` that runs command lines. */
 export interface Stage {
-  /** Has the folders in which is typed, and one for the data of each machine. */
+  /** Contains the working folders and each node's data directory. */
   readonly directory: string;
-  /** `skein daemon` counts as done when its machine is a member, and goes on until it is stopped. */
+  /** `skein daemon` resolves once its node is a member, and keeps running until stopped. */
   type(line: string, typing: Typing): Promise<Outcome>;
-  /** Ends a machine's daemon. */
+  /** Stops a node's daemon. */
   stop(machine: string): Promise<void>;
 }
 
-/** Somebody who sets a stage up, from one folder. */
+/** Runs the setup commands of a testbed from one folder. */
 export class Operator {
   readonly stage: Stage;
   readonly #folder: string;
@@ -41,7 +41,7 @@ export class Operator {
   async must(line: string, on = "n1"): Promise<string> {
     const { status, output } = await this.try(line, on);
     if (status !== 0)
-      throw new Error(`to set the stage, \`${line}\` ends with ${status}: ${output}`);
+      throw new Error(`setup command \`${line}\` exited with ${status}: ${output}`);
     return output.trim();
   }
 

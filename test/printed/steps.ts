@@ -2,7 +2,10 @@ import { writeFile } from "node:fs/promises";
 import type { ServiceView, StatusView, TaskView } from "../../src/api/contract/index.ts";
 import type { Operator } from "./stage.ts";
 
-/** A line to type in the project's folder; or code, which may put into the line what only it knows. */
+/**
+ * A setup or cleanup step: a line to run in the project's folder, or code that may rewrite the
+ * case.
+ */
 export type Step = string | ((operator: Operator, line: string) => Promise<string> | Promise<void>);
 
 export async function settle(operator: Operator): Promise<void> {
@@ -40,7 +43,7 @@ export async function dropFresh(operator: Operator): Promise<void> {
   for (const kind of ["secret", "config-file"]) await operator.try(`skein ${kind} rm fresh`);
 }
 
-/** Typed by a clock that is a day ahead, any time of day is one at which the services ran. */
+/** Sets the clock a day ahead, so that the services were running at any time of day. */
 export async function aDayLater({ stage }: Operator, line: string): Promise<string> {
   const clock = `${stage.directory}/a-day-later.cjs`;
   await writeFile(clock, "const { now } = Date; Date.now = () => now() + 86_400_000;");
@@ -65,7 +68,7 @@ export async function rejoin(operator: Operator, line: string): Promise<void> {
   await operator.join(nodeIn(line));
 }
 
-/** `n7` is the machine that is new, or a cluster of its own. */
+/** `n7` is a new node, or a separate cluster. */
 export async function startSpare(operator: Operator): Promise<void> {
   await operator.must("skein daemon", "n7");
 }
@@ -100,7 +103,7 @@ export async function queueChange(operator: Operator, line: string): Promise<str
   return line.replace(/\d+$/, /queue cancel (\d+)/.exec(output)?.[1] ?? output);
 }
 
-/** The two others decide otherwise while `n1` is away, so that its change is held. */
+/** The other two commit a different change while `n1` is down, so its queued one conflicts. */
 export async function overtakeChange(operator: Operator): Promise<void> {
   await operator.stage.stop("n1");
   for (const machine of ["n2", "n3"]) await operator.must("skein daemon", machine);
@@ -115,7 +118,7 @@ export async function dropVolume(operator: Operator): Promise<void> {
     await operator.try(`skein volume rm shop_data --node ${each}`);
 }
 
-/** The data of `db` lies on `n2`, and only there. */
+/** Leaves the data of `db` on `n2` only. */
 export async function placeVolume(operator: Operator): Promise<void> {
   const [task] = await operator.json<readonly TaskView[]>("skein ps shop/db");
   if (task?.node !== "n2") await operator.must("skein volume copy shop_data --to n2 --replace");

@@ -10,7 +10,7 @@ const patienceMs = 90_000;
 tty.isatty = (descriptor) => descriptor !== 1 && process.stdin.isTTY;
 syncBuiltinESMExports();
 
-/** Runs the command line as if this process had been started for it; so only one at a time. */
+/** Runs the CLI in this process with replaced stdio and environment, so only one at a time. */
 export async function runHere(
   program: Command,
   argv: readonly string[],
@@ -45,6 +45,6 @@ export async function runHere(
   process.chdir(folder);
   process.exitCode = undefined;
   const status = await runProgram(program, argv);
-  if (late.aborted) return { status: 124, output: `${output}(it does not end)` };
+  if (late.aborted) return { status: 124, output: `${output}(timed out)` };
   return { status: isPressed && status === 130 ? 0 : status, output };
 }

@@ -58,7 +58,7 @@ function mounting(name: string, piece: Piece): ServiceSpec {
   return serviceSpec({ name, template: template({ mounts: [mount] }) });
 }
 
-await t.test("delivered files come back in a new cluster, or their service is named", async (t) => {
+await t.test("restore brings synced files into a new cluster, and names services whose files are missing", async (t) => {
   const [old, fresh] = [await cluster(t), await cluster(t)];
   const piece = await old.b.content.put([Buffer.from([0, 255, 10])], old);
   const lost = pieceOf(Buffer.from("lost"));

@@ -27,7 +27,7 @@ type Call = { readonly method: string; readonly path: string; readonly body: unk
 const services = [serviceSpec({ name: "web" }), serviceSpec({ name: "db" })];
 const quotas = { team: { tasks: 20, memoryBytes: 2 ** 33 } };
 
-/** A cluster that answers what `given` holds, at the far end of the real client. */
+/** Creates a session whose real client gets the canned responses in `given`. */
 function clusterWith(directory: string, given: Readonly<Record<string, unknown>>) {
   const answers: typeof given = { "/v1/values": [], "/v1/certificates/backup": {}, ...given };
   const calls: Call[] = [];
@@ -81,7 +81,7 @@ async function takenIn(
   return printed.join("");
 }
 
-t.test("a backup holds services, quotas and how many vote, and brings them back", async (t) => {
+t.test("backup saves services, quotas and the voter count, and restore applies them", async (t) => {
   const directory = t.testdir();
   const said = await takenIn(directory, { services, quotas, maxVoters: 3 });
   t.match(said, "2 services, 1 quota, and the number of voters as of entry 7");
@@ -107,14 +107,14 @@ const oneOffs = [
   serviceSpec({ name: "brief", removedAtEnd: true }),
 ];
 
-t.test("a backup leaves out what waits for a client or goes at its end", async (t) => {
+t.test("backup omits runs that wait for a client or are removed at their end", async (t) => {
   const directory = t.testdir();
   t.match(await takenIn(directory, { services: [...oneOffs, ...services] }), /^2 services as of/);
   const text = readFileSync(join(directory, "all.json"), "utf8");
   t.strictSame(JSON.parse(text).services, services);
 });
 
-t.test("restoring names the jobs that run again, before anything is started", async (t) => {
+t.test("restore names the jobs that will run again before it changes anything", async (t) => {
   const directory = t.testdir();
   const mode = { kind: "replicated-job", completions: 1, parallelism: 1, retries: 0 } as const;
   const schedule = { cron: "0 3 * * *", timezone: "UTC", overlap: "forbid", isSuspended: false };
@@ -140,17 +140,17 @@ t.test("restoring names the jobs that run again, before anything is started", as
   t.strictSame(noted, ["These jobs run again: shop/migrate, shop/seed\n"]);
 });
 
-t.test("restoring does not wait for a job that is here already", async (t) => {
+t.test("restore does not wait for a job that already exists", async (t) => {
   const directory = t.testdir();
   const mode = { kind: "replicated-job", completions: 1, parallelism: 1, retries: 0 } as const;
   await takenIn(directory, { services: [serviceSpec({ name: "here", mode })] });
   const changes = [{ action: "none", namespace: "shop", name: "here", details: [] }];
   const { session, calls } = clusterWith(directory, { "/v1/services": { index: 8, changes } });
   await restore(session, "all.json", {});
-  t.ok(isChange(calls.at(-1) as Call), "nothing is asked once it is stored");
+  t.ok(isChange(calls.at(-1) as Call), "no request follows the change");
 });
 
-t.test("a backup of an earlier version is restored", async (t) => {
+t.test("restore accepts a backup of an earlier format", async (t) => {
   const about = { skeinBackup: 1, clusterId: "c", index: 1, takenAt: "" };
   const content = { ...about, services: [...services, ...oneOffs] };
   const hash = createHash("sha256").update(JSON.stringify(content)).digest("hex");
@@ -163,12 +163,12 @@ t.test("a backup of an earlier version is restored", async (t) => {
     t,
     changed(),
     [{ body: { services: { length: 2 } } }],
-    "and none that waits for a client",
+    "transient runs are not restored",
   );
-  t.equal(changed().length, 1, "and nothing else");
+  t.equal(changed().length, 1, "nothing else is changed");
 });
 
-t.test("an empty backup says so", async (t) => {
+t.test("restore reports an empty backup", async (t) => {
   const directory = t.testdir();
   t.match(await takenIn(directory, { services: [] }), "0 services as of entry 7");
   const { session, changed, printed } = clusterWith(directory, {});
@@ -177,7 +177,7 @@ t.test("an empty backup says so", async (t) => {
   t.strictSame(changed(), []);
 });
 
-t.test("what differs here is not replaced", async (t) => {
+t.test("restore does not replace a different quota", async (t) => {
   const directory = t.testdir();
   await takenIn(directory, { services, quotas });
   const { session, changed } = clusterWith(directory, {
@@ -194,12 +194,12 @@ t.test("what differs here is not replaced", async (t) => {
 async function refusal(t: Test, directory: string, name: string): Promise<string> {
   const { session, calls } = clusterWith(directory, {});
   const error = await restore(session, name, { detach: true }).catch((thrown: unknown) => thrown);
-  t.strictSame(calls, [], `${name}: nobody was asked for anything`);
+  t.strictSame(calls, [], `${name}: no request was sent`);
   t.match(error, { code: "usage" }, name);
   return error instanceof Error ? error.message : "";
 }
 
-t.test("what is no whole backup is refused with its name and the reason", async (t) => {
+t.test("restore rejects an invalid file with its name and the reason", async (t) => {
   const directory = t.testdir();
   await takenIn(directory, { services, quotas, maxVoters: 5 });
   const whole = readFileSync(join(directory, "all.json"), "utf8");
@@ -232,26 +232,26 @@ t.test("what is no whole backup is refused with its name and the reason", async 
   }
 });
 
-t.test("no damage to a character goes unnoticed", async (t) => {
+t.test("restore detects a single corrupted character", async (t) => {
   const directory = t.testdir();
   await takenIn(directory, { services: [serviceSpec({ name: "web" })], quotas });
   const whole = readFileSync(join(directory, "all.json"), "utf8");
   for (let position = 0; position < whole.length; position += 7) {
     const character = whole[position] ?? "";
-    if (/\s/.test(character)) continue; // It means nothing.
+    if (/\s/.test(character)) continue; // Whitespace is insignificant.
     const damaged = `${whole.slice(0, position)}${character === "a" ? "b" : "a"}${whole.slice(position + 1)}`;
     writeFileSync(join(directory, "damaged.json"), damaged);
     t.match(await refusal(t, directory, "damaged.json"), /damaged|no backup/, String(position));
   }
 });
 
-t.test("a backup that cannot be written says why, and leaves nothing", async (t) => {
+t.test("backup reports a write error and leaves no file", async (t) => {
   const directory = t.testdir({ "all.json": {} });
   await t.rejects(takenIn(directory, { services }), { message: /Cannot write .*all\.json/ });
   t.strictSame(readdirSync(directory), ["all.json"]);
 });
 
-t.test("a backup is written into a pipe, which stays", async (t) => {
+t.test("backup writes into a pipe without replacing it", async (t) => {
   const directory = t.testdir();
   const pipe = join(directory, "pipe");
   execFileSync("mkfifo", [pipe]);
@@ -264,7 +264,7 @@ t.test("a backup is written into a pipe, which stays", async (t) => {
   matchWhole(t, JSON.parse(text), { services: [{ name: "web" }, { name: "db" }] });
 });
 
-t.test("a backup goes where a symbolic link leads, also where nothing is yet", async (t) => {
+t.test("backup follows a symbolic link, even a dangling one", async (t) => {
   const directory = t.testdir({ kept: { "old.json": "old" }, links: {} });
   for (const name of ["old.json", "new.json"]) {
     const link = join(directory, "links", name);
@@ -277,7 +277,7 @@ t.test("a backup goes where a symbolic link leads, also where nothing is yet", a
   await t.rejects(takenIn(directory, { services }, "round"), { message: /round in circles/ });
 });
 
-t.test("a backup to standard output is all that is there", async (t) => {
+t.test("backup to stdout prints nothing else there", async (t) => {
   for (const name of ["-", "/dev/stdout"]) {
     const answers = { "/v1/backup": { ...agreed, services } };
     const { session, printed, noted } = clusterWith(t.testdir(), answers);
@@ -287,7 +287,7 @@ t.test("a backup to standard output is all that is there", async (t) => {
   }
 });
 
-t.test("a backup is restored from a pipe, whose end Ctrl-C does not wait for", async (t) => {
+t.test("restore reads from a pipe, and Ctrl-C interrupts the read", async (t) => {
   const directory = t.testdir();
   await takenIn(directory, { services });
   const pipe = join(directory, "pipe");

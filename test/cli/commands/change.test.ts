@@ -3,7 +3,7 @@ import { remove, scale, steer } from "../../../src/cli/commands/deploy/change.ts
 import type { Session } from "../../../src/cli/session/session.ts";
 import { quietSession, serviceView } from "../views.ts";
 
-t.test("a name that no service has keeps a command from changing any", async (t) => {
+t.test("an unknown service name prevents changes to all named services", async (t) => {
   const asked: string[] = [];
   const call = async (route: string) => {
     asked.push(route);
@@ -24,7 +24,7 @@ t.test("a name that no service has keeps a command from changing any", async (t)
   t.strictSame(new Set(asked), new Set(["listServices"]));
 });
 
-t.test("a service that is waited for keeps no other from being changed", async (t) => {
+t.test("all services are changed before any is awaited", async (t) => {
   const asked: string[] = [];
   const client = {
     call: async (route: string, { params }: { readonly params?: { readonly name: string } }) => {

@@ -16,7 +16,7 @@ type Named = { readonly name: string };
 
 const directory = t.testdir({ "compose.yaml": file });
 
-/** Which services `skein down` removes, one group after the other, where these are there. */
+/** Runs `skein down` with these services deployed, and returns the groups that it removes. */
 async function removedBy(names: readonly string[], flags = {}): Promise<readonly string[]> {
   const groups: string[] = [];
   const call = async (route: string, { body }: { readonly body?: { services: Named[] } }) => {
@@ -32,17 +32,17 @@ async function removedBy(names: readonly string[], flags = {}): Promise<readonly
   return groups;
 }
 
-t.test("what needs others goes before them, also where some are gone already", async (t) => {
+t.test("down removes dependents first, even if some services are already gone", async (t) => {
   t.strictSame(await removedBy(["db", "web", "worker"]), ["web worker", "db"]);
   t.strictSame(await removedBy(["db"]), ["db"]);
 });
 
-t.test("where nothing of the file is there, all that was looked for is named", async (t) => {
+t.test("down lists the file's services if none is deployed", async (t) => {
   const message = "None of these services is there: shop/db, shop/web, shop/worker. See: skein ls";
   await t.rejects(removedBy(["other"]), { code: "not_found", message });
 });
 
-t.test("x-context holds also where the file is not needed", async (t) => {
+t.test("x-context is enforced even by commands that do not need the file", async (t) => {
   const workingDirectory = t.testdir({ "compose.yaml": `x-context: prod\n${file}` });
   const call = async (route: string) =>
     route === "status" ? statusWith({ hasQuorum: true }) : t.fail(`${route} was called`);
@@ -53,7 +53,7 @@ t.test("x-context holds also where the file is not needed", async (t) => {
   await t.rejects(servicesToSteer({ ...session, project: async () => "shop" }, "stop"), refusal);
 });
 
-t.test("which is no error for who says so, as Compose does", async (t) => {
+t.test("down --if-deployed succeeds if nothing is deployed", async (t) => {
   t.strictSame(await removedBy(["other"], { ifDeployed: true }), []);
   t.strictSame(await removedBy([], { ifDeployed: true, namespace: "shop" }), []);
 });

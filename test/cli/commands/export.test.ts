@@ -7,7 +7,7 @@ import type { ServiceSpec } from "../../../src/model/spec/index.ts";
 import { serviceSpec } from "../../builders.ts";
 import { valid } from "../../compose/parse.ts";
 
-/** A daemon that knows these services, at the far end of the real client. */
+/** Creates a session whose real client talks to a fake daemon with these services. */
 function session(services: readonly ServiceSpec[]) {
   const printed: string[] = [];
   const transport: ApiTransport = {
@@ -48,7 +48,7 @@ const shop = [serviceSpec({ name: "web" }), serviceSpec({ name: "api" })];
 const other = serviceSpec({ namespace: "blog", name: "web" });
 
 t.test("skein export", async (t) => {
-  t.test("gives back a manifest that means the same", async (t) => {
+  t.test("prints an equivalent manifest", async (t) => {
     const { session: to, printed } = session([...shop, other]);
     await exportManifest(to, "shop", {});
     const { namespace, services } = valid(printed.join(""));
@@ -56,13 +56,13 @@ t.test("skein export", async (t) => {
     t.strictSame(services, [shop[1], shop[0]]);
   });
 
-  t.test("needs no name where there is one namespace, and prints JSON as well", async (t) => {
+  t.test("infers the only namespace, and can print JSON", async (t) => {
     const { session: to, printed } = session([other]);
     await exportManifest(to, undefined, { format: "json" });
     t.match(JSON.parse(printed.join("")), { "x-namespace": "blog", services: { web: {} } });
   });
 
-  t.test("says what is missing", async (t) => {
+  t.test("rejects an ambiguous or unknown namespace, and an unknown format", async (t) => {
     const { session: to } = session([...shop, other]);
     await t.rejects(exportManifest(to, undefined, {}), { code: "usage", message: /blog, shop/ });
     await t.rejects(exportManifest(to, "none", {}), { code: "not_found" });
@@ -71,7 +71,7 @@ t.test("skein export", async (t) => {
   });
 });
 
-t.test("What a daemon would hang up on is not sent", async (t) => {
+t.test("the client rejects a request over the daemon's size limit", async (t) => {
   const { session: to } = session([]);
   const labels = { large: "x".repeat(5 * 2 ** 20) };
   const body = { services: [serviceSpec({ labels })], dryRun: true };

@@ -18,7 +18,7 @@ function revision(overrides: Partial<RevisionView>): RevisionView {
   };
 }
 
-t.test("the history says which revision failed, and which was restored for that", async (t) => {
+t.test("history marks a failed revision and the one restored in its place", async (t) => {
   const revisions = [
     revision({ revision: 5, status: "current" }),
     revision({ revision: 4, status: "forgotten" }),

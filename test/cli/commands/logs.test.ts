@@ -16,7 +16,7 @@ const entry: LogEntry = {
   text: "ready",
 };
 
-/** What `skein logs` asks a daemon for, and what it prints of its answer. */
+/** Runs `skein logs` and returns its query and output. */
 async function printedBy(
   names: readonly string[],
   options: Parameters<typeof logs>[2] = {},
@@ -60,7 +60,7 @@ async function printedBy(
   return { asked, printed, noted, status };
 }
 
-t.test("lines bear the names of their tasks where there are several", async (t) => {
+t.test("logs prefixes lines with the task name if there are several tasks", async (t) => {
   const cases: readonly (readonly [readonly string[], string | undefined, string, string])[] = [
     [["db"], undefined, "shop/db", "db.1 (n1) | ready\n"],
     [["db.1"], undefined, "shop/db/1", "ready\n"],
@@ -77,7 +77,7 @@ t.test("lines bear the names of their tasks where there are several", async (t) 
   }
 });
 
-t.test("a node whose lines are missing is named once, and not among the lines", async (t) => {
+t.test("logs reports an unreachable node once, on stderr", async (t) => {
   const missing = { ...entry, node: "n3", stream: "missing", text: "timed out" } as const;
   const entries = [missing, entry, missing];
   const noted = "not answering, so what its tasks printed is missing: n3\n";
@@ -89,7 +89,7 @@ t.test("a node whose lines are missing is named once, and not among the lines", 
   t.equal((await printedBy(["db"], {}, { entries: [missing] })).status, 9, "nothing was shown");
 });
 
-t.test("the newest lines, and those since a time", async (t) => {
+t.test("logs validates and passes on --tail and --since", async (t) => {
   const { asked } = await printedBy(["db"], { since: "10m", tail: "5" });
   t.match(asked, { since: "1970-01-01T00:50:00.000Z", tail: "5" });
   t.notOk("tail" in (await printedBy(["db"], { tail: "all" })).asked);
@@ -100,14 +100,14 @@ t.test("the newest lines, and those since a time", async (t) => {
   await t.rejects(printedBy(["db", "web"], container), { code: "usage", message: /one service/ });
 });
 
-t.test("as JSON it is one list", async (t) => {
+t.test("logs prints one array as JSON", async (t) => {
   for (const entries of [[], [entry], [entry, entry]]) {
     const { printed } = await printedBy(["db"], {}, { output: "json", entries });
     t.strictSame(JSON.parse(printed), entries);
   }
 });
 
-t.test("a search is left to the daemons, and done here for one that is too old", async (t) => {
+t.test("logs searches on the daemon, or locally if the daemon is too old", async (t) => {
   const search = { grep: "READY", until: "10m", follow: true };
   t.match(await printedBy(["db"], search), {
     asked: { match: "READY", until: "1970-01-01T00:50:00.000Z", follow: "false" },
@@ -123,7 +123,7 @@ t.test("a search is left to the daemons, and done here for one that is too old",
   await t.rejects(printedBy([], { follow: true, until: "1980-01-01T00:00:00Z" }), /-f cannot end/);
 });
 
-t.test("of streams that are followed, a silent one holds no other back", async (t) => {
+t.test("an idle followed stream does not block the others", async (t) => {
   const failing = Promise.withResolvers<string>();
   async function* silent() {
     yield await failing.promise;
@@ -139,7 +139,7 @@ t.test("of streams that are followed, a silent one holds no other back", async (
   t.strictSame(seen, lines);
 });
 
-t.test("a log that cannot be read is named with the cause", async (t) => {
+t.test("logs reports an unreadable log with the cause", async (t) => {
   const gap = { ...entry, stream: "missing", reason: "unreadable", text: "It broke off." } as const;
   const { printed, noted } = await printedBy(["db.1"], {}, { entries: [entry, gap] });
   t.strictSame(

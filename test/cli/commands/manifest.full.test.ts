@@ -49,7 +49,7 @@ t.test("skein config", async (t) => {
     "prod.yaml": "services: {web: {deploy: {replicas: 3}, ports: !override ['81:80']}}",
   });
 
-  t.test("tells of variables that are not set, also in .env and where it refuses", async (t) => {
+  t.test("reports unset variables, also in .env and for an invalid file", async (t) => {
     const directory = t.testdir({
       ".env": "WORD=pa$word\n",
       "compose.yaml": "services: {a: {image: a, command: $WORD, volumes: ['$DATA:/data']}}",
@@ -71,7 +71,7 @@ t.test("skein config", async (t) => {
     t.notMatch(stdout, /debug/);
   });
 
-  t.test("finds any override beside any file, the first of each that Compose knows", async (t) => {
+  t.test("picks the base and override files in Compose's order", async (t) => {
     const names = async (files: Readonly<Record<string, string>>) => {
       const { stdout } = await skein(t.testdir(files), ["config", "--images"]);
       return stdout.trim();
@@ -87,7 +87,7 @@ t.test("skein config", async (t) => {
     t.equal(await names(several), "own:3");
   });
 
-  t.test("warns of a profile that no service has, and goes on", async (t) => {
+  t.test("warns about an unknown profile and continues", async (t) => {
     const cases = [
       ["debgu", 'warning: no service has the profile "debgu"; did you mean "debug"?\n'],
       ["nope", 'warning: no service has the profile "nope"; there are: debug\n'],
@@ -99,16 +99,16 @@ t.test("skein config", async (t) => {
       t.strictSame([shown.status, shown.stderr], [0, stderr], profile);
     }
     const inherited = await skein(directory, ["config"], { COMPOSE_PROFILES: "debgu" });
-    t.equal(inherited.stderr, "", "of all files of a shell");
+    t.equal(inherited.stderr, "", "COMPOSE_PROFILES may be meant for other files");
   });
 
-  t.test("an option counts before the command as it does behind it", async (t) => {
+  t.test("an option works before and after the command", async (t) => {
     const before = await skein(directory, ["-n", "a", "--json", "config"]);
     const { stdout } = await skein(directory, ["config", "-n", "a", "--json"]);
     t.equal(before.stdout, stdout);
     t.equal(JSON.parse(stdout)["x-namespace"], "a");
     const both = await skein(directory, ["-n", "a", "-o", "table", "config", "-n", "b"]);
-    t.match(parse(both.stdout), { "x-namespace": "b" }, "the nearer one wins");
+    t.match(parse(both.stdout), { "x-namespace": "b" }, "the later one wins");
     const { status, stderr } = await skein(directory, [
       "--host",
       join(directory, "none.sock"),
@@ -118,7 +118,7 @@ t.test("skein config", async (t) => {
     t.match(stderr, /No daemon answers at .*none.sock/);
   });
 
-  t.test("down gets past keys that are not supported, as far as to the daemon", async (t) => {
+  t.test("down ignores unsupported keys", async (t) => {
     const own = t.testdir({ "compose.yaml": "services: {web: {image: a, develop: {watch: []}}}" });
     const host = ["--host", join(directory, "none.sock")];
     t.equal((await skein(own, [...host, "up"])).status, 2);
@@ -138,14 +138,14 @@ t.test("skein config", async (t) => {
     });
   });
 
-  t.test("a file of variables may use those of the files before it", async (t) => {
+  t.test("an env file may use the variables of earlier ones", async (t) => {
     const own = t.testdir({ "a.env": "A=1\n", "b.env": "A=2\nTAG=$A\n" });
     const files = ["a.env", "b.env"].flatMap((name) => ["--env-file", join(own, name)]);
     const { stdout } = await skein(directory, ["config", "--images", ...files]);
     t.equal(stdout, "web:2\n");
   });
 
-  t.test("lists names and images; the environment decides on tags and profiles", async (t) => {
+  t.test("lists names and images, with tags and profiles from the environment", async (t) => {
     const environment = { TAG: "9", COMPOSE_PROFILES: "other, debug" };
     t.equal((await skein(directory, ["config", "--services"], environment)).stdout, "debug\nweb\n");
     t.equal(
@@ -170,7 +170,7 @@ t.test("skein config", async (t) => {
     t.equal(await replicasWith({ COMPOSE_FILE: "" }), undefined);
   });
 
-  t.test("finds the variables of Compose in .env, too", async (t) => {
+  t.test("reads Compose's own variables from .env", async (t) => {
     const other = t.testdir({
       ".env": "COMPOSE_FILE=sub/a.yaml\nCOMPOSE_PROJECT_NAME=here\n",
       sub: {
@@ -184,7 +184,7 @@ t.test("skein config", async (t) => {
     });
   });
 
-  t.test("passes over a directory called .env, as Python makes one", async (t) => {
+  t.test("skips a directory named .env, such as a Python environment", async (t) => {
     const files = () => ({ "compose.yaml": "services: {s: {image: 's:1'}}", ".env": {} });
     const all = { "all.yaml": "include: [sub/compose.yaml]", sub: files() };
     const project = t.testdir({ ...files(), ...all });
@@ -194,7 +194,7 @@ t.test("skein config", async (t) => {
     }
   });
 
-  t.test("prints the schema, and nothing when asked to be quiet", async (t) => {
+  t.test("prints the schema, and nothing with -q", async (t) => {
     t.match(JSON.parse((await skein(directory, ["config", "--schema"])).stdout), {
       type: "object",
     });
@@ -202,7 +202,7 @@ t.test("skein config", async (t) => {
   });
 });
 
-t.test("What cannot be read ends with status 2 and a place", async (t) => {
+t.test("an invalid file exits with 2 and a position", async (t) => {
   const cases: readonly (readonly [name: string, content: string | Buffer, message: RegExp])[] = [
     [
       "unknown key",
@@ -244,7 +244,7 @@ t.test("What cannot be read ends with status 2 and a place", async (t) => {
     });
   }
 
-  await t.test("a place is a path that can be opened from where the command runs", async (t) => {
+  await t.test("positions use paths relative to the working directory", async (t) => {
     const project = t.testdir({
       "compose.yaml":
         "include: [more/a.yaml]\nservices: {web: {image: a, env_file: [bad.env, none.env]}}",
@@ -266,7 +266,7 @@ t.test("What cannot be read ends with status 2 and a place", async (t) => {
     t.match(await placesFrom("deep", "../broken/c.yaml"), /^\.\.\/broken\/\.env:1:1: /);
   });
 
-  await t.test("files that the manifest names, in a line each with all else", async (t) => {
+  await t.test("errors in referenced files are listed with the others", async (t) => {
     const project = t.testdir({
       "c.yaml":
         "services:\n  a: {image: a, env_file: sub}\n  b: {image: b, env_file: latin.env, prts: []}",
@@ -284,7 +284,7 @@ t.test("What cannot be read ends with status 2 and a place", async (t) => {
     t.match(stderr, /^skein: i\.yaml:1:11: `sub` cannot be read: it is a directory/);
   });
 
-  await t.test("what is no file", async (t) => {
+  await t.test("a path that is not a regular file", async (t) => {
     mkdirSync(join(directory, "folder"), { recursive: true });
     for (const file of ["missing.yaml", "folder", "/dev/zero"]) {
       const { status, stderr } = await skein(directory, ["config", "-f", file]);
@@ -294,7 +294,7 @@ t.test("What cannot be read ends with status 2 and a place", async (t) => {
   });
 });
 
-t.test("What comes through a pipe", async (t) => {
+t.test("input from a pipe", async (t) => {
   const image = "services: {web: {image: 'web:$TAG'}}";
   const directory = t.testdir({
     "c.yaml": image,
@@ -304,7 +304,7 @@ t.test("What comes through a pipe", async (t) => {
   const pipe = join(directory, "pipe");
   execFileSync("mkfifo", [pipe]);
 
-  await t.test("is waited for, wherever the command line names it", async (t) => {
+  await t.test("is awaited for -f and --env-file", async (t) => {
     const skein = `'${new URL("../../../bin/skein", import.meta.url).pathname}' config --images`;
     const lines = [
       `(sleep 1; cat c.yaml) | ${skein} --env-file tag.env -f -`,
@@ -316,7 +316,7 @@ t.test("What comes through a pipe", async (t) => {
     }
   });
 
-  await t.test("is waited for until Ctrl-C", async (t) => {
+  await t.test("is awaited until Ctrl-C", async (t) => {
     const child = execFile(process.execPath, [entry, "config", "-f", pipe]);
     const exit = once(child, "exit");
     // Opens as soon as the command has opened its end.
@@ -335,7 +335,7 @@ t.test("What comes through a pipe", async (t) => {
     });
   });
 
-  await t.test("is refused where a manifest names it", async (t) => {
+  await t.test("is rejected if a manifest references it", async (t) => {
     const { status, stderr } = await skein(directory, ["config", "-f", "names.yaml"]);
     t.equal(status, 2);
     t.match(stderr, /^skein: names\.yaml:1:38: `pipe` cannot be read: it is a pipe; only `-f`/);
@@ -360,7 +360,7 @@ t.test("skein lint", async (t) => {
   t.equal(JSON.parse(strict.stdout).length, plain.stdout.trim().split("\n").length);
 });
 
-t.test("skein convert sees what an override guards, and writes only when asked", async (t) => {
+t.test("skein convert respects middleware from an override file, and writes only with --write", async (t) => {
   const service = (name: string) =>
     `  ${name}:\n    image: a\n    expose: [80]\n    labels: ["traefik.http.routers.${name}.rule=Host(\`${name}.test\`)"]\n`;
   const text = `services:\n${service("a")}${service("b")}`;

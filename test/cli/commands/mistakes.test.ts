@@ -61,7 +61,7 @@ const readings = {
   "dry pruneImages": { removed: [{ node: "n1", image: "web:0", size: 1024 }] },
 };
 
-/** A cluster that ends with `changed` whatever it has no answer to. */
+/** Creates a session whose cluster throws `changed` for any route without a canned response. */
 function sessionWith(overrides: Partial<Session>, more: object = {}) {
   const answers: Record<string, unknown> = { ...readings, ...more };
   const changed = () => {
@@ -107,7 +107,7 @@ const harms: Record<
   "image prune": ["web:0 on n1 (1 KiB)", pruneImages],
 };
 for (const [name, [loss, run]] of Object.entries(harms)) {
-  t.test(`${name} says what would go and asks a person, but no script`, async (t) => {
+  t.test(`${name} lists what it would delete and asks on a terminal, but not in a script`, async (t) => {
     const refusing = sessionWith({ ask: no });
     await t.rejects(run(refusing, {}), { code: "interrupted" });
     t.match(refusing.notes.join(""), "In cluster c (n1 and 2 more)");
@@ -122,12 +122,12 @@ const heldByVolume = pendingFields([
   { reason: "unplaceable", message: "It waits.", details: { volume: "shop_data" } },
 ]);
 
-t.test("volume prune deletes what a person agrees to", async (t) => {
+t.test("volume prune deletes only after confirmation", async (t) => {
   await t.rejects(pruneVolumes(sessionWith({ ask: no }), {}), { code: "interrupted" });
   await t.rejects(pruneVolumes(sessionWith({ ask: async () => "y" }), {}), /^changed/);
 });
 
-t.test("who lists or prunes a volume that is left is told how to save its data", async (t) => {
+t.test("volume ls and prune show how to save a left-behind volume", async (t) => {
   const copy = {
     name: "shop_data",
     kind: "local",
@@ -154,10 +154,10 @@ t.test("who lists or prunes a volume that is left is told how to save its data",
     );
   }
   const session = sessionWith({}, { listVolumes: { volumes, unanswered: [] } });
-  await t.resolves(pruneVolumes(session, { yes: true }), "and no script deletes it unseen");
+  await t.resolves(pruneVolumes(session, { yes: true }), "prune --yes does not delete it");
 });
 
-t.test("a file that meets its own service under another name is told that name", async (t) => {
+t.test("a port conflict with the same service in another namespace suggests -n", async (t) => {
   const environment = { XDG_STATE_HOME: join(directory, "ports") };
   const other = { folder: directory, namespace: "blog", clusterId: status.clusterId };
   new Deployments(environment).remember(other, "");
@@ -175,23 +175,23 @@ t.test("a file that meets its own service under another name is told that name",
     return await plan(session, {}).then(() => "", messageOf);
   };
   t.match(await told("prod/web"), /port for this one\. .* add -n prod to this command\.$/);
-  t.match(await told("prod/web", "shop"), /port for this one\.$/, "not who has named one");
-  t.match(await told("blog/web"), /port for this one\.$/, "nor that of another folder");
+  t.match(await told("prod/web", "shop"), /port for this one\.$/, "not if -n was given");
+  t.match(await told("blog/web"), /port for this one\.$/, "not for the project of another folder");
   t.match(await told("prod/api"), /skein rm prod\/api$/);
 });
 
-t.test("what was rolled back by itself does not go further back unawares", async (t) => {
+t.test("rollback asks before going further back after an automatic rollback", async (t) => {
   const undone = { listServices: [serviceView({ rollout: "rolled_back" })], serviceHistory: [] };
   const script = sessionWith({}, undone);
   await rollBack(script, "web", { unlessUndone: true });
   t.match(script.notes.join(""), "rolled back already. Nothing is changed.");
   await t.rejects(rollBack(sessionWith({ ask: no }, undone), "web", {}), { code: "interrupted" });
-  await t.rejects(rollBack(script, "web", {}), { message: "changed" }, "a script goes on");
+  await t.rejects(rollBack(script, "web", {}), { message: "changed" }, "a script proceeds");
   await t.rejects(rollBack(script, "web", { unlessUndone: true, to: "1" }), { message: "changed" });
   await t.rejects(rollBack(sessionWith({}), "web", { unlessUndone: true }), { message: "changed" });
 });
 
-t.test("who rolls a migration back is told of the update that this lets go", async (t) => {
+t.test("rollback of a migration warns about the rollout that it unblocks", async (t) => {
   const dependsOn = [{ service: "migrate" }];
   const listServices = (updated: number) => [
     serviceView({ name: "migrate" }),
@@ -204,25 +204,25 @@ t.test("who rolls a migration back is told of the update that this lets go", asy
   await t.rejects(rollBack(updated, "shop/migrate", {}), { message: "changed" });
 });
 
-t.test("a revision that came back is found under the number that it is kept by", async (t) => {
+t.test("rollback --to finds a restored revision under its newer number", async (t) => {
   const serviceHistory = [
     { revision: 6, source: 4, status: "kept" },
     { revision: 4, source: 2, status: "forgotten" },
     { revision: 3, status: "forgotten" },
     { revision: 2, status: "forgotten" },
   ];
-  const asked: unknown[] = [];
+  const bodies: unknown[] = [];
   const call = async (route: string, { body }: { body?: unknown }) => {
     if (route !== "rollBackService") return { ...readings, serviceHistory }[route as "status"];
-    asked.push(body);
+    bodies.push(body);
     return { changes: [] };
   };
   const session = sessionWith({ client: { call } as unknown as Session["client"] });
   for (const to of ["2", "3"]) await rollBack(session, "web", { to, detach: true });
-  t.strictSame(asked, [{ revision: 6 }, { revision: 3 }]);
+  t.strictSame(bodies, [{ revision: 6 }, { revision: 3 }]);
 });
 
-t.test("a revision that failed or never ran is not brought back unawares", async (t) => {
+t.test("rollback asks before restoring a revision that failed or never ran", async (t) => {
   const serviceHistory = [
     { revision: 3, status: "kept", hasNotRun: true },
     { revision: 2, status: "kept", hasFailed: true },
@@ -235,7 +235,7 @@ t.test("a revision that failed or never ran is not brought back unawares", async
   await t.rejects(rollBack(session, "web", { to: "1" }), { message: "changed" });
 });
 
-t.test("nor a first deployment that was failing when it was replaced", async (t) => {
+t.test("rollback asks before restoring a first deployment that was failing", async (t) => {
   const serviceHistory = [
     { revision: 2, status: "current", createdAt: new Date(0).toISOString() },
     { revision: 1, status: "kept", changesBack: ["image web:2 -> web:1"] },
@@ -251,7 +251,7 @@ t.test("nor a first deployment that was failing when it was replaced", async (t)
   await t.rejects(rollBack(after(), "web", {}), { message: "changed" });
 });
 
-t.test("a machine that is removed is said to keep its copies of volumes", async (t) => {
+t.test("node rm reports the volumes that stay on the node", async (t) => {
   const told = async (name: string) => {
     const session = sessionWith({}, { removeNode: { name, volumes: [] } });
     await removeNodes(session, [name], {});
@@ -261,7 +261,7 @@ t.test("a machine that is removed is said to keep its copies of volumes", async 
   t.equal(await told("n2"), "");
 });
 
-t.test("who leaves two machines is told that one votes", async (t) => {
+t.test("node rm warns that only one of two remaining nodes votes", async (t) => {
   const told = async (total: number) => {
     const left = { ...status, nodes: { ...status.nodes, total } };
     const session = sessionWith({}, { status: left, removeNode: { name: "n3", volumes: [] } });
@@ -272,7 +272,7 @@ t.test("who leaves two machines is told that one votes", async (t) => {
   t.equal(await told(3), "");
 });
 
-t.test("a file that changes nothing is told of its update that is paused", async (t) => {
+t.test("an unchanged file gets a warning about its paused rollout", async (t) => {
   const session = sessionWith({}, { listServices: [serviceView({ rollout: "paused" })] });
   const change = { namespace: "shop", name: "web", details: [] };
   await noteHaltedUpdates(session, [{ ...change, action: "update" }]);
@@ -281,13 +281,13 @@ t.test("a file that changes nothing is told of its update that is paused", async
   t.match(session.notes.join(""), "the update of shop/web is paused");
 });
 
-t.test("a folder inside a project is told where the file is", async (t) => {
+t.test("a command in a subfolder points to the project's folder", async (t) => {
   const folder = t.testdir({ "compose.yaml": "services: {}", conf: { deep: {} } });
   const session = sessionWith({ workingDirectory: join(folder, "conf/deep") });
   t.match(await plan(session, {}).catch(messageOf), `For the project in ${folder}, go there.`);
 });
 
-t.test("a project of which nothing runs is told under which name its folder does", async (t) => {
+t.test("an undeployed project is pointed to the namespace that its folder was deployed to", async (t) => {
   const environment = { XDG_STATE_HOME: join(directory, "names") };
   const { clusterId } = status;
   const deployments = new Deployments(environment);
@@ -301,11 +301,11 @@ t.test("a project of which nothing runs is told under which name its folder does
       ),
     );
   t.match(await told("mon", "blog"), /add -n mon$/);
-  t.equal(await told("blog"), undefined, "not what has gone since");
-  t.equal(await told("mon", "shop"), undefined, "nor where the project itself runs");
+  t.equal(await told("blog"), undefined, "not if that was removed since");
+  t.equal(await told("mon", "shop"), undefined, "not if the project itself is deployed");
 });
 
-t.test("a stuck drain offers a machine only where the volume and its service can go", async (t) => {
+t.test("a stuck drain suggests only a node that can take the volume and its service", async (t) => {
   const told = (constraints: readonly object[], status = "left") => {
     const service = serviceView();
     const spec = { ...service.spec, placement: { ...service.spec.placement, constraints } };
@@ -326,13 +326,13 @@ t.test("a stuck drain offers a machine only where the volume and its service can
   t.match(
     await told([], "kept"),
     /copy shop_data --to alpha2 --from n1\n$/,
-    "nor another replica's",
+    "not one with another replica's data",
   );
   const pinned = { key: "node.hostname", operator: "==", value: "n1" };
   t.match(await told([pinned]), /shop\/web has placement constraints.* --to NODE --from n1\n$/);
 });
 
-t.test("a stuck drain offers no machine where it cannot see the volumes", async (t) => {
+t.test("a stuck drain suggests no node if volumes cannot be listed", async (t) => {
   const drained = nodeDetail(heldByVolume);
   t.match(
     await wayOut(sessionWith({}, { listVolumes: undefined }), drained),
@@ -340,7 +340,7 @@ t.test("a stuck drain offers no machine where it cannot see the volumes", async 
   );
 });
 
-t.test("only data that a machine has is said to be kept", async (t) => {
+t.test("removal reports as kept only the volumes that exist", async (t) => {
   const volumes = ["shop_data", "never_made"].map((volume) => ({ volume, nodes: ["n2"] }));
   const told = async (more: object, output: Session["output"] = "table") => {
     const printed: string[] = [];
@@ -351,10 +351,10 @@ t.test("only data that a machine has is said to be kept", async (t) => {
   t.equal(await told({}), "kept the data of volume shop_data on n1\n");
   t.same(JSON.parse(await told({}, "json")).volumes, [{ volume: "shop_data", nodes: ["n1"] }]);
   const silent = { listVolumes: { volumes: [], unanswered: [{ node: "n2" }] } };
-  t.match(await told(silent), "never_made on n2", "unless one does not answer");
+  t.match(await told(silent), "never_made on n2", "unless a node is unreachable");
 });
 
-t.test("what does not run is not passed over in silence", async (t) => {
+t.test("ps and up -d point out services that are not running", async (t) => {
   const web = serviceView();
   const listServices = [{ ...web, spec: { ...web.spec, isStopped: true } }];
   const listing = sessionWith({}, { listServices, listTasks: [] });
@@ -366,7 +366,7 @@ t.test("what does not run is not passed over in silence", async (t) => {
   t.match(detached.notes.at(-1), "may not run yet");
 });
 
-t.test("the gravest questions take a word, and refuse a script", async (t) => {
+t.test("a confirmation with a word needs that word, and rejects a script", async (t) => {
   const question = { question: "Go on?", word: "recover", refusal: "Add --yes." };
   await t.rejects(confirm(sessionWith({}), question), { code: "usage" });
   await t.rejects(confirm(sessionWith({ ask: async () => "y" }), question), {
@@ -375,7 +375,7 @@ t.test("the gravest questions take a word, and refuse a script", async (t) => {
   await t.resolves(confirm(sessionWith({ ask: async () => "recover" }), question));
 });
 
-t.test("up names where it acts, and asks about another folder, project or cluster", async (t) => {
+t.test("up prints its target, and asks if the folder, project or cluster differs", async (t) => {
   const environment = { XDG_STATE_HOME: join(directory, "state") };
   const from = async (folder: string, clusterId: string, ask: Session["ask"]) => {
     const session = sessionWith(
@@ -403,7 +403,7 @@ t.test("up names where it acts, and asks about another folder, project or cluste
   t.match(await from("b", "two", undefined), /was deployed from \/a\/shop.*\ndone/, "a script");
 });
 
-t.test("a stuck drain says how anonymous volumes and host paths move", async (t) => {
+t.test("a stuck drain explains how to move anonymous volumes and host paths", async (t) => {
   const volumes = [{ name: "4f1c", storage: "shop/db", node: "n1", status: "used", services: [] }];
   const listNodes = [nodeDetail({ name: "n2", eligibility: "active" })];
   const session = sessionWith({}, { listNodes, listServices: [], listVolumes: { volumes } });

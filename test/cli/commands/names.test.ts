@@ -27,12 +27,12 @@ import { quietSession, serviceView, taskView } from "../views.ts";
 type Case = {
   readonly web?: Running;
   readonly db?: Running;
-  /** What a try comes to on n1, where web runs. */
+  /** The result of the probe on n1, where web runs. */
   readonly sight?: Partial<Sight>;
   readonly n2?: { readonly names?: MachineNames; readonly status?: MemberStatus };
 };
 
-/** Runs a command against the handlers of n1, which visits n2 unless that is not alive. */
+/** Runs a command against the handlers of n1, which queries n2 if it is alive. */
 async function run(
   { web = {}, db = {}, sight, n2 = {} }: Case,
   command: (session: Session) => Promise<void>,
@@ -122,7 +122,7 @@ const calls: readonly (readonly [string, Case, string | null, RegExp])[] = [
   ["db:80", { sight: seen("reset") }, "failed", /yet it fails.*was reset/s],
 ];
 
-t.test("why --to names what stands in the way of a call, and ends with 1 then", async (t) => {
+t.test("why --to names what blocks a connection, and then exits with 1", async (t) => {
   for (const [to, given, cause, words] of calls) {
     const { text, status } = await run(given, (session) => whyTo(session, "web", to));
     t.match(text, words);
@@ -131,7 +131,7 @@ t.test("why --to names what stands in the way of a call, and ends with 1 then", 
   }
 });
 
-t.test("what is no name and port, or no task, is refused", async (t) => {
+t.test("why --to rejects an invalid target or an unknown task", async (t) => {
   for (const to of ["", "db:0", "db:65536", "http://db", "db:53/sctp"]) {
     await t.rejects(
       run({}, (session) => whyTo(session, "web", to)),
@@ -149,7 +149,7 @@ t.test("ls and ps show addresses", async (t) => {
   t.match((await run({}, (session) => listTasks(session, ["db"]))).text, /n2 +198\.18\.1\.3 /);
 });
 
-t.test("inspect shows the names that lead to a service, its callers and its places", async (t) => {
+t.test("inspect shows a service's DNS names, callers and slots", async (t) => {
   const db: Running = {
     mode: { kind: "replicated", replicas: 2 },
     network: { aliases: ["pg", "web"], allow: [] },
@@ -162,7 +162,7 @@ t.test("inspect shows the names that lead to a service, its callers and its plac
   t.match(one.text, /finds no names.*^address +198.18.1.3\nnames +db.1, db-1,/ms);
 });
 
-t.test("ps tells apart the tasks of services that have one name", async (t) => {
+t.test("ps qualifies the tasks of services with the same name", async (t) => {
   const places = [
     ["shop", "web"],
     ["blog", "web"],

@@ -4,7 +4,9 @@ import type { WhatIfView } from "../../../src/api/contract/index.ts";
 import { plan } from "../../../src/cli/commands/deploy/plan.ts";
 import { nothingToTakeOver, quietSession } from "../views.ts";
 
-/** What `skein plan --kill h2 --exit-code` prints of an answer, and its exit status. */
+/**
+ * Runs `skein plan --kill h2 --exit-code` against a response, and returns its output and exit code.
+ */
 async function planned(
   answer: Partial<WhatIfView>,
   flags: { file?: string[]; kill?: string[] } = {},
@@ -34,7 +36,7 @@ async function planned(
   return { text, status };
 }
 
-t.test("a task that would be lost is pending where its place waits for room", async (t) => {
+t.test("plan shows a lost task as pending if its slot is unschedulable", async (t) => {
   const message = "shop/web.1 is pending: h1: 0.5 CPUs needed, 0 of 1 free.";
   const place = {
     service: "shop/web",
@@ -55,12 +57,12 @@ t.test("a task that would be lost is pending where its place waits for room", as
   t.equal(status, 10);
 });
 
-t.test("a plan without a majority says that nothing could be decided", async (t) => {
+t.test("plan reports that nothing could be decided without a quorum", async (t) => {
   const undecided = "Only 1 of 3 voters would be left, too few to decide anything.";
   t.ok((await planned({ undecided })).text.endsWith(`\n${undecided}\n`));
 });
 
-t.test("the plan of a file keeps other projects apart", async (t) => {
+t.test("plan lists other projects separately", async (t) => {
   const folder = t.testdir({ "s.yml": "{name: only, services: {api: {image: api}}}" });
   const moves = [{ slot: 1, from: "h2", to: "h1" }];
   const of = (service: string) => ({ service, before: 1, after: 1, moves });
@@ -75,6 +77,6 @@ t.test("the plan of a file keeps other projects apart", async (t) => {
   t.strictSame([await statusWith("shop/web"), await statusWith("only/api")], [0, 10]);
 });
 
-t.test("a plan that changes nothing says so", async (t) => {
+t.test("plan reports that nothing would change", async (t) => {
   t.strictSame(await planned({}), { text: "no task would start, stop or move\n", status: 0 });
 });

@@ -3,7 +3,7 @@ import { createApiClient } from "../../../src/api/client/io/create-client.ts";
 import { recover } from "../../../src/cli/commands/cluster/recover.ts";
 import { quietSession } from "../views.ts";
 
-/** What is printed before and after a recovery on the only survivor. */
+/** Recovers on the only survivor, and returns the output before and after. */
 async function printedOn({ isVoter }: { readonly isVoter: boolean }) {
   const nodes = [
     { id: "a", name: "n1", isSelf: false, isVoter: true, position: null },
@@ -22,13 +22,13 @@ async function printedOn({ isVoter }: { readonly isVoter: boolean }) {
   return printed;
 }
 
-t.test("without a voter it warns of the lost key, and does not advise a join", async (t) => {
+t.test("recover on a non-voter warns of the lost key and does not suggest a join", async (t) => {
   const [before, after] = await printedOn({ isVoter: false });
   t.match(before, "no machine can join");
   t.notMatch(after, "join");
 });
 
-t.test("a voter has the key, and other machines can join it", async (t) => {
+t.test("recover on a voter suggests joining more nodes", async (t) => {
   const [before, after] = await printedOn({ isVoter: true });
   t.notMatch(before, "key");
   t.match(after, "join other machines");

@@ -22,7 +22,7 @@ async function shown(overrides: object, rows: readonly object[] = []): Promise<s
   return printed.join("");
 }
 
-t.test("a certificate with a short life is no reason to restart a daemon", async (t) => {
+t.test("status does not warn about a short-lived node certificate", async (t) => {
   const text = await shown({ certificateExpiresAt: new Date(2 * 86_400_000).toISOString() });
   t.match(text, /^certificate +ends in 2 days$/m);
   t.notMatch(text, "warning");
@@ -38,7 +38,7 @@ const older = {
   })),
 };
 
-t.test("what needs a person is told once, in the daemon's words", async (t) => {
+t.test("status prints each alert once, with the daemon's text", async (t) => {
   const item: Attention = {
     ...{ id: "1", severity: "broken", reason: "no_place", tasks: 1 },
     ...{ object: "service/shop/big", namespace: "shop", since: new Date(-180_000).toISOString() },
@@ -47,7 +47,7 @@ t.test("what needs a person is told once, in the daemon's words", async (t) => {
     actions: [{ kind: "why", label: "Why", command: "skein why shop/big", target: "shop/big" }],
   };
   const [facts, ...rest] = (await shown({ ...older, attention: [item] })).split("\n\n");
-  t.match(facts, "shop/web 0/1", "what is only on its way");
+  t.match(facts, "shop/web 0/1", "a service without an alert is listed above");
   t.notMatch(facts, /shop\/big|Port 80/);
   t.strictSame(rest, [
     "1 thing needs you:",
@@ -64,11 +64,11 @@ t.test("what needs a person is told once, in the daemon's words", async (t) => {
     t.match(await shown({ attention: [], ...open }), /\n\nSomething is still missing\..*\n$/);
 });
 
-t.test("replicas that have no task count, as on the page", async (t) => {
+t.test("status counts replicas without a task, like the dashboard", async (t) => {
   t.match(await shown({ ...older, tasks: { running: 3, desired: 3 } }), /^tasks +3 of 5 running$/m);
 });
 
-t.test("requests that fail are told in the words of the page", async (t) => {
+t.test("status reports failing requests like the dashboard", async (t) => {
   const unknown = Object.fromEntries(Object.keys(figuresSchema.shape).map((key) => [key, null]));
   const rows = Object.entries({ api: 0.5, web: 9 }).map(([name, failuresPerSecond]) => ({
     ...unknown,
@@ -80,8 +80,8 @@ t.test("requests that fail are told in the words of the page", async (t) => {
   t.match(text, /\n\nRequests fail, .*: skein logs shop\/web\n$/);
 });
 
-t.test("an older daemon's warnings are shown, and nothing is promised for it", async (t) => {
+t.test("status shows an older daemon's warnings, and no alert summary", async (t) => {
   const text = await shown(older);
   t.match(text, /shop\/big\.1 is pending.*^warning +n2: Port 80 is taken\.$/ms);
-  t.notMatch(text, "you");
+  t.notMatch(text, "alert");
 });

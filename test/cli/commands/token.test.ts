@@ -6,7 +6,7 @@ import { quietSession } from "../views.ts";
 
 type Options = Partial<Parameters<typeof createToken>[1]>;
 
-/** What was asked for, and what was written where. */
+/** Runs `token create` and returns its request, stdout and stderr. */
 async function create(
   options: Options,
   {
@@ -43,7 +43,7 @@ async function create(
 
 const ttlMs = 86_400_000;
 
-t.test("a script gets a token for any number of machines, and nothing beside it", async (t) => {
+t.test("in a script, token create prints only a token with unlimited uses", async (t) => {
   const said = await create({}, { isTerminal: false });
   t.strictSame(said, { asked: { role: "node", ttlMs }, stdout: "skein1_x\n", stderr: "" });
   const json = await create({}, { isTerminal: true, output: "json" });
@@ -51,7 +51,7 @@ t.test("a script gets a token for any number of machines, and nothing beside it"
   t.equal(JSON.parse(json.stdout).token, "skein1_x");
 });
 
-t.test("a person gets the command for the next machine, good for that one", async (t) => {
+t.test("on a terminal, token create prints a single-use token and the join command", async (t) => {
   const said = await create({}, { isTerminal: true });
   t.strictSame(said.asked, { role: "node", ttlMs, uses: 1 });
   t.match(
@@ -66,12 +66,12 @@ t.test("a person gets the command for the next machine, good for that one", asyn
   t.match(any.stderr, /good for any number of machines/);
 });
 
-t.test("a namespace without a role is not dropped in silence", async (t) => {
+t.test("-n on a join token causes a warning", async (t) => {
   const { stderr } = await create({ namespaces: ["shop"] }, { isTerminal: false });
   t.match(stderr, /^warning: this token lets machines join .* use --role deploy\n$/);
 });
 
-t.test("uses are counted of machines only, and whole", async (t) => {
+t.test("--uses must be a whole number, and applies only to join tokens", async (t) => {
   const admin = create({ role: "admin", uses: "1" }, { isTerminal: false });
   await t.rejects(admin, { code: "usage", message: /--uses counts machines.*short --ttl/ });
   t.strictSame((await create({ role: "admin" }, { isTerminal: true })).asked, {
@@ -83,7 +83,7 @@ t.test("uses are counted of machines only, and whole", async (t) => {
   }
 });
 
-t.test("a client's token is never wider than the selected namespace", async (t) => {
+t.test("an API token is never wider than the selected namespace", async (t) => {
   const typed = create({ role: "admin", namespaces: ["shop"] }, { isTerminal: false });
   await t.rejects(typed, { code: "usage", message: /-n limits it to shop/ });
   const selected = { isTerminal: false, namespace: "shop" };

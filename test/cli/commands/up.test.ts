@@ -8,7 +8,7 @@ import { nothingToTakeOver, quietSession, serviceView } from "../views.ts";
 
 type ClosedPort = StatusView["closedPorts"][number];
 
-/** What `skein up` says in the end, on stdout and stderr, where this service runs. */
+/** Runs `skein up` for a service that starts, and returns its output and warnings. */
 async function saidBy(
   t: Test,
   portsAndUrls: readonly string[],
@@ -67,25 +67,25 @@ const status = {
 const taken = { node: "n2", port: 8072, isHttp: false, message: "Port 8072 is taken." };
 const nginx = { node: "n2", port: 80, isHttp: true, message: "Port 80 is taken." };
 
-t.test("a port that one machine cannot serve is told of by whoever is asked", async (t) => {
+t.test("up warns about a published port that one node cannot open", async (t) => {
   const { out, warnings } = await saidBy(t, ["8072:80"], [taken, nginx]);
   t.match(out, /^web: port 8072 of every node but n2$/m);
   t.strictSame(warnings, ["warning: n2: Port 8072 is taken.\n"]);
 });
 
-t.test("so it is where another program has the port for host names", async (t) => {
+t.test("up warns if another program has a node's ingress port", async (t) => {
   const { out, warnings } = await saidBy(t, ["http://a.example"], [taken, nginx]);
   t.match(out, /^web: http:\/\/a\.example, not by way of n2$/m);
   t.strictSame(warnings, ["warning: n2: Port 80 is taken.\n"]);
 });
 
-t.test("ports of others are not this service's concern", async (t) => {
+t.test("up ignores the closed ports of other services", async (t) => {
   const { out, warnings } = await saidBy(t, ["80:80"], [taken]);
   t.match(out, /^web: port 80 of every node$/m);
   t.strictSame(warnings, []);
 });
 
-t.test("a range takes one line, and is closed only by its own protocol and address", async (t) => {
+t.test("a port range takes one line, and is affected only by its own protocol and address", async (t) => {
   const ports = ["8070-8079:70-79", "8070-8079:70-79/udp"];
   const { out } = await saidBy(t, ports, [
     { ...taken, protocol: "udp" },
@@ -97,7 +97,7 @@ t.test("a range takes one line, and is closed only by its own protocol and addre
   );
 });
 
-t.test("a machine that could not start a service which others run is named", async (t) => {
+t.test("up names a node that could not start a service that runs elsewhere", async (t) => {
   const why = "The disk is full.";
   const events = [1, 2].map(
     (n): EventView => ({

@@ -18,7 +18,7 @@ const view: WhyView = {
   unreachable: [],
 };
 
-/** What `skein why` prints of a job that has never run. */
+/** Returns the output of `skein why` for a job that has never run. */
 async function explained(job: Pick<JobView, "schedule" | "nextDueAt">): Promise<string> {
   const whole = { ...job, completions: 1, retries: 0, runs: [] };
   const call = async (route: string) => {
@@ -33,7 +33,7 @@ async function explained(job: Pick<JobView, "schedule" | "nextDueAt">): Promise<
   return text;
 }
 
-t.test("why nothing of a scheduled job runs: it is due later, or suspended", async (t) => {
+t.test("why explains that a scheduled job is due later or suspended", async (t) => {
   const timing = { cron: "5 * * * *", timezone: "UTC", overlap: "forbid" } as const;
   const schedule = { ...timing, isSuspended: false };
   t.match(
@@ -45,7 +45,7 @@ t.test("why nothing of a scheduled job runs: it is due later, or suspended", asy
   t.notMatch(await explained({ schedule: null, nextDueAt: null }), /due|suspended/);
 });
 
-t.test("nothing can be said of a time that is still to come", async (t) => {
+t.test("why --at rejects a time in the future", async (t) => {
   const session = quietSession({} as Session["client"]);
   const refused = { code: "usage", message: /2030-01-01T00:00:00Z" is still to come/ };
   await t.rejects(whyThen(session, "web", "2030-01-01T00:00:00Z"), refused);

@@ -43,7 +43,7 @@ const volumes = [
   volume("shop_undeclared", { services: [] }),
 ];
 
-/** A cluster where `web`, `db`, `debug` and `old` run; `done` lists what it is asked to change. */
+/** Fakes a cluster that runs `web`, `db`, `debug` and `old`. `done` records the changes. */
 function cluster(overrides: Partial<Session> = {}, unanswered: readonly object[] = []) {
   const done: string[] = [];
   const names = ({ body }: Request) => body.services.map(({ name }) => name).join(" ");
@@ -92,7 +92,7 @@ async function doneBy(command: (session: Session) => Promise<void>): Promise<str
 const upWith = (options: Parameters<typeof up>[1], ...names: string[]) =>
   doneBy((session) => up(session, { detach: true, ...options }, names));
 
-t.test("up with names submits these and what they need, and removes nothing", async (t) => {
+t.test("up with names submits them and their dependencies, and removes nothing", async (t) => {
   t.equal(await upWith({}, "web"), "apply api db web");
   t.equal(await upWith({}, "api"), "apply api db");
   t.equal(await upWith({ deps: false }, "web"), "apply web");
@@ -100,18 +100,18 @@ t.test("up with names submits these and what they need, and removes nothing", as
   await t.rejects(upWith({}, "wbe"), { code: "not_found", message: /Did you mean "web"/ });
 });
 
-t.test("A manifest of Kubernetes is called that", async (t) => {
+t.test("up recognizes a Kubernetes manifest", async (t) => {
   await t.rejects(upWith({ file: ["pod.yaml"] }), /pod.yaml is written for Kubernetes/);
 });
 
-t.test("Only what is named is recreated, and only what no profile has is an orphan", async (t) => {
+t.test("up recreates only named services, and a service of any profile is no orphan", async (t) => {
   const both = { forceRecreate: true, removeOrphans: true };
   t.equal(await upWith(both, "web"), "apply api db web for old; restart web");
   t.equal(await upWith({ ...both, dryRun: true }, "db"), "apply db for old");
 });
 
 t.test(
-  "down tells of what the file has no more, unless it is asked for less or more",
+  "down warns about orphans, except with names or --remove-orphans",
   async (t) => {
     const warns = async (options: Parameters<typeof down>[1], ...names: string[]) => {
       const notes: string[] = [];
@@ -123,7 +123,7 @@ t.test(
   },
 );
 
-t.test("down -v deletes what was made for the services and is theirs alone", async (t) => {
+t.test("down -v deletes only volumes created for the services and not shared", async (t) => {
   t.equal(
     await doneBy((session) => down(session, { volumes: true }, ["db"])),
     "remove db; delete shop_data",
@@ -131,7 +131,7 @@ t.test("down -v deletes what was made for the services and is theirs alone", asy
   t.equal(await doneBy((session) => down(session, { volumes: true }, ["web"])), "remove web");
 });
 
-t.test("and nothing after a no, or while a machine is silent", async (t) => {
+t.test("down -v deletes nothing if declined or if a node is unreachable", async (t) => {
   const refused = cluster({ ask: async () => "n" });
   await t.rejects(down(refused.session, { volumes: true }), { code: "interrupted" });
   const silent = cluster({}, [{ node: "n2" }]);
@@ -139,13 +139,13 @@ t.test("and nothing after a no, or while a machine is silent", async (t) => {
   t.strictSame([...refused.done, ...silent.done], []);
 });
 
-t.test("stop without a name means the project, and outside of one nothing", async (t) => {
+t.test("stop without names stops the project, and fails outside one", async (t) => {
   const stop = (session: Session) => steer(session, "stop", [], { detach: true });
   t.equal(await doneBy(stop), "stop web; stop db; stop debug; stop old");
   await t.rejects(stop(cluster().session), { code: "usage" });
 });
 
-t.test("pull does not let a script believe that a plain up will take a newer image", async (t) => {
+t.test("pull exits with 10 and suggests --pull always for a newer image", async (t) => {
   const said: unknown[] = [];
   const { session } = cluster({
     note: (text) => said.push(text),
@@ -155,7 +155,7 @@ t.test("pull does not let a script believe that a plain up will take a newer ima
   t.match(said.join(""), /: skein up --pull always -f compose.yaml web\n10$/);
 });
 
-t.test("pull does not call an image the newest that it could not look up", async (t) => {
+t.test("pull does not report an image as current if the lookup failed", async (t) => {
   const said: string[] = [];
   const call = async (route: string, { body }: Request) =>
     route === "applyServices"
@@ -169,7 +169,7 @@ t.test("pull does not call an image the newest that it could not look up", async
   t.match(said.join(""), /there may be newer ones/);
 });
 
-t.test("logs knows Docker's -n and kubectl's -p from a namespace", async (t) => {
+t.test("logs distinguishes Docker's -n and kubectl's -p from a namespace", async (t) => {
   await t.rejects(
     logs(cluster({ namespace: "50" }).session, ["web"], {}),
     /skein logs --tail 50 web$/,

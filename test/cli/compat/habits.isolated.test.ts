@@ -15,7 +15,7 @@ import { commandAt, pathOf } from "../../../src/cli/session/command-tree.ts";
 import { matchWhole } from "../../match-whole.ts";
 import { serviceView } from "../views.ts";
 
-// An offer is fitted to what the cluster has. Here none answers, so it is the table's.
+// No daemon responds here, so suggestions come from the tables unrefined.
 const folder = t.testdir({ "compose.yaml": "services: {web: {image: web}}" });
 process.env["SKEIN_HOST"] = `${folder}/nobody.sock`;
 process.env["COMPOSE_FILE"] = `${folder}/compose.yaml`;
@@ -25,7 +25,7 @@ const allOf = (command: Command): readonly Command[] => [
   ...command.commands.flatMap(allOf),
 ];
 
-/** The program as it is, whose commands only tell that they were called. */
+/** Builds the real program with actions that only report the call. */
 function programThat(tell: (command: Command) => void): Command {
   const program = makeProgram("0");
   addDaemonCommand(program, { version: "0", mainPath: "" });
@@ -38,10 +38,10 @@ function programThat(tell: (command: Command) => void): Command {
 
 const program = programThat(() => undefined);
 
-/** Why our own parser does not take it. */
+/** Returns the parser's errors for a command line. */
 function problemsWith(argv: readonly string[]): readonly string[] {
   try {
-    if (commandAt(program, argv) === program) return [`${argv[0]} is no command`];
+    if (commandAt(program, argv) === program) return [`${argv[0]} is not a command`];
     program.parse(argv, { from: "user" });
     return [];
   } catch (error) {
@@ -50,7 +50,7 @@ function problemsWith(argv: readonly string[]): readonly string[] {
   }
 }
 
-/** A line that fits a side of a row. */
+/** Builds a command line from an alias's pattern or replacement. */
 function example(side: string): readonly string[] {
   return side
     .replace(/ [<>] .*|\|[\w.-]+|[[\]]|\.\.\./g, "")
@@ -59,7 +59,7 @@ function example(side: string): readonly string[] {
     .filter(Boolean);
 }
 
-/** The command that is run with its arguments and options, or what is said instead. */
+/** Returns the command that runs, with its arguments and options, or else the hint. */
 async function outcome(line: string) {
   let called: unknown;
   const fresh = programThat((command) => {
@@ -73,7 +73,7 @@ async function outcome(line: string) {
 }
 
 t.test(
-  "Each row of commands is reached by its left side, and its right side is accepted",
+  "every command alias matches its own pattern, and its replacement parses",
   async (t) => {
     for (const { title, names, habits } of tools) {
       const problems = habits.flatMap((habit) => {
@@ -94,7 +94,7 @@ t.test(
   },
 );
 
-t.test("So it is with each flag, in each spelling and on each of its commands", async (t) => {
+t.test("every flag alias works in each spelling and on each of its commands", async (t) => {
   const problems = flagHabits.flatMap(({ commands = ["status"], habits }) =>
     commands.flatMap((name) => {
       const path = name.split(" ");
@@ -113,7 +113,7 @@ t.test("So it is with each flag, in each spelling and on each of its commands", 
   t.strictSame(problems, []);
 });
 
-t.test("A guess with one meaning does what our own words do", async (t) => {
+t.test("an exact alias runs the same command as the native syntax", async (t) => {
   const cases = {
     "ps -aq": "ps -q",
     "docker cp -L web:/etc/a.conf -": "cp -L web:/etc/a.conf -",
@@ -172,7 +172,7 @@ t.test("A guess with one meaning does what our own words do", async (t) => {
   }
 });
 
-t.test("Flags of exec may follow the service; those of its command are left alone", async (t) => {
+t.test("exec accepts flags after the service, and leaves those of its command alone", async (t) => {
   t.strictSame(await outcome("exec web -c side -- ls -t -- -purge"), {
     words: ["exec", "web", "ls", "-t", "--", "-purge"],
     options: { terminal: true, container: "side" },
@@ -181,7 +181,7 @@ t.test("Flags of exec may follow the service; those of its command are left alon
   t.match(await outcome("volume export data"), /'FILE'\n\(export takes .*<VOLUME> <FILE>\)$/);
 });
 
-t.test("What is only near is offered with one's own arguments, and not run", async (t) => {
+t.test("an approximate alias is suggested with the user's arguments, and not run", async (t) => {
   const cases = {
     "--host /none docker top web -n shop": "--host /none top -n shop --once web",
     "compose run --service-ports -e A=1 web rake -T": "once -e A=1 web rake -T",
@@ -211,7 +211,7 @@ t.test("What is only near is offered with one's own arguments, and not run", asy
 });
 
 t.test(
-  "The commands in a note keep the cluster, the file and the project of the line",
+  "commands in a note keep the user's cluster, file and project flags",
   async (t) => {
     for (const [typed, commands] of Object.entries({
       "compose -f t.yml -p ci up --exit-code-from web": [
@@ -227,7 +227,7 @@ t.test(
   },
 );
 
-t.test("A Compose file may be named behind the command as well as before it", async (t) => {
+t.test("-f works after the command as well as before it", async (t) => {
   for (const [late, early] of Object.entries({
     "stop -f s.yml web": "-f s.yml stop web",
     "ps --file a.yaml -f b.yaml": "--file a.yaml -f b.yaml ps",
@@ -244,7 +244,7 @@ t.test("A Compose file may be named behind the command as well as before it", as
 });
 
 t.test(
-  "With a project named as for Compose, run and logs -n mean what they do there",
+  "with Compose's project flags, run and logs -n have Compose's meaning",
   async (t) => {
     for (const [typed, ours] of Object.entries({
       "-f s.yml -p blue run --rm web sh": "-f s.yml -p blue once --rm web sh",
@@ -266,7 +266,7 @@ t.test(
   },
 );
 
-t.test("`job run` takes a Compose file where no job has that name", async (t) => {
+t.test("`job run` takes a Compose file if no job has that name", async (t) => {
   const calls = async (name: string, isJob: boolean) => {
     const called: string[] = [];
     const fresh = programThat((command) => {
@@ -281,7 +281,7 @@ t.test("`job run` takes a Compose file where no job has that name", async (t) =>
   t.strictSame(await calls("backup", false), ["job run", "refused"]);
 });
 
-t.test("Where no Compose file lies, the offer asks for one", async (t) => {
+t.test("without a Compose file, the suggestion asks for one", async (t) => {
   const { COMPOSE_FILE } = process.env;
   process.env["COMPOSE_FILE"] = "";
   t.teardown(() => void Object.assign(process.env, { COMPOSE_FILE }));
@@ -291,7 +291,7 @@ t.test("Where no Compose file lies, the offer asks for one", async (t) => {
   t.match(await outcome("job validate"), /here: skein config -q -f FILE$/);
 });
 
-t.test("The offer to change a service of another project names that project", async (t) => {
+t.test("a suggestion for another project's service names that project", async (t) => {
   const services = [serviceView({ namespace: "st", name: "api" }), serviceView()];
   const daemon = createServer((_, response) => response.end(`${JSON.stringify(services)}\n`));
   await once(daemon.listen(`${folder}/nobody.sock`), "listening");
@@ -314,7 +314,7 @@ t.test("The offer to change a service of another project names that project", as
   t.match(await outcome("set env deploy/web A=1 -n shop"), /here: skein up -n shop$/);
 });
 
-t.test("A shell reads an offer as the words that were typed", async (t) => {
+t.test("a suggestion is quoted so that a shell reads the original words", async (t) => {
   const words = ["it's", "$HOME; NAME", ">", ""];
   const meant = translate(program, ["compose", "run", "-P", "web", ...words]);
   const offer = meant?.kind === "hint" ? meant.text.split("here: skein ")[1] : "";
@@ -325,7 +325,7 @@ t.test("A shell reads an offer as the words that were typed", async (t) => {
   t.strictSame(read.split("\n").slice(0, -1), ["once", "web", ...words]);
 });
 
-t.test("A flag that spares something is never dropped", async (t) => {
+t.test("a flag that limits a command's effect is never dropped", async (t) => {
   for (const line of [
     "--kubeconfig prod delete deploy web",
     "delete deploy web --dry-run=client",
@@ -349,7 +349,7 @@ t.test("A flag that spares something is never dropped", async (t) => {
   }
 });
 
-t.test("A slip stays a slip, and half a habit gets its forms", async (t) => {
+t.test("a typo gets a spelling hint, and a partial alias lists its forms", async (t) => {
   t.match(await outcome("statsu"), /Did you mean status/);
   t.match(await outcome("up --biuld"), /Did you mean --build/);
   t.match(await outcome("volume rm -f --nod n1 data"), /does not take --nod /);
@@ -359,7 +359,7 @@ t.test("A slip stays a slip, and half a habit gets its forms", async (t) => {
 });
 
 t.test(
-  "Help fits 80 columns, begins with the everyday commands, and has a group for each",
+  "help fits 80 columns, starts with the common commands, and groups every command",
   async (t) => {
     const lines = allOf(program).flatMap((command) => command.helpInformation().split("\n"));
     t.strictSame(

@@ -22,13 +22,13 @@ function sessionIn(directory: string, send: ApiTransport["send"]): Session {
 }
 
 function specOf(options: RunOptions, directory = "/", note: Session["note"] = () => undefined) {
-  const nobody = () => Promise.reject(new Error("nobody is asked"));
+  const nobody = () => Promise.reject(new Error("unexpected request"));
   const session = { ...sessionIn(directory, nobody), note };
   const what = { image: "redis:7", command: ["echo", "$HOME"], name: "one", namespace: "shop" };
   return oneOffSpec(session, what, options);
 }
 
-t.test("[D8] a one-off is a job that is tried once, joined with its client", async (t) => {
+t.test("[D8] a one-off is a single-attempt job that starts attached", async (t) => {
   matchWhole(
     t,
     await specOf({ rm: true, interactive: true, tty: true, env: ["A=$1", "HERE", "NONE"] }),
@@ -48,7 +48,7 @@ t.test("[D8] a one-off is a job that is tried once, joined with its client", asy
   t.equal(detached.removedAtEnd, undefined);
 });
 
-t.test("what it does not get, and what it may do to its machine, is said", async (t) => {
+t.test("run warns about unset variables and access to the host", async (t) => {
   const notes: string[] = [];
   const volume = ["/var/run/docker.sock:/var/run/docker.sock"];
   await specOf({ env: ["HERE", "NONE"], volume }, "/", (text) => void notes.push(text));
@@ -58,7 +58,7 @@ t.test("what it does not get, and what it may do to its machine, is said", async
   t.match(notes[1], /^notice: the service `one` has power over its machine: .*docker\.sock/);
 });
 
-t.test("its flags are the keys of a manifest", async (t) => {
+t.test("run's flags map to manifest keys", async (t) => {
   const directory = t.testdir({ "vars.env": "B=2\n" });
   const options: RunOptions = {
     ...{ detach: true, envFile: ["vars.env"], volume: ["data:/data"], publish: ["8080:80"] },
@@ -77,7 +77,7 @@ t.test("its flags are the keys of a manifest", async (t) => {
   });
 });
 
-t.test("--network puts it on a network of a file, under no name but its own", async (t) => {
+t.test("--network attaches to an external network, without aliases", async (t) => {
   const answer = JSON.stringify({ ...statusWith({ hasQuorum: true }), version: "0.2.0" });
   const session = sessionIn("/", async () => ({ status: 200, lines: Readable.from([answer]) }));
   const what = { image: "redis:7", command: [], name: "one", namespace: "shop" };
@@ -88,7 +88,7 @@ t.test("--network puts it on a network of a file, under no name but its own", as
   t.equal((await on("none")).template.networkMode, "none");
 });
 
-t.test("--restart says what it becomes, and what cannot be is refused", async (t) => {
+t.test("--restart selects the mode, and invalid flags are rejected", async (t) => {
   const modeOf = (restart: string) => specOf({ detach: true, restart });
   t.match(await modeOf("always"), {
     mode: { kind: "replicated", replicas: 1 },
@@ -111,7 +111,7 @@ t.test("--restart says what it becomes, and what cannot be is refused", async (t
   }
 });
 
-t.test("without a quorum a one-off is refused, not queued for when nobody waits", async (t) => {
+t.test("without a quorum, a one-off is rejected instead of queued", async (t) => {
   for (const detach of [false, true]) {
     const asked: string[] = [];
     const session = sessionIn("/", async ({ path }) => {
@@ -125,8 +125,8 @@ t.test("without a quorum a one-off is refused, not queued for when nobody waits"
   }
 });
 
-t.test("a name that cannot be is a wrong command line, and nobody is asked", async (t) => {
-  const session = sessionIn("/", () => Promise.reject(new Error("nobody is asked")));
+t.test("an invalid --name is a usage error, before any request", async (t) => {
+  const session = sessionIn("/", () => Promise.reject(new Error("unexpected request")));
   const options = { name: "my check" };
   const refusal = { code: "usage", message: /my check.*at most 63 letters/ };
   await t.rejects(once(session, "web", [], options), refusal);

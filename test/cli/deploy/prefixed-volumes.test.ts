@@ -3,7 +3,7 @@ import { warnOfPrefixedVolumes } from "../../../src/cli/deploy/prefixed-volumes.
 import { valid } from "../../compose/parse.ts";
 import { quietSession } from "../views.ts";
 
-/** What `-v shop_db:/n` prints in a namespace. */
+/** Returns the warning for `-v shop_db:/n` in a namespace. */
 async function warningIn(
   name: string,
   command: "run" | "once",
@@ -22,7 +22,7 @@ async function warningIn(
   return notes.join("");
 }
 
-t.test("the full name of a volume gets the spelling that mounts it", async (t) => {
+t.test("-v with a volume's full name suggests the flags that mount it", async (t) => {
   t.match(await warningIn("default", "run"), /volume default_shop_db.*pass -n shop -v db:PATH/);
   t.match(await warningIn("shop", "once"), /volume shop_shop_db.*pass -v db:PATH/);
   t.match(await warningIn("blog", "once"), "external: true");

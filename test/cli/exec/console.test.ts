@@ -9,14 +9,14 @@ import { memoryStreamPair } from "../../../src/transport/memory-stream.ts";
 
 const { signal } = new AbortController();
 
-t.test("input that cannot be read ends the command and says why", async (t) => {
+t.test("unreadable input ends the exec session with the cause", async (t) => {
   const pair = memoryStreamPair(nodeId("client"), nodeId("n1"), async () => undefined);
   const client = createApiClient({
-    send: () => Promise.reject(new Error("only the console is asked for")),
+    send: () => Promise.reject(new Error("unexpected request")),
     openConsole: async () => pair.opener,
   });
   const terminal = {
-    // As `skein exec -i web cat < /` has it: a directory.
+    // A directory, as in `skein exec -i web cat < /`.
     stdin: createReadStream("/"),
     stdout: new PassThrough(),
     stderr: new PassThrough(),

@@ -24,7 +24,7 @@ import { shortDirectory } from "../../e2e/directory.ts";
 
 const plainly = { keepsOwners: false, onLeftOut: () => undefined };
 
-t.test("a copy lands where docker cp would put it", async (t) => {
+t.test("the destination of a copy follows the rules of docker cp", async (t) => {
   const landing = (from: string, kind: End["kind"], to: string, found: End["kind"]) => {
     const source = { text: from, path: "/s/a", kind, name: nameOf(from) };
     try {
@@ -48,7 +48,7 @@ t.test("a copy lands where docker cp would put it", async (t) => {
   t.equal(landing("/", "folder", "b", "folder"), "/d/b .");
 });
 
-t.test("what is packed and unpacked keeps its bytes, modes, times and links", async (t) => {
+t.test("packing and unpacking preserves bytes, modes, times and links", async (t) => {
   const [from, to] = [shortDirectory(t), shortDirectory(t)];
   const long = `${"ü".repeat(100)}.txt`;
   const large = Buffer.alloc(1_000_001, "0123456");
@@ -72,7 +72,7 @@ t.test("what is packed and unpacked keeps its bytes, modes, times and links", as
   for (const folder of [from, join(to, "b")]) chmodSync(join(folder, "closed"), 0o755);
 });
 
-t.test("a reader that has seen enough ends the packing, and a bad name is told", async (t) => {
+t.test("packing stops when the reader does, and rejects a name that is not UTF-8", async (t) => {
   const from = shortDirectory(t);
   writeFileSync(join(from, "large"), Buffer.alloc(5_000_000));
   let chunks = 0;
@@ -96,7 +96,7 @@ function archiveOf(entries: readonly Entry[]): AsyncIterable<Uint8Array> {
   return archive as AsyncIterable<Uint8Array>;
 }
 
-/** A destination, and beside it what has to stay as it is. */
+/** Creates a destination, and files next to it that must not change. */
 function scene(t: Test) {
   const top = shortDirectory(t);
   const [folder, outside] = [join(top, "to"), join(top, "outside")];
@@ -118,8 +118,8 @@ t.test("no archive changes anything outside its destination", async (t) => {
   const out = { name: "a/out", type: "symlink", linkname: "../../outside" } as const;
   const toKept = { ...out, linkname: "../../outside/kept" };
   const cases: Record<string, readonly [readonly Entry[], RegExp | undefined]> = {
-    "a name that leads up": [[{ name: "a/../../outside/kept" }], /leads out/],
-    "a name beside the one that was asked for": [[{ name: "kept" }], /leads out/],
+    "a name with ..": [[{ name: "a/../../outside/kept" }], /leads out/],
+    "a name outside the requested root": [[{ name: "kept" }], /leads out/],
     "an absolute name": [[{ name: "/kept" }], /leads out/],
     "a file behind a link": [[out, { name: "a/out/kept" }], /is a file or a link/],
     "a folder over a link": [[out, { name: "a/out", type: "directory", mode: 0o707 }], /or a link/],
@@ -128,7 +128,7 @@ t.test("no archive changes anything outside its destination", async (t) => {
       [{ ...out, name: "a", linkname: "../outside" }, { name: "a/kept" }],
       /or a link/,
     ],
-    "a hard link that leads up": [[{ ...toKept, type: "link" }], /leads out/],
+    "a hard link with ..": [[{ ...toKept, type: "link" }], /leads out/],
     "a hard link behind a link": [
       [out, { name: "a/b", type: "link", linkname: "a/out/kept" }],
       /leads out/,
@@ -145,7 +145,7 @@ t.test("no archive changes anything outside its destination", async (t) => {
   }
 });
 
-t.test("a copy that breaks off leaves the file that it was to replace", async (t) => {
+t.test("an interrupted copy keeps the file that it would replace", async (t) => {
   const { folder } = scene(t);
   const whole = await buffer(archiveOf([{ name: "kept" }]));
   async function* broken() {
@@ -158,7 +158,7 @@ t.test("a copy that breaks off leaves the file that it was to replace", async (t
   t.equal(readFileSync(join(folder, "kept"), "utf8"), "ours");
 });
 
-t.test("ports and addresses are read as kubectl reads them", async (t) => {
+t.test("ports and addresses are parsed as in kubectl", async (t) => {
   t.strictSame(
     ["80", "8080:80", ":80", "0:80"].map((text) => portPairOf(text).local),
     [80, 8080, 0, 0],

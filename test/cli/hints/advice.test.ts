@@ -32,7 +32,7 @@ import {
   taskView,
 } from "../views.ts";
 
-/** A cluster with these answers; what is said and sent is in `told`. */
+/** Fakes a cluster with these responses. `transcript` records output and request bodies. */
 function sessionWith(more: Record<string, unknown>, overrides: Partial<Session> = {}) {
   const answers: Record<string, unknown> = {
     status: statusWith({ hasQuorum: true }),
@@ -56,7 +56,7 @@ function sessionWith(more: Record<string, unknown>, overrides: Partial<Session> 
   return { ...quietSession(client, { note: tell, print: tell, ...overrides }), told };
 }
 
-t.test("start runs again what has ended, and leaves alone what runs", async (t) => {
+t.test("start replaces exited tasks, and leaves running ones alone", async (t) => {
   const restart = { ...template().restart, condition: "none" as const };
   const once = serviceView({ spec: serviceSpec({ template: template({ restart }) }) });
   const started = async (...statuses: readonly ("completed" | "failed" | "running")[]) => {
@@ -71,7 +71,7 @@ t.test("start runs again what has ended, and leaves alone what runs", async (t) 
   t.match(await started("completed", "running"), /web.1 ended.*skein restart shop\/web\n.*"start"/);
 });
 
-t.test("who stops or removes something is told of a machine that does not answer", async (t) => {
+t.test("stop, rm and scale warn about an unreachable node", async (t) => {
   const listNodes = [nodeDetail(), nodeDetail({ name: "m3", status: "failed" })];
   const lost = taskView({ node: "m3", status: "unknown", desired: "stopped" });
   const commands = [
@@ -80,30 +80,30 @@ t.test("who stops or removes something is told of a machine that does not answer
     (session: Session) => scale(session, ["web=0"], { detach: true }),
   ];
   for (const command of commands) {
-    const told = async (answers: Record<string, unknown>) => {
+    const run = async (answers: Record<string, unknown>) => {
       const session = sessionWith({ listTasks: [], ...answers });
       await command(session);
       return session.told.join("");
     };
-    t.match(await told({ listNodes, listTasks: [lost] }), /m3 does not answer.*shop\/web.1.*back/);
-    t.match(await told({ listNodes }), /m3 does not answer. Any tasks that it had may still run/);
-    t.notMatch(await told({}), "warning");
+    t.match(await run({ listNodes, listTasks: [lost] }), /m3 does not answer.*shop\/web.1.*back/);
+    t.match(await run({ listNodes }), /m3 does not answer. Any tasks that it had may still run/);
+    t.notMatch(await run({}), "warning");
   }
 });
 
-t.test("stop says that it is done only where that is known", async (t) => {
-  const told = async (flags: { detach?: boolean }, answers = {}) => {
+t.test("stop reports completion only if it is confirmed", async (t) => {
+  const run = async (flags: { detach?: boolean }, answers = {}) => {
     const session = sessionWith({ listTasks: [], ...answers });
     await steer(session, "stop", ["web"], flags);
     return session.told.at(-1);
   };
-  t.equal(await told({}), "stopped shop/web\n");
-  t.equal(await told({ detach: true }), "stopping shop/web\n");
-  t.equal(await told({}, { listNodes: new Error("gone") }), "stopping shop/web\n");
-  t.match(await told({}, { listNodes: [nodeDetail({ status: "failed" })] }), /^warning/);
+  t.equal(await run({}), "stopped shop/web\n");
+  t.equal(await run({ detach: true }), "stopping shop/web\n");
+  t.equal(await run({}, { listNodes: new Error("gone") }), "stopping shop/web\n");
+  t.match(await run({}, { listNodes: [nodeDetail({ status: "failed" })] }), /^warning/);
 });
 
-t.test("a promotion whose port is taken does not advise removing its source", async (t) => {
+t.test("promote does not suggest removing its source on a port conflict", async (t) => {
   const message = "Service prod/web cannot have a.example/: service shop/web has it. Or: skein rm";
   const promoteService = uncodedProblem("port_taken", message);
   await t.rejects(promote(sessionWith({ promoteService }), "web", { to: "prod" }), {
@@ -112,7 +112,7 @@ t.test("a promotion whose port is taken does not advise removing its source", as
   });
 });
 
-t.test("the name of a task or a container leads to what the command takes", async (t) => {
+t.test("a task or container name gets a suggestion that the command accepts", async (t) => {
   const program = makeProgram("0");
   const about = (command: string, text: string) =>
     aboutTask(sessionWith({}), commandAt(program, [command]), { text, message: "No." });
@@ -125,27 +125,27 @@ t.test("the name of a task or a container leads to what the command takes", asyn
   t.equal(await about("stop", "web.2"), undefined);
 });
 
-t.test("a namespace in the place of a service is told its flag", async (t) => {
+t.test("a namespace given as a service suggests -n", async (t) => {
   const ps = Object.assign(commandAt(makeProgram("0"), ["ps"]), { processedArgs: [["shop"]] });
-  const told = await withNearNames(sessionWith({}), ps, new Error('There is no service "shop".'));
-  t.match(told, { message: /\nFor the namespace, write -n shop$/ });
+  const error = await withNearNames(sessionWith({}), ps, new Error('There is no service "shop".'));
+  t.match(error, { message: /\nFor the namespace, write -n shop$/ });
   const stop = Object.assign(commandAt(makeProgram("0"), ["stop"]), { processedArgs: [["shop"]] });
   const all = await withNearNames(sessionWith({}), stop, new Error('There is no service "shop".'));
   t.match(all, { message: /: skein stop -n shop$/ });
 });
 
-t.test("a mistyped service before a path is told the near ones", async (t) => {
+t.test("cp suggests similar names for a mistyped service", async (t) => {
   const cp = Object.assign(commandAt(makeProgram("0"), ["cp"]), { processedArgs: ["wbe:/a", "."] });
-  const told = await withNearNames(sessionWith({}), cp, new Error('There is no service "wbe".'));
-  t.match(told, { message: /\nDid you mean shop\/web\?$/ });
+  const error = await withNearNames(sessionWith({}), cp, new Error('There is no service "wbe".'));
+  t.match(error, { message: /\nDid you mean shop\/web\?$/ });
 });
 
-t.test("numbers apart from their services are joined only where that makes sense", async (t) => {
+t.test("scale suggests SERVICE=N only if all arguments form pairs", async (t) => {
   await t.rejects(scale(sessionWith({}), ["web", "3"], {}), /Write web=3$/);
   await t.rejects(scale(sessionWith({}), ["web", "3", "4"], {}), /"web" is not SERVICE=NUMBER/);
 });
 
-t.test("a drain that a volume holds up names the copy", async (t) => {
+t.test("a drain blocked by a volume suggests the copy command", async (t) => {
   const pending = ["shop/db.1 is pending: m3: the data of volume shop_data is on n1."];
   const node = nodeDetail({
     taskList: [taskView()],
@@ -172,7 +172,7 @@ t.test("a drain that a volume holds up names the copy", async (t) => {
   );
 });
 
-t.test("a stuck drain does not count the tasks that are on their way", async (t) => {
+t.test("a stuck drain does not count tasks that are being replaced", async (t) => {
   const taskList = [taskView({ name: "db.1" }), taskView({ name: "web.1" })];
   const node = nodeDetail({
     taskList,
@@ -181,13 +181,13 @@ t.test("a stuck drain does not count the tasks that are on their way", async (t)
   t.match(new StuckDrain(node, "").message, "but 1 task cannot run elsewhere");
 });
 
-t.test("the drain of a lost machine says that it lasts", async (t) => {
+t.test("draining a failed node reports that it stays drained", async (t) => {
   const node = nodeDetail({ taskList: [taskView()], status: "failed" });
   const session = sessionWith({ setEligibility: node, getNode: node });
   await t.rejects(drainNode(session, "n1", {}), /stays drained.*skein node resume n1$/);
 });
 
-t.test("the name of a companion leads to its pod, which it does not stop", async (t) => {
+t.test("a sidecar's name selects its pod, but cannot stop it", async (t) => {
   const pod = { main: "app", others: [{ ...template(), name: "exporter", role: "companion" }] };
   const spec = serviceSpec({ template: Object.assign(template(), { pod }) });
   const answers = { listServices: [serviceView({ spec })] };
@@ -209,7 +209,7 @@ t.test("the name of a companion leads to its pod, which it does not stop", async
   await t.rejects(scale(sessionWith(answers), ["exporter=0"], {}), /skein scale shop\/web=0$/);
 });
 
-t.test("of a service's tasks, one that can be reached is taken", async (t) => {
+t.test("findTask prefers a task on a reachable node", async (t) => {
   const listTasks = [
     taskView({ status: "running", nodeId: "n2", node: "n2" }),
     taskView({ status: "running", name: "web.2" }),
@@ -227,13 +227,13 @@ t.test("of a service's tasks, one that can be reached is taken", async (t) => {
   t.equal(await taken("ready", false), "web.2");
 });
 
-t.test("the tasks of two runs of a job are told apart", async (t) => {
+t.test("ps distinguishes the tasks of two job runs", async (t) => {
   const runs = [taskView({ run: 1 }), taskView({ run: 2, message: "It ended." })];
   t.match(taskTable(runs, [], [], 0), /Run 1\.\n.*Run 2\. It ended\.\n$/);
   t.notMatch(taskTable(runs.slice(1), [], [], 0), "Run");
 });
 
-t.test("an undo to the revision that runs is no failure, as with kubectl", async (t) => {
+t.test("an undo to the current revision succeeds, as in kubectl", async (t) => {
   const refusing = (message: string) =>
     sessionWith({ serviceHistory: [], rollBackService: uncodedProblem("conflict", message) });
   const session = refusing("Revision 2 is what shop/web runs already.");
@@ -244,7 +244,7 @@ t.test("an undo to the revision that runs is no failure, as with kubectl", async
   await t.rejects(rollBack(raced, "web", { unlessUndone: true, to: "2" }), { code: "conflict" });
 });
 
-t.test("a one-off says so where its dependencies cannot be compared with the folder", async (t) => {
+t.test("a one-off warns if its dependencies cannot be compared with the folder", async (t) => {
   const workingDirectory = t.testdir({
     "compose.yaml": "{name: shop, services: {web: {image: a}}}",
   });
@@ -257,7 +257,7 @@ t.test("a one-off says so where its dependencies cannot be compared with the fol
   t.match(session.told.join(""), "could not be compared with this folder: Not with this token.");
 });
 
-t.test("who wants a job made anew is told how to run it", async (t) => {
+t.test("recreating a job suggests job run", async (t) => {
   const mode = { kind: "global-job", retries: 0 } as const;
   const job = { completions: null, retries: 0, schedule: null, nextDueAt: null, runs: [] };
   const before = [serviceView({ spec: serviceSpec({ mode }), job })];
@@ -267,7 +267,7 @@ t.test("who wants a job made anew is told how to run it", async (t) => {
   t.match(session.told.join(""), /^notice: web is a job.*skein job run shop\/web\n$/);
 });
 
-t.test("a restart without replicas says so", async (t) => {
+t.test("restart notes that a service has no replicas", async (t) => {
   const spec = serviceSpec({ mode: { kind: "replicated", replicas: 0 } });
   const session = sessionWith({ listServices: [serviceView({ spec })] });
   await steer(session, "restart", ["web"], { detach: true });
@@ -277,18 +277,18 @@ t.test("a restart without replicas says so", async (t) => {
 t.test("why says that a service is stopped, or has no replicas", async (t) => {
   const view = { service: "shop/web", rollout: "", leader: "n1", revision: 1, index: 1 };
   const lists = { tasks: [], pending: [], nodes: [], events: [], unreachable: [] };
-  const told = async (spec: ServiceSpec) => {
+  const run = async (spec: ServiceSpec) => {
     const answers = { listServices: [serviceView({ spec })], why: { ...view, ...lists } };
     const session = sessionWith(answers);
     await why(session, "web");
     return session.told.join("");
   };
-  t.match(await told(serviceSpec({ isStopped: true })), "stopped. To run it: skein start shop/web");
-  t.match(await told(serviceSpec({ mode: { kind: "replicated", replicas: 0 } })), "shop/web=1");
-  t.notMatch(await told(serviceSpec()), "To run");
+  t.match(await run(serviceSpec({ isStopped: true })), "stopped. To run it: skein start shop/web");
+  t.match(await run(serviceSpec({ mode: { kind: "replicated", replicas: 0 } })), "shop/web=1");
+  t.notMatch(await run(serviceSpec()), "To run");
 });
 
-t.test("a task that is gone, and only remembered, is stopped", async (t) => {
+t.test("ps shows a task whose container is gone as stopped", async (t) => {
   const task = taskView({ desired: "stopped", status: "stopping" });
   t.match(taskTable([task], [], [], 0), /web\.1 +stopping/);
   t.match(taskTable([{ ...task, hasStopped: true }], [], [], 0), /web\.1 +stopped/);
@@ -299,7 +299,7 @@ t.test("a task that is gone, and only remembered, is stopped", async (t) => {
   t.match(rows.slice(1).join(), /^web \(1 more\) +pending/, "one replica, one row");
 });
 
-t.test("scale without = is answered with one's own numbers", async (t) => {
+t.test("scale without = suggests the corrected arguments", async (t) => {
   await t.rejects(scale(sessionWith({}), ["web", "2", "db=1"], {}), /Write web=2 db=1$/);
 });
 
@@ -309,7 +309,7 @@ t.test("ls marks an update that is paused", async (t) => {
   t.match(session.told.join(""), "0/2 (update paused)");
 });
 
-t.test("run asks a person before it takes a service for an image", async (t) => {
+t.test("run asks before treating a service name as an image", async (t) => {
   const noted = (image: string, ask: Session["ask"]) => {
     const listServices = [serviceView({ image })];
     const session = sessionWith({ listServices }, { project: async () => "shop", ask });
@@ -327,18 +327,18 @@ t.test("run asks a person before it takes a service for an image", async (t) => 
   });
 });
 
-t.test("outside its project, run names a service that is called as the image", async (t) => {
-  const told = async (image: string) => {
+t.test("outside a project, run points out a service named like the image", async (t) => {
+  const run = async (image: string) => {
     const listServices = [serviceView({ image })];
     const session = sessionWith({ listServices }, { project: async () => undefined });
     await noteServiceAsImage(session, "web");
     return session.told.join("");
   };
-  t.match(await told("nginx:1"), "not for the service shop/web");
-  t.notMatch(await told("web:1"), "notice");
+  t.match(await run("nginx:1"), "not for the service shop/web");
+  t.notMatch(await run("web:1"), "notice");
 });
 
-t.test("Beside a canary each task tells its revision", async (t) => {
+t.test("ps shows each task's revision during a canary", async (t) => {
   const tasks = [taskView({ revision: 2 }), taskView({ name: "web.2", slot: 2 })];
   const shown = (updated: number) =>
     taskTable(tasks, [serviceView({ revision: 2, running: 2, updated })], [], 0);
@@ -346,20 +346,20 @@ t.test("Beside a canary each task tells its revision", async (t) => {
   t.notMatch(shown(2), "Revision");
 });
 
-t.test("To promote without a namespace is told what else that may mean", async (t) => {
+t.test("promote without --to lists other meanings of the word", async (t) => {
   await t.rejects(promote(sessionWith({}), "web", {}), {
     code: "usage",
     message: /--to prod\n.*rollout resume.*skein voters/,
   });
 });
 
-t.test("why takes an address with a port for a URL", async (t) => {
+t.test("why treats an address with a port as a URL", async (t) => {
   t.equal(await urlMeantBy(sessionWith({}), "localhost:9090"), "http://localhost:9090/");
   t.equal(await urlMeantBy(sessionWith({}), "10.0.0.1:81/a"), "http://10.0.0.1:81/a");
   t.equal(await urlMeantBy(sessionWith({}), "web"), undefined);
 });
 
-t.test("logout tells a namespace's login from none at all", async (t) => {
+t.test("logout distinguishes a namespace's login from none at all", async (t) => {
   const session = sessionWith({ listValues: [{ name: "shop@registry.test", versions: [] }] });
   await t.rejects(logOut(session, "registry.test"), {
     message: /has no login that all namespaces share/,

@@ -7,11 +7,11 @@ import { addDaemonCommand } from "../../../src/cli/command.ts";
 import { makeProgram } from "../../../src/cli/program.ts";
 import { typedHere } from "../../../src/cli/session/typed-here.ts";
 
-/** Every command that a message of the product gives must be one that works as typed. */
+/** Every command that a message suggests must work as printed. */
 
 type Message = { readonly text: string; readonly parts: readonly string[]; readonly place: string };
 
-/** The texts of a source file; `\ue000` stands for what is filled in, whose code is in `parts`. */
+/** Extracts a file's strings. `\ue000` marks each interpolation, whose code is in `parts`. */
 function messagesOf(path: string): readonly Message[] {
   const source = ts.createSourceFile(
     path,
@@ -39,7 +39,7 @@ function messagesOf(path: string): readonly Message[] {
 
 type Given = { readonly words: readonly string[]; readonly place: string };
 
-/** Behind a colon, a comma or a bracket, up to the next mark; or all of a text that begins so. */
+/** Finds commands at the start of a text or after a colon, comma or bracket. */
 function commandsIn({ text, parts, place }: Message): readonly Given[] {
   return [...text.matchAll(/(?<=[:;,] |\(|^)skein ([a-z][^:;,()\n`"]*)/g)].map((match) => {
     const start = match.index + "skein ".length;
@@ -55,13 +55,13 @@ function commandsIn({ text, parts, place }: Message): readonly Given[] {
 
 const files = globSync("src/**/*.{ts,mjs}", { cwd: new URL("../../..", import.meta.url).pathname });
 const given = files
-  // What Skein is called in certificates and keys, and the words of the reference page.
+  // Skip certificate subjects, key labels and the text of the manifest reference.
   .filter((path) => !/^src\/(?:transport\/io|compose|model\/spec)\//.test(path))
   .flatMap((path) => messagesOf(path).flatMap(commandsIn))
-  // As a file is called that nobody wrote, and what keys are made for, with a version.
+  // Skip the name of the generated manifest, and versioned key derivation labels.
   .filter(({ words }) => words.join(" ") !== "run" && !/^\d+$/.test(words.at(-1) ?? ""));
 
-/** The program as it is, that does nothing. */
+/** Builds the real program with no-op actions. */
 function idleProgram(): Command {
   const program = makeProgram("0");
   addDaemonCommand(program, { version: "0", mainPath: "" });
@@ -78,7 +78,7 @@ function idleProgram(): Command {
   return program;
 }
 
-/** Why the command line does not take it. */
+/** Returns the parser's error, if any. */
 async function problemWith(words: readonly string[]): Promise<string | undefined> {
   try {
     await idleProgram().parseAsync([...words], { from: "user" });
@@ -89,18 +89,18 @@ async function problemWith(words: readonly string[]): Promise<string | undefined
   }
 }
 
-/** They look for a service in all namespaces, and fail where two have it. */
+/** Commands that search all namespaces for a service, and fail if it is ambiguous. */
 const aboutServices =
   /^(?:logs|ps|why|history|scale|rm|restart|start|stop|rollback|events|exec|(?:rollout|job|cron) \w+) /;
 
-t.test("Every command in a message is one that the command line takes", async (t) => {
+t.test("every command in a message parses", async (t) => {
   t.ok(given.length > 60, `${given.length} commands were found`);
   for (const { words, place } of given) {
     t.equal(await problemWith(words), undefined, `${place}: skein ${words.join(" ")}`);
   }
 });
 
-t.test("and names a service with its namespace", async (t) => {
+t.test("commands in messages qualify a service with its namespace", async (t) => {
   const some = given.filter(({ words }) => aboutServices.test(`${words.join(" ")} `));
   t.ok(some.length > 20);
   for (const { words, place } of some) {
@@ -109,7 +109,7 @@ t.test("and names a service with its namespace", async (t) => {
   }
 });
 
-t.test("Whoever has named a node gets commands that name it, too", async (t) => {
+t.test("suggested commands repeat the user's --host", async (t) => {
   const here = (text: string, asked = { host: "n2:7946" }) => typedHere(text, asked);
   t.equal(
     here("There is none. See: skein ls, skein ps a/b"),
@@ -131,7 +131,7 @@ t.test("Whoever has named a node gets commands that name it, too", async (t) => 
   t.equal(await problemWith(["--host", "n2", "--token-file", "t", "logs", "a/web"]), undefined);
 });
 
-t.test("Whoever has named a file or its project gets commands that name them, too", async (t) => {
+t.test("suggested commands repeat the user's file and project flags", async (t) => {
   const after = (line: string, text: string) => {
     const program = makeProgram("0");
     let said = "";

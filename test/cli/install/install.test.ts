@@ -27,7 +27,7 @@ import { randomBelow, seededRandom, silentLogger } from "../../../src/lib/index.
 import { shareSocket } from "../../../src/node/operators.ts";
 import { readSettings } from "../../../src/node/settings.ts";
 
-/** The parts that need no systemd; test/e2e/install/service.long.test.ts has the whole. */
+/** Tests that need no systemd. test/e2e/install/service.long.test.ts covers the rest. */
 
 const shipped = readFileSync(new URL("../../../deploy/skein.service", import.meta.url), "utf8");
 const program = new Command();
@@ -36,7 +36,7 @@ const options = program.commands[0]?.options ?? [];
 const session = { note: () => undefined, signal: new AbortController().signal };
 const failing = { says: "fail", take: () => Promise.reject(new Error("no start")) };
 
-t.test("every flag of the daemon is kept in a variable that the daemon reads", async (t) => {
+t.test("every daemon flag maps to a variable that the daemon reads", async (t) => {
   const read = new Set<string | symbol>();
   readSettings({}, new Proxy({}, { get: (_, name) => void read.add(name) }));
   const flags = Object.fromEntries(options.map((option) => [option.attributeName(), ["x"]]));
@@ -46,7 +46,7 @@ t.test("every flag of the daemon is kept in a variable that the daemon reads", a
   );
 });
 
-t.test("settings are read as they were written, or refused", async (t) => {
+t.test("settings round-trip through the environment file, or are rejected", async (t) => {
   const random = seededRandom(1);
   const letters = "a \"'\\$`#=%é";
   const text = () =>
@@ -72,7 +72,7 @@ function setupOf(t: Test, unit: string, dropIns: Record<string, string> = {}) {
 const unitWith = (rest: string) =>
   shipped.replace(/^EnvironmentFile.*\n/m, "").replace(/skein daemon$/m, (start) => start + rest);
 
-t.test("a unit of one's own gives its settings, and loses no other line", async (t) => {
+t.test("taking over a hand-written unit keeps its settings and other directives", async (t) => {
   const { variables, dropIns } = setupOf(
     t,
     unitWith(
@@ -96,23 +96,23 @@ t.test("a unit of one's own gives its settings, and loses no other line", async 
   );
   t.equal(setupOf(t, unitWith("")).dropIns.size, 0);
   const link = "\nDocumentation=https://www.npmjs.com/package/skein";
-  t.equal(setupOf(t, unitWith(link)).dropIns.size, 0, "but for the link of earlier packages");
+  t.equal(setupOf(t, unitWith(link)).dropIns.size, 0, "except the link of earlier packages");
   const later = { "a.conf": "[Service]\nEnvironment=A=b" };
   t.equal(
     setupOf(t, unitText(shipped, "/data", "/copy/bin/skein"), later).dropIns.size,
     0,
-    "nor is one taken over twice",
+    "a generated unit is not taken over",
   );
 });
 
-t.test("one that would not do the same afterwards is refused", async (t) => {
+t.test("a unit whose behaviour would change is not taken over", async (t) => {
   t.throws(() => setupOf(t, unitWith("\nUser=ann")), /runs as ann/);
   t.throws(() => setupOf(t, unitWith(" $FLAGS")), /what \$FLAGS stands for/);
   t.throws(() => setupOf(t, unitWith(" --fast")), /--fast is no flag/);
   t.throws(() => setupOf(t, "ExecStart=/bin/sh start.sh"), /does not begin with/);
 });
 
-t.test("the program is copied once, and a failure brings back what was there", async (t) => {
+t.test("the program is copied once, and a failure restores the previous state", async (t) => {
   const root = t.testdir({ bin: { skein: "" }, dist: { "main.mjs": "1" }, node: "", unit: "old" });
   const at = { copies: join(root, "lib"), command: join(root, "command") };
   const steps = () => copying(root, join(root, "node"), at);
@@ -124,7 +124,7 @@ t.test("the program is copied once, and a failure brings back what was there", a
   t.strictSame(
     await Promise.all([dirname(dirname(first)), root, undefined].map(ledFrom)),
     [true, false, false],
-    "what an upgrade has brought is no new package",
+    "an upgraded version is not a new package",
   );
 
   writeFileSync(join(root, "dist/main.mjs"), "2");
@@ -141,7 +141,7 @@ t.test("the program is copied once, and a failure brings back what was there", a
   await t.rejects(copying(root, "", { ...at, command: join(root, "unit") }), /would be lost/);
 });
 
-/** Until the test ends, that program of the system is these lines of shell. */
+/** Replaces a system program with a shell script for the duration of the test. */
 function standIn(t: Test, name: string, lines: string): void {
   const directory = t.testdir();
   writeFileSync(join(directory, name), `#!/bin/sh\n${lines}`, { mode: 0o755 });
@@ -150,15 +150,15 @@ function standIn(t: Test, name: string, lines: string): void {
   t.teardown(() => void Object.assign(process.env, { PATH: before }));
 }
 
-t.test("a group that was there gets no access, and is not removed", async (t) => {
+t.test("an existing group gets no access, and is not removed", async (t) => {
   standIn(t, "getent", '[ $1 = group ] && echo skein:x:7: || echo "knitter:x:7:7::/:"');
   t.equal(await defaultGroup(), undefined);
   t.strictSame(await removingGroup({}), []);
-  t.strictSame(await removingGroup({ operatorGroup: "skein" }), [], "it is an account's own");
+  t.strictSame(await removingGroup({ operatorGroup: "skein" }), [], "it is an account's primary group");
 });
 
 t.test(
-  "a unit is found where systemd has it",
+  "findUnit uses the path that systemd reports",
   { skip: existsSync(places.unit) && "this host has the service" },
   async (t) => {
     standIn(t, "systemctl", `echo ${import.meta.filename}`);
@@ -166,21 +166,21 @@ t.test(
   },
 );
 
-t.test("uninstall is told the data directory only where no service says it", async (t) => {
+t.test("uninstall rejects a --data-dir that contradicts the service", async (t) => {
   const dataDir = "/srv/skein";
   t.equal(settingsOf({}, { dataDir }, false).dataDirectory, dataDir);
   t.equal(settingsOf({ SKEIN_DATA_DIR: dataDir }, { dataDir }, true).dataDirectory, dataDir);
   t.throws(() => settingsOf({}, { dataDir }, true), /has its data in \/var\/lib\/skein/);
 });
 
-t.test("a checkout is not installed as it was built some time ago", async (t) => {
+t.test("a checkout with a stale build is not installed", async (t) => {
   const root = t.testdir({ src: { "a.ts": "" }, dist: { "main.mjs": "" } });
   utimesSync(join(root, "dist/main.mjs"), 1, 1);
   await t.rejects(copying(root, "", { copies: root, command: root }), /npm run build/);
 });
 
 t.test(
-  "the socket is opened to the named group only, also when the operator is gone",
+  "the socket is shared only with the named group, even if the operator no longer exists",
   async (t) => {
     const path = join(t.testdir(), "socket");
     writeFileSync(path, "", { mode: 0o600 });

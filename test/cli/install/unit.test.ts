@@ -5,7 +5,7 @@ import { CodedError } from "../../../src/lib/index.ts";
 
 const unit = readFileSync(new URL("../../../deploy/skein.service", import.meta.url), "utf8");
 
-/** In another section systemd would pass it over. */
+/** Reads a key from one section, since systemd would ignore it in another. */
 function setting(section: string, key: string): string | undefined {
   const text = unit.split(/^\[/m).find((each) => each.startsWith(`${section}]`)) ?? "";
   return new RegExp(`^${key}=(.*)$`, "m").exec(text)?.[1];
@@ -16,7 +16,7 @@ function isStartedAgain(code: string): boolean {
   return !last.includes(String(exitCodeOf(new CodedError(code, "It ends."))));
 }
 
-t.test("systemd goes on starting a daemon for which something comes late", async (t) => {
+t.test("systemd keeps restarting a daemon after a transient failure", async (t) => {
   t.equal(setting("Unit", "StartLimitIntervalSec"), "0");
   t.equal(setting("Service", "Restart"), "always");
   for (const code of ["storage_failed", "port_taken", "unreachable", "engine_unreachable"]) {
@@ -24,11 +24,11 @@ t.test("systemd goes on starting a daemon for which something comes late", async
   }
 });
 
-t.test("but no copy of a node, which would run at the original's next restart", async (t) => {
+t.test("systemd does not restart a duplicate node, which would take over at the original's restart", async (t) => {
   t.notOk(isStartedAgain("forbidden"));
 });
 
-t.test("tasks do not end with the daemon, nor does it with one of them", async (t) => {
+t.test("tasks survive the daemon, and the daemon survives a task's OOM kill", async (t) => {
   t.equal(setting("Service", "KillMode"), "process");
   t.equal(setting("Service", "OOMPolicy"), "continue");
 });

@@ -2,7 +2,7 @@ import t from "tap";
 import { shortEndpoints } from "../../../src/cli/output/addresses-text.ts";
 import { web } from "../../compose/parse.ts";
 
-t.test("URLs beyond the room for them are counted", async (t) => {
+t.test("URLs beyond the limit are only counted", async (t) => {
   const endpoints = ["https://a.test", "https://b.test", "https://c.test"];
   const service = { name: "web", spec: web(""), endpoints };
   t.strictSame(shortEndpoints(service, { urlsMax: 1 }), ["https://a.test", "+2 more"]);

@@ -12,14 +12,14 @@ const at = (width: number) =>
     .trimEnd()
     .split("\n");
 
-t.test("a character is as wide as a terminal shows it", async (t) => {
+t.test("character widths match those of a terminal", async (t) => {
   t.strictSame(
     ["ab", "東京", "e\u0301", "👩‍👩‍👧", "❤️", "🇯🇵", "\u200b"].map(widthOf),
     [2, 4, 1, 2, 2, 2, 0],
   );
 });
 
-t.test("a table gives up spare columns, and neither a reason nor the command in it", async (t) => {
+t.test("a narrow table drops spare columns, and keeps a message and its command whole", async (t) => {
   t.strictSame(at(80), ["TASK   ADDRESS     NODE  MESSAGE", `web.1  198.18.1.3  東京  ${reason}`]);
   t.equal(at(70)[2], `${" ".repeat(25)}(skein why shop/web)`);
   t.strictSame(at(22), [
@@ -39,7 +39,7 @@ t.test("lines keep their indent, and break between the parts of lists and images
   ]);
 });
 
-t.test("whatever a table holds, no line is too wide and nothing is lost", async (t) => {
+t.test("random tables fit the width and lose no text", async (t) => {
   const signs = [..."aaaaXX東,@ "];
   const count = (text: string) => text.split("X").length;
   const broken = Array.from({ length: 40 }, (_, seed) => seed).filter((seed) => {
@@ -64,7 +64,7 @@ t.test("whatever a table holds, no line is too wide and nothing is lost", async 
   t.strictSame(broken, []);
 });
 
-t.test("a pipe gets every row whole", async (t) => {
+t.test("a table is not truncated in a pipe", async (t) => {
   const long = reason.repeat(5);
   const text = table(["A", "MESSAGE"], [["a", long]], { spare: ["A"], cut: { after: 0, see: "" } });
   t.equal(text, `A  MESSAGE\na  ${long}\n`);

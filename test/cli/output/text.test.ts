@@ -17,7 +17,7 @@ t.test("a table has aligned columns and no trailing blanks", async (t) => {
   t.equal(text, "NAME         STATUS\nweb          ready\nlonger-name\n");
 });
 
-t.test("amounts read as people say them", async (t) => {
+t.test("CPUs, sizes and ages are formatted compactly", async (t) => {
   t.equal(formatCpusCompact(1_500), "1.5");
   t.equal(formatBytesCompact(512), "512B");
   t.equal(formatBytesCompact(1.5 * 2 ** 30), "1.5G");
@@ -26,7 +26,7 @@ t.test("amounts read as people say them", async (t) => {
   t.equal(age("1970-01-01T00:00:10Z", 0), "0s", "a clock that runs behind shows no negative age");
 });
 
-t.test("without a leader nobody is told to recover while the voters are there", async (t) => {
+t.test("recover is not suggested while a quorum of voters is alive", async (t) => {
   const told = (votersAlive: number) =>
     withoutQuorum({ hasQuorum: false, voters: 3, maxVoters: 3, votersAlive });
   t.match(told(1), /^1 of 3 voters, no quorum; .* skein recover$/);

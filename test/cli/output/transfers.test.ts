@@ -15,7 +15,7 @@ import { applyAll, clusterOf, serviceSpec, task } from "../../builders.ts";
 import { reportOf } from "../../model/state/reports.ts";
 import { quietSession } from "../views.ts";
 
-t.test("the pulls of every machine are told with their size, whichever is asked", async (t) => {
+t.test("any node reports the pulls of all nodes with their sizes", async (t) => {
   const names = ["n1", "n2"];
   const put = { kind: "put_services", specs: [serviceSpec()], nowMs: 0 } as const;
   const tasks = names.map((name) => task({ id: taskId(name), nodeId: nodeId(name) }));

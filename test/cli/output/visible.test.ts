@@ -12,12 +12,12 @@ import { plainLine } from "../../../src/node/log-output.ts";
 import { serviceView, taskView } from "../views.ts";
 
 const main = new URL("../../../src/main.mjs", import.meta.url).pathname;
-/** Clears the screen, sets the title, and ends a line of its own making. */
+/** Clears the screen, sets the title and forges a table row. */
 const steering = "\u001b[2J\u001b]0;gone\u0007\r\nweb.2  running\u009b31m";
 
-/** The real command, asked of a daemon that hands on what a container said. */
+/** Runs the real command against a fake daemon that returns this container output. */
 async function run(t: Test, argv: readonly string[], { isTerminal = false } = {}) {
-  // Not in the test's own directory: the path of a socket has to be short.
+  // The test directory's path is too long for a socket.
   const directory = mkdtempSync(join(tmpdir(), "skein-cli-"));
   const socketPath = join(directory, "skein.sock");
   const quorum = { hasQuorum: true, voters: 1, maxVoters: 3, votersAlive: 1 };
@@ -56,33 +56,33 @@ async function run(t: Test, argv: readonly string[], { isTerminal = false } = {}
 
 const skein = (t: Test, ...argv: readonly string[]) => run(t, argv);
 
-t.test("What a container says cannot steer the terminal", async (t) => {
+t.test("control codes from a container are escaped", async (t) => {
   const shown = await skein(t, "ps");
   t.match(shown.stdout, /\\u001b\[2J\\u001b\]0;gone\\u0007 web\.2 {2}running\\u009b31m\n/);
   t.notMatch(shown.stdout, /(?!\n)\p{Cc}/u);
-  t.equal(shown.stdout.trimEnd().split("\n").length, 2, "nor make a row");
+  t.equal(shown.stdout.trimEnd().split("\n").length, 2, "they cannot add a row");
   const failed = await skein(t, "node", "inspect", "n1");
   t.notMatch(failed.stderr, /(?!\n)\p{Cc}/u);
 });
 
-t.test("In JSON it means the same still", async (t) => {
+t.test("JSON output escapes control codes without changing the value", async (t) => {
   const { stdout } = await skein(t, "ps", "--json");
   t.notMatch(stdout, /(?!\n)\p{Cc}/u);
   t.equal(JSON.parse(stdout)[0].message, steering);
 });
 
-t.test("Logs are passed on as they are, with their colours", async (t) => {
+t.test("logs are passed to a pipe unchanged", async (t) => {
   const { stdout } = await skein(t, "logs", "web");
   t.equal(stdout, `web.1 (n1) | ${steering}\n`);
 });
 
-t.test("Text without such characters stays as it is", async (t) => {
+t.test("text without control codes is unchanged", async (t) => {
   t.equal(visible("größer\tals 1\n✓ 你好"), "größer\tals 1\n✓ 你好");
   t.equal(visible("a\u202eb"), "a\\u202eb");
   t.equal(table(["A", "B"], [["x\ny", "z"]]), "A    B\nx y  z\n");
 });
 
-t.test("Who pipes something into a command that does not take it is told", async (t) => {
+t.test("exec and run warn about piped input without -i", async (t) => {
   const directory = t.testdir({ dump: "1\n", empty: "" });
   const stderrWith = async (input: string, ...argv: readonly string[]) => {
     const child = execFile(

@@ -12,7 +12,9 @@ services:
   debug: {image: debug:1, profiles: [debug]}
 `;
 
-/** What `skein up` and `skein plan` say beside their results where the daemon tells of these. */
+/**
+ * Returns the warnings of `skein up` and `skein plan` when the daemon reports these other services.
+ */
 async function notesOf(t: Test, others: readonly string[], text = file) {
   const client = createApiClient({
     send: async ({ path }) => ({
@@ -37,21 +39,21 @@ async function notesOf(t: Test, others: readonly string[], text = file) {
   await up(session, { detach: true });
   const ofUp = notes.splice(0);
   await up(session, { dryRun: true });
-  t.strictSame(notes.splice(0), ofUp, "a dry run says the same");
+  t.strictSame(notes.splice(0), ofUp, "a dry run warns the same");
   await plan(session, {});
-  t.strictSame(notes.splice(0), ofUp, "and so does the plan");
+  t.strictSame(notes.splice(0), ofUp, "plan warns the same");
   await plan(session, { kill: ["n1"] });
-  t.strictSame(notes, [], "where no file is read nothing is missing from it");
+  t.strictSame(notes, [], "there are no orphans without a file");
   return ofUp;
 }
 
-t.test("services that are no longer in the file are named, with how they go", async (t) => {
+t.test("orphaned services are listed with the command that removes them", async (t) => {
   t.strictSame(await notesOf(t, ["shop/old", "shop/nightly"]), [
     'warning: not in the file, and still in namespace "shop": old, nightly. If nobody needs them: skein rm shop/old shop/nightly\n',
   ]);
 });
 
-t.test("what came from another folder is not offered for removal", async (t) => {
+t.test("services deployed from another folder are not suggested for removal", async (t) => {
   const notes: string[] = [];
   const session = quietSession({} as ApiClient, { note: (line) => notes.push(line) });
   const options = { files: [{ name: "compose.yaml", text: file }], environment: {} };
@@ -59,18 +61,18 @@ t.test("what came from another folder is not offered for removal", async (t) => 
   t.match(notes.join(""), /: db\. It was last deployed from \/srv\/shop, [^:]*$/);
 });
 
-t.test("what belongs to another profile of the file is not named", async (t) => {
+t.test("services of another profile are not orphans", async (t) => {
   t.strictSame(await notesOf(t, ["shop/debug"]), []);
 });
 
-t.test("profiles that exclude each other are no reason to fail, or to guess", async (t) => {
+t.test("conflicting profiles cause neither an error nor a warning", async (t) => {
   const text = `${file}  a: {image: a, ports: ["80:80"], profiles: [a]}
   b: {image: b, ports: ["80:80"], profiles: [b]}
 `;
   t.strictSame(await notesOf(t, ["shop/a"], text), []);
 });
 
-t.test("a long list is cut", async (t) => {
+t.test("a long list of orphans is truncated", async (t) => {
   const [note] = await notesOf(
     t,
     Array.from({ length: 30 }, (_, index) => `shop/old${index}`),

@@ -27,7 +27,7 @@ function projectIn(t: Test, files: Texts, environment: Texts = {}, flags = {}) {
 
 const cases: readonly (readonly [string, Texts, string | undefined, Texts?])[] = [
   ["its folder", { "compose.yaml": web }, "myshop"],
-  ["a name, however it is written", { "compose.yml": `"name": >-\n  a\n${web}` }, "a"],
+  ["a name in any YAML style", { "compose.yml": `"name": >-\n  a\n${web}` }, "a"],
   ["an override", { "compose.yml": `name: a\n${web}`, "compose.override.yml": "name: b" }, "b"],
   ["a variable", { "compose.yml": `name: $N\n${web}`, ".env": "N=c" }, "c"],
   [".env", { "compose.yml": `name: a\n${web}`, ".env": "COMPOSE_PROJECT_NAME=d" }, "d"],
@@ -39,7 +39,7 @@ const cases: readonly (readonly [string, Texts, string | undefined, Texts?])[] =
     "g",
   ],
   ["nothing without a file", { ".env": "A=b" }, undefined],
-  ["nothing in a file that is no YAML", { "compose.yml": "{[" }, undefined],
+  ["nothing in a file that is not YAML", { "compose.yml": "{[" }, undefined],
 ];
 for (const [by, files, expected, environment] of cases) {
   t.test(`a project is named by ${by}`, async (t) => {
@@ -47,13 +47,13 @@ for (const [by, files, expected, environment] of cases) {
   });
 }
 
-t.test("a file that was asked for has to be there", async (t) => {
+t.test("an explicitly named file must exist", async (t) => {
   await t.rejects(projectIn(t, {}, {}, { file: ["x.yml"] }), /Cannot read x.yml/);
 });
 
 const inShop = quietSession(client, { project: async () => "shop" });
 
-t.test("a bare name means the project's service, where it has one", async (t) => {
+t.test("a short name resolves to the project's service if it has one", async (t) => {
   const found = async (text: string) => (await findService(inShop, text)).namespace;
   t.strictSame(await Promise.all(["web", "blog/web", "db"].map(found)), ["shop", "blog", "blog"]);
   await t.rejects(found("cache"), /several namespaces/);
@@ -62,7 +62,7 @@ t.test("a bare name means the project's service, where it has one", async (t) =>
 });
 
 t.test(
-  "and its volume or secret, unless one has just that name or a script makes it",
+  "a short volume or secret name resolves in the project, unless it exists or a script creates it",
   async (t) => {
     const known = ["shop_data", "shop_key", "key", "blog_logs"].map((name) => ({ name }));
     const names = ["data", "key", "logs"].map((text) => nameInProject(inShop, text, known));
@@ -72,7 +72,7 @@ t.test(
   },
 );
 
-t.test("what the folder's file names is sought in no other project", async (t) => {
+t.test("a service in the folder's file is not looked up in other projects", async (t) => {
   const db = "services:\n  db: {image: a, profiles: [x]}\n";
   const folders = {
     staging: { "compose.yaml": db },
@@ -103,12 +103,12 @@ t.test("what the folder's file names is sought in no other project", async (t) =
   t.equal(await objectInProject(at("staging"), "db.1"), "staging/db.1");
   const notes: string[] = [];
   const script = { ...at("staging"), ask: undefined, note: (text: string) => notes.push(text) };
-  t.match(await findService(script, "db"), { namespace: "blog" }, "but for scripts");
+  t.match(await findService(script, "db"), { namespace: "blog" }, "except in scripts");
   t.match(notes.join(""), "this is blog/db, not that of this folder's project staging");
   t.equal(await objectInProject(script, "db.1"), "db.1");
 });
 
-t.test("what is missing behind a namespace is missed there", async (t) => {
+t.test("an unknown a/b is reported as its likelier reading", async (t) => {
   await t.rejects(findNamed(inShop, "blog/dbx"), { message: /"dbx" in namespace "blog"/ });
   await t.rejects(findNamed(inShop, "wbe/2"), { message: /no service "wbe"/ });
 });

@@ -4,7 +4,7 @@ import { withAwaitedUrls } from "../../../src/cli/rollout/awaited-urls.ts";
 import type { Session } from "../../../src/cli/session/session.ts";
 import { web } from "../../compose/parse.ts";
 
-t.test("up waits for a certificate, and tells of a few that fail", async (t) => {
+t.test("up waits for a certificate, and reports only the first few failures", async (t) => {
   const route = (host: string, certificate: object, scheme = "http") => ({
     service: "web",
     host,

@@ -22,7 +22,7 @@ import { serviceSpec } from "../../builders.ts";
 import { matchWhole } from "../../match-whole.ts";
 import { nodeDetail, quietSession, serviceView, statusWith, taskView } from "../views.ts";
 
-/** One whose only task is being updated. */
+/** Builds a service whose only task is being updated. */
 function service(overrides: Partial<ServiceView> = {}): ServiceView {
   return serviceView({ desired: 1, revision: 2, ...overrides });
 }
@@ -55,13 +55,13 @@ function failure(object: string, message: string): EventsView["events"][number] 
   };
 }
 
-/** A session whose daemon answers with these documents, one after the other, by path. */
+/** Creates a session whose daemon returns these documents in order, by path. */
 function sessionWith(
   answers: Readonly<Record<string, readonly unknown[]>>,
   streamDelayMs = 0,
 ): Session {
   let nowMs = 0;
-  /** How often for the cluster's status: the last one stays. */
+  /** The number of status requests. The last status repeats. */
   let asked = 0;
   const { "/v1/status": statuses = [statusWith({ hasQuorum: true })], ...others } = answers;
   const left = new Map(Object.entries(others).map(([path, documents]) => [path, [...documents]]));
@@ -95,7 +95,7 @@ const views = "/v1/watch/services";
 const web = new Set(["web"]);
 const update = { namespace: "shop", isUpdate: true };
 
-t.test("who submits again what the cluster went back to is content with it", async (t) => {
+t.test("resubmitting the revision that was rolled back to succeeds", async (t) => {
   const back = service({ rollout: "rolled_back", desired: 1, running: 1, updated: 1 });
   const answers = { [views]: [[back], [back], [back]], "/v1/events": [failures] };
   const change = { namespace: "shop", name: "web", details: [], revision: 2 };
@@ -103,7 +103,7 @@ t.test("who submits again what the cluster went back to is content with it", asy
   matchWhole(t, await followRollout(sessionWith(answers), web, unchanged), [{ running: 1 }]);
 });
 
-t.test("a roll-back from before is no failure of who changes something else", async (t) => {
+t.test("an earlier rollback does not fail an unrelated change", async (t) => {
   const back = service({ rollout: "rolled_back", revision: 3, desired: 2, running: 1, updated: 1 });
   const grown = { ...back, running: 2, updated: 2 };
   const answers = { [views]: [[back], [grown], [grown], [grown]], "/v1/events": [failures] };
@@ -134,7 +134,7 @@ t.test("rollout status waits for an update that another command began", async (t
 });
 
 t.test(
-  "rollout status takes kubectl's names, and waits with a service for what that needs",
+  "rollout status accepts kubectl's names, and also waits for dependencies",
   async (t) => {
     const dependsOn = [
       { service: "db", condition: "healthy" as const, isRequired: true, restart: false },
@@ -154,7 +154,7 @@ t.test(
   },
 );
 
-t.test("rollout status of a job with a schedule ends as its run does", async (t) => {
+t.test("rollout status of a scheduled job reports the outcome of its run", async (t) => {
   const times = { dueAt: null, startedAt: new Date(0).toISOString(), endedAt: null };
   const run = { ...times, number: 1, trigger: "manual", revision: 2, message: "" } as const;
   const schedule = {
@@ -175,7 +175,7 @@ t.test("rollout status of a job with a schedule ends as its run does", async (t)
   await t.rejects(awaitRollout(session, ["web"]), { code: "failed", message: /^Run 1 of web/ });
 });
 
-t.test("who scales is told of an update that is rolled back meanwhile", async (t) => {
+t.test("scale reports a rollback that happens meanwhile", async (t) => {
   const back = service({ rollout: "rolled_back", running: 1, updated: 1 });
   const told = async (first: ServiceView) => {
     const notes: string[] = [];
@@ -187,7 +187,7 @@ t.test("who scales is told of an update that is rolled back meanwhile", async (t
   t.strictSame([await told(service()), await told(back)], [1, 0]);
 });
 
-t.test("a service starts whatever became of its last update", async (t) => {
+t.test("start succeeds regardless of the last rollout", async (t) => {
   const back = service({ rollout: "rolled_back", revision: 3 });
   const started = { ...back, running: 1, updated: 1 };
   const answers = {
@@ -201,7 +201,7 @@ t.test("a service starts whatever became of its last update", async (t) => {
   await t.rejects(restarted, { code: "failed" }, "a restart is an update");
 });
 
-t.test("who scales a service whose update is paused does not wait for the update", async (t) => {
+t.test("scale does not wait for a paused rollout", async (t) => {
   const paused = { rollout: "paused", pauseCause: "failed", desired: 3, updated: 0 } as const;
   const growing = service({ ...paused, running: 2 });
   const grown = service({ ...paused, running: 3 });
@@ -212,10 +212,10 @@ t.test("who scales a service whose update is paused does not wait for the update
   };
   const [seen] = await followRollout(session, web, { namespace: "shop", isUpdate: false });
   t.equal(seen?.running, 3);
-  t.match(notes.at(-1), /has failed, and is paused.*skein status\n/, "and is not led on into it");
+  t.match(notes.at(-1), /has failed, and is paused.*skein status\n/, "it does not suggest resuming");
 });
 
-t.test("replicas that were scaled away are not told of as pending", async (t) => {
+t.test("replicas that were scaled away are not reported as pending", async (t) => {
   const pending = ["web.3 finds no node."];
   const fewer = service({ desired: 2, running: 2, updated: 2, pending });
   const notes: string[] = [];
@@ -227,7 +227,7 @@ t.test("replicas that were scaled away are not told of as pending", async (t) =>
   t.match(notes.join(""), /^[^\n]*2\/2 running\n$/);
 });
 
-t.test("a canary that waits does not hide that more replicas find no place", async (t) => {
+t.test("a paused canary does not hide unschedulable replicas", async (t) => {
   const waits = { rollout: "paused", pauseCause: "canary", desired: 9, updated: 1 } as const;
   const full = service({ ...waits, running: 1, pending: ["web.2 finds no node."] });
   const crowded = sessionWith({
@@ -243,11 +243,11 @@ t.test("a canary that waits does not hide that more replicas find no place", asy
     t,
     await followRollout(session, web, update),
     [{ updated: 1 }],
-    "an update ends there",
+    "an update returns at the canary",
   );
 });
 
-t.test("what is waited for is said now and then", async (t) => {
+t.test("the reason for a long wait is printed periodically", async (t) => {
   const done = service({ running: 1, updated: 1 });
   const seen = [...Array<ServiceView>(7).fill(service()), done, done, done];
   const checked = taskView({ node: "n2", status: "running", health: "starting" });
@@ -265,11 +265,11 @@ t.test("what is waited for is said now and then", async (t) => {
     first,
     /s {2}web\.1 on n2: starting, its health check or its port does not answer yet\n$/,
   );
-  t.equal(second?.slice(9), first?.slice(9), "and again");
-  t.equal(others.length, 1, "not all the time");
+  t.equal(second?.slice(9), first?.slice(9), "it is repeated");
+  t.equal(others.length, 1, "it is throttled");
 });
 
-t.test("of a job that runs again nothing is told of the run before", async (t) => {
+t.test("following a job run ignores the previous run", async (t) => {
   const run = (number: number, state: "active" | "succeeded" | "failed") => ({
     number,
     state,
@@ -300,7 +300,7 @@ t.test("of a job that runs again nothing is told of the run before", async (t) =
   t.match(notes.join(""), /web\.1 on n2: preparing/);
 });
 
-t.test("what waits for a job that has failed is not waited for", async (t) => {
+t.test("a service that depends on a failed job is not awaited", async (t) => {
   const times = { dueAt: null, startedAt: new Date(0).toISOString(), endedAt: null };
   const run = { ...times, number: 1, trigger: "deploy", revision: 2, message: "no table" } as const;
   const runs = [{ ...run, state: "failed", succeeded: 0, failed: 1 } as const];
@@ -322,31 +322,31 @@ t.test("what waits for a job that has failed is not waited for", async (t) => {
     message:
       /^Run 1 of migrate failed: no table\. .*web.* waits until a run of migrate succeeds\.$/s,
   });
-  t.notMatch(notes.join(""), "no table", "why is said once");
+  t.notMatch(notes.join(""), "no table", "the cause is printed once");
 });
 
-t.test("who waits for a service that others remove is told so", async (t) => {
+t.test("waiting fails if the service is removed meanwhile", async (t) => {
   const session = sessionWith({ [views]: [[service()], [], []] });
   const failed = { code: "conflict", message: /web was removed meanwhile/ };
   await t.rejects(followRollout(session, web, update), failed);
 });
 
-t.test("who updates a service that others stop is told so", async (t) => {
+t.test("an update fails if the service is stopped meanwhile", async (t) => {
   const spec = serviceSpec({ isStopped: true });
   const stopped = service({ desired: 0, running: 0, updated: 0, spec });
   const failed = { code: "conflict", message: /web was stopped meanwhile/ };
   const session = sessionWith({ [views]: [[service()], [stopped], [stopped]] });
   await t.rejects(followRollout(session, web, update), failed);
   const still = sessionWith({ [views]: [[stopped], [stopped], [stopped]] });
-  t.equal((await followRollout(still, web, update)).length, 1, "it may have been before");
+  t.equal((await followRollout(still, web, update)).length, 1, "not if it was already stopped");
 });
 
-t.test("who waits for a service that never shows is told that it is gone", async (t) => {
+t.test("waiting fails if the service never appears", async (t) => {
   const session = sessionWith({ [views]: [[], [], [], []] });
   await t.rejects(followRollout(session, web, update), { code: "conflict" });
 });
 
-t.test("an update that another one overtakes is a conflict, not a success", async (t) => {
+t.test("a superseded update is a conflict", async (t) => {
   const done = service({ revision: 3, running: 1, updated: 1 });
   const seen = sessionWith({ [views]: [[service()], [done], [done]] });
   const overtaken = { code: "conflict", message: /revision 3 now, and this was about revision 2/ };
@@ -366,10 +366,10 @@ t.test("an update that another one overtakes is a conflict, not a success", asyn
   const scaled = sessionWith({ [views]: [[service()], [done], [done], [done]] });
   const options = { namespace: "shop", isUpdate: false };
   const services = await followRollout(scaled, web, options);
-  t.equal(services.length, 1, "a number of replicas holds for any revision");
+  t.equal(services.length, 1, "scaling applies to any revision");
 });
 
-t.test("a number of replicas that another command changes is a conflict", async (t) => {
+t.test("a concurrent change of the replica count is a conflict", async (t) => {
   const of = (replicas: number, version: number) =>
     service({ version, desired: replicas, running: replicas, updated: replicas });
   const halted = { ...of(0, 11), spec: serviceSpec({ isStopped: true }) };
@@ -385,10 +385,10 @@ t.test("a number of replicas that another command changes is a conflict", async 
   const stopped = { code: "conflict", message: /web was stopped meanwhile/ };
   await t.rejects(following(of(4, 9), halted, halted), stopped);
   const seen = await following(of(1, 8), of(4, 9), of(4, 9), of(4, 9));
-  matchWhole(t, seen, [{ running: 4 }], "what was there before is no change of others");
+  matchWhole(t, seen, [{ running: 4 }], "an earlier version is not a concurrent change");
 });
 
-t.test("an update that was rolled back ends with what its tasks failed of", async (t) => {
+t.test("a rolled-back update fails with the cause from its tasks", async (t) => {
   const back = service({ revision: 3, running: 1, updated: 1, rollout: "rolled_back" });
   const session = sessionWith({ [views]: [[service()], [back]], "/v1/events": [failures] });
   await t.rejects(followRollout(session, web, update), {
@@ -397,7 +397,7 @@ t.test("an update that was rolled back ends with what its tasks failed of", asyn
   });
 });
 
-t.test("what an update before it failed of is not told of an update", async (t) => {
+t.test("an update does not report the failures of an earlier one", async (t) => {
   const ended = {
     ...failure("task/shop/web.1", "The container exited (exit code 4)."),
     revision: 2,
@@ -417,7 +417,7 @@ t.test("what an update before it failed of is not told of an update", async (t) 
   }
 });
 
-t.test("the failure of one service does not hide what becomes of the others", async (t) => {
+t.test("one service's failure does not hide the outcome of the others", async (t) => {
   const back = service({ name: "fast", running: 1, updated: 1, rollout: "rolled_back" });
   const other = { ...back, name: "other" };
   const done = service({ running: 1, updated: 1 });
@@ -436,7 +436,7 @@ t.test("the failure of one service does not hide what becomes of the others", as
     message: /^The update of fast was rolled back.*\nThe update of other was rolled back/,
   });
   t.match(notes.at(-1), /web: 1\/1 running/, "it was followed to its end");
-  t.match(notes.join(""), /s {2}fast: The update of fast was rolled back.*\n/, "told at once");
+  t.match(notes.join(""), /s {2}fast: The update of fast was rolled back.*\n/, "the failure is reported immediately");
 });
 
 const why = "/v1/services/shop/web/why";
@@ -490,7 +490,7 @@ t.test("a drain that waits for the requests of an old task is not stuck", async 
   await t.rejects(drainNode(stuck, "n1", {}), { code: "not_placeable" });
 });
 
-t.test("a pause between attempts is a failure, and no lack of room", async (t) => {
+t.test("a restart backoff is reported as a failure, not as a lack of capacity", async (t) => {
   const message = "shop/web.1 failed once; it is tried again in 1 s.";
   const seen = service({ pending: [message] });
   const failing = {
@@ -531,7 +531,7 @@ t.test("a removal does not wait for the tasks of a service that was submitted ag
   t.pass("the tasks that run are those of the new service");
 });
 
-t.test("stopping what somebody starts again is a conflict", async (t) => {
+t.test("stop is a conflict if the service is started again", async (t) => {
   const tasks = [[task("running")], [task("running")]];
   const spec = { ...serviceSpec(), isStopped: true as const };
   const views = [service({ spec }), service()];
@@ -542,7 +542,7 @@ t.test("stopping what somebody starts again is a conflict", async (t) => {
   });
 });
 
-t.test("without a quorum nobody waits, and nothing old is blamed", async (t) => {
+t.test("waiting fails without a quorum, and does not blame old failures", async (t) => {
   const old = taskView({ status: "failed", message: "The image web:2 is not on this machine." });
   const lost = statusWith({ hasQuorum: false });
   for (const running of [0, 1]) {
@@ -558,14 +558,14 @@ t.test("without a quorum nobody waits, and nothing old is blamed", async (t) => 
   }
 });
 
-t.test("an election is no lost quorum", async (t) => {
+t.test("an election is not treated as a lost quorum", async (t) => {
   const done = service({ running: 1, updated: 1 });
   const [lost, found] = [false, true].map((hasQuorum) => statusWith({ hasQuorum, votersAlive: 2 }));
   const answers = { [views]: Array(6).fill([done]), "/v1/status": [lost, found] };
   matchWhole(t, await followRollout(sessionWith(answers), web, update), [{ running: 1 }]);
 });
 
-t.test("a first view that comes late is not taken for a removal", async (t) => {
+t.test("a late first view is not treated as a removal", async (t) => {
   const done = [service({ running: 1, updated: 1 })];
   // Longer than two ticks of the wait.
   const session = sessionWith({ [views]: [done, done, done] }, 600);

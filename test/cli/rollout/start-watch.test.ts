@@ -11,7 +11,7 @@ const up = serviceView({ desired: 1, running: 1, updated: 1, version: 7, spec })
 const down = { ...up, running: 0, updated: 0 };
 const running = taskView({ status: "running", createdAtIndex: 8 });
 
-/** Follows a service that looks so, second by second, with these tasks whenever it is asked. */
+/** Follows a service with one view per second. `tasksAt` supplies its task. */
 async function follow(
   views: readonly ServiceView[],
   tasksAt: (second: number) => TaskView,
@@ -42,34 +42,34 @@ async function follow(
     () => undefined,
     (reason: Error) => reason,
   );
-  // The next view has been asked for by then.
+  // The next view has already been requested.
   return { seconds: nowMs / 1_000 - 1, notes: notes.join(""), error };
 }
 
 const always = (view: ServiceView) => Array.from({ length: 60 }, () => view);
 
-t.test("what starts for the first time is watched for the time of monitor", async (t) => {
+t.test("a first deployment is watched for the monitor period", async (t) => {
   const { seconds, notes, error } = await follow(always(up), () => running);
   t.equal(error, undefined);
   t.equal(seconds, monitorMs / 1_000);
   t.match(notes, /web: started; watching for 5 s whether it stays up …$/m);
 });
 
-t.test("what has completed is not watched", async (t) => {
+t.test("a completed task is not watched", async (t) => {
   const over = { ...down, desired: 0, completed: 1 };
   const { notes, error } = await follow(always(over), () => ({ ...running, status: "completed" }));
   t.equal(error, undefined);
   t.notMatch(notes, "watching");
 });
 
-t.test("what dies within that time has to show anew that it stays up", async (t) => {
+t.test("a crash within the monitor period restarts the period", async (t) => {
   const views = [up, up, down, ...always(up)];
   const { seconds, error } = await follow(views, () => running);
   t.equal(error, undefined);
   t.equal(seconds, 3 + monitorMs / 1_000);
 });
 
-t.test("a death that is over before anybody looks is noticed by the restart", async (t) => {
+t.test("a crash between polls is detected by the restart count", async (t) => {
   const tasksAt = (second: number) => ({ ...running, restarts: second >= 2 ? 1 : 0 });
   const { seconds, notes, error } = await follow(always(up), tasksAt);
   t.equal(error, undefined);
@@ -77,7 +77,7 @@ t.test("a death that is over before anybody looks is noticed by the restart", as
   t.ok(seconds >= (2 * monitorMs) / 1_000);
 });
 
-t.test("what dies again and again fails, though it runs at every look", async (t) => {
+t.test("a crash loop fails, even if the task is running at every poll", async (t) => {
   const tasksAt = (second: number) => ({ ...running, restarts: Math.floor(second / 2) });
   const { error } = await follow(always(up), tasksAt);
   t.match(error, { code: "failed", message: /^The tasks of web do not stay up\./ });
@@ -88,18 +88,18 @@ t.test("a version that ran before is not watched again", async (t) => {
   t.equal(seconds, 1);
 });
 
-t.test("what a file leaves as it is is watched only where it has yet to stay up", async (t) => {
+t.test("an unchanged service is watched only if it has not yet proved stable", async (t) => {
   const changes: Change[] = [{ namespace: "shop", name: "web", action: "none", details: [] }];
   const old = { ...running, createdAt: new Date(-60_000).toISOString() };
   const secondsOf = async (task: TaskView, views = always(up)) =>
     (await follow(views, () => task, changes)).seconds;
   t.equal(await secondsOf(old), 1);
-  t.equal(await secondsOf(running), 5, "made just now");
-  t.equal(await secondsOf({ ...old, restarts: 2 }), 5, "it has died before");
-  t.equal(await secondsOf(old, [down, ...always(up)]), 6, "up only now");
+  t.equal(await secondsOf(running), 5, "just created");
+  t.equal(await secondsOf({ ...old, restarts: 2 }), 5, "it has crashed before");
+  t.equal(await secondsOf(old, [down, ...always(up)]), 6, "it only just came up");
 });
 
-t.test("who starts what keeps its data in a volume without a name is told so", async (t) => {
+t.test("starting a service with an anonymous volume prints a warning", async (t) => {
   const said = /web: has a volume without a name/;
   t.match((await follow(always(up), () => ({ ...running, hasUnnamedVolumes: true }))).notes, said);
   t.notMatch((await follow(always(up), () => running)).notes, said);

@@ -16,7 +16,7 @@ const token = encodeToken({
 t.test("the token for a remote node comes from a file or the environment", async (t) => {
   const directory = t.testdir({ good: `${token}\n`, bad: "nonsense" });
   const [good, bad] = [join(directory, "good"), join(directory, "bad")];
-  // Nobody answers at port 1, which is found out with a token that can be read.
+  // Nothing listens on port 1, so "unreachable" shows that the token was valid.
   const failure = async (tokenFile: string | undefined, environment: NodeJS.ProcessEnv) => {
     const client = connect({ host: "127.0.0.1:1", ...(tokenFile && { tokenFile }) }, environment);
     const signal = AbortSignal.timeout(20_000);
@@ -25,7 +25,7 @@ t.test("the token for a remote node comes from a file or the environment", async
   t.equal(await failure(good, {}), "unreachable");
   t.equal(await failure(undefined, { SKEIN_TOKEN_FILE: good }), "unreachable");
   const both = { SKEIN_TOKEN: token, SKEIN_TOKEN_FILE: bad };
-  t.equal(await failure(undefined, both), "unreachable", "the token itself outranks a file");
+  t.equal(await failure(undefined, both), "unreachable", "SKEIN_TOKEN overrides the file");
   t.equal(await failure(good, { SKEIN_TOKEN: "nonsense" }), "unreachable", "a flag wins");
   t.equal(await failure(bad, { SKEIN_TOKEN: token }), "bad_token");
   t.throws(() => connect({ host: "n1" }, {}), { code: "usage", message: /--token-file/ });

@@ -20,7 +20,7 @@ const tokenOf = (role: "node" | "admin") =>
     ...{ clusterPublicKey: "k".repeat(43), caFingerprint: "0".repeat(64) },
   });
 
-/** A user with the contexts `prod`, which is current, and `lab`. */
+/** Creates a user with the contexts `prod`, which is current, and `lab`. */
 function user(t: Test) {
   const HOME = t.testdir();
   const printed: string[] = [];
@@ -38,7 +38,7 @@ function user(t: Test) {
   return { session, environment, printed, file: join(HOME, ".config/skein/contexts.json") };
 }
 
-t.test("[M6] flags go before variables, and those before the current context", async (t) => {
+t.test("[M6] flags override variables, which override the current context", async (t) => {
   const { environment } = user(t);
   const cases: readonly (readonly [
     flags: object,
@@ -71,7 +71,7 @@ t.test("[M6] flags go before variables, and those before the current context", a
 });
 
 t.test(
-  "contexts are listed without their tokens, and a refused change loses nothing",
+  "contexts are listed without tokens, and a rejected change leaves the file intact",
   async (t) => {
     const { session, environment, printed, file } = user(t);
     listContexts(session);
@@ -91,18 +91,18 @@ t.test(
     t.equal(
       chosenContext({}, environment),
       undefined,
-      "without the current one, this machine is asked",
+      "removing the current context selects the local daemon",
     );
   },
 );
 
 t.test(
-  "a file that is open, damaged or newer is refused with its path, and not quoted",
+  "a world-readable, damaged or newer contexts file is rejected without quoting it",
   async (t) => {
     const { environment, file } = user(t);
     const good = readFileSync(file, "utf8");
     writeFileSync(file, `\uFEFF${good.replaceAll("\n", "\r\n")}`);
-    t.equal(chosenContext({}, environment)?.name, "prod", "as an editor may save it");
+    t.equal(chosenContext({}, environment)?.name, "prod", "a BOM and CRLF are accepted");
     for (const [text, why] of [
       [
         good.replace('"token": "', '"token": '),
@@ -119,13 +119,13 @@ t.test(
     t.equal(
       chosenContext({ context: "local" }, environment),
       undefined,
-      "which stands in nobody's way to this machine",
+      "the local context still works",
     );
   },
 );
 
 t.test(
-  "[M6] x-context goes by the cluster's own name, and by the context's only without one",
+  "[M6] x-context matches the cluster's name, or the context's if the cluster has none",
   async (t) => {
     const isRefused = (wanted: string, clusterName: string | undefined, context?: string) => {
       const status = { clusterId: "c1", clusterName, node: { name: "n1" }, nodes: { total: 1 } };

@@ -5,7 +5,7 @@ import { findTask, splitTaskName } from "../../../src/cli/session/find-task.ts";
 import type { Session } from "../../../src/cli/session/session.ts";
 import { quietSession, serviceView, taskView } from "../views.ts";
 
-/** Of each service two tasks run. */
+/** Each service has two running tasks. */
 function sessionWith(names: readonly string[]): Session {
   const taskOf = (service: string, slot: number) =>
     taskView({
@@ -27,7 +27,7 @@ function sessionWith(names: readonly string[]): Session {
   return quietSession(client);
 }
 
-t.test("The name of a task", async (t) => {
+t.test("findTask resolves task names", async (t) => {
   const session = sessionWith(["web", "My.App", "node_exporter", "v1", "v1.2"]);
   const cases: readonly (readonly [text: string, id: string])[] = [
     ["web", "web-1"],

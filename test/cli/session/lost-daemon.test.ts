@@ -25,12 +25,12 @@ const entry = {
 };
 const nothingYet = { events: [], unreachable: [], isCut: false };
 
-/** A session whose daemon begins to answer what is followed, and then ends, or is killed, or not. */
+/** Creates a session whose daemon opens a stream and then stops, is killed or continues. */
 async function sessionWith(
   t: Test,
   end: "stops" | "is killed" | "goes on",
 ): Promise<{ readonly session: Session; readonly socketPath: string }> {
-  // Not in the test's own directory: the path of a socket has to be short.
+  // The test directory's path is too long for a socket.
   const directory = mkdtempSync(join(tmpdir(), "skein-cli-"));
   const socketPath = join(directory, "skein.sock");
   const server = createServer(({ url = "" }, response) => {
@@ -57,7 +57,7 @@ async function failureOf(work: Promise<unknown>): Promise<unknown> {
   );
 }
 
-t.test("a daemon that is killed while it is listened to is named", async (t) => {
+t.test("a stream from a killed daemon fails with the daemon's address", async (t) => {
   const { session, socketPath } = await sessionWith(t, "is killed");
   const followed = {
     up: followRollout(session, new Set(["web"]), { namespace: "shop", isUpdate: true }),
@@ -72,7 +72,7 @@ t.test("a daemon that is killed while it is listened to is named", async (t) => 
   t.match(await failureOf(followed.up), { message: /was accepted and goes on.*another node/ });
 });
 
-t.test("a daemon that is stopped while it is listened to is no end of the story", async (t) => {
+t.test("a stream from a stopping daemon fails instead of ending normally", async (t) => {
   const { session } = await sessionWith(t, "stops");
   const rollout = followRollout(session, new Set(["web"]), { namespace: "shop", isUpdate: true });
   const stopping = { code: "unreachable", message: /is stopping.*another node/ };
@@ -82,7 +82,7 @@ t.test("a daemon that is stopped while it is listened to is no end of the story"
   await t.rejects(logs(session, [], { follow: true }), asked);
 });
 
-t.test("Ctrl-C ends what is followed with its own status, and without a word", async (t) => {
+t.test("Ctrl-C ends a followed stream silently with 130", async (t) => {
   const { socketPath } = await sessionWith(t, "goes on");
   for (const command of ["logs", "events"]) {
     const child = spawn(process.execPath, [main, command, "-f", "--host", socketPath]);
@@ -97,14 +97,14 @@ t.test("Ctrl-C ends what is followed with its own status, and without a word", a
   }
 });
 
-t.test("Ctrl-C ends the wait for a change, and says that the change goes on", async (t) => {
+t.test("Ctrl-C ends the wait for a change, and reports that the change continues", async (t) => {
   const { socketPath } = await sessionWith(t, "goes on");
   const child = spawn(process.execPath, [main, "restart", "shop/web", "--host", socketPath]);
   let said = "";
   child.stderr.on("data", (text) => {
     said += text;
   });
-  // It has been accepted.
+  // The first output shows that the change was accepted.
   await once(child.stdout, "data");
   child.kill("SIGINT");
   t.strictSame(await once(child, "close"), [130, null]);

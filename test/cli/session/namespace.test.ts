@@ -6,7 +6,7 @@ import { manifestOptions } from "../../../src/cli/project/manifest-files.ts";
 import type { Session } from "../../../src/cli/session/session.ts";
 import { quietSession } from "../views.ts";
 
-/** What a command fails with; no daemon is asked. */
+/** Returns the error of a command that reaches no daemon. */
 async function failureOf(...args: readonly string[]): Promise<unknown> {
   const program = makeProgram("0.0.0");
   return await program.parseAsync([...args, "--host", "/nowhere.sock"], { from: "user" }).then(
@@ -15,7 +15,7 @@ async function failureOf(...args: readonly string[]): Promise<unknown> {
   );
 }
 
-t.test("every command refuses a namespace that cannot be one, and names it", async (t) => {
+t.test("every command rejects an invalid namespace and quotes it", async (t) => {
   const commands = [["up"], ["config"], ["down"], ["ls"], ["ps"], ["logs", "web"], ["ns", "ls"]];
   for (const command of commands) {
     for (const namespace of ["Staging", "a/b", "_a", "", "a".repeat(64)]) {
@@ -29,14 +29,14 @@ t.test("every command refuses a namespace that cannot be one, and names it", asy
   t.match(await failureOf("ls", "-n", "staging_2-b"), { code: "unreachable" });
 });
 
-t.test("the names that the environment gives are held to the same rule", async (t) => {
+t.test("namespaces from the environment are validated too", async (t) => {
   const file = { "compose.yaml": "services: { web: { image: a } }" };
   const session = { workingDirectory: t.testdir(file), namespace: undefined } as Session;
   const optionsWith = (name: string) =>
     manifestOptions({ ...session, environment: { COMPOSE_PROJECT_NAME: name } }, {});
   await t.rejects(optionsWith("My Shop"), { code: "usage", message: '"My Shop" cannot be' });
   t.match(await optionsWith("shop"), { projectName: "shop" });
-  t.notOk("projectName" in (await optionsWith("")), "what is empty is not set");
+  t.notOk("projectName" in (await optionsWith("")), "an empty variable counts as unset");
   const before = process.env["SKEIN_NAMESPACE"];
   t.teardown(() => {
     if (before === undefined) delete process.env["SKEIN_NAMESPACE"];
@@ -48,7 +48,7 @@ t.test("the names that the environment gives are held to the same rule", async (
   t.match(await failureOf("ls"), { code: "unreachable" });
 });
 
-t.test("the list of namespaces can be of one, which has to be there", async (t) => {
+t.test("ns ls -n lists one namespace, which must exist", async (t) => {
   const amounts = { services: 1, tasks: 1, cpuMillis: 0, memoryBytes: 0, quota: {} };
   const views = ["shop", "staging"].map((namespace) => ({ namespace, ...amounts }));
   const client = createApiClient({

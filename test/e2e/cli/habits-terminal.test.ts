@@ -5,7 +5,7 @@ import { capture, DemoNode, skein } from "../../../scripts/demo/cluster.ts";
 import { makeDirectories } from "../../../scripts/demo/image.ts";
 import { shortDirectory } from "../directory.ts";
 
-t.test("at a terminal, exec reaches a plain process, which has none to give", async (t) => {
+t.test("on a terminal, exec works with the process runtime, which has no TTY", async (t) => {
   const directory = shortDirectory(t);
   const node = new DemoNode({ name: "n1", address: "127.0.203.1", directory, runtime: "process" });
   t.teardown(() => node.remove());
@@ -23,7 +23,7 @@ t.test("at a terminal, exec reaches a plain process, which has none to give", as
   t.match(await exec("-t", "web", "ls"), { status: 125, stdout: /leave -t out/ });
   await node.skein("down", "-f", file);
 
-  await t.test("the login that a failed pull names asks for what Docker has not", async (t) => {
+  await t.test("registry login prompts if Docker has no login", async (t) => {
     const answers = JSON.stringify([
       { after: "User name", keys: "ann\n" },
       { after: "Password", keys: "hush\n" },

@@ -11,10 +11,10 @@ const skip = notLong ?? (await whyNoNode());
 t.setTimeout(240_000);
 
 t.test(
-  "A project is run by the habits of other tools, and by their hints",
+  "a project can be managed with compatibility aliases and their suggestions",
   { skip, timeout: 240_000 },
   async (t) => {
-    const directory = mkdtempSync(join(tmpdir(), "skein-habits-"));
+    const directory = mkdtempSync(join(tmpdir(), "skein-aliases-"));
     t.teardown(() => rmSync(directory, { recursive: true }));
     await using one = await OneNode.start(directory, "127.0.196.1");
     const service = {
@@ -25,12 +25,12 @@ t.test(
     };
     const services = {
       web: { ...service, depends_on: ["db"] },
-      db: { ...service, volumes: ["habits:/data"] },
+      db: { ...service, volumes: ["aliases:/data"] },
       sick: { ...service, healthcheck: { test: "false", start_period: "1h" } },
     };
     writeFileSync(
       join(directory, "compose.yaml"),
-      JSON.stringify({ name: "kinds", services, volumes: { habits: {} } }),
+      JSON.stringify({ name: "kinds", services, volumes: { aliases: {} } }),
     );
     const env = {
       SKEIN_HOST: one.node.socketPath,

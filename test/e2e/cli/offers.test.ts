@@ -4,8 +4,8 @@ import { type Crossed, type Crossing, kinds } from "../../printed/kinds.ts";
 import { isLong } from "../../tier.ts";
 
 /**
- * `SKEIN_KINDS=PATTERN`: only such kinds. `--long` takes all kinds, and adds the habits that are
- * run, for what their refusals offer.
+ * `SKEIN_KINDS=PATTERN` selects target kinds. `--long` uses all kinds, and also runs the exact
+ * aliases to check the suggestions in their errors.
  */
 
 const timeout = 600_000;
@@ -18,7 +18,7 @@ const crossings = (Object.keys(kinds) as Crossing["kind"][])
   .filter((kind) => only.test(kind))
   .map((kind) => ({ kind, withRunRows: isLong }));
 
-/** Of each kind, one that has to be among them: to offer nothing would never fail. */
+/** One required suggestion per kind, so that the test fails if nothing is suggested. */
 const expected: Readonly<Record<string, string | undefined>> = {
   replicated: "skein --here stop web",
   global: "skein --here stop web",
@@ -35,16 +35,16 @@ const expected: Readonly<Record<string, string | undefined>> = {
 };
 
 t.test(
-  "what is offered for a habit works, whatever its name stands for",
+  "the command suggested for an alias works for every kind of target",
   { skip: whyNoStage(), timeout },
   async (t) => {
-    // A change is mostly waited for, so several clusters share them.
+    // Changes mostly wait, so spread them over several clusters.
     const shares = Map.groupBy(crossings, (_, index) => index % 4).values();
     const results = await Promise.all(
       shares.map((some) => runIsolated<Crossed>("kinds-in-memory.ts", some)),
     );
     for (const { kind, habits, offers, problems } of results.flat()) {
-      t.strictSame(problems, [], `${kind}: ${habits} habits, ${offers.length} offers`);
+      t.strictSame(problems, [], `${kind}: ${habits} aliases, ${offers.length} suggestions`);
       t.ok(offers.includes(expected[kind] ?? ""), `among them: ${expected[kind]}`, { offers });
     }
   },

@@ -7,7 +7,7 @@ import { DemoNode, skein } from "../../../scripts/demo/cluster.ts";
 import { makeDirectories } from "../../../scripts/demo/image.ts";
 import { shortDirectory } from "../directory.ts";
 
-t.test("a reader that has left changes neither what is done nor the status", async (t) => {
+t.test("a closed pipe changes neither a command's effect nor its exit code", async (t) => {
   const directory = shortDirectory(t);
   const node = new DemoNode({ name: "n1", address: "127.0.231.1", directory, runtime: "process" });
   t.teardown(() => node.remove());
@@ -16,7 +16,7 @@ t.test("a reader that has left changes neither what is done nor the status", asy
   const file = join(directory, "compose.yaml");
   const write = (services: object) =>
     writeFileSync(file, JSON.stringify({ name: "shop", services }));
-  /** The status of `skein … 2>&1 | true`. */
+  /** Returns the exit code of `skein … 2>&1 | true`. */
   const unread = async (...args: readonly string[]) => {
     const child = spawn(skein, ["--host", node.socketPath, ...args], { timeout: 60_000 });
     for (const stream of child.stdio) stream?.destroy();
@@ -27,7 +27,7 @@ t.test("a reader that has left changes neither what is done nor the status", asy
   write({ web: { image, expose: [8080], deploy: { update_config: { monitor: "0s" } } } });
   t.equal(await unread("up", "-f", file), 0);
   t.match(await listed(), /web .*1\/1/);
-  t.equal(await unread("events", "-f"), 0, "what follows for ever ends");
+  t.equal(await unread("events", "-f"), 0, "an endless stream ends");
   t.equal(await unread("exec", "web", "yes"), 141);
   t.equal(await unread("exec", "web", "sh", "-c", "yes >&2"), 141);
   t.equal(await unread("debug", "bundle", "-"), 141);
@@ -38,6 +38,6 @@ t.test("a reader that has left changes neither what is done nor the status", asy
   t.notMatch(await listed(), /web/);
 
   write({ check: { image, entrypoint: ["/bin/false"], restart: "no" } });
-  t.equal(await unread("up", "-f", file), 1, "a failure is still one");
+  t.equal(await unread("up", "-f", file), 1, "a failure is still reported");
   await node.skein("down", "-f", file);
 });

@@ -9,7 +9,7 @@ import { notLong } from "../../tier.ts";
 import { shortDirectory } from "../directory.ts";
 
 t.test(
-  "a checkout that is not installed, or not built, is mended by what it says",
+  "the printed remedy fixes a checkout that is not installed or not built",
   { skip: notLong ?? false, timeout: 900_000 },
   async (t) => {
     const directory = shortDirectory(t);

@@ -11,7 +11,7 @@ import { isLong, notLong } from "../../tier.ts";
 import { shortDirectory } from "../directory.ts";
 import { Machines, machinesUnavailable } from "../machines.ts";
 
-/** Every command of a page or a message is typed. `SKEIN_PRINTED=PATTERN`: only such files or lines. */
+/** Runs every command in the docs and messages. `SKEIN_PRINTED=PATTERN` selects files or lines. */
 
 const only = new RegExp(process.env["SKEIN_PRINTED"] ?? "");
 const all = plan(findPrinted()).trials;
@@ -24,7 +24,7 @@ function judge(t: Test, { trial: { line, places }, problem, tookMs }: Result): v
   const [, failure] = [...planted].find(([{ file }]) => places[0]?.startsWith(file)) ?? [];
   const name = `${line} (${places.slice(0, 3).join(", ")}; ${Math.round(tookMs)} ms)`;
   if (failure === undefined) t.ok(problem === undefined, name, { problem });
-  else t.match(problem, failure, `is found to fail: ${name}`);
+  else t.match(problem, failure, `fails as expected: ${name}`);
 }
 
 async function onMachines(t: Test, some: readonly Trial[]): Promise<void> {
@@ -37,10 +37,10 @@ async function onMachines(t: Test, some: readonly Trial[]): Promise<void> {
 }
 
 const byStage = Map.groupBy(trials, ({ stage }) => stage);
-// They wait for most of their time.
+// The testbeds mostly wait, so run them in parallel.
 t.jobs = byStage.size;
 for (const [stage, some] of byStage) {
-  const name = `what is printed about ${stage} works as it is typed`;
+  const name = `the printed commands about ${stage} work as printed`;
   if (stage === "engines") {
     const skip = notLong ?? machinesUnavailable() ?? longPackagesMissing() ?? false;
     t.test(name, { skip, timeout }, (t) => onMachines(t, some));
@@ -48,7 +48,7 @@ for (const [stage, some] of byStage) {
     const needsManyDaemons = stage === "nodes" || stage === "quorum";
     const skip = (needsManyDaemons && notLong) || whyNoStage();
     t.test(name, { skip, timeout }, async (t) => {
-      // A change is mostly waited for, so several clusters share them.
+      // Changes mostly wait, so spread them over several clusters.
       const clusters = stage === "changes" ? 3 : 1;
       const shares = Map.groupBy(some, (_, index) => index % clusters);
       const results = await Promise.all(shares.values().map(performIsolated));

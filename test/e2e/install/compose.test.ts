@@ -4,7 +4,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import t from "tap";
 import type { NodeView, TaskView } from "../../../src/api/contract/index.ts";
 
-/** docker-compose.yml as a person uses it: three daemons as containers, one shared engine. */
+/** Runs docker-compose.yml as a user would: three daemons in containers with one shared engine. */
 
 const root = join(import.meta.dirname, "../../..");
 const project = "skein-compose-test";
@@ -19,7 +19,7 @@ function mustRun(command: string, ...args: readonly string[]): string {
   return stdout;
 }
 
-/** `docker compose` where the engine has it, else the `docker-compose` of older systems. */
+/** `docker compose` if available, else the older `docker-compose`. */
 const composeCommand: readonly [string, ...string[]] | undefined =
   run("docker", "compose", "version").status === 0
     ? ["docker", "compose"]
@@ -28,8 +28,8 @@ const composeCommand: readonly [string, ...string[]] | undefined =
       : undefined;
 
 function whySkipped(): string | false {
-  if (run("docker", "version").status !== 0) return "no container engine answers here";
-  if (composeCommand === undefined) return "neither docker compose nor docker-compose is here";
+  if (run("docker", "version").status !== 0) return "no container engine is available";
+  if (composeCommand === undefined) return "neither docker compose nor docker-compose is installed";
   return false;
 }
 
@@ -42,7 +42,7 @@ const skein = (node: string, ...args: readonly string[]) =>
   compose("exec", "-T", node, "skein", ...args);
 const nodes = (from: string) => JSON.parse(skein(from, "node", "ls", "--json")) as NodeView[];
 const tasks = (from: string) => JSON.parse(skein(from, "ps", "--json")) as TaskView[];
-/** Container ids of the job, by the node whose label they carry. */
+/** Returns the ids of the containers with a node's label. */
 const containersOf = (nodeId: string): readonly string[] =>
   mustRun("docker", "ps", "-q", "--no-trunc", "--filter", `label=skein.node=${nodeId}`)
     .split("\n")
@@ -57,7 +57,7 @@ async function until(what: string, limitMs: number, test: () => boolean): Promis
     } catch (error) {
       if (performance.now() > deadline) throw error;
     }
-    if (performance.now() > deadline) throw new Error(`after ${limitMs} ms still not: ${what}`);
+    if (performance.now() > deadline) throw new Error(`timed out after ${limitMs} ms waiting for: ${what}`);
     await sleep(200);
   }
 }
@@ -77,7 +77,7 @@ t.test(
     });
     compose("up", "-d");
 
-    await t.test("three daemons, one cluster, the same seen from each", async (t) => {
+    await t.test("three daemons form one cluster, and each sees all nodes", async (t) => {
       await until("three nodes ready", 60_000, () =>
         ["n1", "n2", "n3"].every(
           (from) => nodes(from).filter(({ status }) => status === "ready").length === 3,
@@ -92,7 +92,7 @@ t.test(
       t.equal(nodes("n3").filter(({ role }) => role === "leader").length, 1);
     });
 
-    await t.test("a job runs through the shared engine, and every node answers", async (t) => {
+    await t.test("a service runs through the shared engine, and every node serves it", async (t) => {
       skein("n2", "up", "-f", "/opt/skein/deploy/hello.yaml");
       t.strictSame(
         tasks("n3")
@@ -106,7 +106,7 @@ t.test(
       }
     });
 
-    await t.test("a daemon touches only what carries its own label", async (t) => {
+    await t.test("a daemon touches only containers with its own label", async (t) => {
       const byName = new Map(nodes("n1").map(({ name, id }) => [name, id]));
       const of = (name: string) => containersOf(byName.get(name) ?? "");
       const foreign = mustRun(
@@ -128,7 +128,7 @@ t.test(
         );
         return here.length === 3;
       });
-      t.strictSame(of("n3"), before.n3, "what a dead daemon left is not the others' to remove");
+      t.strictSame(of("n3"), before.n3, "other daemons do not remove a dead daemon's containers");
 
       compose("start", "n3");
       await until("n3 back, exactly three run", 60_000, () => {
@@ -138,7 +138,7 @@ t.test(
       t.match(mustRun("docker", "inspect", "-f", "{{.State.Running}}", foreign), /true/);
     });
 
-    await t.test("down removes the job's containers, and no others", (t) => {
+    await t.test("down removes the service's containers, and no others", (t) => {
       skein("n1", "down", "-f", "/opt/skein/deploy/hello.yaml");
       t.equal(mustRun("docker", "ps", "-aq", "--filter", "label=skein.service=hello/web"), "");
       t.equal(compose("ps", "-q").trim().split("\n").length, 3);

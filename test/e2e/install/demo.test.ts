@@ -15,15 +15,15 @@ function startDemo(
   ...flags: readonly string[]
 ): ChildProcess {
   return spawn(process.execPath, [join(root, "scripts", "demo.ts"), ...flags], {
-    // From the sources, as a newcomer has it.
+    // Run from the sources, as in a fresh checkout.
     env: { ...process.env, SKEIN_BUNDLED: undefined, ...env },
     stdio: ["ignore", "pipe", "pipe"],
-    // As a terminal starts it, whose Ctrl-C goes to the whole group.
+    // Use a process group, to which a terminal would send Ctrl-C.
     detached: true,
   });
 }
 
-/** The demo's routes and rules on this machine. */
+/** Returns the demo's routes and firewall rules on this host. */
 function leftInNetwork(): readonly string[] {
   const script = "ip route show table local; nft list ruleset; iptables-save";
   const { stdout } = spawnSync("sh", ["-c", script], { encoding: "utf8" });
@@ -33,7 +33,7 @@ function leftInNetwork(): readonly string[] {
 const mayHaveNames = spawnSync("unshare", ["--mount", "nft", "list", "tables"]).status === 0;
 const calledByName = mayHaveNames ? /web-\d:8080 \(on n[13]\): version 1/ : /calls another by name/;
 
-/** The demo as a newcomer runs it, its packages installed already. */
+/** Runs the demo to its end. Dependencies are already installed. */
 async function runDemo(env: Readonly<Record<string, string>>, ...flags: readonly string[]) {
   const child = startDemo(env, ...flags);
   let output = "";
@@ -48,7 +48,7 @@ async function runDemo(env: Readonly<Record<string, string>>, ...flags: readonly
 }
 
 t.test(
-  "the demo ends well without a container engine, and is kept until it is stopped",
+  "the demo succeeds without a container engine, and --keep leaves it running until --stop",
   async (t) => {
     const { status, output } = await runDemo(withoutEngine, "--keep");
     t.equal(status, 0, output);
@@ -65,15 +65,15 @@ t.test(
   },
 );
 
-const skip = hasEngine ? false : "no container engine answers here";
-t.test("the demo ends well with one", { skip }, async (t) => {
+const skip = hasEngine ? false : "no container engine is available";
+t.test("the demo succeeds with a container engine", { skip }, async (t) => {
   const { status, output } = await runDemo({});
   t.equal(status, 0, output);
   t.match(output, /replicas are containers/);
   t.match(output, calledByName);
 });
 
-/** Two times, as people do who see that something still runs. */
+/** Presses it twice, as impatient users do. */
 function pressCtrlC({ pid }: ChildProcess): void {
   if (pid === undefined) return;
   process.kill(-pid, "SIGINT");
@@ -85,7 +85,7 @@ const moments = [
   { line: "4. Ask every node", env: hasEngine ? {} : withoutEngine },
 ];
 for (const { line, env } of moments) {
-  t.test(`Ctrl-C at "${line}" ends all that the demo has started`, async (t) => {
+  t.test(`Ctrl-C at "${line}" stops everything that the demo started`, async (t) => {
     const child = startDemo(env);
     const ended = new Promise((resolve) => child.once("close", (_, signal) => resolve(signal)));
     let output = "";

@@ -9,7 +9,7 @@ import { notLong } from "../../tier.ts";
 import { shortDirectory } from "../directory.ts";
 import { usesLibrary } from "./library-user.ts";
 
-/** Skein as its users install it: bundled, with the pinned Node and nothing else. */
+/** Tests Skein as users install it: bundled, with only the pinned Node. */
 
 const port = 18_095;
 
@@ -19,7 +19,7 @@ function run(cwd: string, command: string, ...args: readonly string[]): string {
   return stdout.trim();
 }
 
-/** The main job, by a program that was installed into a directory of its own. */
+/** Deploys, requests and removes a service with an installed program. */
 async function works(
   t: Test,
   program: string,
@@ -43,7 +43,7 @@ async function works(
   t.equal((await node.skein("down", "-f", file)).status, 0);
 }
 
-t.test("[M10] the packed package, installed globally, does the main job", async (t) => {
+t.test("[M10] the globally installed package deploys and serves a service", async (t) => {
   const directory = shortDirectory(t);
   const packed = run(root, "npm", "pack", "--silent", "--pack-destination", directory);
   const tarball = join(directory, packed.split("\n").at(-1) ?? "");
@@ -59,7 +59,7 @@ t.test("[M10] the packed package, installed globally, does the main job", async 
 });
 
 const skip = notLong ?? false;
-t.test("a git URL gives a package that does the main job", { skip }, async (t) => {
+t.test("a package installed from a git URL deploys and serves a service", { skip }, async (t) => {
   const directory = shortDirectory(t);
   run(directory, "git", "clone", "--quiet", "--bare", root, "skein.git");
   const app = join(directory, "app");

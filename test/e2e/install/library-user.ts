@@ -8,7 +8,7 @@ import { shortDirectory } from "../directory.ts";
 const page = readFileSync(join(root, "docs/how-to/use-the-api-from-a-program.md"), "utf8");
 const examples = [...page.matchAll(/^```js\n(.*?)^```/gms)].map(([, code = ""]) => code);
 
-/** What the compiler has to take, and what to refuse. */
+/** Code that the compiler must accept or reject. */
 const typed = `import { type AnswerOf, connect, type Service, SkeinError, type Task } from "skein";
 const cluster = connect({ host: "n1", token: undefined });
 const tasks: Task[] = await cluster.call("listTasks");
@@ -28,7 +28,7 @@ await cluster.call("logs");
 await cluster.call("steerService", { params: service, body: { action: "explode" } });
 `;
 
-/** Its arguments: the socket and the address of a daemon that has no service `shop/none`. */
+/** A program that takes the socket and the address of a daemon without a service `shop/none`. */
 export const failing = `import { writeFileSync } from "node:fs";
 import { connect, SkeinError } from "skein";
 const codeOf = (asking) => asking.then(() => "none", (error) => error instanceof SkeinError ? error.code : error.name);
@@ -51,7 +51,7 @@ console.log(
 );`;
 export const failingSays = "viewer viewer not_found forbidden AbortError usage unreachable true";
 
-/** A project with the packed package and nothing else, while `shop/web` has one task. */
+/** Uses the library from a project with only the packed package. `shop/web` must have one task. */
 export async function usesLibrary(
   t: Test,
   { tarball, node }: { readonly tarball: string; readonly node: DemoNode },
@@ -87,7 +87,7 @@ export async function usesLibrary(
   const args = [write("failing.js", failing), node.socketPath, node.address];
   const expected = `${failingSays}\n`;
   t.strictSame(await capture(process.execPath, args), { status: 0, stdout: expected, stderr: "" });
-  // The one that started npm, which is mostly older than the pinned one.
+  // The Node that started npm, usually older than the pinned one.
   const own = process.env["npm_node_execpath"] ?? process.execPath;
   t.strictSame(await capture(own, args), { status: 0, stdout: expected, stderr: "" });
 }

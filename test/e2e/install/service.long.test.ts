@@ -11,7 +11,7 @@ import { shortDirectory } from "../directory.ts";
 import { build, faults, ownVersion, pack } from "../upgrade/packages.ts";
 import { failing, failingSays } from "./library-user.ts";
 
-/** `skein install` and `uninstall` with the real systemd, typed as the README has them. */
+/** Tests `skein install` and `uninstall` with a real systemd, using the README's commands. */
 
 const options = { skip: notLong ?? longPackagesMissing() ?? false, timeout: 900_000 };
 t.setTimeout(4 * options.timeout);
@@ -20,7 +20,7 @@ const npx = "sudo npx -y ./skein.tgz";
 const page = "curl -fsS -m 2 localhost:8080";
 const daemonId = "systemctl show --value -p MainPID skein";
 
-/** On a terminal, where the command asks. */
+/** Runs a command on a terminal and replies to its prompt. */
 const typing = (answer: string, command: string) =>
   `script -qec '${command}' /dev/null <<<${answer}`;
 
@@ -39,7 +39,7 @@ function cleanMachines(t: Test): (name: string) => Promise<DebianMachine> {
   };
 }
 
-/** All of a machine, but for logs, npm's downloads, and what systemd, sudo and the engine note. */
+/** Snapshots a host, except logs, npm's cache and the state of systemd, sudo and the engine. */
 async function survey(machine: DebianMachine): Promise<ReadonlySet<string>> {
   const text = await machine.must(`
     find / /run /dev/shm -xdev -regextype egrep -regex \\
@@ -71,7 +71,7 @@ const shop = JSON.stringify({
 const upShop = `echo '${shop}' | skein up -f -`;
 
 t.test(
-  "the README's first block is typed with Debian's own Node and npm",
+  "the README's install commands work with Debian's Node and npm",
   { ...options },
   async (t) => {
     const [, block = ""] =
@@ -84,7 +84,7 @@ t.test(
       machines.add("a"),
       machines.makeInCheckout(packing, file, join(packages, "debian.tgz")),
     ]);
-    t.match(await a.must(getting, "ann"), "0 newly installed", "the machine was made of these");
+    t.match(await a.must(getting, "ann"), "0 newly installed", "the test host already has these packages");
     t.match(await a.must("node --version"), /^v18\./);
     await a.copy(join(packages, "debian.tgz"), `/home/ann/${file}`);
     await a.must(
@@ -101,7 +101,7 @@ node app.mjs /run/skein/skein.sock localhost`;
 );
 
 t.test(
-  "two commands give a service that survives a reboot, one more leaves only data",
+  "install creates a service that survives a reboot, and uninstall leaves only data",
   { ...options },
   async (t) => {
     const a = await cleanMachines(t)("a");
@@ -112,7 +112,7 @@ t.test(
     );
     t.strictSame(await tracesOn(a, clean), ["npx"], "a dry run changes nothing");
 
-    // In one shell, which has the groups of before.
+    // Use one shell, which does not have the new group yet.
     await a.must(
       `${npx} install; skein run -d --restart always --name web -p 8080:80 hello:1`,
       "ann",
@@ -146,7 +146,7 @@ t.test(
       stdout: /DELETE the volume shop_data/,
     });
     await a.must("skein exec shop/db sh -c 'echo kept >/data/file'");
-    // As after a data directory was moved away: the table is there, and nothing tells of it.
+    // As after moving a data directory: the firewall table exists, but no file records it.
     await a.must("rm /var/lib/skein/firewall.json; mv /root/aside /root/.npm/_npx");
     await a.must(typing("y", "sudo skein uninstall"), "ann");
     matchWhole(t, await tracesOn(a, clean), ["/var/lib/skein", /^hello:skein-/, "shop_data"]);
@@ -159,12 +159,12 @@ t.test(
     t.match(refused.stderr, /add --force to this command\.$/m);
     await a.must(typing("y", "sudo skein uninstall --force"), "ann");
     await a.must(typing("a", `${npx} uninstall --purge`), "ann");
-    t.strictSame(await tracesOn(a, clean), [], "nor does a daemon that was killed leave anything");
+    t.strictSame(await tracesOn(a, clean), [], "a killed daemon leaves nothing behind either");
   },
 );
 
 t.test(
-  "a machine joins with no token left on it, and the founder leaves",
+  "a node joins without keeping its token, and the first node can leave",
   { ...options },
   async (t) => {
     const add = cleanMachines(t);
@@ -191,7 +191,7 @@ t.test(
     t.match(
       await b.must(`${joining(token)} --data-dir /srv/skein; ${page}`, "ann"),
       /cluster of 2 machines.*\nhello$/s,
-      "and its ports answer at once",
+      "its published ports work immediately",
     );
     const places = `/etc /run/skein /srv/skein /proc/$(${daemonId})/{environ,cmdline}`;
     t.match(await b.shell(`grep -rl ${token} ${places}`), { status: 1 });
@@ -222,7 +222,7 @@ t.test(
     await b.eventually("docker volume ls -q | grep kept");
     t.match(await b.must("sudo skein uninstall --yes", "ann"), "--data-dir /srv/skein");
     const purge = `${npx} uninstall --purge --yes`;
-    t.match(await b.shell(purge, "ann"), { stderr: /holds no node/ }, "of the join that failed");
+    t.match(await b.shell(purge, "ann"), { stderr: /holds no node/ }, "left by the failed join");
     t.match(await b.shell(purge, "ann"), {
       status: 2,
       stderr: /Nothing was deleted.*--data-dir/,
@@ -232,7 +232,7 @@ t.test(
   },
 );
 
-t.test("a machine that was set up by hand is taken over as it runs", { ...options }, async (t) => {
+t.test("install takes over a hand-configured host while it runs", { ...options }, async (t) => {
   const a = await cleanMachines(t)("a");
   await a.must("npm install -g /home/ann/skein.tgz; systemctl stop docker.socket docker");
   t.match(await a.shell("skein install"), { status: 2, stderr: /Docker does not answer/ });
@@ -272,11 +272,11 @@ t.test("a machine that was set up by hand is taken over as it runs", { ...option
   t.match(await a.shell(stop, "ann"), { status: 8, stderr: `Run: sudo ${stop}` });
   await a.must("npm uninstall -g skein; ! [ -e /usr/local/bin/skein ]");
   await a.reboot();
-  t.equal(await a.eventually(page), "hello", "also without the package that it was set up from");
+  t.equal(await a.eventually(page), "hello", "even without the package that it was installed from");
   t.match(await a.must("skein ls", "ann"), "web");
 });
 
-t.test("a unit, a daemon and a group that install has not made", { ...options }, async (t) => {
+t.test("install and uninstall handle a foreign unit, daemon and group", { ...options }, async (t) => {
   const a = await cleanMachines(t)("a");
   await a.must(`npm install -g /home/ann/skein.tgz; groupadd skein; usermod -aG skein bob
     sed 's|skein daemon$|& --data-dir /srv/old|' \\
@@ -303,7 +303,7 @@ t.test("a unit, a daemon and a group that install has not made", { ...options },
   await a.must("skein ls", "bob");
 });
 
-t.test("what pages and messages say of the service works as typed", { ...options }, async (t) => {
+t.test("the systemd commands in docs and messages work as printed", { ...options }, async (t) => {
   const a = await cleanMachines(t)("a");
   await a.must("systemctl stop docker.socket docker; sudo systemctl restart docker");
   await a.must(`${npx} install`, "ann");
@@ -339,7 +339,7 @@ t.test("what pages and messages say of the service works as typed", { ...options
 });
 
 t.test(
-  "the service is upgraded, falls back by itself, and boots what it was upgraded to",
+  "the service is upgraded, falls back automatically, and boots the upgraded version",
   { ...options },
   async (t) => {
     const machine = await cleanMachines(t)("a");
@@ -357,7 +357,7 @@ t.test(
       /In cluster .*Go on\?.*all machines run/s,
     );
     await t.rejects(machine.must("skein upgrade ./bad.tgz", "ann"), /is back on 9\.0\.0/);
-    t.equal(await machine.must(daemonId), before, "systemd has seen no end");
+    t.equal(await machine.must(daemonId), before, "systemd saw no exit");
     t.match(await machine.must("skein events --reason UpgradeFailed"), /a is back on 9\.0\.0/);
     await machine.reboot();
     await machine.must("timeout 60 sh -c 'until skein node ls | grep -F 9.0.0+; do sleep 1; done'");
