@@ -1,3 +1,5 @@
+// Executes the start and stop actions that the agent plans, with at most one in flight per task.
+
 import {
   assertNever,
   type Clock,
@@ -26,15 +28,18 @@ import {
 import { startFailureOf } from "./start-failure.ts";
 import { volumeOwnerOf } from "./task-record.ts";
 
-/** With more the last one runs no sooner, the first one later, and an engine computes more. */
+/**
+ * More concurrency only delays the first start and loads the engine. The last start finishes no
+ * sooner.
+ */
 const maxConcurrentStarts = 4;
 const pullTimeoutMs = 900_000;
 const startTimeoutMs = 120_000;
-/** On top of the grace period: what the engine itself may take. */
+/** Time allowed for the engine's own work, in addition to the grace period. */
 const stopSlackMs = 30_000;
-/** After a failure that is not the container's, the task rests so long. */
+/** Delay before an action is retried after a failure that the container did not cause. */
 const restMs = 1_000;
-/** An engine that lists containers and starts none for so long is no passing trouble. */
+/** An engine that lists containers but cannot start them for this long has a permanent error. */
 const maxTroubleMs = 15_000;
 
 export type ActionOutcome =
@@ -50,7 +55,10 @@ export type ActionOutcome =
       readonly template: TaskTemplate;
       readonly failure: TaskFailure;
     }
-  /** Stopped, given up, or not possible now: the next pass looks again. */
+  /**
+   * The action stopped its containers, was cancelled or failed transiently. The next pass plans
+   * again.
+   */
   | { readonly kind: "ended"; readonly taskId: TaskId };
 
 export type ActionRunnerOptions = {
@@ -61,13 +69,13 @@ export type ActionRunnerOptions = {
   readonly logger: Logger;
   readonly self: NodeId;
   readonly clusterId: () => string;
-  /** Resolves once this node will know what it acts on after a restart too. */
+  /** Resolves once the current cluster state is persisted on this node. */
   readonly saveState: () => Promise<unknown>;
-  /** An action came a step further. */
+  /** Called when an action's activity changes. */
   readonly onProgress: () => void;
   readonly onDone: (outcome: ActionOutcome) => void;
   readonly onIncident?: ((incident: Incident) => void) | undefined;
-  /** Gives up everything that is under way. */
+  /** Cancels all in-flight actions. */
   readonly signal: AbortSignal;
 };
 
@@ -80,8 +88,8 @@ type Flight = {
 };
 
 /**
- * Performs actions side by side, one per task at a time: a slow pull or stop of one task
- * delays no other. Pulls of one image are one pull.
+ * Runs the actions of different tasks concurrently, so a slow pull or stop delays no other task.
+ * Concurrent pulls of the same image are deduplicated.
  */
 export class ActionRunner {
   readonly #options: ActionRunnerOptions;
@@ -89,7 +97,7 @@ export class ActionRunner {
   readonly #promises = new Set<Promise<void>>();
   readonly #pulls = new Map<string, Promise<void>>();
   readonly #starts = new Slots(maxConcurrentStarts);
-  /** Since when an engine in trouble has kept tasks from starting, monotonic, ms. */
+  /** Monotonic time at which engine errors began to prevent each task from starting. */
   readonly #troubledSinceMs = new Map<TaskId, number>();
 
   constructor(options: ActionRunnerOptions) {
@@ -104,7 +112,7 @@ export class ActionRunner {
     return this.#flights.get(taskId)?.activity;
   }
 
-  /** Gives up starting what should not run any more. */
+  /** Cancels the in-flight starts of tasks that should no longer run. */
   keep(tasks: readonly Task[]): void {
     const wanted = new Set(tasks.flatMap(({ id, desired }) => (desired === "running" ? id : [])));
     for (const [taskId, { kind, abort }] of this.#flights) {
@@ -115,7 +123,7 @@ export class ActionRunner {
     }
   }
 
-  /** Begins an action, unless one of the task is under way. */
+  /** Starts an action, unless its task already has one in flight. */
   run(action: NodeAction): void {
     const { taskId } = action;
     if (this.#flights.has(taskId) || this.#options.signal.aborted) return;
@@ -131,7 +139,7 @@ export class ActionRunner {
     this.#promises.add(promise);
   }
 
-  /** Resolves when nothing is under way any more. */
+  /** Resolves when the in-flight actions and pulls have settled. */
   async finished(): Promise<void> {
     await Promise.allSettled([...this.#promises, ...this.#pulls.values()]);
   }
@@ -140,8 +148,8 @@ export class ActionRunner {
   async #perform(action: NodeAction, flight: Flight): Promise<ActionOutcome> {
     const signal = AbortSignal.any([this.#options.signal, flight.abort.signal]);
     try {
-      // A daemon that comes back and finds no leader must not take what this one has started for
-      // something that nobody wants, nor start again what this one has stopped.
+      // Persist the state first. Otherwise a daemon that restarts without a leader would remove the
+      // containers started here as orphans, and restart the ones stopped here.
       await raceAbort(this.#options.saveState(), signal);
       switch (action.kind) {
         case "start":
@@ -165,7 +173,8 @@ export class ActionRunner {
     using _slot = await this.#starts.take({ signal });
     flight.activity = "starting";
     onProgress();
-    // One that a daemon before this one asked for may have come up meanwhile: it stays.
+    // Remove only stopped containers: a start requested by the previous daemon may have completed
+    // since the listing.
     const volumeOwner = volumeOwnerOf(task, container.name);
     const how = { isEnded: true, ...(volumeOwner === undefined ? {} : { volumeOwner }), signal };
     for (const id of remains) await runtime.remove(id, how);
@@ -226,7 +235,8 @@ export class ActionRunner {
       await withTimeout(clock, { timeoutMs, signal }, async (limited) => {
         const how = { graceMs, ...(stopSignal === undefined ? {} : { stopSignal }) };
         if (isRunning) await runtime.stop(id, { ...how, signal: limited });
-        // One that has come up in between may have been given requests: the next pass drains it.
+        // Remove it only if it is stopped. If it has started since the listing it may be serving
+        // requests, so the next pass drains it first.
         if (isKept) return;
         const left = volumeOwner === undefined ? {} : { volumeOwner };
         await runtime.remove(id, { isEnded: true, ...left, signal: limited });
@@ -256,12 +266,12 @@ export class ActionRunner {
         failure: startFailureOf(error),
       };
     }
-    // The task stays busy for the while, so that the next passes do not try at once.
+    // Keep the task busy during the delay, so that the next passes do not retry immediately.
     await clock.sleep(restMs, { signal }).catch(() => undefined);
     return { kind: "ended", taskId };
   }
 
-  /** Whether a start failed of what is over soon, and has nothing to do with the task. */
+  /** Whether a start failed for a transient reason unrelated to the task. */
   #isPassing(taskId: TaskId, code: string | undefined): boolean {
     if (code !== "engine_unreachable") return code === "stopped" || code === "no_lease";
     const now = this.#options.clock.monotonic();
@@ -270,7 +280,7 @@ export class ActionRunner {
     return now - sinceMs < maxTroubleMs;
   }
 
-  /** Waits for the image; the pull itself goes on for others who wait for it. */
+  /** Waits for the image. Cancelling the wait does not cancel the shared pull. */
   async #ensureImage(image: string, signal: AbortSignal): Promise<void> {
     const { runtime, ensureImage = runtime.ensureImage.bind(runtime), clock } = this.#options;
     const known = this.#pulls.get(image);
@@ -280,7 +290,7 @@ export class ActionRunner {
       withTimeout(clock, limits, (limited) => ensureImage(image, { signal: limited })).finally(() =>
         this.#pulls.delete(image),
       );
-    // Everybody who waited for it may have given up by the time it fails.
+    // Prevents an unhandled rejection if all waiters have cancelled by the time the pull fails.
     pull.catch(() => undefined);
     if (known === undefined) this.#pulls.set(image, pull);
     await raceAbort(pull, signal);

@@ -1,3 +1,6 @@
+// The agent's reconcile loop: lists this node's containers, plans, runs actions and publishes task
+// statuses.
+
 import {
   Cell,
   type Controller,
@@ -18,21 +21,27 @@ import { reportTasks } from "./report.ts";
 import type { Container } from "./runtime/index.ts";
 import { newTaskRecord, recordEnd, recordRunning, type TaskRecord } from "./task-record.ts";
 
-/** Events tell of what changes; to list many containers for nothing is what an idle agent costs. */
+/**
+ * Engine events report changes, so resyncs can be rare. Listing is the main cost of an idle agent.
+ */
 const resyncMs = 30_000;
 const retryMaxMs = 5_000;
-/** An engine that is restarted, or very busy, is away for less. */
+/** Longer than the outage of an engine that is restarting or very busy. */
 const engineSilenceMs = 15_000;
 
-/** Makes this node run what was agreed, for as long as it is not disposed. */
+/**
+ * Starts the agent, which keeps this node's containers in the desired state until it is disposed.
+ */
 export async function startAgent(options: AgentOptions): Promise<Agent> {
   return new RunningAgent(options);
 }
 
-/** What the engine told last. */
+/** The latest container listing from the engine. */
 type Look = {
   readonly containers: readonly Container[];
-  /** Tasks that something was done to meanwhile: that a container is not among them says nothing. */
+  /**
+   * Tasks with an action in flight during the listing, which may therefore miss their containers.
+   */
   readonly changing: ReadonlySet<TaskId>;
 };
 
@@ -48,7 +57,7 @@ class RunningAgent implements Agent {
   readonly #actions: ActionRunner;
   #records: ReadonlyMap<TaskId, TaskRecord> = new Map();
   #seen: Look = { containers: [], changing: new Set() };
-  /** When it was found not to answer, monotonic, ms. */
+  /** Monotonic time at which the engine stopped responding. */
   #silentSinceMs: number | undefined;
 
   constructor(options: AgentOptions) {
@@ -65,7 +74,7 @@ class RunningAgent implements Agent {
     this.#own = new OwnTasks(self, options.state);
     this.#watch = new ContainerWatch(options, this.#own, {
       onHealth: () => {
-        // Not only in the next pass: that one waits for the engine, which may not answer.
+        // Publish now: the next pass waits for the engine, which may be unresponsive.
         this.#publish();
         this.#controller.wake();
       },
@@ -114,13 +123,13 @@ class RunningAgent implements Agent {
   #startController(): Controller {
     const { state, saveState, runtime, isSettled, drainChanged, fencedOff, clock, logger } =
       this.#options;
-    // The state changes with every entry of the log, this node's tasks seldom.
+    // The state changes with every Raft log entry, but this node's tasks rarely do.
     const ownTasks = filterChanges([state], () => {
       const tasks = this.#own.changed();
       if (tasks === undefined) return false;
-      // Not only in the next pass: that one may have to wait for the engine first.
+      // Cancel now: the next pass may have to wait for the engine.
       this.#actions.keep(tasks);
-      // Each action waits for it: it is done by then if it begins now.
+      // Every action waits for the state to be persisted, so start that early.
       saveState().catch(() => undefined);
       return true;
     });
@@ -128,7 +137,8 @@ class RunningAgent implements Agent {
       subscribe: (wake) =>
         runtime.subscribe((alarm) => {
           if (alarm !== undefined) this.#watch.limits.alarm(alarm);
-          // An engine that is back must not lose its tasks for the length of a pause.
+          // An event means that the engine is back. Skip the backoff, during which its tasks could
+          // be rescheduled.
           if (this.#isEngineAway.get()) this.#controller.retryNow();
           wake();
         }),
@@ -149,10 +159,13 @@ class RunningAgent implements Agent {
     await Promise.all([this.#watch[Symbol.asyncDispose](), this.#actions.finished()]);
   }
 
-  /** One pass: look, plan, report, act. Actions go on after the pass; each wakes the next. */
+  /**
+   * Runs one pass: list, plan, act, report. Actions outlive the pass and trigger the next when they
+   * finish.
+   */
   async #reconcile(signal: AbortSignal): Promise<void> {
     const { isSettled, clock } = this.#options;
-    // Before the look: what was under way then may have changed anything since.
+    // Read before listing: an action that is in flight now can make the listing stale.
     const changing = this.#actions.busy();
     const containers = await this.#watch.examine(await this.#list(signal), signal);
     this.#seen = { containers, changing };
@@ -163,7 +176,7 @@ class RunningAgent implements Agent {
     this.#records = plan.records;
     if (isSettled.get()) for (const action of plan.actions) this.#actions.run(action);
     this.#publish();
-    // Not sooner: what was reported before the silence may have ended in it.
+    // Clear these only after publishing, because containers may have exited during the outage.
     this.#isEngineSilent.set(false);
     this.#isEngineAway.set(false);
     this.#hasLooked.set(true);
@@ -196,7 +209,8 @@ class RunningAgent implements Agent {
       templateOf: (task) => this.#own.templateOf(task),
       containers: this.#seen.containers,
       records: this.#records,
-      // What is unhealthy is restarted. While that has to wait, it may get well by itself.
+      // Unhealthy containers are restarted. Ignore health until the agent may act, since they may
+      // recover by then.
       healthOf: (containerId) => (mayAct ? this.#watch.healthOf(containerId) : undefined),
       lastOutputOf: (containerId) => this.#watch.lastOutput.of(containerId),
       isDrained: drained,

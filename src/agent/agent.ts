@@ -1,3 +1,5 @@
+// The interface and options of the agent, which reconciles one node's containers.
+
 import type { Clock, Logger, NodeId, ReadableCell, TaskId } from "../lib/index.ts";
 import type { ClusterState, Observations, Task, TaskStatus } from "../model/state/index.ts";
 import type { Probes } from "./health/health.ts";
@@ -9,32 +11,32 @@ import type { Container, ContainerRuntime } from "./runtime/index.ts";
 
 export type AgentOptions = {
   readonly self: NodeId;
-  /** Written into the labels of the containers. */
+  /** Stored in a label on every container. */
   readonly clusterId: ReadableCell<string> | string;
   readonly state: ReadableCell<ClusterState>;
-  /** Resolves once the state as it is now will be known after a restart of this node. */
+  /** Resolves once the current cluster state is persisted on this node. */
   readonly saveState: () => Promise<unknown>;
   readonly runtime: ContainerRuntime;
-  /** Where more has to be seen to around the start of a container than the runtime does. */
+  /** Overrides `runtime.run`, for example to run prestart hooks. */
   readonly run?: ContainerRuntime["run"];
-  /** Where images come from elsewhere too than the runtime knows. */
+  /** Overrides `runtime.ensureImage` to add other image sources. */
   readonly ensureImage?: ContainerRuntime["ensureImage"];
   readonly probes: Probes;
-  /** Absent: tasks are taken to listen on the ports that they declare. */
+  /** If absent, tasks are assumed to listen on their declared ports. */
   readonly lookAtSockets?: () => SocketLook;
   readonly counters?: LimitWatchOptions["counters"];
-  /** Which hooks have run, and which kills were told. Absent: the next agent does not know. */
+  /** Records completed hooks and reported OOM kills. If absent, a daemon restart forgets them. */
   readonly notes?: { readonly hooks: Notes; readonly kills: Notes };
   readonly onIncident?: (incident: Incident) => void;
-  /** Tells on which ports the tasks listen whose place one of this node takes. */
+  /** Provides the listening ports of the tasks that this node's tasks replace. */
   readonly observations?: Pick<ReadableCell<Observations>, "get">;
-  /** Until it is true containers are adopted and reported, but nothing is started or stopped. */
+  /** While false, containers are adopted and reported, but none is started or stopped. */
   readonly isSettled: ReadableCell<boolean>;
-  /** Whether no request can reach the task any more, and those under way have ended. */
+  /** Whether the task receives no new requests and its in-flight requests have finished. */
   readonly drained: (task: Task) => boolean;
-  /** Tells when an answer of `drained` may have changed. */
+  /** Notifies when the result of `drained` may have changed. */
   readonly drainChanged: Pick<ReadableCell<unknown>, "subscribe">;
-  /** Whether another node may run the task by now. */
+  /** Tasks that must not run here, because another node may be running them. */
   readonly fencedOff?: ReadableCell<ReadonlySet<TaskId>>;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -42,14 +44,14 @@ export type AgentOptions = {
 
 /** A running agent. Disposing it leaves the containers running. */
 export interface Agent extends AsyncDisposable {
-  /** What this node has to say of its tasks. */
+  /** The statuses of this node's tasks. */
   readonly statuses: ReadableCell<readonly TaskStatus[]>;
-  /** As the engine has listed them last. */
+  /** The latest container listing. */
   readonly containers: readonly Container[];
-  /** Whether it has seen its containers: until then it knows of none, which says nothing. */
+  /** Whether the first listing has completed. Until then, empty statuses are meaningless. */
   readonly hasLooked: ReadableCell<boolean>;
-  /** Whether the engine has failed the last look. */
+  /** Whether the latest listing failed. */
   readonly isEngineAway: ReadableCell<boolean>;
-  /** Whether the engine has not answered for long: what has ended cannot be started again. */
+  /** Whether listings have been failing for a long time. Exited containers cannot be restarted. */
   readonly isEngineSilent: ReadableCell<boolean>;
 }

@@ -1,3 +1,6 @@
+// Collects what a container listing lacks: health, hook progress, resource limits, ports and last
+// output.
+
 import type { AgentOptions } from "./agent.ts";
 import { expectationOf } from "./expectation.ts";
 import type { ContainerHealth } from "./health/health.ts";
@@ -10,13 +13,13 @@ import type { Container } from "./runtime/index.ts";
 import { StartHooks } from "./start-hooks.ts";
 
 type Listener = {
-  /** Something has changed that may call for an action. */
+  /** Called on a change that may require an action. */
   readonly onHealth: () => void;
-  /** Something has changed that is only reported. */
+  /** Called on a change that only affects the reported status. */
   readonly onDetail: () => void;
 };
 
-/** Finds out what the engine's list does not say of this node's containers. */
+/** Owns the individual monitors and combines their results. */
 export class ContainerWatch implements AsyncDisposable {
   readonly #own: OwnTasks;
   readonly #health: HealthMonitor;
@@ -51,7 +54,9 @@ export class ContainerWatch implements AsyncDisposable {
     });
   }
 
-  /** Learns how they ended and where they listen; gives them back with the truth about their kills. */
+  /**
+   * Reads the containers' last output and listening ports. Returns them with corrected OOM flags.
+   */
   async examine(listed: readonly Container[], signal: AbortSignal): Promise<readonly Container[]> {
     const containers = this.limits.watch(listed);
     await this.lastOutput.read(containers, signal);
@@ -59,7 +64,7 @@ export class ContainerWatch implements AsyncDisposable {
     return containers;
   }
 
-  /** Runs the start hooks of these containers and, after those, their health checks. */
+  /** Runs the containers' `post_start` hooks, and then their health checks. */
   check(containers: readonly Container[]): void {
     this.#hooks.watch(containers, (each) => this.#own.templateOfContainer(each)?.postStart);
     this.#health.watch(

@@ -10,11 +10,13 @@ import { containersByName } from "./pod.ts";
 import type { Container } from "./runtime/index.ts";
 import { containerNameOf } from "./task-record.ts";
 
-/** What is to be expected of a container's network. */
+/**
+ * The ports that a new container is expected to listen on, derived from the tasks that it replaces.
+ */
 export type Expectation = {
-  /** It runs before the others of its pod, and serves nobody. */
+  /** Whether it is an init container, which serves no requests. */
   readonly isInit: boolean;
-  /** The TCP ports of the tasks whose place it takes. */
+  /** The TCP ports that its predecessors listen on. */
   readonly ports: readonly number[];
 };
 
@@ -34,7 +36,7 @@ export function expectationOf(
   };
 }
 
-/** Other slots count too: where an update stops first, they are all that is left to go by. */
+/** Tasks in other slots count too: in a stop-first update, they are the only predecessors left. */
 function isSuccessor(task: Task, other: Task): boolean {
   if (other.service !== task.service || other.id === task.id || task.run !== undefined)
     return false;

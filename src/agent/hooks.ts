@@ -1,3 +1,5 @@
+// Runs Compose lifecycle hooks (`post_start`, `pre_stop`) inside a container.
+
 import { type Clock, messageOf, raceAbort, withTimeout } from "../lib/index.ts";
 import { formatHook } from "../model/reasons/failure.ts";
 import type { FailureDetails, TaskFailure } from "../model/reasons/schemas.ts";
@@ -24,7 +26,7 @@ class HookExitError extends Error {
   }
 }
 
-/** Runs one hook to its end. Rejects with a sentence where it fails, or takes too long. */
+/** Runs a hook to completion. Rejects if it fails or times out. */
 export async function runHook(
   { runtime, clock }: HookTools,
   containerId: string,
@@ -43,11 +45,11 @@ export async function runHook(
     if (outcome.kind !== "exited" || outcome.exitCode === 0) return;
     throw new HookExitError(outcome.exitCode, plain(output));
   };
-  // One that is given up takes a while to be killed, which no stop may wait for.
+  // Killing a cancelled hook takes time, and a stop must not wait for that.
   await withTimeout(clock, limits, (signal) => raceAbort(run(signal), signal));
 }
 
-/** Identifies a hook without its arguments, among which may be a password. */
+/** Identifies a hook without its arguments, which may contain a password. */
 export function hookDetails(
   hook: "post_start" | "pre_stop",
   index: number,
@@ -56,7 +58,7 @@ export function hookDetails(
   return { hook, hookNumber: index + 1, program: command[0]?.split(/\s/)[0] ?? "" };
 }
 
-/** The failure for an error of {@link runHook}. */
+/** Converts an error from {@link runHook} to a task failure. */
 export function hookFailure(hook: FailureDetails, error: unknown, message: string): TaskFailure {
   const exit = error instanceof HookExitError ? error : undefined;
   return {
@@ -67,7 +69,10 @@ export function hookFailure(hook: FailureDetails, error: unknown, message: strin
   };
 }
 
-/** Runs them in order, within one time for all. Tells what went wrong with the first that fails. */
+/**
+ * Runs `pre_stop` hooks in order under one shared timeout. Stops at the first failure and returns
+ * it.
+ */
 export async function runStopHooks(
   tools: HookTools,
   containerId: string,

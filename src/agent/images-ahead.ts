@@ -1,3 +1,5 @@
+// Prefetches the images of an update, so that they are present before running tasks are stopped.
+
 import {
   backoffMs,
   Cell,
@@ -28,20 +30,20 @@ const retryMaxMs = 60_000;
 export type ImagesAheadOptions = {
   readonly self: NodeId;
   readonly state: ReadableCell<ClusterState>;
-  /** How this node's tasks are. */
+  /** The statuses of this node's tasks. */
   readonly statuses: ReadableCell<readonly TaskStatus[]>;
   readonly runtime: Pick<ContainerRuntime, "ensureImage">;
   readonly clock: Clock;
   readonly logger: Logger;
 };
 
-/** Disposing it gives up what is under way. */
+/** A running prefetcher. Disposing it cancels its pulls. */
 export interface ImagesAhead extends Disposable {
-  /** Those that are wanted now, and how far they are. */
+  /** The images that are currently needed, with their pull status. */
   readonly images: ReadableCell<readonly ImageAhead[]>;
 }
 
-/** Fetches what an update needs here before it stops what serves, and says when that is there. */
+/** Pulls the images that pending updates need on this node and publishes their status. */
 export function startImagesAhead(options: ImagesAheadOptions): ImagesAhead {
   const { self, state, statuses } = options;
   const images = new Cell<readonly ImageAhead[]>([]);
@@ -67,7 +69,7 @@ export function startImagesAhead(options: ImagesAheadOptions): ImagesAhead {
         pull.ahead = { ...pull.ahead, ...ahead };
         publish();
       };
-      // Rejects only by the abort, which means that nobody needs the image any more.
+      // Rejects only when aborted, which means that the image is no longer needed.
       fetchImage(options, { image, slots, told, signal: pull.abort.signal }).catch(() => undefined);
     }
     publish();
@@ -105,8 +107,8 @@ async function fetchImage(
     } catch (error) {
       signal.throwIfAborted();
       const message = messageOf(error);
-      logger.warn({ image, message, retryInMs: pauseMs }, "image of an update not fetched");
-      // An engine that does not answer says nothing about the image.
+      logger.warn({ image, message, retryInMs: pauseMs }, "image prefetch failed");
+      // An unreachable engine does not count as a failure of the image.
       const isNodesFault = ["engine_unreachable", "stopped"].includes(codeOf(error) ?? "");
       if (!isNodesFault) failures += 1;
       told({ image, isThere: false, failures, ...startFailureOf(error) });

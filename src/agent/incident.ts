@@ -1,7 +1,7 @@
 import type { TaskId } from "../lib/index.ts";
 import type { TaskFailure } from "../model/reasons/schemas.ts";
 
-/** What has happened to a task that its status does not show. */
+/** A task event that does not show in the task's status. */
 export type Incident = {
   readonly taskId: TaskId;
   readonly reason: "HookFailed" | "OOMKilled";

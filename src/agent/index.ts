@@ -1,6 +1,6 @@
 /**
- * Makes this node match: compares its agreed tasks with its containers, starts, restarts,
- * checks and stops them, and says how they are. Works without the rest of the cluster.
+ * The agent reconciles this node's containers with its assigned tasks: it starts, restarts,
+ * health-checks and stops them, and reports their status. It works without the rest of the cluster.
  */
 export type { Agent, AgentOptions } from "./agent.ts";
 export { startAgent } from "./agent-loop.ts";

@@ -1,24 +1,26 @@
+// Captures the last log lines of failed containers for their task status.
+
 import { type Clock, withTimeout } from "../lib/index.ts";
 import type { Container, ContainerRuntime } from "./runtime/index.ts";
 
-/** What a program that gives up has to say stands at the end, and is short. */
+/** A fatal error is usually short and at the end of the output. */
 const maxLines = 3;
 const maxLength = 300;
-/** A pass of the agent waits for it: an engine that is slow to tell is not asked again. */
+/** The read blocks an agent pass, so it is not retried if the engine is slow. */
 const timeoutMs = 1_000;
 
-/** One container may end more than once. */
+/** The output of one exit. A container can exit more than once. */
 type Ending = { readonly finishedAtMs: number; readonly text: string };
 
 /**
- * What containers that failed printed last. Each is removed with its task, and what it printed with
- * it, though it may be all that tells why an update fails.
+ * Caches the last output of failed containers. Logs are deleted with their task, yet they may be
+ * the only explanation of a failed update.
  */
 export class LastOutput {
   readonly #runtime: Pick<ContainerRuntime, "logs">;
   readonly #clock: Clock;
   #known: ReadonlyMap<string, Ending> = new Map();
-  /** The time of the last line that was read: a container that is started again keeps its output. */
+  /** The timestamp of the last line read. A restarted container keeps its earlier logs. */
   readonly #readUntilMs = new Map<string, number>();
 
   constructor({
@@ -32,12 +34,12 @@ export class LastOutput {
     this.#clock = clock;
   }
 
-  /** Empty where nothing was printed, or is known. */
+  /** Returns an empty string if there was no output or it is unknown. */
   of(containerId: string): string {
     return this.#known.get(containerId)?.text ?? "";
   }
 
-  /** Reads that of the containers that have failed since the last call; never rejects. */
+  /** Reads the output of containers that have failed since the last call. Never rejects. */
   async read(containers: readonly Container[], signal: AbortSignal): Promise<void> {
     for (const id of this.#readUntilMs.keys())
       if (!containers.some((each) => each.id === id)) this.#readUntilMs.delete(id);
@@ -68,13 +70,13 @@ export class LastOutput {
         this.#readUntilMs.set(containerId, timeMs);
       }
     };
-    // Some engines keep no output, and the container may be gone by now.
+    // Some engines keep no logs, and the container may already be removed.
     await withTimeout(this.#clock, { timeoutMs, signal }, read).catch(() => undefined);
     return plain(lines.join(" ")).slice(-maxLength);
   }
 }
 
-/** It is shown in terminals, where colours and control characters would do something. */
+/** Strips ANSI escapes and control characters, so that the text is safe to show in a terminal. */
 export function plain(text: string): string {
   const colours = /\p{Cc}\[[\d;?]*[A-Za-z]/gu;
   return text

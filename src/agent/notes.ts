@@ -1,7 +1,7 @@
 import type { Container } from "./runtime/index.ts";
 import { restartsOf } from "./task-record.ts";
 
-/** A number for each life of a container, which the next daemon of this machine finds again. */
+/** Stores one counter per container run, across daemon restarts. */
 export interface Notes {
   get(life: string): number | undefined;
   set(life: string, value: number): unknown;
@@ -9,12 +9,12 @@ export interface Notes {
   keys(): Iterable<string>;
 }
 
-/** Names the time from one start of a container to the next. */
+/** Returns the key of a container's current run, which lasts from one start to the next. */
 export function lifeOf(container: Pick<Container, "id" | "labels">): string {
   return `${container.id}/${restartsOf(container)}`;
 }
 
-/** Forgets what is about none of these. */
+/** Deletes all counters except those for the current runs of these containers. */
 export function keepNotesOf(notes: Notes, containers: readonly Container[]): void {
   const noted = [...notes.keys()];
   if (noted.length === 0) return;

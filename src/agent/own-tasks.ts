@@ -7,12 +7,12 @@ import { containersByName, healthTargetsOf } from "./pod.ts";
 import type { Container } from "./runtime/index.ts";
 import { containerNameOf } from "./task-record.ts";
 
-/** The tasks of this node as the agent's last pass found them, and what they are made of. */
+/** A snapshot of this node's tasks and their templates, as of the agent's last pass. */
 export class OwnTasks {
   readonly #self: NodeId;
   readonly #state: ReadableCell<ClusterState>;
   #tasks: readonly Task[] = [];
-  /** By which they run: of a service that was removed nothing else says how its tasks stop. */
+  /** Cached, because once a service is removed the state no longer says how to stop its tasks. */
   #templates: ReadonlyMap<TaskId, TaskTemplate | undefined> = new Map();
 
   constructor(self: NodeId, state: ReadableCell<ClusterState>) {
@@ -24,7 +24,7 @@ export class OwnTasks {
     return this.#tasks;
   }
 
-  /** Those that are agreed now, where they are others. */
+  /** Returns the currently assigned tasks if they differ from the snapshot. */
   changed(): readonly Task[] | undefined {
     const now = [...this.#state.get().tasks.values()].filter(({ nodeId }) => nodeId === this.#self);
     const isSame =

@@ -1,3 +1,6 @@
+// The agent's pure planner: compares a node's tasks with its containers and returns start and stop
+// actions.
+
 import type { TaskId } from "../lib/index.ts";
 import {
   containersOf,
@@ -29,75 +32,80 @@ import {
   volumeOwnerOf,
 } from "./task-record.ts";
 
-/** Where the template is not known: for requests to end, and for a container to stop. */
+/** The drain time and stop grace period of a task whose template is unknown. */
 const unknownGraceMs = 10_000;
 
 export type NodePlanInput = {
-  /** This node's tasks, as agreed. */
+  /** The tasks assigned to this node. */
   readonly tasks: readonly Task[];
   readonly templateOf: (task: Task) => TaskTemplate | undefined;
-  /** All that exist on this node, running or not. */
+  /** All of this node's containers, running or not. */
   readonly containers: readonly Container[];
   readonly records: ReadonlyMap<TaskId, TaskRecord>;
-  /** Undefined for a container that is not checked. */
+  /** Returns undefined for a container without a health check. */
   readonly healthOf: (containerId: string) => ContainerHealth | undefined;
-  /** What a container that failed printed last; empty where nothing is known. */
+  /** Returns the last output of a failed container, or an empty string. */
   readonly lastOutputOf?: (containerId: string) => string;
-  /** Whether no request can reach the task any more, and those under way have ended. */
+  /** Whether the task receives no new requests and its in-flight requests have finished. */
   readonly isDrained: (task: Task) => boolean;
-  /** Whether another node may run the task by now: then it must not run here. */
+  /** Whether the task must not run here, because another node may be running it. */
   readonly isFencedOff?: (task: Task) => boolean;
-  /** Tasks with an action under way: what is seen of them is not to be trusted. */
+  /** Tasks with an action in flight. The listing of their containers may be stale. */
   readonly busy: ReadonlySet<TaskId>;
   /** Wall clock, ms. */
   readonly now: number;
-  /** For pauses: the wall clock may be set back, and nothing must wait for it to catch up. */
+  /** Monotonic time for delays, which must not grow when the wall clock is set back. */
   readonly monotonicMs: number;
 };
 
-/** At most one per task. */
+/** A planned action. A plan has at most one per task. */
 export type NodeAction =
-  /** Gets the images, removes the remains of earlier attempts, then runs the container. */
+  /** Pulls the images, removes leftovers of earlier attempts, then runs the container. */
   | {
       readonly kind: "start";
       readonly taskId: TaskId;
       readonly task: Task;
-      /** Of the task. */
+      /** The template of the whole task. */
       readonly template: TaskTemplate;
       readonly container: TaskContainer;
       readonly networkOf: string | undefined;
       readonly volumesFrom: ContainerRequest["volumesFrom"];
-      /** The first container of a pod waits for the images of all. */
+      /** The first container of a pod waits for the images of the whole pod. */
       readonly images: readonly string[];
       readonly restarts: number;
-      /** Its container from before, which has ended and is started again. */
+      /** The id of an exited container to restart instead of creating one. */
       readonly again: string | undefined;
       readonly remains: readonly string[];
     }
-  /** Stops them where they run, then removes them unless they are kept. */
+  /** Stops the running containers, then removes all that are not marked as kept. */
   | { readonly kind: "stop"; readonly taskId: TaskId; readonly containers: readonly StopOrder[] };
 
-/** How one container is stopped. */
+/** Describes how to stop one container. */
 export type StopOrder = {
   readonly id: string;
-  /** One that does not is only removed: should it come up meanwhile, it is to be drained first. */
+  /**
+   * If false, the container is only removed. One that starts in the meantime must be drained first.
+   */
   readonly isRunning: boolean;
   readonly graceMs: number;
-  /** To be run in it first. */
+  /** The `pre_stop` hooks. */
   readonly hooks?: readonly HookSpec[];
   readonly stopSignal: string | undefined;
-  /** What it printed is read still, until its task goes. */
+  /**
+   * Whether to keep the stopped container, so that its logs stay readable until the task is
+   * removed.
+   */
   readonly isKept: boolean;
-  /** It is stopped after the others, whose network it has. */
+  /** Whether to stop it after the other containers, which share its network namespace. */
   readonly isLast: boolean;
-  /** Who finds its volumes again that nobody named. */
+  /** The key under which a successor finds its anonymous volumes. */
   readonly volumeOwner: string | undefined;
 };
 
 export type NodePlan = {
   readonly actions: readonly NodeAction[];
   readonly records: ReadonlyMap<TaskId, TaskRecord>;
-  /** When to plan again though nothing has changed, monotonic, ms. */
+  /** Monotonic time at which to plan again even if nothing changes. */
   readonly nextWakeMs?: number;
 };
 
@@ -108,8 +116,8 @@ type TaskPlan = {
 };
 
 /**
- * Compares what this node should run with what it does run. Containers are as they were
- * listed for this pass, never remembered: somebody may have removed one by hand.
+ * Compares the desired tasks with the actual containers. Every pass needs a fresh listing, because
+ * containers can be removed outside Skein.
  */
 export function planNode(input: NodePlanInput): NodePlan {
   const containers = byTask(input.containers);
@@ -125,7 +133,7 @@ export function planNode(input: NodePlanInput): NodePlan {
   }
   const known = new Set(tasks.map(({ id }) => id));
   for (const [taskId, unknown] of containers) {
-    // Nobody routes to a task that is not agreed, so there is nothing to wait for.
+    // No proxy routes to a task that is not in the cluster state, so orphans need no draining.
     if (known.has(taskId) || input.busy.has(taskId)) continue;
     actions.push(stopAll({ id: taskId }, unknown, undefined));
   }
@@ -141,13 +149,13 @@ function planTask(input: NodePlanInput, task: Task, containers: readonly Contain
   const record = known ?? adoptedRecord(containers);
   const template = input.templateOf(task);
   if (template === undefined) {
-    const message = "The template of this task is not known.";
+    const message = "The task's template is missing from the cluster state.";
     return { record: { ...record, failure: { reason: "start_failed", message, details: {} } } };
   }
   return planRunning(input, { task, template }, record, containers);
 }
 
-/** Nobody waits for its requests: what matters is that it has stopped in time. */
+/** Stops a fenced task without draining, because it must be down before the lease expires. */
 function planFencedOff(
   input: NodePlanInput,
   task: Task,
@@ -160,7 +168,7 @@ function planFencedOff(
   }
   const record = known ?? adoptedRecord(containers);
   if (running.length === 0) return { record: recordFencedOff(record) };
-  // It may have its place back, and then everything that it had.
+  // Keep the containers: if the lease is renewed, the task resumes with its data.
   const isKept = () => task.desired === "running";
   return { record, action: stopAll(task, running, input.templateOf(task), { isKept }) };
 }
@@ -172,7 +180,7 @@ function planStopped(
   containers: readonly Container[],
 ): TaskPlan {
   if (containers.length === 0) {
-    // That it failed is still reported: the leader counts failures.
+    // Keep reporting a final phase, because the leader counts failures.
     return { record: known?.final === undefined ? undefined : known };
   }
   const before = known ?? adoptedRecord(containers);
@@ -188,7 +196,7 @@ function planStopped(
     : { record, wakeAtMs: stopAtMs };
 }
 
-/** A job's task that has ended: what is left of its container stays, people read its logs. */
+/** Plans a finished job task. Its containers are stopped, but kept for their logs. */
 function planEnded(
   input: NodePlanInput,
   task: Task,
@@ -218,13 +226,13 @@ function planRunning(
   const others = containers.filter((each) => !current.has(each));
   const ended = others.filter((each) => !isRunning(each) || before.ended?.has(each.id) === true);
   const record = { ...observed, ended: new Set(ended.map(({ id }) => id)) };
-  // The start that a daemon before this one had asked for may be done only now: that one stays.
+  // A start requested by the previous daemon may have completed only now. Keep that container.
   const revived = new Set(record.final === undefined ? ended.filter(isRunning) : []);
   const overdue = others.filter((each) => isRunning(each) && !revived.has(each));
   if (record.final === "failed" && isLeftAsItEnded(task, template)) return { record };
   if (overdue.length > 0) {
-    // What is to start again does so with all that it has written, and what is left of a task that
-    // has ended stays until the task goes: people read its logs. What made one sick goes with it.
+    // Keep containers that will restart, for their writable layer, and those of a finished task,
+    // for their logs. Remove unhealthy ones, since their files may be the cause.
     const isKept = ({ id }: Container) =>
       record.final !== "failed" && input.healthOf(id)?.health !== "unhealthy";
     return { record, action: stopAll(task, overdue, template, { isKept }) };
@@ -272,7 +280,7 @@ function startOf(
   };
 }
 
-/** Of each name the container that ran last. */
+/** Returns the most recently run container of each name. */
 function endedByName(containers: readonly Container[]): ReadonlyMap<string, Container> {
   const ended = containers
     .filter(({ state }) => state.kind !== "created")
@@ -280,7 +288,7 @@ function endedByName(containers: readonly Container[]): ReadonlyMap<string, Cont
   return new Map(ended.map((each) => [containerNameOf(each), each]));
 }
 
-/** Notes what happened to the task's present containers since the last pass. */
+/** Updates the task's record with the starts and exits since the last pass. */
 function observe(
   input: NodePlanInput,
   { task, template }: Wanted,
@@ -304,25 +312,29 @@ function observe(
     const atMs = found?.state.kind === "exited" ? found.state.finishedAtMs : input.now;
     if (end !== undefined) ends.push({ end, atMs });
   }
-  // The containers of a pod share their fate: the first that ended is the end of all.
+  // The first container of a pod to terminate ends the whole pod.
   const [first] = ends.toSorted((a, b) => a.atMs - b.atMs);
   if (first === undefined) return record;
   const { end } = first;
-  // Of a service that is never to be started again it ends the task; a job's work is still to do.
+  // An interruption ends a service task that has no restart policy. A job still has work to do, so
+  // it restarts.
   const goesOn = task.run !== undefined || template.restart.condition !== "none";
   return end.cause === "interrupted" && goesOn
     ? recordInterrupted(record, end)
     : recordEnd(record, template, end, input.monotonicMs);
 }
 
-/** The end of a container that ought to be there, as later ones are or as it was seen. */
+/**
+ * Returns a termination if a missing container should exist: it was seen running, or later
+ * containers exist.
+ */
 function endOfAbsent(
   { now }: NodePlanInput,
   record: TaskRecord,
   { name, role }: TaskContainer,
   isMissed: boolean,
 ): ContainerEnd | undefined {
-  // What has run to its end may go.
+  // A completed init container may be removed.
   if (role === "init") return undefined;
   const wasSeen = role === "main" && record.runningId !== undefined;
   return isMissed || wasSeen ? endOfMissing(record, name, now) : undefined;
@@ -340,8 +352,8 @@ function endOfPresent(
   }
   const health = healthOf(id);
   const { healthCheck, restart } = container.template;
-  // The check of an image knows nothing of another command, as in `skein run -it db sh`: it ends
-  // nothing that would not be started again.
+  // The image's health check does not apply to an overridden command, as in `skein run -it db sh`.
+  // It therefore never stops a container that would not be restarted.
   const isKept =
     healthCheck === undefined ? restart.condition === "none" : healthCheck.keepUnhealthy === true;
   if (health?.health !== "unhealthy" || (isKept && !health.isForGood)) return undefined;

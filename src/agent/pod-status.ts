@@ -1,3 +1,5 @@
+// Derives a pod's status and health from its containers.
+
 import { containersOf, type TaskContainer, type TaskTemplate } from "../model/spec/index.ts";
 import type { ContainerStatus, TaskHealth } from "../model/state/index.ts";
 import type { ContainerHealth } from "./health/health.ts";
@@ -7,7 +9,7 @@ import { newTaskRecord, type TaskRecord } from "./task-record.ts";
 
 type HealthOf = (containerId: string) => ContainerHealth | undefined;
 
-/** The containers of a pod, in the order in which they start. */
+/** Returns the statuses of a pod's containers in start order. */
 export function containerStatuses(
   template: TaskTemplate,
   record: TaskRecord | undefined,
@@ -36,7 +38,7 @@ function statusOf(
   return { ...known, state: "running", health, containerId: id };
 }
 
-/** Whether all that run as long as the pod does have been started, and none has failed. */
+/** Whether all non-init containers have started and none has failed. */
 export function isPodUp(containers: readonly ContainerStatus[]): boolean {
   return containers.every(
     ({ role, state }) =>
@@ -44,7 +46,7 @@ export function isPodUp(containers: readonly ContainerStatus[]): boolean {
   );
 }
 
-/** A pod is healthy when all of its containers are that have a check. */
+/** A pod is healthy when all its containers that have a health check are healthy. */
 export function healthOfPod(containers: readonly ContainerStatus[]): TaskHealth {
   const all = new Set(containers.map(({ health }) => health));
   const worst = (["unhealthy", "starting", "healthy"] as const).find((each) => all.has(each));

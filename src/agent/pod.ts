@@ -1,3 +1,5 @@
+// Determines the start order and health check targets of a task's containers.
+
 import {
   containersOf,
   type HealthCheckSpec,
@@ -14,8 +16,8 @@ import { containerNameOf, restartsOf, type TaskRecord } from "./task-record.ts";
 type Present = ReadonlyMap<string, Container>;
 
 /**
- * The containers of a task that came with its present start, by name. One that was created
- * and never ran is none of them: the daemon died in between, it is what remains of a start.
+ * Returns the containers of the task's current attempt, by name. Containers that were created but
+ * never started are excluded: they are leftovers of a daemon crash.
  */
 export function presentContainers(
   { history }: TaskRecord,
@@ -29,12 +31,12 @@ export function presentContainers(
   return present;
 }
 
-/** What a task consists of, by the names that its containers are labelled with. */
+/** Indexes a template's containers by the name in their labels. */
 export function containersByName(template: TaskTemplate): ReadonlyMap<string, TaskContainer> {
   return new Map(containersOf(template).map((each) => [each.name, each]));
 }
 
-/** Whether a container that stands still has done all that it was there for. */
+/** Whether an exited init container or sidecar has completed and needs no restart. */
 export function isDone(
   { role, template }: Pick<TaskContainer, "role" | "template">,
   { exitCode, isInterrupted }: Extract<Container["state"], { readonly kind: "exited" }>,
@@ -43,15 +45,18 @@ export function isDone(
   return role === "init" || template.restart.condition !== "any";
 }
 
-/** The next container to start, in the order of the pod; undefined when all have been started. */
+/** Returns the next container in start order, or undefined if all have started. */
 export function nextContainer(template: TaskTemplate, present: Present): TaskContainer | undefined {
   const all = containersOf(template);
   const last = all.findLastIndex(({ name }) => present.has(name));
-  // What has run to its end before others started may have been removed since.
+  // An init container may have been removed after later containers started.
   return all.find(({ name, role }, i) => !present.has(name) && (role !== "init" || i > last));
 }
 
-/** Whether all that comes before a container in its pod is as far as it has to be. */
+/**
+ * Whether the init containers have finished and the container's dependencies in the pod are
+ * healthy.
+ */
 export function mayStart(
   { healthOf }: { readonly healthOf: (containerId: string) => ContainerHealth | undefined },
   template: TaskTemplate,
@@ -73,11 +78,11 @@ export function mayStart(
   });
 }
 
-/** How a service is reached. */
+/** The parts of a service spec that determine how traffic reaches it. */
 export type Access = Pick<ServiceSpec, "ports" | "ingress" | "autoscale">;
 
 /**
- * What is to be found out of a task's containers. The ports of a pod are those of its main
+ * Returns the health check targets of a task's containers. A pod's ports belong to its main
  * container.
  */
 export function healthTargetsOf(
@@ -92,7 +97,7 @@ export function healthTargetsOf(
     const container = known.get(containerNameOf(each));
     if (container === undefined || container.role === "init" || each.state.kind !== "running")
       return [];
-    // It would fail each check, and be killed for it.
+    // A paused container would fail every check and be killed.
     if (each.state.isPaused) return [];
     const { healthCheck: spec } = container.template;
     const { id: containerId, imageHealth } = each;
@@ -116,15 +121,15 @@ export function healthTargetsOf(
   });
 }
 
-/** The ports of a task to which requests from outside are sent. */
+/** Returns the task's TCP ports that receive external traffic. */
 function servedPorts({ hostPorts }: TaskTemplate, { ports, ingress }: Access): ReadonlySet<number> {
   const published = [...ports, ...hostPorts].filter(({ protocol }) => protocol === "tcp");
   return new Set([...published.map(({ target }) => target), ...ingress.map(({ port }) => port)]);
 }
 
 /**
- * The name by which a check asks for an application: what a visitor would, as many refuse names
- * that they do not know. `localhost` is known to most.
+ * Chooses the Host header of an HTTP check. Many applications reject unknown hosts, so an ingress
+ * host is preferred. The fallback, `localhost`, is accepted by most.
  */
 function hostOf({ test }: HealthCheckSpec, ingress: Access["ingress"]): string {
   if (test.kind !== "http") return "localhost";

@@ -1,3 +1,5 @@
+// Builds the task statuses that a node gossips, from its containers and task records.
+
 import type { TaskId } from "../lib/index.ts";
 import { truncateTexts } from "../model/reasons/failure.ts";
 import { decodeStoredFailure } from "../model/reasons/legacy/state.ts";
@@ -25,13 +27,13 @@ import {
   type TaskRecord,
 } from "./task-record.ts";
 
-/** What this node is doing about a task at this moment. */
+/** The stage of a task's in-flight action. */
 export type Activity = "preparing" | "starting" | "stopping";
 
 export type ReportInput = {
   readonly tasks: readonly Task[];
   readonly containers: readonly Container[];
-  /** Whether something was done to the task while its containers were listed. */
+  /** Whether the task had an action in flight while containers were listed. */
   readonly isChanging: (taskId: TaskId) => boolean;
   readonly records: ReadonlyMap<TaskId, TaskRecord>;
   readonly activityOf: (taskId: TaskId) => Activity | undefined;
@@ -39,19 +41,19 @@ export type ReportInput = {
   readonly throttledPercentOf?: (containerId: string) => number;
   readonly networkOf: (taskId: TaskId) => TaskNetwork | undefined;
   readonly templateOf: (task: Task) => TaskTemplate | undefined;
-  /** What was reported last. */
+  /** The previously reported statuses. */
   readonly previous: readonly TaskStatus[];
   /** Wall clock, ms. */
   readonly now: number;
-  /** Of the clock that never goes back, by which pauses are kept. */
+  /** Monotonic time, on which restart delays are based. */
   readonly monotonicMs: number;
 };
 
 const maxMessageLength = 1_000;
 
 /**
- * What this node says of its tasks, and of containers whose task it does not know. Of one
- * task `(restarts, phase)` never goes back.
+ * Returns the statuses of this node's tasks and of running orphan containers. For each task,
+ * `(restarts, phase)` never decreases.
  */
 export function reportTasks(input: ReportInput): readonly TaskStatus[] {
   const previous = new Map(input.previous.map((status) => [status.taskId, status]));
@@ -89,7 +91,8 @@ function statusOfTask(
   const isPod = template?.pod !== undefined;
   const parts = isPod ? containerStatuses(template, record, containers, input.healthOf) : [];
   const pod = isPod ? { containers: parts } : {};
-  // Of one that has ended: what still runs of it, and may still write where its successor will.
+  // A finished task reports a container that still runs, since it may write to its successor's
+  // volumes.
   const rest = running === undefined ? {} : { containerId: running.id };
   if (task.result !== undefined) {
     return { ...statusOfEnded(input, task, record, task.result), ...rest, ...pod };
@@ -139,10 +142,10 @@ function statusOfRunning(
 ): TaskStatus {
   const { state } = container;
   const pause = pauseOf(input, container);
-  // As good as not there yet. Unhealthy would be a fault, and count against its version.
+  // Report a paused container as starting. Unhealthy would count as a failure of its revision.
   const health = pause === undefined || phase === "stopping" ? healthSeen : "starting";
   const probe = input.healthOf(container.id);
-  // Before its first start that serves nothing else tells why it has no requests yet.
+  // Without an earlier failure, only the probe result explains why a starting task gets no traffic.
   const isTelling =
     health === "unhealthy" || (health === "starting" && record?.failure === undefined);
   const current = isTelling
@@ -158,7 +161,7 @@ function statusOfRunning(
     containerId: container.id,
     endpoints: container.endpoints,
     hostPorts: container.hostPorts,
-    // Of the container before.
+    // The exit code of the previous run.
     ...(record?.exitCode === undefined ? {} : { exitCode: record.exitCode }),
     ...failureFields(pause ?? current ?? record?.failure),
     sinceMs:
@@ -198,7 +201,7 @@ function withNetwork({ networkOf }: ReportInput, status: TaskStatus): TaskStatus
   return network === undefined ? status : { ...status, network };
 }
 
-/** A task has its volumes also while it is down, and between two of its containers. */
+/** Keeps `holdsVolumes` set while the task is down or between containers. */
 function withVolumes(
   status: TaskStatus,
   containers: readonly Container[],
@@ -208,18 +211,18 @@ function withVolumes(
   return holdsVolumes ? { ...status, holdsVolumes } : status;
 }
 
-/** What to say where any container of the task is paused: it is to get no requests meanwhile. */
+/** Returns a failure if any of the task's containers is paused, so that it gets no traffic. */
 function pauseOf({ containers }: ReportInput, { taskId }: Container): TaskFailure | undefined {
   const paused = containers.find(
     (each) => each.taskId === taskId && each.state.kind === "running" && each.state.isPaused,
   );
   if (paused === undefined) return undefined;
   const name = engineNameOf(paused.labels);
-  const message = `paused by somebody, and left alone; it serves again after: docker unpause ${name}`;
+  const message = `paused by somebody outside Skein; to resume it, run: docker unpause ${name}`;
   return { reason: "paused", message, details: { engineName: name } };
 }
 
-/** Since when it is as it is: it serves no sooner than its first probe that passed. */
+/** Returns the later of the container's start and its first successful probe. */
 function upSinceMs(
   { healthOf }: ReportInput,
   { id }: Container,
@@ -228,7 +231,7 @@ function upSinceMs(
   return Math.max(startedAtMs, healthOf(id)?.healthySinceMs ?? 0);
 }
 
-/** The main container of a pod, once all of the pod's are as they should be. */
+/** Returns a pod's main container once the whole pod is up. */
 function runningMain(
   parts: readonly ContainerStatus[],
   containers: readonly Container[],
@@ -237,7 +240,7 @@ function runningMain(
   return isPodUp(parts) ? containers.find(({ id }) => id === main?.containerId) : undefined;
 }
 
-/** Since when all of a pod is as it should be. */
+/** Returns the time at which the last of a pod's containers came up. */
 function completeSinceMs(
   input: ReportInput,
   parts: readonly ContainerStatus[],
@@ -252,7 +255,9 @@ function completeSinceMs(
   );
 }
 
-/** The agreed result counts, also when this node has forgotten how the task ended. */
+/**
+ * Builds the status from the committed result, which applies even if this node has lost its record.
+ */
 function statusOfEnded(
   input: ReportInput,
   task: Task,
@@ -298,7 +303,7 @@ function failureFields(failure: TaskFailure | undefined) {
   return failure === undefined ? { message: "" } : truncateTexts(failure, maxMessageLength);
 }
 
-/** What is perhaps no fault of the task. */
+/** Returns the counts of failures that the task may not have caused. */
 function excusesOf(
   record: TaskRecord | undefined,
 ): Pick<TaskStatus, "interruptions" | "startFailures"> {
@@ -310,7 +315,7 @@ function excusesOf(
   };
 }
 
-/** Keeps the time of a phase that goes on, and holds back what would look like going back. */
+/** Keeps the timestamp of an unchanged phase, and prevents `(restarts, phase)` from decreasing. */
 function inOrder(next: TaskStatus, previous: TaskStatus | undefined): TaskStatus {
   if (previous === undefined) return next;
   const { restarts, phase } = previous;

@@ -1,30 +1,32 @@
+// Applies a task's restart policy, with exponential backoff and crash loop detection.
+
 import { backoffMs } from "../lib/index.ts";
 import type { TaskFailure } from "../model/reasons/schemas.ts";
 import type { TaskTemplate } from "../model/spec/index.ts";
 
-/** Below this a run counts as failed at once; a kill after it is not one of a row of kills. */
+/** A shorter run is a quick failure. A longer one resets the count of consecutive kills. */
 const quickRunMs = 10_000;
-/** After a run of this length (or of the policy's window) the back-off starts anew. */
+/** A run of this length resets the backoff, unless the policy has its own window. */
 const calmRunMs = 30_000;
-/** So many quick failures in a row are borne on one node; with the next it gives up. */
+/** Consecutive quick failures that a node tolerates. The next one fails the task. */
 const maxQuickFailures = 5;
-/** A container that ran at least this long was up when somebody killed it. */
+/** A killed container counts as having been up if it ran at least this long. */
 const upMs = 1_000;
-/** So many kills in a row are taken for accidents from outside; then they back off too. */
+/** Consecutive external kills that are restarted without backoff. */
 const maxFreeKills = 10;
 const backOffFirstMs = 1_000;
 const backOffMaxMs = 60_000;
 
-/** What has to be remembered of a task's earlier containers to decide about the next. */
+/** The counters from a task's earlier runs that the restart decision needs. */
 export type RestartHistory = {
-  /** How often it was started again; never goes back. */
+  /** The total number of restarts. Never decreases. */
   readonly restarts: number;
   readonly quickFailures: number;
   readonly backOffSteps: number;
   readonly killsInARow: number;
   /** Restarts that count against the policy's `maxAttempts`. */
   readonly attempts: number;
-  /** Restarts that were no fault of the program, nor of whoever runs it. */
+  /** Restarts caused by neither the application nor its operator. */
   readonly interruptions: number;
 };
 
@@ -37,28 +39,30 @@ export const newRestartHistory: RestartHistory = {
   interruptions: 0,
 };
 
-/** How a container, or the attempt to start one, came to its end. */
+/** Describes how a container, or an attempt to start one, terminated. */
 export type ContainerEnd = {
   /**
-   * `killed`: from outside, by a signal or by removing it; that is not the program's fault.
-   * `interrupted`: with the engine or the machine.
+   * `killed`: signalled or removed externally, through no fault of the application. `interrupted`:
+   * stopped with the engine or the host.
    */
   readonly cause: "exited" | "killed" | "interrupted" | "unhealthy" | "start_failed";
   readonly exitCode?: number;
-  /** A sentence for people. */
   readonly failure: TaskFailure;
-  /** How long it did its work. */
+  /** How long the container was working before it terminated. */
   readonly workedForMs: number;
 };
 
 export type RestartDecision =
   | { readonly kind: "restart"; readonly delayMs: number; readonly history: RestartHistory }
-  /** Final: it ended as it should, or its policy wants no restart, or this node gives up. */
+  /**
+   * Final: the task succeeded, its policy forbids a restart, or it has failed too often on this
+   * node.
+   */
   | { readonly kind: "completed" | "failed"; readonly history: RestartHistory };
 
 /**
- * Decides what follows the end of a task's container. The first restart comes at once, the
- * next ones after 1 s, 2 s, 4 s … up to a minute, until it has run calmly for a while.
+ * Decides whether and when to restart a terminated container. The first restart is immediate. Later
+ * ones wait 1 s, 2 s, 4 s and so on up to a minute, until a stable run resets the backoff.
  */
 export function decideRestart(
   policy: TaskTemplate["restart"],
@@ -82,7 +86,7 @@ export function decideRestart(
   const isQuick = end.workedForMs < quickRunMs && end.cause !== "killed";
   const quickFailures = isQuick ? before.quickFailures + 1 : before.quickFailures;
   if (quickFailures > maxQuickFailures) return { kind: "failed", history };
-  // What could not even be started is not helped by trying again in the same instant.
+  // Never retry a failed start immediately: it would fail the same way.
   const step =
     end.cause === "start_failed" ? Math.max(1, before.backOffSteps) : before.backOffSteps;
   return {
@@ -92,7 +96,10 @@ export function decideRestart(
   };
 }
 
-/** It fails, as nothing starts it again, and nobody is to take that for a fault of its own. */
+/**
+ * Records the interruption of a task that is not restarted, so that its failure is not held against
+ * it.
+ */
 function blameless(history: RestartHistory, { cause }: ContainerEnd): RestartHistory {
   if (cause !== "interrupted") return history;
   return { ...history, interruptions: history.interruptions + 1 };
@@ -110,9 +117,9 @@ function afterCalm(
     ...history,
     quickFailures: isQuick ? history.quickFailures : 0,
     backOffSteps: isCalm ? 0 : history.backOffSteps,
-    // Whoever keeps killing what works gets it back each time: that is no fault of its own.
+    // A working container is restarted after every external kill, since it is not at fault.
     killsInARow: isQuick ? history.killsInARow : 0,
-    // Without a window the attempts count for the task's whole life.
+    // Without a window, attempts accumulate over the task's lifetime.
     attempts: isCalm && policy.windowMs > 0 ? 0 : history.attempts,
   };
 }

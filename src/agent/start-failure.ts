@@ -1,10 +1,12 @@
+// Classifies errors from starting a container as task failures.
+
 import { CodedError, messageOf } from "../lib/index.ts";
 import { failureSchema, type TaskFailure } from "../model/reasons/schemas.ts";
 
 /** The kernel's text for ENOSPC, which the engine passes on in the error of any request. */
 const noSpace = /no space left on device/i;
 
-/** The failure for an error of the runtime or a prestart hook, with the reason that the error carries. */
+/** Converts an error from the runtime or a prestart hook, keeping its reason code. */
 export function startFailureOf(error: unknown): TaskFailure {
   const message = messageOf(error);
   const { reason = "start_failed", details = {} } = error instanceof CodedError ? error : {};

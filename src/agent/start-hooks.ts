@@ -1,3 +1,5 @@
+// Runs `post_start` hooks and keeps a container out of service until they succeed.
+
 import { codeOf, messageOf } from "../lib/index.ts";
 import { formatHook } from "../model/reasons/failure.ts";
 import type { FailureDetails } from "../model/reasons/schemas.ts";
@@ -8,23 +10,23 @@ import { keepNotesOf, lifeOf, type Notes } from "./notes.ts";
 import type { Container } from "./runtime/index.ts";
 
 const timeoutMs = 600_000;
-/** A hook ends with its container, whose own end is then what counts: that is heard of by then. */
+/**
+ * Delay before a hook failure is reported. If the container has exited, that is detected first and
+ * takes precedence.
+ */
 const doubtMs = 2_000;
-/** For an engine that does not answer. */
+/** Retry delay while the engine is unreachable. */
 const retryMs = 5_000;
 
 type StartHooksOptions = HookTools & {
-  /** How many of a container's hooks have ended well. */
+  /** The number of hooks that have succeeded, per container run. */
   readonly notes: Notes;
   readonly onChange: () => void;
 };
 
 type Attempt = { readonly stopping: AbortController; failure?: { readonly error: unknown } };
 
-/**
- * Runs the `post_start` hooks of containers, one after the other. One that was under way when a
- * daemon ended is run again by the next.
- */
+/** Runs each container's hooks sequentially. A hook interrupted by a daemon restart runs again. */
 export class StartHooks implements Disposable {
   readonly #options: StartHooksOptions;
   readonly #attempts = new Map<string, Attempt>();
@@ -34,7 +36,7 @@ export class StartHooks implements Disposable {
     this.#options = options;
   }
 
-  /** Undefined unless hooks kept the container from serving when it was last watched. */
+  /** Returns undefined unless a hook was running or had failed at the last `watch`. */
   healthOf(containerId: string): ContainerHealth | undefined {
     return this.#unready.get(containerId);
   }

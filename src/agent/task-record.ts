@@ -11,33 +11,35 @@ import {
 import { type Container, containerLabels } from "./runtime/index.ts";
 
 /**
- * What this node remembers of a task between two passes. It is lost with the daemon; the
- * number of restarts is then read from the container's labels.
+ * The agent's in-memory state for a task between passes. After a daemon restart, the restart count
+ * is recovered from container labels.
  */
 export type TaskRecord = {
   readonly history: RestartHistory;
-  /** The main container that was last known to run for it; it is missed when it is gone. */
+  /** The main container last seen running. Used to detect its removal. */
   readonly runningId?: string;
   readonly runningSinceMs?: number;
-  /** Not to be started before this, monotonic, ms. */
+  /** The earliest monotonic time of the next start. */
   readonly startAtMs: number;
-  /** What went wrong last. */
+  /** The most recent failure. */
   readonly failure?: TaskFailure;
-  /** How many starts have failed since the last one that did not. */
+  /** The number of consecutive failed starts. */
   readonly startFailures?: number;
   /** The last container was stopped without ever having been healthy. */
   readonly hasMissedStartDeadline?: true;
   readonly exitCode?: number;
   readonly final?: "completed" | "failed";
-  /** Containers that stood still when they were last seen, or have come up since by themselves. */
+  /**
+   * Containers that were seen stopped, including those that have since started without this agent.
+   */
   readonly ended?: ReadonlySet<string>;
-  /** When this node learnt that it should stop, monotonic, ms. */
+  /** Monotonic time at which this node learned that the task should stop. */
   readonly stoppingSinceMs?: number;
 };
 
 export const newTaskRecord: TaskRecord = { history: newRestartHistory, startAtMs: 0 };
 
-/** A record for a task of which only containers are known: from before the daemon started. */
+/** Creates the record of a task from containers that predate this daemon. */
 export function adoptedRecord(containers: readonly Container[]): TaskRecord {
   const restarts = Math.max(0, ...containers.map(restartsOf));
   return { ...newTaskRecord, history: { ...newRestartHistory, restarts } };
@@ -49,15 +51,15 @@ export function restartsOf({ labels }: Pick<Container, "labels">): number {
   return Number.isSafeInteger(restarts) && restarts >= 0 ? restarts : 0;
 }
 
-/** Its name in its pod; empty where the task has one container. */
+/** Returns the container's name in its pod, or an empty string for a single-container task. */
 export function containerNameOf({ labels }: Pick<Container, "labels">): string {
   return labels[containerLabels.container] ?? "";
 }
 
 /**
- * Whether a task that fails for good is left as it ended, and not replaced as such. What still runs
- * of it stops once the failure is agreed: for a daemon that restarts before that, a container that
- * ended well because it was told to would be a task that succeeded.
+ * Whether a permanently failed task is kept rather than replaced. Its other containers are stopped
+ * only once the failure is committed. Otherwise a restarted daemon could mistake their clean exit
+ * for the task's success.
  */
 export function isLeftAsItEnded(
   task: Pick<Task, "run">,
@@ -66,7 +68,7 @@ export function isLeftAsItEnded(
   return task.run !== undefined || template.restart.condition === "none";
 }
 
-/** Notes that the main container runs. */
+/** Records that the main container is running. */
 export function recordRunning(
   record: TaskRecord,
   { id, startedAtMs }: { readonly id: string; readonly startedAtMs: number },
@@ -77,7 +79,7 @@ export function recordRunning(
   return { ...rest, ...kept, runningId: id, runningSinceMs: startedAtMs };
 }
 
-/** Notes an end and what follows from it by the template's restart policy. */
+/** Records a termination and applies the template's restart policy. */
 export function recordEnd(
   record: TaskRecord,
   template: TaskTemplate,
@@ -101,7 +103,7 @@ export function recordEnd(
   return { ...(decision.kind === "completed" ? succeeded : next), final: decision.kind };
 }
 
-/** From the second successful exit in a row, the failure says how long the run took. */
+/** Adds the run's duration to the failure, from the second consecutive successful exit on. */
 function withRepetition(
   before: TaskRecord,
   { exitCode, failure, workedForMs }: ContainerEnd,
@@ -116,17 +118,20 @@ export function hasStartGrace(record: TaskRecord | undefined, health: ContainerH
 }
 
 /**
- * Notes that the container was stopped because another node may run the task by now. Its
- * next start, should it come, is one more restart, as a status never goes back.
+ * Records that the container was stopped by fencing. A later start counts as a restart, because a
+ * status never goes backwards.
  */
 export function recordFencedOff(record: TaskRecord): TaskRecord {
   if (record.runningId === undefined) return record;
   const message =
-    "Stopped here: this node had lost the majority of the voters, so that another one could run it.";
+    "Stopped here: this node lost contact with the quorum, so another node may run the task.";
   return recordInterrupted(record, { failure: { reason: "fenced", message, details: {} } });
 }
 
-/** Notes an end that has nothing to do with the task: it goes on at once, and nothing is counted. */
+/**
+ * Records a termination that the task did not cause. It restarts immediately, without counting as
+ * an attempt.
+ */
 export function recordInterrupted(
   record: TaskRecord,
   { failure }: Pick<ContainerEnd, "failure">,
@@ -157,7 +162,7 @@ const endings = {
   exited: "exited",
 };
 
-/** How a container that stands still came to its end. */
+/** Describes the termination of an exited container. */
 export function endOfExited(
   record: TaskRecord,
   { name, role }: Pick<TaskContainer, "name" | "role">,
@@ -176,24 +181,24 @@ export function endOfExited(
       workedForMs,
     };
   }
-  // 137 and 143: SIGKILL and SIGTERM, which nobody sends to himself.
+  // 137 and 143 mean SIGKILL and SIGTERM, which a process does not normally send to itself.
   const isKilled = (exitCode === 137 || exitCode === 143) && !isOomKilled;
   const reason = isOomKilled ? "oom_killed" : isKilled ? "killed" : "exited";
   const detail = error === "" ? "" : `: ${error}`;
-  // Who kills a program from outside knows why.
+  // The output does not explain an external kill.
   const output = isKilled ? "" : lastOutput;
   const said = output && ` It printed last: "${output}".`;
   const message = `${containerText(name)} ${endings[reason]} (exit code ${exitCode})${detail}.${said}`;
   return {
     cause: isKilled ? "killed" : "exited",
-    // That a companion ends well is no success of the task.
+    // A sidecar's exit code 0 does not mean that the task succeeded.
     ...(role === "main" || exitCode !== 0 ? { exitCode } : {}),
     failure: { reason, message, details, ...(output && { output }) },
     workedForMs,
   };
 }
 
-/** The end of a container that ran and is not there any more. */
+/** Describes the termination of a running container that was removed. */
 export function endOfMissing(record: TaskRecord, name: string, now: number): ContainerEnd {
   return {
     cause: "killed",
@@ -206,7 +211,7 @@ export function endOfMissing(record: TaskRecord, name: string, now: number): Con
   };
 }
 
-/** The end of a container that is stopped because a probe or a hook failed. */
+/** Describes the termination of a container that is stopped because a probe or a hook failed. */
 export function endOfUnhealthy(name: string, health: ContainerHealth): ContainerEnd {
   const { reason, message, details, output } = health;
   const isHook = reason === "hook_failed";
@@ -219,14 +224,14 @@ export function endOfUnhealthy(name: string, health: ContainerHealth): Container
   return { cause: "unhealthy", failure, workedForMs: health.wasHealthyForMs };
 }
 
-/** The beginning of a sentence about a container. */
+/** Formats a container as the subject of a sentence. */
 export function containerText(name: string): string {
   return name === "" ? "The container" : `The container ${name}`;
 }
 
 /**
- * Whose data is in volumes that nobody named: who takes this place next finds it again. What a job
- * has written there goes with it.
+ * Returns the owner key of a container's anonymous volumes, by which the next task in the slot
+ * finds them. Jobs have none, so their anonymous volumes are deleted with them.
  */
 export function volumeOwnerOf(task: Task, name: string): string | undefined {
   if (task.run !== undefined) return undefined;

@@ -14,7 +14,7 @@ type Step = "pull" | "run" | "stop" | "remove";
 const [t1, t2] = [taskId("t1"), taskId("t2")];
 const main = { name: "", role: "main", template: template(), startsAfterHealthy: [] } as const;
 
-/** A runner whose engine notes what it is asked, takes its time, and fails with the given codes. */
+/** Creates a runner whose runtime records its calls, with the given delays and error codes. */
 function runnerOf(
   takesMs: Partial<Record<Step, number>> = {},
   fails: Partial<Record<Step, string>> = {},
@@ -98,7 +98,7 @@ function stop(...orders: readonly Partial<StopOrder>[]): NodeAction {
   return { kind: "stop", taskId: t1, containers: orders.map((each) => ({ ...usual, ...each })) };
 }
 
-t.test("a start gets its image, removes what remains, and hands on the volumes", async (t) => {
+t.test("start pulls the image, removes leftovers and passes on the volume owner", async (t) => {
   const { clock, perform, calls, outcomes } = runnerOf();
   const shared = {
     networkOf: "web",
@@ -118,7 +118,7 @@ t.test("a start gets its image, removes what remains, and hands on the volumes",
   t.equal(clock.sleepers, 0);
 });
 
-t.test("the start of a job's only container shares nothing", async (t) => {
+t.test("start of a single-container job passes no network, volumes or owner", async (t) => {
   for (const volumesFrom of [[], undefined]) {
     const { perform, calls, outcomes } = runnerOf();
     await perform(start({ task: task({ run: 1 }), remains: ["old"], volumesFrom }));
@@ -131,7 +131,7 @@ t.test("the start of a job's only container shares nothing", async (t) => {
 });
 
 t.test(
-  "a stop ends what runs and removes what is not kept, the network's owner last",
+  "stop removes the containers that are not kept, and stops the main container last",
   async (t) => {
     const { perform, calls } = runnerOf();
     await perform(
@@ -150,7 +150,7 @@ t.test(
   },
 );
 
-t.test("a task has one action at a time, and it is known how far that is", async (t) => {
+t.test("runs one action per task at a time and reports its activity", async (t) => {
   const { runner, perform, told } = runnerOf({ pull: 10, run: 10, stop: 10 });
   await perform(start());
   const seen = [runner.activityOf(t1)];
@@ -162,7 +162,7 @@ t.test("a task has one action at a time, and it is known how far that is", async
   t.strictSame(told, ["t1 started at 20"]);
 });
 
-t.test("one pull serves all who wait for it, also when the first gives up", async (t) => {
+t.test("concurrent starts share one pull, which survives the first one's cancellation", async (t) => {
   const { clock, runner, perform, told } = runnerOf({ pull: 100 });
   await perform(start(), 30);
   await perform(start({ taskId: t2 }), 30);
@@ -172,7 +172,7 @@ t.test("one pull serves all who wait for it, also when the first gives up", asyn
   t.strictSame(told, ["t1 ended at 60", "t2 started at 100", "t1 started at 200"]);
 });
 
-t.test("a stop goes on though its task is not wanted, and is waited for", async (t) => {
+t.test("a stop is not cancelled when its task is removed, and waitForIdle awaits it", async (t) => {
   const { clock, runner, perform } = runnerOf({ stop: 100 });
   await perform(stop({}));
   runner.keep([]);
@@ -181,7 +181,7 @@ t.test("a stop goes on though its task is not wanted, and is waited for", async 
   t.equal(await finishedAtMs, 100);
 });
 
-t.test("a runner that was stopped tells nothing more and begins nothing", async (t) => {
+t.test("an aborted runner reports no outcomes and starts no actions", async (t) => {
   const { clock, runner, perform, told, stopping } = runnerOf({ pull: 100 });
   await perform(start());
   stopping.abort();
@@ -195,14 +195,14 @@ for (const [step, action, end] of [
   ["run", start(), "start_failed at 120000"],
   ["stop", stop({}), "ended at 36000"],
 ] as const) {
-  t.test(`a ${step} that hangs is given up`, async (t) => {
+  t.test(`a hanging ${step} times out`, async (t) => {
     const { perform, told } = runnerOf({ [step]: 2_000_000 });
     await perform(action, 1_000_000);
     t.strictSame(told, [`t1 ${end}`]);
   });
 }
 
-t.test("a failure that is not the task's is followed by a rest, and not counted", async (t) => {
+t.test("a transient error delays the retry and does not fail the start", async (t) => {
   for (const [code, end] of [
     ["engine_failed", "start_failed at 0"],
     ["still_running", "ended at 0"],
@@ -215,7 +215,7 @@ t.test("a failure that is not the task's is followed by a rest, and not counted"
   }
 });
 
-t.test("an engine in trouble", async (t) => {
+t.test("a persistent engine error", async (t) => {
   async function troubledFor(ms: number) {
     const rig = runnerOf({}, { run: "engine_unreachable" });
     await rig.perform(start(), ms);
@@ -223,20 +223,20 @@ t.test("an engine in trouble", async (t) => {
     return { ...rig, next };
   }
 
-  t.test("fails a start after 15 s, and then has as long again", async (t) => {
+  t.test("fails the start after 15 s, then restarts the timer", async (t) => {
     t.equal(await (await troubledFor(14_999)).next(), "ended");
     const { runner, next } = await troubledFor(15_000);
     runner.keep([task()]);
     t.strictSame([await next(), await next()], ["start_failed", "ended"]);
   });
 
-  t.test("is forgotten with the task", async (t) => {
+  t.test("is forgotten when the task is removed", async (t) => {
     const { runner, next } = await troubledFor(15_000);
     runner.keep([]);
     t.equal(await next(), "ended");
   });
 
-  t.test("is forgotten once it has started the task", async (t) => {
+  t.test("is forgotten after a successful start", async (t) => {
     const { fails, next } = await troubledFor(15_000);
     delete fails.run;
     t.equal(await next(), "started");
@@ -245,7 +245,7 @@ t.test("an engine in trouble", async (t) => {
   });
 });
 
-t.test("each start, stop and failure is logged", async (t) => {
+t.test("logs every start, stop and failure", async (t) => {
   const { perform, logged } = runnerOf({}, { remove: "engine_failed" });
   for (const action of [start(), stop({ isKept: true }), stop({})]) await perform(action);
   t.strictSame(logged, ["container started", "container stopped", "action failed"]);

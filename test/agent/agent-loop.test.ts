@@ -20,8 +20,8 @@ const healthCheck: HealthCheckSpec = {
   startIntervalMs: 500,
 };
 
-t.test("what should run", async (t) => {
-  t.test("is started and reported, with its labels and name", async (t) => {
+t.test("a task that should run", async (t) => {
+  t.test("is started with its name and labels, and reported", async (t) => {
     await using rig = new Rig();
     const agent = await rig.start();
     t.equal(rig.machine.containers[0]?.request.name, "shop-web-1-t1");
@@ -39,7 +39,7 @@ t.test("what should run", async (t) => {
     });
   });
 
-  t.test("is started when the state names it, tasks of other nodes are not", async (t) => {
+  t.test("is started when assigned to this node, and not when assigned to another", async (t) => {
     await using rig = new Rig({ tasks: [] });
     await rig.start();
     rig.setTasks(task(), task({ id: taskId("t2"), nodeId: nodeId("n2") }));
@@ -47,7 +47,7 @@ t.test("what should run", async (t) => {
     t.equal(rig.running.length, 1);
   });
 
-  t.test("is started and stopped only when a restart of the daemon would know of it", async (t) => {
+  t.test("is started and stopped only after the state is persisted", async (t) => {
     await using rig = new Rig();
     rig.saved = Promise.withResolvers();
     await rig.start();
@@ -64,7 +64,7 @@ t.test("what should run", async (t) => {
     t.equal(rig.running.length, 0);
   });
 
-  t.test("is drained when it comes up while it is being removed", async (t) => {
+  t.test("is drained if its container starts while being removed", async (t) => {
     await using rig = new Rig({ tasks: [] });
     await rig.start();
     rig.saved = Promise.withResolvers();
@@ -84,21 +84,21 @@ t.test("what should run", async (t) => {
     t.equal(rig.running.length, 0);
   });
 
-  t.test("survives the agent, and the next one adopts it as it is", async (t) => {
+  t.test("keeps running without the agent, and is adopted by the next one", async (t) => {
     await using rig = new Rig();
     const first = await rig.start();
     rig.crash();
     await rig.clock.advance(100);
     const [before] = rig.running;
     await first[Symbol.asyncDispose]();
-    t.strictSame(rig.running, [before], "still runs");
+    t.strictSame(rig.running, [before], "still running");
     const second = await rig.start();
     await rig.clock.advance(20_000);
     t.strictSame(rig.running, [before]);
     t.match(only(second.statuses.get()), { containerId: before?.id, restarts: 1 });
   });
 
-  t.test("one slow start does not delay the others", async (t) => {
+  t.test("is not delayed by another task's slow start", async (t) => {
     const tasks = ["t1", "t2", "t3"].map((id, i) => task({ id: taskId(id), slot: i + 1 }));
     const startDelayMs = (request: { readonly taskId: TaskId }) =>
       request.taskId === "t1" ? 60_000 : 0;
@@ -111,12 +111,12 @@ t.test("what should run", async (t) => {
     );
     rig.machine.remove(rig.running[0]?.id ?? "");
     await rig.clock.advance(900);
-    t.equal(rig.running.length, 2, "and heals them meanwhile");
+    t.equal(rig.running.length, 2, "other tasks are restarted in the meantime");
     await rig.clock.advance(60_000);
     t.equal(rig.running.length, 3);
   });
 
-  t.test("at most four are started at a time", async (t) => {
+  t.test("waits while four others are starting", async (t) => {
     const tasks = Array.from({ length: 20 }, (_, i) => task({ id: taskId(`t${i}`), slot: i + 1 }));
     await using rig = new Rig({ tasks, machine: { startDelayMs: 1_000 } });
     await rig.start();
@@ -125,7 +125,7 @@ t.test("what should run", async (t) => {
     t.equal(rig.running.length, 20);
   });
 
-  t.test("is not started any more when it was stopped meanwhile", async (t) => {
+  t.test("has its start cancelled when it is stopped", async (t) => {
     await using rig = new Rig({ machine: { startDelayMs: 30_000 } });
     const agent = await rig.start();
     rig.setTasks(task({ desired: "stopped", stoppedAtIndex: 3 }));
@@ -134,13 +134,13 @@ t.test("what should run", async (t) => {
     t.strictSame(agent.statuses.get(), []);
   });
 
-  t.test("is not started any more either while the engine tells of nothing", async (t) => {
+  t.test("has its start cancelled even while the engine is unreachable", async (t) => {
     await using rig = new Rig({ machine: { startDelayMs: 1_500 } });
     await rig.start();
     await rig.clock.advance(500);
     rig.machine.isReachable = false;
     rig.setTasks(task({ desired: "stopped", stoppedAtIndex: 3 }));
-    // The pass fails, and again after pauses; the last one is longer than the outage.
+    // The pass fails and backs off. The last delay outlasts the outage.
     await rig.clock.advance(750);
     rig.machine.isReachable = true;
     await rig.clock.advance(300);
@@ -148,7 +148,7 @@ t.test("what should run", async (t) => {
   });
 });
 
-t.test("until the node has settled", async (t) => {
+t.test("before the node has caught up", async (t) => {
   t.test("containers are reported, but nothing is started or stopped", async (t) => {
     await using rig = new Rig({ isSettled: true });
     const first = await rig.start();
@@ -170,11 +170,11 @@ t.test("until the node has settled", async (t) => {
     t.strictSame(
       rig.running.map(({ labels }) => labels[containerLabels.taskId]),
       ["t2"],
-      "then the unknown one is stopped and the wanted one started",
+      "afterwards the orphan is stopped and the desired task is started",
     );
   });
 
-  t.test("a container that is unhealthy may get well: then nothing restarts it", async (t) => {
+  t.test("an unhealthy container that recovers is not restarted", async (t) => {
     await using rig = new Rig({ template: { healthCheck } });
     const first = await rig.start();
     await first[Symbol.asyncDispose]();
@@ -193,8 +193,8 @@ t.test("until the node has settled", async (t) => {
   });
 });
 
-t.test("what ends", async (t) => {
-  t.test("is started again at once, then after pauses that grow", async (t) => {
+t.test("container and engine failures", async (t) => {
+  t.test("a crashed container is restarted immediately, then with exponential backoff", async (t) => {
     await using rig = new Rig();
     const agent = await rig.start();
     const pauses: number[] = [];
@@ -211,11 +211,11 @@ t.test("what ends", async (t) => {
       others.map((ms) => Math.round(ms / 1_000)),
       [1, 2, 4],
     );
-    t.equal(rig.machine.containers.length, 1, "the remains are removed");
+    t.equal(rig.machine.containers.length, 1, "leftovers are removed");
     t.match(only(agent.statuses.get()).message, /exit code 1/);
   });
 
-  t.test("tells what it printed last, though its remains are removed", async (t) => {
+  t.test("the status keeps a crashed container's last output after the restart", async (t) => {
     await using rig = new Rig();
     const agent = await rig.start();
     const [container] = rig.running;
@@ -230,7 +230,7 @@ t.test("what ends", async (t) => {
     );
   });
 
-  t.test("that was killed by somebody says nothing of itself", async (t) => {
+  t.test("the status of an externally killed container has no output", async (t) => {
     await using rig = new Rig();
     const agent = await rig.start();
     rig.machine.print(rig.running[0]?.id ?? "", "stdout", "200 GET /");
@@ -239,7 +239,7 @@ t.test("what ends", async (t) => {
     t.notMatch(only(agent.statuses.get()).message, /GET/);
   });
 
-  t.test("starts its back-off anew after a calm run", async (t) => {
+  t.test("a stable run resets the backoff", async (t) => {
     await using rig = new Rig();
     await rig.start();
     for (let crash = 0; crash < 3; crash += 1) {
@@ -252,23 +252,23 @@ t.test("what ends", async (t) => {
     t.equal(rig.running.length, 1);
   });
 
-  t.test("is given up after six quick failures in a row", async (t) => {
+  t.test("six consecutive quick failures fail the task", async (t) => {
     const program: MemoryMachineOptions["program"] = (process) => process.exit(3);
     await using rig = new Rig({ machine: { program } });
     const agent = await rig.start();
     await rig.clock.advance(120_000);
     t.match(only(agent.statuses.get()), { phase: "failed", restarts: 5, exitCode: 3 });
-    t.equal(rig.machine.containers.length, 1, "its last container stays for its logs");
+    t.equal(rig.machine.containers.length, 1, "the last container is kept for its logs");
     rig.setTasks(task({ desired: "stopped", stoppedAtIndex: 9 }));
     await rig.clock.advance(100);
     t.equal(rig.machine.containers.length, 0);
-    t.equal(only(agent.statuses.get()).phase, "failed", "still told, for the leader counts it");
+    t.equal(only(agent.statuses.get()).phase, "failed", "still reported, because the leader counts failures");
     rig.setTasks();
     await rig.clock.advance(100);
     t.strictSame(agent.statuses.get(), []);
   });
 
-  t.test("[B2] and was removed or killed by hand is started again within a second", async (t) => {
+  t.test("[B2] a container that is removed or killed externally restarts within a second", async (t) => {
     await using rig = new Rig();
     const agent = await rig.start();
     for (let i = 0; i < 8; i += 1) {
@@ -281,7 +281,7 @@ t.test("what ends", async (t) => {
     t.match(only(agent.statuses.get()), { phase: "running", restarts: 8 });
   });
 
-  t.test("with success is completed where the policy says so", async (t) => {
+  t.test("exit code 0 completes the task unless the policy always restarts", async (t) => {
     for (const condition of ["on-failure", "none"] as const) {
       const restart = { condition, delayMs: 0, windowMs: 0 };
       await using rig = new Rig({ template: { restart } });
@@ -292,7 +292,7 @@ t.test("what ends", async (t) => {
     }
   });
 
-  t.test("for want of memory says so", async (t) => {
+  t.test("an OOM kill is reported as such", async (t) => {
     await using rig = new Rig();
     const agent = await rig.start();
     rig.machine.crash(rig.running[0]?.id ?? "", 137, { isOomKilled: true });
@@ -300,7 +300,7 @@ t.test("what ends", async (t) => {
     t.match(only(agent.statuses.get()).message, /more memory than its limit/);
   });
 
-  t.test("an image that nobody has is tried again with pauses, then given up", async (t) => {
+  t.test("a missing image is retried with backoff, then fails the task", async (t) => {
     await using rig = new Rig({ template: { image: "nowhere:1" } });
     rig.machine.missingImages.add("nowhere:1");
     const agent = await rig.start();
@@ -309,14 +309,14 @@ t.test("what ends", async (t) => {
     t.match(only(agent.statuses.get()), { phase: "failed", message: /nowhere:1/ });
   });
 
-  t.test("an engine that does not answer is nobody's failure", async (t) => {
+  t.test("an unreachable engine does not fail a command health check", async (t) => {
     const test: HealthCheckSpec["test"] = { kind: "command", argv: ["true"] };
     const eager = { ...healthCheck, test, intervalMs: 20_000, retries: 1 };
     await using rig = new Rig({ template: { healthCheck: eager } });
     const agent = await rig.start();
     const [before] = rig.running;
     rig.machine.isReachable = false;
-    // Two probes fall into the outage; the agent is back before the next one.
+    // Two probes fall within the outage, and the engine is back before the third.
     await rig.clock.advance(50_000);
     t.equal(only(agent.statuses.get()).phase, "running");
     rig.machine.isReachable = true;
@@ -325,7 +325,7 @@ t.test("what ends", async (t) => {
     t.match(only(agent.statuses.get()), { phase: "running", restarts: 0 });
   });
 
-  t.test("a container that fails is told of though the engine does not answer", async (t) => {
+  t.test("health changes are reported while the engine is unreachable", async (t) => {
     await using rig = new Rig({ template: { healthCheck } });
     const agent = await rig.start();
     await rig.clock.advance(1_000);
@@ -340,7 +340,7 @@ t.test("what ends", async (t) => {
     t.match(only(agent.statuses.get()), { phase: "running", health: "healthy" });
   });
 
-  t.test("nothing is known of the containers until the engine has told of them", async (t) => {
+  t.test("hasListed stays false until the first successful listing", async (t) => {
     await using rig = new Rig();
     const first = await rig.start();
     await first[Symbol.asyncDispose]();
@@ -354,7 +354,7 @@ t.test("what ends", async (t) => {
     t.match(only(agent.statuses.get()), { phase: "running", restarts: 0 });
   });
 
-  t.test("an engine that goes away during a start is tried again as if nothing was", async (t) => {
+  t.test("a start interrupted by an engine outage is retried without counting a restart", async (t) => {
     await using rig = new Rig({ machine: { startDelayMs: 2_000 } });
     const agent = await rig.start();
     t.equal(only(agent.statuses.get()).phase, "starting");
@@ -365,10 +365,10 @@ t.test("what ends", async (t) => {
     rig.machine.isReachable = true;
     await rig.clock.advance(20_000);
     t.match(only(agent.statuses.get()), { phase: "running", restarts: 0, message: "" });
-    t.strictSame([...phases], ["running"], "and what was reported did not go back");
+    t.strictSame([...phases], ["running"], "the reported phase never regressed");
   });
 
-  t.test("a report never goes back", async (t) => {
+  t.test("restarts and phase never regress", async (t) => {
     const order = ["preparing", "starting", "running", "stopping", "completed"];
     let crashes = 0;
     const program: MemoryMachineOptions["program"] = (process) => {
@@ -394,10 +394,10 @@ t.test("what ends", async (t) => {
   });
 });
 
-t.test("what should stop", async (t) => {
+t.test("a task that should stop", async (t) => {
   const stopped = task({ desired: "stopped", stoppedAtIndex: 3 });
 
-  t.test("runs on until it is drained", async (t) => {
+  t.test("keeps running until it is drained", async (t) => {
     await using rig = new Rig();
     const agent = await rig.start();
     rig.setTasks(stopped);
@@ -420,13 +420,13 @@ t.test("what should stop", async (t) => {
       await rig.start();
       rig.setTasks(stopped);
       await rig.clock.advance(latestMs - 100);
-      t.equal(rig.running.length, 1, "a request is under way");
+      t.equal(rig.running.length, 1, "a request is in flight");
       await rig.clock.advance(200);
       t.equal(rig.machine.containers.length, 0);
     });
   }
 
-  t.test("has its whole grace period left when its requests have taken long", async (t) => {
+  t.test("gets its full grace period after a long drain", async (t) => {
     const program: MemoryMachineOptions["program"] = (process) => process.onSignal(() => undefined);
     await using rig = new Rig({ machine: { program }, template: { stopGracePeriodMs: 60_000 } });
     await rig.start();
@@ -439,7 +439,7 @@ t.test("what should stop", async (t) => {
     t.equal(rig.machine.containers.length, 0);
   });
 
-  t.test("gets its stop signal and its grace, then it is killed", async (t) => {
+  t.test("gets its stop signal and grace period, and is then killed", async (t) => {
     const signals: string[] = [];
     const program: MemoryMachineOptions["program"] = (process) =>
       process.onSignal((signal) => signals.push(signal));
@@ -455,7 +455,7 @@ t.test("what should stop", async (t) => {
     t.equal(rig.machine.containers.length, 0);
   });
 
-  t.test("is stopped as its service said also when that was removed", async (t) => {
+  t.test("uses its stop settings even if its service was removed", async (t) => {
     const signals: string[] = [];
     const program: MemoryMachineOptions["program"] = (process) =>
       process.onSignal((signal) => signals.push(signal));
@@ -472,7 +472,7 @@ t.test("what should stop", async (t) => {
     t.equal(rig.machine.containers.length, 0);
   });
 
-  t.test("delays no other, however slow it is", async (t) => {
+  t.test("does not delay other tasks", async (t) => {
     const program: MemoryMachineOptions["program"] = (process) => process.onSignal(() => undefined);
     await using rig = new Rig({ machine: { program }, template: { stopGracePeriodMs: 60_000 } });
     await rig.start();
@@ -482,7 +482,7 @@ t.test("what should stop", async (t) => {
     t.equal(rig.running.length, 2);
   });
 
-  t.test("though its task is unknown is stopped at once", async (t) => {
+  t.test("is stopped immediately if it is not in the cluster state", async (t) => {
     await using rig = new Rig();
     await rig.start();
     rig.setTasks();
@@ -491,8 +491,8 @@ t.test("what should stop", async (t) => {
   });
 });
 
-t.test("a task that another node may run by now", async (t) => {
-  t.test("is stopped at once, says why, and starts again when this node may", async (t) => {
+t.test("a fenced-off task", async (t) => {
+  t.test("is stopped immediately with a reason, and restarts when the lease returns", async (t) => {
     await using rig = new Rig();
     const agent = await rig.start();
     await rig.clock.advance(1_000);
@@ -501,7 +501,7 @@ t.test("a task that another node may run by now", async (t) => {
     await rig.clock.advance(1_000);
     t.equal(rig.running.length, 0);
     await rig.clock.advance(60_000);
-    t.equal(rig.running.length, 0, "it stays so");
+    t.equal(rig.running.length, 0, "it stays stopped");
     matchWhole(t, agent.statuses.get(), [
       { phase: "preparing", restarts: 1, endpoints: [], message: /lost the majority/ },
     ]);
@@ -511,7 +511,7 @@ t.test("a task that another node may run by now", async (t) => {
     t.equal(rig.running.length, 1);
   });
 
-  t.test("is not started at all", async (t) => {
+  t.test("is not started until it has a lease", async (t) => {
     await using rig = new Rig();
     rig.fencedOff.set(new Set([taskId("t1")]));
     const agent = await rig.start();
@@ -523,12 +523,12 @@ t.test("a task that another node may run by now", async (t) => {
     matchWhole(t, agent.statuses.get(), [{ phase: "running", restarts: 0 }]);
   });
 
-  t.test("is not waited for until its requests have ended", async (t) => {
+  t.test("is stopped without waiting for its drain", async (t) => {
     await using rig = new Rig({ template: { stopGracePeriodMs: 60_000 } });
     await rig.start();
     rig.setTasks(task({ desired: "stopped", stoppedAtIndex: 9 }));
     await rig.clock.advance(30_000);
-    t.equal(rig.running.length, 1, "it drains");
+    t.equal(rig.running.length, 1, "it is draining");
     rig.fencedOff.set(new Set([taskId("t1")]));
     await rig.clock.advance(500);
     t.equal(rig.running.length, 0);
@@ -552,7 +552,7 @@ t.test("health", async (t) => {
     t.match(only(agent.statuses.get()), { phase: "running", health: "healthy", restarts: 0 });
   });
 
-  t.test("a container with a check serves since its first pass, not since its start", async (t) => {
+  t.test("sinceMs is the time of the first passed check, not of the start", async (t) => {
     await using rig = new Rig({ template: { healthCheck } });
     rig.probeResult = { kind: "failed", message: "503" };
     const agent = await rig.start();
@@ -562,8 +562,8 @@ t.test("health", async (t) => {
     await rig.clock.advance(10_000);
     const { health, sinceMs } = only(agent.statuses.get());
     t.equal(health, "healthy");
-    t.ok(sinceMs >= startedAtMs + 3_000, "the time of `monitor` begins there");
-    t.ok(sinceMs < rig.clock.now() - 3_000, "and stays while it is healthy");
+    t.ok(sinceMs >= startedAtMs + 3_000, "the `monitor` period starts there");
+    t.ok(sinceMs < rig.clock.now() - 3_000, "and does not move while it is healthy");
   });
 
   t.test("[G2] an unhealthy container is reported, restarted and healthy again", async (t) => {
@@ -583,12 +583,12 @@ t.test("health", async (t) => {
     });
     rig.probeResult = { kind: "passed" };
     await rig.clock.advance(1_500);
-    t.not(rig.running[0]?.id, before?.id, "what made it sick may be in its files");
+    t.not(rig.running[0]?.id, before?.id, "the container is recreated, since its files may be the cause");
     t.match(only(agent.statuses.get()), { phase: "running", health: "healthy", restarts: 1 });
   });
 
   t.test(
-    "with keep-unhealthy an unhealthy container stays as it is, and may recover",
+    "with keep-unhealthy, an unhealthy container keeps running and can recover",
     async (t) => {
       await using rig = new Rig({
         template: { healthCheck: { ...healthCheck, keepUnhealthy: true } },
@@ -608,7 +608,7 @@ t.test("health", async (t) => {
     },
   );
 
-  t.test("one that somebody has paused is left alone, and serves nobody meanwhile", async (t) => {
+  t.test("a paused container gets no traffic and is not restarted", async (t) => {
     await using rig = new Rig({ template: { healthCheck } });
     const agent = await rig.start();
     await rig.clock.advance(5_000);
@@ -627,7 +627,7 @@ t.test("health", async (t) => {
     t.equal(again.containerId, paused.containerId);
   });
 
-  t.test("[B6] one that never passes is given up in the end", async (t) => {
+  t.test("[B6] a task that never passes its check eventually fails", async (t) => {
     await using rig = new Rig({ template: { healthCheck } });
     rig.probeResult = failing;
     const agent = await rig.start();
@@ -636,7 +636,7 @@ t.test("health", async (t) => {
     t.equal(rig.running.length, 0);
   });
 
-  t.test("the check of the image counts where the service has none", async (t) => {
+  t.test("the image's check applies if the service has none", async (t) => {
     await using rig = new Rig();
     const agent = await rig.start();
     const say = async (status: "starting" | "healthy" | "unhealthy", message = "") => {
@@ -655,7 +655,7 @@ t.test("health", async (t) => {
     t.match(only(agent.statuses.get()), { phase: "running", health: "none", restarts: 1 });
   });
 
-  t.test("the check of an image does not end what is not started again", async (t) => {
+  t.test("the image's check does not stop a container without a restart policy", async (t) => {
     await using rig = new Rig({
       template: { restart: { condition: "none", delayMs: 0, windowMs: 0 } },
     });
@@ -667,7 +667,7 @@ t.test("health", async (t) => {
     t.equal(rig.running[0]?.id, before?.id);
   });
 
-  t.test("[G1] a command is run inside the container", async (t) => {
+  t.test("[G1] a command check runs inside the container", async (t) => {
     const asked: (readonly string[])[] = [];
     const exec: MemoryMachineOptions["exec"] = (_request, argv) => {
       asked.push(argv);
@@ -684,14 +684,14 @@ t.test("health", async (t) => {
   });
 });
 
-t.test("an engine that has not answered for long is told of until it does", async (t) => {
+t.test("the engine is reported down after a long outage, until it responds", async (t) => {
   await using rig = new Rig();
   const agent = await rig.start();
   await rig.clock.advance(60_000);
   t.equal(agent.isEngineSilent.get(), false);
   rig.machine.isReachable = false;
   await rig.clock.advance(10_000);
-  t.equal(agent.isEngineSilent.get(), false, "one that is restarted is away for some seconds");
+  t.equal(agent.isEngineSilent.get(), false, "a short outage may be an engine restart");
   for (let s = 0; s < 30 && !agent.isEngineAway.get(); s += 1) await rig.clock.advance(1_000);
   t.strictSame([agent.isEngineAway.get(), agent.isEngineSilent.get()], [true, false]);
   await rig.clock.advance(60_000);
@@ -701,7 +701,7 @@ t.test("an engine that has not answered for long is told of until it does", asyn
   t.strictSame([agent.isEngineAway.get(), agent.isEngineSilent.get()], [false, false]);
 });
 
-t.test("an engine that is heard again is looked at without waiting out a pause", async (t) => {
+t.test("an engine event ends the backoff after an outage", async (t) => {
   await using rig = new Rig();
   const agent = await rig.start();
   rig.machine.isReachable = false;
@@ -713,7 +713,7 @@ t.test("an engine that is heard again is looked at without waiting out a pause",
   t.equal(agent.isEngineSilent.get(), false);
 });
 
-t.test("a task that is down, or given up, still tells of its volumes without a name", async (t) => {
+t.test("holdsVolumes stays set while a task is restarting or has failed", async (t) => {
   const mounts = [{ kind: "volume", target: "/data", readOnly: false } as const];
   await using rig = new Rig({ template: { mounts } });
   const agent = await rig.start();

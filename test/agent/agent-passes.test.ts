@@ -10,7 +10,7 @@ import { WatchedClock } from "./watched-clock.ts";
 
 const self = nodeId("n1");
 
-/** An agent whose work is counted. */
+/** Starts an agent and counts its listings, saves, probes and reports. */
 async function startCounted(t: Test, rig: Rig) {
   const clock = new WatchedClock();
   const counts = { lists: 0, saves: 0, probes: 0, reports: 0 };
@@ -50,7 +50,7 @@ async function startCounted(t: Test, rig: Rig) {
   return { agent, clock, counts, warnings };
 }
 
-t.test("an idle agent looks every 30 s, whatever happens on other nodes", async (t) => {
+t.test("an idle agent lists every 30 s and ignores the tasks of other nodes", async (t) => {
   const [own, second] = [task(), task({ id: taskId("t2"), slot: 2 })];
   const rig = new Rig({ tasks: [own, second] });
   const { clock, counts } = await startCounted(t, rig);
@@ -62,11 +62,11 @@ t.test("an idle agent looks every 30 s, whatever happens on other nodes", async 
   await clock.advance(10_000);
   t.strictSame(counts, { ...before, lists: before.lists + 1 });
   rig.setTasks(own, { ...second, desired: "stopped" });
-  t.equal(counts.saves, before.saves + 1, "a change of one of its own is saved at once");
+  t.equal(counts.saves, before.saves + 1, "a change to a local task is persisted immediately");
 });
 
 t.test(
-  "a task that drains is not checked, and is looked at again when its time is over",
+  "a draining task is not probed, and is stopped at its drain timeout",
   async (t) => {
     const rig = new Rig({ template: { healthCheck } });
     const { clock, counts } = await startCounted(t, rig);
@@ -81,7 +81,7 @@ t.test(
   },
 );
 
-t.test("an agent that was disposed of leaves no timer and hears of nothing", async (t) => {
+t.test("a disposed agent leaves no timers or subscriptions", async (t) => {
   const second = task({ id: taskId("t2"), slot: 2 });
   const rig = new Rig({ template: { healthCheck }, tasks: [task(), second] });
   const { agent, clock, counts } = await startCounted(t, rig);
@@ -96,7 +96,7 @@ t.test("an agent that was disposed of leaves no timer and hears of nothing", asy
   t.strictSame([counts, clock.sleepers], [before, 0]);
 });
 
-t.test("an engine is silent 15 s after the first question that it did not answer", async (t) => {
+t.test("the engine counts as down 15 s after the first failed listing began", async (t) => {
   for (const listMs of [14_999, 15_000]) {
     const rig = new Rig();
     rig.listMs = listMs;
@@ -108,7 +108,7 @@ t.test("an engine is silent 15 s after the first question that it did not answer
   }
 });
 
-t.test("short silences of an engine do not add up", async (t) => {
+t.test("short engine outages do not accumulate", async (t) => {
   const rig = new Rig();
   const { agent, clock } = await startCounted(t, rig);
   for (const isReachable of [false, true, false]) {
@@ -119,7 +119,7 @@ t.test("short silences of an engine do not add up", async (t) => {
   }
 });
 
-t.test("a container that is removed before it was ever listed is missed", async (t) => {
+t.test("detects the removal of a container that was never listed", async (t) => {
   const rig = new Rig();
   rig.listMs = 100;
   const { agent, clock } = await startCounted(t, rig);
@@ -132,7 +132,7 @@ t.test("a container that is removed before it was ever listed is missed", async 
   );
 });
 
-t.test("an image is fetched ahead once, and only for as long as it is wanted", async (t) => {
+t.test("an image is prefetched once, and the pull is cancelled when no longer needed", async (t) => {
   const { state } = new Rig();
   const clock = new WatchedClock();
   const put = (image: string) => {

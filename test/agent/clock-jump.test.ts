@@ -3,7 +3,7 @@ import { planNode } from "../../src/agent/plan-node.ts";
 import { newTaskRecord } from "../../src/agent/task-record.ts";
 import { task, template } from "../builders.ts";
 
-t.test("a wall clock that is set back keeps no task waiting", async (t) => {
+t.test("setting the wall clock back does not extend a restart delay", async (t) => {
   const wanted = task();
   const plan = (now: number, monotonicMs: number) =>
     planNode({
@@ -18,7 +18,7 @@ t.test("a wall clock that is set back keeps no task waiting", async (t) => {
       monotonicMs,
     });
   const dayMs = 86_400_000;
-  t.strictSame(plan(10 * dayMs, 1_000).actions, [], "it rests");
+  t.strictSame(plan(10 * dayMs, 1_000).actions, [], "it is backing off");
   t.equal(plan(10 * dayMs, 1_000).nextWakeMs, 2_000);
-  t.equal(plan(9 * dayMs, 2_000).actions[0]?.kind, "start", "a day back, a second later");
+  t.equal(plan(9 * dayMs, 2_000).actions[0]?.kind, "start", "one second later, with the wall clock a day back");
 });

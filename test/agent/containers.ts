@@ -5,7 +5,7 @@ import { taskId } from "../../src/lib/index.ts";
 import type { HealthCheckSpec, PodContainer, TaskTemplate } from "../../src/model/spec/index.ts";
 import { template } from "../builders.ts";
 
-/** What a node sees and remembers, with good defaults: by these all belongs to the task `t1`. */
+/** Builders for containers, task records and health states. By default they belong to task `t1`. */
 
 type Exited = Extract<Container["state"], { readonly kind: "exited" }>;
 
@@ -41,7 +41,7 @@ export function container(
   };
 }
 
-/** A container of a pod, whose id is its name. */
+/** Builds a pod container whose id is its name. */
 export function part(name: string, state: Container["state"] = upSince(100)): Container {
   return container(name, { name, state });
 }
@@ -79,7 +79,7 @@ export function health(
   return { ...startingHealth, health, ...overrides };
 }
 
-/** `web` with these others, which are companions unless they say otherwise. */
+/** Builds a pod of `web` and these containers, which default to sidecars. */
 export function podOf(others: Readonly<Record<string, Partial<PodContainer>>>): TaskTemplate {
   const { pod: _, ...plain } = template();
   const named = Object.entries(others).map(

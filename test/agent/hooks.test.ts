@@ -10,7 +10,7 @@ import { only, Rig } from "./rig.ts";
 
 const hooks = ["first", "second"].map((name) => ({ command: [name, "hunter2"], environment: {} }));
 
-/** A node whose hooks run until the test ends them. */
+/** Creates a node whose hooks run until the test ends them. */
 function nodeWith(template: Partial<TaskTemplate>) {
   const commands: MemoryCommand[] = [];
   const rig = new Rig({ template, machine: { command: (each) => void commands.push(each) } });
@@ -24,7 +24,7 @@ function nodeWith(template: Partial<TaskTemplate>) {
   });
 }
 
-t.test("a container serves once its hooks have ended, after each of its starts", async (t) => {
+t.test("a container serves only after its post_start hooks finish, on every start", async (t) => {
   await using rig = nodeWith({ postStart: hooks });
   const { statuses } = await rig.start();
   t.equal(rig.begun(), "first");
@@ -41,7 +41,7 @@ t.test("a container serves once its hooks have ended, after each of its starts",
   t.notOk(isServing(only(statuses.get())));
 });
 
-t.test("the next daemon runs only the hooks that had not ended", async (t) => {
+t.test("a restarted daemon runs only the unfinished hooks", async (t) => {
   await using rig = nodeWith({ postStart: hooks });
   const notes = { hooks: new Map(), kills: new Map() };
   const first = await rig.start({ notes });
@@ -54,7 +54,7 @@ t.test("the next daemon runs only the hooks that had not ended", async (t) => {
   t.equal(notes.hooks.size, 0);
 });
 
-t.test("a hook that fails, or never ends, fails its container", async (t) => {
+t.test("a hook that fails or times out fails its container", async (t) => {
   await using rig = nodeWith({ postStart: hooks });
   const { statuses } = await rig.start();
   await rig.end(2, "no\ndatabase");
@@ -70,7 +70,7 @@ t.test("a hook that fails, or never ends, fails its container", async (t) => {
   t.match(only(agent.statuses.get()), { phase: "failed", message: /longer than 600 s/ });
 });
 
-t.test("a hook that ends with its container is not why that has ended", async (t) => {
+t.test("a hook killed by its container's exit does not count as a failure", async (t) => {
   await using rig = nodeWith({ postStart: hooks, restart: noRestart });
   const { statuses } = await rig.start();
   await rig.end(137);
@@ -79,7 +79,7 @@ t.test("a hook that ends with its container is not why that has ended", async (t
   t.equal(only(statuses.get()).phase, "completed");
 });
 
-t.test("hooks before a stop come after the last request, and have one grace period", async (t) => {
+t.test("pre_stop hooks run after the drain and share one grace period", async (t) => {
   await using rig = nodeWith({ preStop: hooks, stopGracePeriodMs: 4_000 });
   const incidents: Incident[] = [];
   await rig.start({ onIncident: (each) => incidents.push(each) });

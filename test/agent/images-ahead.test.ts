@@ -6,7 +6,7 @@ import { applyAll, clusterOf, serviceSpec, task, template, updateTasks } from ".
 import { matchWhole } from "../match-whole.ts";
 import { VirtualClock } from "./virtual-clock.ts";
 
-/** A node whose one task is to be updated to `web:2`, stopping first. */
+/** Starts a prefetcher on a node whose only task has a pending stop-first update to `web:2`. */
 function startUpdating(t: Test, ensureImage: (image: string) => Promise<void>) {
   const spec = serviceSpec({ update: { ...serviceSpec().update, order: "stop-first" } });
   const put = (image: string) =>
@@ -38,7 +38,7 @@ function startUpdating(t: Test, ensureImage: (image: string) => Promise<void>) {
   return { clock, asked, images: ahead.images, put, change };
 }
 
-t.test("a node fetches what is to follow its tasks, and says when it is there", async (t) => {
+t.test("pulls the image of a pending update and reports when it is present", async (t) => {
   const { promise, resolve } = Promise.withResolvers<void>();
   const { clock, asked, images, change, put } = startUpdating(t, () => promise);
   await clock.advance(1);
@@ -48,15 +48,15 @@ t.test("a node fetches what is to follow its tasks, and says when it is there", 
   t.strictSame(images.get(), [{ image: "web:2", isThere: true, failures: 0 }]);
   t.strictSame(asked, ["web:2"]);
   change(put("web:1"));
-  t.strictSame(images.get(), [], "what nobody waits for is not told");
+  t.strictSame(images.get(), [], "an image that is no longer needed is not reported");
 });
 
-t.test("what cannot be fetched is tried again after growing pauses, and counted", async (t) => {
+t.test("a failed pull is counted and retried with backoff", async (t) => {
   const { clock, asked, images } = startUpdating(t, () =>
     Promise.reject(new CodedError("image_not_found", "no such image")),
   );
   await clock.advance(3_500);
-  t.equal(asked.length, 3, "at once, after 1 s and after 2 s more");
+  t.equal(asked.length, 3, "immediately, after 1 s and after another 2 s");
   const image = {
     image: "web:2",
     isThere: false,
@@ -70,7 +70,7 @@ t.test("what cannot be fetched is tried again after growing pauses, and counted"
   t.equal(asked.length, 3);
 });
 
-t.test("an engine that does not answer says nothing of the image", async (t) => {
+t.test("an unreachable engine does not count as an image failure", async (t) => {
   const { clock, images } = startUpdating(t, () =>
     Promise.reject(new CodedError("engine_unreachable", "no answer")),
   );

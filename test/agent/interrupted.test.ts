@@ -7,14 +7,14 @@ import { only, Rig } from "./rig.ts";
 const never = { condition: "none", delayMs: 0, windowMs: 0 } as const;
 const onFailure = { condition: "on-failure", maxAttempts: 1, delayMs: 5_000, windowMs: 0 } as const;
 
-t.test("what ended with the engine or the machine", async (t) => {
+t.test("a container interrupted by an engine restart or a reboot", async (t) => {
   const kinds: Readonly<Record<string, Pick<TaskTemplate, "restart">>> = {
     "an on-failure service": { restart: onFailure },
     "a job": { restart: never },
   };
   for (const [name, template] of Object.entries(kinds)) {
     for (const exitCode of [0, 143, 255]) {
-      t.test(`${name} goes on at once, whatever its exit code (${exitCode})`, async (t) => {
+      t.test(`restarts immediately in ${name}, with exit code ${exitCode}`, async (t) => {
         await using rig = new Rig({
           template,
           tasks: [task(name === "a job" ? { run: 1 } : {})],
@@ -36,7 +36,7 @@ t.test("what ended with the engine or the machine", async (t) => {
     }
   }
 
-  t.test("is adopted as such by a daemon that was away as well", async (t) => {
+  t.test("is restarted by a daemon that was down too", async (t) => {
     await using rig = new Rig({ template: { restart: never }, tasks: [task({ run: 1 })] });
     const first = await rig.start();
     await first[Symbol.asyncDispose]();
@@ -48,7 +48,7 @@ t.test("what ended with the engine or the machine", async (t) => {
   });
 
   t.test(
-    "is not started again where the service is never to be, and has not succeeded",
+    "fails without a restart if its service has no restart policy",
     async (t) => {
       await using rig = new Rig({ template: { restart: never } });
       const agent = await rig.start();
@@ -59,7 +59,7 @@ t.test("what ended with the engine or the machine", async (t) => {
     },
   );
 
-  t.test("is told from what somebody stops by hand, or what ends by itself", async (t) => {
+  t.test("is distinguished from a normal exit", async (t) => {
     await using rig = new Rig({ template: { restart: onFailure } });
     const agent = await rig.start();
     rig.crash(0);
@@ -69,7 +69,7 @@ t.test("what ended with the engine or the machine", async (t) => {
   });
 });
 
-t.test("a start error is forgotten once the container runs, why one ended is not", async (t) => {
+t.test("a successful start clears a start error, but keeps an exit reason", async (t) => {
   await using rig = new Rig();
   for (const { template } of rig.state
     .get()
@@ -88,7 +88,7 @@ t.test("a start error is forgotten once the container runs, why one ended is not
   t.match(only(agent.statuses.get()), { phase: "running", message: /exit code 3/ });
 });
 
-t.test("an engine in trouble is waited for, but not for ever", async (t) => {
+t.test("engine errors are retried silently at first, then count as failed starts", async (t) => {
   let isBroken = true;
   const startDelayMs = () => {
     if (isBroken) throw new RuntimeError("engine_unreachable", "It has lost a part of itself.");
@@ -105,7 +105,7 @@ t.test("an engine in trouble is waited for, but not for ever", async (t) => {
   t.match(only(agent.statuses.get()), { phase: "running", message: "" });
 });
 
-t.test("an engine is back only once it is known what has ended meanwhile", async (t) => {
+t.test("the engine is reported up only after the exits during its outage are published", async (t) => {
   await using rig = new Rig({ template: { restart: never }, tasks: [task({ run: 1 })] });
   const agent = await rig.start();
   const told: string[] = [];

@@ -3,7 +3,7 @@ import { LastOutput } from "../../src/agent/last-output.ts";
 import { systemClock } from "../../src/lib/io/system.ts";
 import { container } from "./containers.ts";
 
-t.test("of a container that was started again only the last run is quoted", async (t) => {
+t.test("a restarted container's output covers only its last run", async (t) => {
   const lines: { stream: "stderr"; timeMs: number; text: string }[] = [];
   const logs = async function* () {
     yield* lines;

@@ -48,12 +48,12 @@ function planOf(
   };
 }
 
-t.test("tasks are started in the order of their ids", async (t) => {
+t.test("starts tasks in id order", async (t) => {
   const tasks = ["b", "c", "a"].map((id) => task({ id: taskId(id) }));
   t.strictSame(planOf([], { tasks }).steps, ["start a", "start b", "start c"]);
 });
 
-t.test("the next pass is due when the first pause ends", async (t) => {
+t.test("schedules the next pass for the end of the earliest restart delay", async (t) => {
   const records = new Map(
     [70_000, 50_001, 80_000, 50_000].map((startAtMs, i) => [
       taskId(`t${i}`),
@@ -68,7 +68,7 @@ t.test("the next pass is due when the first pause ends", async (t) => {
   t.strictSame(steps, ["start t3"]);
 });
 
-t.test("nothing is decided of a task while something is done to it", async (t) => {
+t.test("plans nothing for a task with an action in flight", async (t) => {
   const busy = new Set([t1]);
   const known = record({ runningId: "a" });
   t.strictSame(planOf([], { busy, known }).plan, { actions: [], records: new Map([[t1, known]]) });
@@ -76,7 +76,7 @@ t.test("nothing is decided of a task while something is done to it", async (t) =
   t.strictSame(planOf([container("a")], { busy, tasks: [] }).steps, []);
 });
 
-t.test("a container of an unknown task has ten seconds, and keeps no volumes", async (t) => {
+t.test("removes an orphan container with a 10 s grace period and no volume owner", async (t) => {
   const order = {
     id: "a",
     isRunning: true,
@@ -91,7 +91,7 @@ t.test("a container of an unknown task has ten seconds, and keeps no volumes", a
   ]);
 });
 
-t.test("a task whose template is unknown is left as it is, and says so", async (t) => {
+t.test("records a failure and plans nothing if the template is unknown", async (t) => {
   const found = planOf([container("a", { restarts: 2 })], { templateOf: () => undefined });
   t.strictSame(found.steps, []);
   t.strictSame(
@@ -109,10 +109,10 @@ t.test("a task whose template is unknown is left as it is, and says so", async (
   );
 });
 
-t.test("a task that is to stop", async (t) => {
+t.test("a stopped task", async (t) => {
   const both = [container("a"), container("b", { state: exited(1) })];
 
-  t.test("waits for its requests while any container runs, but in bounds", async (t) => {
+  t.test("drains while any container runs, until the drain timeout", async (t) => {
     const since = (stoppingSinceMs: number) =>
       planOf(both, {
         tasks: stopped,
@@ -125,7 +125,7 @@ t.test("a task that is to stop", async (t) => {
     t.strictSame(planOf(both, { tasks: stopped }).record, record({ stoppingSinceMs: 50_000 }));
   });
 
-  t.test("is remembered without containers only where it has ended for good", async (t) => {
+  t.test("without containers keeps its record only if it is final", async (t) => {
     const known = record({ final: "failed" });
     t.equal(planOf([], { tasks: stopped, known }).record, known);
     t.strictSame(planOf([], { tasks: stopped, known: record() }).plan, {
@@ -134,7 +134,7 @@ t.test("a task that is to stop", async (t) => {
     });
   });
 
-  t.test("stops each container of its pod in that one's own way", async (t) => {
+  t.test("stops each pod container with its own settings", async (t) => {
     const templateOf = () => podOf({ log: { stopGracePeriodMs: 3, stopSignal: "SIGINT" } });
     const { plan } = planOf([part("web", exited(0)), part("log")], {
       tasks: stopped,
@@ -166,7 +166,7 @@ t.test("a task that is to stop", async (t) => {
 });
 
 t.test(
-  "what is fenced off keeps its containers as long as it may have its place back",
+  "a fenced-off task keeps its stopped containers while it is still desired",
   async (t) => {
     const isFencedOff = () => true;
     const [up, down] = [container("up"), container("down", { state: exited(0), restarts: 2 })];
@@ -180,24 +180,24 @@ t.test(
   },
 );
 
-t.test("of a task with an agreed result nothing runs on, and nothing is removed", async (t) => {
+t.test("a task with a committed result has its containers stopped but kept", async (t) => {
   const tasks = [task({ result: { outcome: "failed", message: "", atMs: 0 } })];
   t.strictSame(planOf([part("web", exited(1)), part("log")], { tasks }).steps, ["stop log"]);
   t.strictSame(planOf([part("web", exited(1))], { tasks }).plan.actions, []);
 });
 
-t.test("what still runs of a task that has ended for good goes by how it ended", async (t) => {
+t.test("the running containers of a final task are removed if it failed, and kept if it completed", async (t) => {
   const stepsOf = (final: "failed" | "completed", tasks = [task()]) =>
     planOf([container("a")], { tasks, known: record({ final, ended: new Set(["a"]) }) }).steps;
   t.strictSame(stepsOf("failed"), ["remove a"]);
   t.strictSame(stepsOf("completed"), ["stop a"]);
-  t.strictSame(stepsOf("failed", [task({ run: 1 })]), [], "a job's failure is agreed first");
+  t.strictSame(stepsOf("failed", [task({ run: 1 })]), [], "a job's failure is committed first");
   t.strictSame(stepsOf("completed", [task({ run: 1 })]), ["stop a"]);
   const known = record({ final: "completed", ended: new Set(["a"]) });
   t.strictSame(planOf([container("a", { state: exited(1) })], { known }).record, known);
 });
 
-t.test("a restart takes the container that ran last, and removes the others", async (t) => {
+t.test("a restart reuses the most recent container and removes the others", async (t) => {
   const ended = [1, 2, 0].map((restarts) =>
     container(`c${restarts}`, { restarts, state: exited(1) }),
   );
@@ -206,13 +206,13 @@ t.test("a restart takes the container that ran last, and removes the others", as
   t.strictSame([start?.again, start?.remains, start?.restarts], ["c2", ["c1", "c0", "never"], 3]);
 });
 
-t.test("what remains beside a container that runs is removed", async (t) => {
+t.test("removes leftovers next to a running container", async (t) => {
   const up = container("up", { restarts: 1 });
   t.strictSame(planOf([up, container("old", { state: exited(1) })]).steps, ["remove old"]);
   t.strictSame(planOf([up]).plan.actions, []);
 });
 
-t.test("a container that comes up by itself in its pause is taken as it is", async (t) => {
+t.test("adopts a container that starts on its own during the restart delay", async (t) => {
   const pausing = record({ startAtMs: 60_000 }, { restarts: 1 });
   const first = planOf([container("a", { state: exited(1) })], { known: pausing });
   const known = { ...pausing, ended: new Set(["a"]) };
@@ -221,14 +221,14 @@ t.test("a container that comes up by itself in its pause is taken as it is", asy
   t.strictSame(
     planOf([container("a")], { known: pausing }).steps,
     ["stop a"],
-    "not one that never ended",
+    "unless it was never seen stopped",
   );
   const templateOf = () => podOf({ a: {} });
-  t.strictSame(planOf([part("a")], { known, templateOf }).steps, [], "a companion ends no pause");
+  t.strictSame(planOf([part("a")], { known, templateOf }).steps, [], "a sidecar does not end the delay");
 });
 
 t.test(
-  "an unhealthy container ends a task that wants no restart by its own check only",
+  "without a restart policy, only the service's own health check fails a task",
   async (t) => {
     const finalOf = (own: Parameters<typeof template>[0]) =>
       planOf([container("a")], {
@@ -244,7 +244,7 @@ t.test("a pod", async (t) => {
   const volumesFrom = ["setup", "web"].map((name) => ({ container: name, readOnly: true }));
   const templateOf = () => podOf({ setup: { role: "init" }, log: { volumesFrom }, last: {} });
 
-  t.test("gets all images for its first container, and its own for each later one", async (t) => {
+  t.test("pulls all images for its first container, and only its own for each later one", async (t) => {
     const first = planOf([], { templateOf }).start;
     t.strictSame(
       [first?.images, first?.volumesFrom],
@@ -255,11 +255,11 @@ t.test("a pod", async (t) => {
     t.strictSame(
       later?.volumesFrom,
       [{ containerId: "web", readOnly: true }],
-      "of those that are left",
+      "only from containers that still exist",
     );
   });
 
-  t.test("ends for the reason of the container that ended first", async (t) => {
+  t.test("takes its failure from the container that exited first", async (t) => {
     const messageOf = (...containers: Container[]) =>
       planOf(containers, { templateOf }).record?.failure?.message;
     const log = (finishedAtMs: number) => part("log", exited(2, { finishedAtMs }));
@@ -269,7 +269,7 @@ t.test("a pod", async (t) => {
     t.equal(messageOf(part("web"), part("last")), "The container log was removed from outside.");
   });
 
-  t.test("is known to run by its main container", async (t) => {
+  t.test("records its main container as the running one", async (t) => {
     t.strictSame(
       planOf([part("web"), part("log")], { templateOf }).record,
       record({ runningId: "web", runningSinceMs: 100, ended: new Set() }),

@@ -20,14 +20,14 @@ const statusesOf = (...containers: Container[]) =>
   containerStatuses(pod, undefined, containers, () => undefined);
 const interrupted = exited(0, { isInterrupted: true });
 
-t.test("only a container that stays and has a check waits for its first probe", async (t) => {
+t.test("only a non-init container with a health check is starting before its first probe", async (t) => {
   t.strictSame(
     statusesOf(part("setup"), part("web"), part("log")).map((each) => each.health),
     ["none", "none", "starting"],
   );
 });
 
-t.test("a container has succeeded where it exited with 0 by itself", async (t) => {
+t.test("a container has succeeded if it exited 0 without being interrupted", async (t) => {
   t.strictSame(
     statusesOf(part("setup", exited(0)), part("web", exited(1)), part("log", interrupted)).map(
       (each) => each.state,
@@ -36,13 +36,13 @@ t.test("a container has succeeded where it exited with 0 by itself", async (t) =
   );
 });
 
-t.test("a pod is up while its main container runs and no companion lacks", async (t) => {
+t.test("a pod is up while its main container runs and no sidecar has failed", async (t) => {
   t.equal(isPodUp(statusesOf(part("web"), part("log", exited(0)))), true);
   t.equal(isPodUp(statusesOf(part("web"), part("log", exited(1)))), false);
   t.equal(isPodUp(statusesOf(part("web", exited(0)), part("log"))), false);
 });
 
-t.test("a pod is as healthy as the worst of its containers", async (t) => {
+t.test("a pod has the worst health of its containers", async (t) => {
   const order = ["none", "healthy", "starting", "unhealthy"] as const;
   const all = order.map(
     (health) => ({ name: "", role: "main", state: "running", health }) as const,
@@ -53,7 +53,7 @@ t.test("a pod is as healthy as the worst of its containers", async (t) => {
   );
 });
 
-t.test("a container has done its part where it ended well and need not stay", async (t) => {
+t.test("an init container, or a sidecar that need not restart, is complete after exit code 0", async (t) => {
   const once = template({ restart: noRestart });
   t.equal(isDone({ role: "init", template: template() }, exited(0)), true);
   t.equal(isDone({ role: "init", template: once }, interrupted), false);
@@ -62,7 +62,7 @@ t.test("a container has done its part where it ended well and need not stay", as
   t.equal(isDone({ role: "main", template: once }, exited(0)), false);
 });
 
-t.test("a container waits until all that it names run, and are healthy if checked", async (t) => {
+t.test("a container waits until its dependencies run and, if checked, are healthy", async (t) => {
   const next = {
     name: "last",
     role: "companion",
@@ -85,7 +85,7 @@ t.test("a container waits until all that it names run, and are healthy if checke
   t.equal(may([ofImage, log], { log: "healthy", web: "starting" }), false);
 });
 
-t.test("a companion is checked at the ports of the main container of its own start", async (t) => {
+t.test("a sidecar is probed on the endpoints of the main container of the same attempt", async (t) => {
   const others = [
     container("old", { name: "web", restarts: 1, endpoints: [endpoint(1)] }),
     part("setup"),
@@ -105,7 +105,7 @@ t.test("a companion is checked at the ports of the main container of its own sta
 });
 
 t.test(
-  "without a check those TCP ports of the main container are tried that are served",
+  "without a health check, the main container's published and ingress TCP ports are probed",
   async (t) => {
     const endpoints = [80, 81, 82, 83].map(endpoint);
     const containers = ["web", "log"].map((name) => ({ ...part(name), endpoints }));
@@ -129,7 +129,7 @@ t.test(
   },
 );
 
-t.test("a task that nobody reaches, as that of a job, is asked for as localhost", async (t) => {
+t.test("a task without ingress is probed with the host localhost", async (t) => {
   const spec = { ...healthCheck, test: { kind: "http", port: 80, path: "/" } } as const;
   t.strictSame(healthTargetsOf(template({ healthCheck: spec }), [container("a")]), [
     { containerId: "a", spec, startedAtMs: 100, endpoints: [], host: "localhost" },

@@ -37,11 +37,11 @@ const restartsOf = (rig: Rig) =>
 
 function idOf(rig: Rig, name: string): string {
   const found = rig.running.find((each) => nameOf(each) === name);
-  if (found === undefined) throw new Error(`${name} does not run`);
+  if (found === undefined) throw new Error(`${name} is not running`);
   return found.id;
 }
 
-/** Ends what the image `setup` runs with an exit code, after some time. */
+/** Makes `setup` images exit with this code after a delay. */
 function setup(exitCode: number, afterMs = 0) {
   return (rig: () => Rig) => (self: MemoryProcess) => {
     if (!self.request.template.image.startsWith("setup")) return;
@@ -55,7 +55,7 @@ function setup(exitCode: number, afterMs = 0) {
 }
 
 t.test("the containers of a pod", async (t) => {
-  t.test("share a network and mounts, and are reported as one", async (t) => {
+  t.test("share a network and mounts, and are reported as one task", async (t) => {
     const log = { kind: "volume", target: "/log", readOnly: false } as const;
     const volumesFrom = [{ container: "web", readOnly: true }];
     await using rig = new Rig({
@@ -79,7 +79,7 @@ t.test("the containers of a pod", async (t) => {
     });
   });
 
-  t.test("start after those that run before them, one by one", async (t) => {
+  t.test("start after the init containers, which run in order", async (t) => {
     const program = setup(0, 1_000)(() => rig);
     const first = other("first", { role: "init", image: "setup:1" });
     const second = other("second", { role: "init", image: "setup:2" });
@@ -101,10 +101,10 @@ t.test("the containers of a pod", async (t) => {
     await rig.clock.advance(1_000);
     t.strictSame(names(rig), ["web", "sidecar"]);
     t.equal(only(agent.statuses.get()).phase, "running");
-    t.equal(rig.machine.containers.length, 4, "what ran before is kept for its output");
+    t.equal(rig.machine.containers.length, 4, "init containers are kept for their logs");
   });
 
-  t.test("do not start when one that runs before them fails; it is tried again", async (t) => {
+  t.test("do not start until a failing init container succeeds on retry", async (t) => {
     let exitCode = 3;
     const program = (self: MemoryProcess) => {
       if (self.request.template.image === "setup:1") self.exit(exitCode);
@@ -126,10 +126,10 @@ t.test("the containers of a pod", async (t) => {
 
   const isSick = { healthCheck: commandCheck };
   for (const [cause, companion] of [
-    ["one that ended", other("sidecar")],
-    ["a sick one", other("sidecar", isSick)],
+    ["an exited sidecar", other("sidecar")],
+    ["an unhealthy sidecar", other("sidecar", isSick)],
   ] as const) {
-    t.test(`fail for good with ${cause}, and are stopped once that is agreed`, async (t) => {
+    t.test(`fail permanently with ${cause}, and are stopped once the result is committed`, async (t) => {
       const restart = { condition: "none", delayMs: 0, windowMs: 0 } as const;
       const program = (self: MemoryProcess) => self.onSignal(() => self.exit(0));
       const exec = () => ({ exitCode: 1, output: "sick" });
@@ -145,22 +145,22 @@ t.test("the containers of a pod", async (t) => {
 
       const unaware = await rig.start();
       await rig.clock.advance(60_000);
-      t.match(only(unaware.statuses.get()), { phase, message }, "known also to the next daemon");
+      t.match(only(unaware.statuses.get()), { phase, message }, "a restarted daemon reports the same");
       rig.setTasks(task({ result: { outcome: "failed", message, atMs: 0 } }));
       await rig.clock.advance(60_000);
       t.strictSame(names(rig), []);
-      t.equal(rig.machine.containers.length, 2, "what they printed is kept");
+      t.equal(rig.machine.containers.length, 2, "they are kept for their logs");
       await unaware[Symbol.asyncDispose]();
 
       const next = await rig.start();
       await rig.clock.advance(60_000);
-      t.match(only(next.statuses.get()), { phase, message }, "however the main one ended");
+      t.match(only(next.statuses.get()), { phase, message }, "regardless of the main container's exit code");
       t.strictSame(names(rig), []);
     });
   }
 
   for (const dying of ["web", "sidecar"]) {
-    t.test(`start again together when ${dying} ends`, async (t) => {
+    t.test(`restart together when ${dying} exits`, async (t) => {
       await using rig = new Rig({ template: pod(other("sidecar")) });
       const agent = await rig.start();
       await rig.clock.advance(2_000);
@@ -169,12 +169,12 @@ t.test("the containers of a pod", async (t) => {
       await rig.clock.advance(0);
       t.strictSame(names(rig), ["web", "sidecar"]);
       t.strictSame(restartsOf(rig), [1, 1]);
-      t.equal(idOf(rig, "web"), before, "with all that it has written");
-      t.equal(rig.machine.containers.length, 2, "nothing is left of those before");
+      t.equal(idOf(rig, "web"), before, "the container is reused");
+      t.equal(rig.machine.containers.length, 2, "no leftovers remain");
       t.match(only(agent.statuses.get()), { phase: "running", restarts: 1 });
     });
 
-    t.test(`start again together when ${dying} is removed from outside`, async (t) => {
+    t.test(`restart together when ${dying} is removed externally`, async (t) => {
       const others = [other("sidecar"), other("last")];
       await using rig = new Rig({ template: pod(...others) });
       await rig.start();
@@ -186,7 +186,7 @@ t.test("the containers of a pod", async (t) => {
     });
   }
 
-  t.test("go on without a companion that has done its work", async (t) => {
+  t.test("keep running after a sidecar completes", async (t) => {
     const restart = { condition: "on-failure", delayMs: 0, windowMs: 0 } as const;
     await using rig = new Rig({ template: pod(other("warm-up", { restart }), other("sidecar")) });
     const agent = await rig.start();
@@ -200,7 +200,7 @@ t.test("the containers of a pod", async (t) => {
     });
   });
 
-  t.test("are over when the main one has done its work", async (t) => {
+  t.test("are stopped when the main container completes", async (t) => {
     const restart = { condition: "on-failure", delayMs: 0, windowMs: 0 } as const;
     await using rig = new Rig({ template: { ...pod(other("sidecar")), restart } });
     const agent = await rig.start();
@@ -213,12 +213,12 @@ t.test("the containers of a pod", async (t) => {
     t.strictSame(
       containers?.map(({ containerId }) => containerId),
       kept,
-      "for what they printed",
+      "they are kept for their logs",
     );
     t.equal(kept.length, 2);
   });
 
-  t.test("are over though the cluster has noted the result already", async (t) => {
+  t.test("are stopped even if the result is already committed", async (t) => {
     const restart = { condition: "none", delayMs: 0, windowMs: 0 } as const;
     const program = (self: MemoryProcess) => self.onSignal(() => undefined);
     const slow = { ...pod(other("sidecar", { stopGracePeriodMs: 3_000 })), restart };
@@ -230,10 +230,10 @@ t.test("the containers of a pod", async (t) => {
     await rig.start();
     await rig.clock.advance(4_000);
     t.strictSame(names(rig), []);
-    t.equal(rig.machine.containers.length, 2, "what they printed is kept");
+    t.equal(rig.machine.containers.length, 2, "they are kept for their logs");
   });
 
-  t.test("are stopped together, that with the network last", async (t) => {
+  t.test("are stopped together, the main container last", async (t) => {
     const stopped: (string | undefined)[] = [];
     const program = (self: MemoryProcess) =>
       self.onSignal(() => {
@@ -248,7 +248,7 @@ t.test("the containers of a pod", async (t) => {
     t.equal(rig.machine.containers.length, 0);
   });
 
-  t.test("are healthy when all are that have a check", async (t) => {
+  t.test("are healthy when all checked containers are", async (t) => {
     let isHealthy = false;
     const exec = () => ({ exitCode: isHealthy ? 0 : 1, output: "not yet" });
     const sidecar = other("sidecar", { healthCheck: { ...commandCheck, startPeriodMs: 9_000 } });
@@ -263,11 +263,11 @@ t.test("the containers of a pod", async (t) => {
     await rig.clock.advance(10_000);
     t.ok(
       restartsOf(rig).every((restarts) => restarts > 0),
-      "an unhealthy one restarts all",
+      "one unhealthy container restarts all",
     );
   });
 
-  t.test("are probed on the ports of the pod", async (t) => {
+  t.test("are probed on the pod's ports", async (t) => {
     const healthCheck = { ...commandCheck, test: { kind: "tcp", port: 80 } } as const;
     await using rig = new Rig({ template: pod(other("sidecar", { healthCheck })) });
     const agent = await rig.start();
@@ -275,7 +275,7 @@ t.test("the containers of a pod", async (t) => {
     t.equal(only(agent.statuses.get()).health, "healthy");
   });
 
-  t.test("wait for each other's health where they are told to", async (t) => {
+  t.test("wait for the health of their declared dependencies", async (t) => {
     let isHealthy = false;
     const exec = () => ({ exitCode: isHealthy ? 0 : 1, output: "" });
     const template = {
@@ -303,8 +303,8 @@ t.test("the containers of a pod", async (t) => {
   });
 });
 
-t.test("a daemon that starts anew", async (t) => {
-  t.test("adopts a pod as it is", async (t) => {
+t.test("a restarted daemon", async (t) => {
+  t.test("adopts a running pod unchanged", async (t) => {
     await using rig = new Rig({ template: pod(other("sidecar")) });
     const first = await rig.start();
     const ids = rig.running.map(({ id }) => id);
@@ -317,7 +317,7 @@ t.test("a daemon that starts anew", async (t) => {
     t.match(only(second.statuses.get()), { phase: "running", restarts: 0 });
   });
 
-  t.test("goes on where the start of a pod was", async (t) => {
+  t.test("resumes a partly started pod", async (t) => {
     const program = setup(0, 5_000)(() => rig);
     const init = other("migrate", { role: "init", image: "setup:1" });
     await using rig = new Rig({ template: pod(init, other("sidecar")), machine: { program } });
@@ -326,7 +326,7 @@ t.test("a daemon that starts anew", async (t) => {
     await first[Symbol.asyncDispose]();
     await rig.clock.advance(2_000);
     await rig.start();
-    t.equal(idOf(rig, "migrate"), migrating, "what runs before the others is not run twice");
+    t.equal(idOf(rig, "migrate"), migrating, "the init container does not run twice");
     await rig.clock.advance(4_000);
     t.strictSame(names(rig), ["web", "sidecar"]);
     t.strictSame(restartsOf(rig), [0, 0]);
@@ -334,7 +334,7 @@ t.test("a daemon that starts anew", async (t) => {
 });
 
 t.test(
-  "of what is missing before a container that is there, an init is not run again",
+  "a removed init container does not run again once a later container exists",
   async (t) => {
     const whole = template(pod(other("setup", { role: "init" }), other("side")));
     t.equal(nextContainer(whole, new Map([["side", {} as Container]]))?.name, "web");

@@ -54,7 +54,7 @@ function reportOf(
   });
 }
 
-t.test("tasks are reported in the order of their ids", async (t) => {
+t.test("reports tasks in id order", async (t) => {
   const tasks = ["b", "c", "a"].map((id) => task({ id: taskId(id) }));
   t.strictSame(
     reportOf([], { tasks }).map((each) => each.taskId),
@@ -62,7 +62,7 @@ t.test("tasks are reported in the order of their ids", async (t) => {
   );
 });
 
-t.test("a task that pauses says by the wall clock when it is tried again", async (t) => {
+t.test("a task in backoff reports its retry time on the wall clock", async (t) => {
   const known = record({ startAtMs: 2_001.2 });
   t.strictSame(reportOf([], { known }), [{ ...waiting, retryAtMs: 9_001 }]);
   t.strictSame(reportOf([], { known: record({ startAtMs: 2_000 }) }), [waiting]);
@@ -71,7 +71,7 @@ t.test("a task that pauses says by the wall clock when it is tried again", async
   ]);
 });
 
-t.test("what went wrong before is told, in at most 1,000 characters", async (t) => {
+t.test("reports the previous failure, truncated to 1,000 characters", async (t) => {
   const known = record(
     { exitCode: 3, startFailures: 2, failure: uncoded("x".repeat(1_001)) },
     { interruptions: 1 },
@@ -81,18 +81,18 @@ t.test("what went wrong before is told, in at most 1,000 characters", async (t) 
   t.strictSame(reportOf([up], { known }), [{ ...running, ...told }]);
 });
 
-t.test("of several containers that run the newest is reported", async (t) => {
+t.test("reports the newest of several running containers", async (t) => {
   const containers = [1, 2, 0].map((restarts) => container(`c${restarts}`, { restarts }));
   t.strictSame(reportOf(containers), [{ ...running, containerId: "c2", restarts: 2 }]);
 });
 
-t.test("a container of an unknown task is reported while it runs", async (t) => {
+t.test("reports an orphan container while it runs", async (t) => {
   t.strictSame(reportOf([down, up], { tasks: [] }), [running]);
   t.strictSame(reportOf([up], { tasks: [], activityOf: () => "stopping" }), [stopping]);
   t.strictSame(reportOf([down], { tasks: [] }), []);
 });
 
-t.test("a stopped task is gone when nothing is left of it and nothing is done to it", async (t) => {
+t.test("omits a stopped task once it has no containers and no action in flight", async (t) => {
   const atRest = [{ ...waiting, phase: "stopping" }];
   t.strictSame(reportOf([up], { tasks: stopped }), [stopping]);
   t.strictSame(reportOf([down], { tasks: stopped }), atRest);
@@ -101,7 +101,7 @@ t.test("a stopped task is gone when nothing is left of it and nothing is done to
   t.strictSame(reportOf([], { tasks: stopped }), []);
 });
 
-t.test("an agreed result is reported as it is, with what still runs", async (t) => {
+t.test("reports a committed result, with any container that still runs", async (t) => {
   const failed = [task({ result: { outcome: "failed", exitCode: 4, message: "no", atMs: 7 } })];
   t.strictSame(reportOf([up], { tasks: failed }), [
     { ...running, phase: "failed", exitCode: 4, ...uncoded("no"), sinceMs: 7 },
@@ -110,7 +110,7 @@ t.test("an agreed result is reported as it is, with what still runs", async (t) 
   t.strictSame(reportOf([], { tasks: done }), [{ ...waiting, phase: "completed", sinceMs: 7 }]);
 });
 
-t.test("a failure is held back while the container of a task that is replaced runs", async (t) => {
+t.test("a failed task that will be replaced is stopping while its container runs", async (t) => {
   const known = record({ final: "failed" });
   const failed = [{ ...stopping, phase: "failed" }];
   t.strictSame(reportOf([up], { known }), [stopping]);
@@ -118,7 +118,7 @@ t.test("a failure is held back while the container of a task that is replaced ru
   t.strictSame(reportOf([up], { known, templateOf: () => undefined }), failed);
 });
 
-t.test("a container with a check does not serve before it was asked", async (t) => {
+t.test("a container with a health check is starting before its first probe", async (t) => {
   t.strictSame(reportOf([up], { templateOf: () => template({ healthCheck }) }), [
     { ...running, health: "starting" },
   ]);
@@ -132,7 +132,7 @@ for (const [state, before, told] of [
   ["healthy", "", ""],
 ] as const) {
   t.test(
-    `a task that is ${state} after "${before}" says "${told}" of a refused probe`,
+    `with health ${state}, previous failure "${before}" and a refused probe, the message is "${told}"`,
     async (t) => {
       const healthOf = () => health(state, { message: "refused" });
       t.strictSame(
@@ -143,7 +143,7 @@ for (const [state, before, told] of [
   );
 }
 
-t.test("volumes and a pause of any container count for its own task alone", async (t) => {
+t.test("any container's volumes and pause apply to its own task only", async (t) => {
   const paused = container("p", {
     name: "log",
     holdsVolumes: true,
@@ -160,7 +160,7 @@ t.test("volumes and a pause of any container count for its own task alone", asyn
   ]);
 });
 
-t.test("a pod runs since the last of its present containers came up", async (t) => {
+t.test("a pod's sinceMs is the latest start of its current containers", async (t) => {
   const templateOf = () => podOf({ setup: { role: "init" }, log: {} });
   const shortly = (...containers: Container[]) =>
     reportOf(containers, { templateOf }).map((each) => [
@@ -176,7 +176,7 @@ t.test("a pod runs since the last of its present containers came up", async (t) 
   t.strictSame(shortly(), [["preparing", undefined, 9_000]]);
 });
 
-t.test("a phase that goes on keeps its times, but for that of running", async (t) => {
+t.test("an unchanged phase keeps its timestamps, except for running", async (t) => {
   for (const before of [
     { ...waiting, sinceMs: 5 },
     { ...waiting, sinceMs: 5, retryAtMs: 6 },
@@ -195,7 +195,7 @@ for (const [restarts, phase, isKept] of [
   [1, "starting", false],
 ] as const) {
   t.test(
-    `"${phase}" of start ${restarts} ${isKept ? "stays before" : "gives way to"} "running" of start 1`,
+    `"${phase}" at restart ${restarts} ${isKept ? "takes precedence over" : "is replaced by"} "running" at restart 1`,
     async (t) => {
       const before = { ...running, restarts, phase, sinceMs: 5 };
       t.strictSame(reportOf([container("a", { restarts: 1 })], { previous: [before] }), [
@@ -205,7 +205,7 @@ for (const [restarts, phase, isKept] of [
   );
 }
 
-t.test("who waits for a port is told on which the task listens", async (t) => {
+t.test("a not-listening message names the ports that the task does listen on", async (t) => {
   const messageWith = (tcp: readonly number[]) =>
     reportOf([up], {
       healthOf: () => ({ ...startingHealth, message: "Not on 81.", details: { ports: [81] } }),
@@ -213,5 +213,5 @@ t.test("who waits for a port is told on which the task listens", async (t) => {
     })[0]?.message;
   t.match(messageWith([8000]), /^Not on 81\. It listens on port 8000: /);
   t.equal(messageWith([]), "Not on 81.");
-  t.equal(messageWith([81, 8000]), "Not on 81.", "ports that are only declared tell nothing");
+  t.equal(messageWith([81, 8000]), "Not on 81.", "declared ports add no hint");
 });

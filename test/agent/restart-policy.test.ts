@@ -13,7 +13,7 @@ const any: TaskTemplate["restart"] = { condition: "any", delayMs: 0, windowMs: 0
 const failure = uncoded("It ended.");
 const crash: ContainerEnd = { cause: "exited", exitCode: 1, failure, workedForMs: 100 };
 
-/** Decides about each end in turn; "800" is a pause, other words are final. */
+/** Applies each termination in turn. Returns the delay of each restart, or the final state. */
 function decisions(policy: TaskTemplate["restart"], ends: readonly ContainerEnd[]): unknown[] {
   let history: RestartHistory = newRestartHistory;
   return ends.map((end) => {
@@ -34,25 +34,25 @@ const cases: readonly {
   readonly expected: readonly unknown[];
 }[] = [
   {
-    name: "quick crashes back off and are given up",
+    name: "quick crashes back off, then fail the task",
     policy: any,
     ends: times(6, crash),
     expected: [0, 1_000, 2_000, 4_000, 8_000, "failed"],
   },
   {
-    name: "crashes after some seconds back off to a minute and are never given up",
+    name: "crashes after 12 s back off up to a minute and never fail the task",
     policy: any,
     ends: times(9, { ...crash, workedForMs: 12_000 }),
     expected: [0, 1_000, 2_000, 4_000, 8_000, 16_000, 32_000, 60_000, 60_000],
   },
   {
-    name: "a calm run starts the back-off anew",
+    name: "a stable run resets the backoff",
     policy: any,
     ends: [crash, crash, { ...crash, workedForMs: 30_000 }, crash],
     expected: [0, 1_000, 0, 1_000],
   },
   {
-    name: "the policy's window says what is calm, and its delay is the least pause",
+    name: "the policy's window defines a stable run, and its delay is the minimum",
     policy: { ...any, windowMs: 5_000, delayMs: 500 },
     ends: [crash, crash, { ...crash, workedForMs: 5_000 }],
     expected: [500, 1_000, 500],
@@ -64,25 +64,25 @@ const cases: readonly {
     expected: [0, 1_000, "failed"],
   },
   {
-    name: "what cannot be started is not tried again in the same instant",
+    name: "a failed start is never retried immediately",
     policy: any,
     ends: times(3, { cause: "start_failed", failure, workedForMs: 0 }),
     expected: [1_000, 2_000, 4_000],
   },
   {
-    name: "kills from outside are free ten times in a row",
+    name: "ten consecutive external kills cause no backoff",
     policy: any,
     ends: times(12, { cause: "killed", failure, workedForMs: 2_000 }),
     expected: [0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 1_000],
   },
   {
-    name: "[B3] a container that works is there again at once after each of any number of kills",
+    name: "[B3] a working container restarts immediately after any number of kills",
     policy: any,
     ends: times(30, { cause: "killed", failure, workedForMs: 12_000 }),
     expected: Array.from({ length: 30 }, () => 0),
   },
   {
-    name: "a run of ten seconds ends a row of kills",
+    name: "a run of ten seconds resets the count of consecutive kills",
     policy: any,
     ends: [
       ...times(9, { cause: "killed", failure, workedForMs: 2_000 }),
@@ -92,13 +92,13 @@ const cases: readonly {
     expected: [...Array.from({ length: 20 }, () => 0), 1_000],
   },
   {
-    name: "an end with success is final unless the condition is any",
+    name: "exit code 0 is final unless the condition is any",
     policy: { ...any, condition: "on-failure" },
     ends: [{ ...crash, exitCode: 0 }],
     expected: ["completed"],
   },
   {
-    name: "condition none restarts nothing",
+    name: "condition none never restarts",
     policy: { ...any, condition: "none" },
     ends: [crash],
     expected: ["failed"],
@@ -113,7 +113,7 @@ t.test("decideRestart", async (t) => {
   }
 });
 
-t.test("nextHealth", async (t) => {
+t.test("applyProbeResult", async (t) => {
   const spec: HealthCheckSpec = {
     test: { kind: "tcp", port: 80 },
     intervalMs: 1_000,
@@ -125,7 +125,7 @@ t.test("nextHealth", async (t) => {
   const fail = { kind: "failed", message: "refused" } as const;
   const pass = { kind: "passed" } as const;
 
-  t.test("bears failures until the start period and all retries are over", async (t) => {
+  t.test("tolerates failures for the start period plus all retry intervals", async (t) => {
     const before = { ...startingHealth, failuresInARow: 9, excusedFailures: 7 };
     const at = (now: number) => nextHealth(spec, before, fail, { now, startedAtMs: 0 });
     t.equal(at(7_900).health, "starting");
@@ -133,7 +133,7 @@ t.test("nextHealth", async (t) => {
     t.equal(at(8_000).wasHealthyForMs, 0);
   });
 
-  t.test("counts the failures after the start period, however long each takes", async (t) => {
+  t.test("counts only the failures after the start period, however slow the probes are", async (t) => {
     let health = startingHealth;
     const seen: string[] = [];
     for (const now of [2_000, 4_000, 30_000, 60_000, 90_000]) {
@@ -144,7 +144,7 @@ t.test("nextHealth", async (t) => {
   });
 
   t.test(
-    "once healthy becomes unhealthy after `retries` failures in a row, not before",
+    "a healthy container becomes unhealthy after exactly `retries` consecutive failures",
     async (t) => {
       let health = nextHealth(spec, startingHealth, pass, { now: 100, startedAtMs: 0 });
       const seen: string[] = [];

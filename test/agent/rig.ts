@@ -28,7 +28,7 @@ type RigOptions = {
   readonly isSettled?: boolean;
 };
 
-/** An engine that takes its time: what it lists is then as old as its answer took. */
+/** A runtime with configurable latency. A delayed listing is stale by that delay. */
 class SlowRuntime extends MemoryRuntime {
   readonly #rig: Rig;
 
@@ -53,7 +53,7 @@ class SlowRuntime extends MemoryRuntime {
   }
 }
 
-/** One node: a machine that outlives its agents, the state it is told, and virtual time. */
+/** One simulated node: a host that outlives its agents, a cluster state and a virtual clock. */
 export class Rig implements AsyncDisposable {
   readonly clock = new VirtualClock();
   readonly machine: MemoryMachine;
@@ -61,12 +61,12 @@ export class Rig implements AsyncDisposable {
   readonly isSettled: Cell<boolean>;
   readonly drained = new Cell<ReadonlySet<TaskId>>(new Set());
   readonly fencedOff = new Cell<ReadonlySet<TaskId>>(new Set());
-  /** Resolves once the state is on this node's disk. */
+  /** Controls when `saveState` resolves. */
   saved = savedAlready();
-  /** How long the engine takes to list, and to pull an image. */
+  /** The latencies of listings and pulls. */
   listMs = 0;
   pullMs = 0;
-  /** Containers have processes, numbered from 1 as they were made. */
+  /** Gives containers pids, numbered from 1 in creation order. */
   hasProcesses = false;
   probeResult: ProbeResult = { kind: "passed" };
   readonly #open: AsyncDisposable[] = [];
@@ -112,10 +112,10 @@ export class Rig implements AsyncDisposable {
       .map(({ id, request }) => ({ id, labels: request.labels }));
   }
 
-  /** Ends the one container that runs. */
+  /** Makes the only running container exit. */
   crash(exitCode = 1): void {
     const [container] = this.running;
-    if (container === undefined) throw new Error("Nothing runs that could crash.");
+    if (container === undefined) throw new Error("No container is running.");
     this.machine.crash(container.id, exitCode);
   }
 
@@ -128,7 +128,7 @@ function asMap(tasks: readonly Task[]): ReadonlyMap<TaskId, Task> {
   return new Map(tasks.map((each) => [each.id, each]));
 }
 
-/** The one status that there should be. */
+/** Returns the only status, and throws unless there is exactly one. */
 export function only(statuses: readonly TaskStatus[]): TaskStatus {
   const [status, ...others] = statuses;
   if (status === undefined || others.length > 0) throw new Error("One status was expected.");

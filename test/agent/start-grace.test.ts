@@ -27,7 +27,7 @@ for (const [source, template] of Object.entries({ file: { healthCheck }, image: 
   };
 
   t.test(
-    `a slow start outlasts the retries of the ${source}'s check, until it has passed`,
+    `a slow start may exceed the retries of the ${source}'s check until its first pass`,
     async (t) => {
       await using rig = new Rig({ template });
       const status = await startFailing(rig);
@@ -42,7 +42,7 @@ for (const [source, template] of Object.entries({ file: { healthCheck }, image: 
     },
   );
 
-  t.test(`a start that never passes the ${source}'s check ends at the deadline`, async (t) => {
+  t.test(`a container that never passes the ${source}'s check is restarted at the deadline`, async (t) => {
     await using rig = new Rig({ template });
     const status = await startFailing(rig);
     await rig.clock.advance(deadlineMs - 1_000);

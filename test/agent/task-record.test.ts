@@ -19,7 +19,7 @@ import { container, exited, record } from "./containers.ts";
 
 const up = record({ runningId: "a", runningSinceMs: 100 });
 
-t.test("restarts are read from labels, where these hold a count", async (t) => {
+t.test("reads the restart count from labels and ignores invalid values", async (t) => {
   const containers = ["2", "7", "-1", "1.5", "many"].map((text) =>
     container("a", { labels: { [containerLabels.restarts]: text } }),
   );
@@ -27,7 +27,7 @@ t.test("restarts are read from labels, where these hold a count", async (t) => {
   t.strictSame(adoptedRecord(containers), record({}, { restarts: 7 }));
 });
 
-t.test("a container runs since it was first seen to", async (t) => {
+t.test("recordRunning keeps the first start time and clears a start failure", async (t) => {
   t.equal(recordRunning(up, { id: "a", startedAtMs: 200 }), up);
   t.strictSame(
     recordRunning(record({ startFailures: 1, failure: uncoded("no image") }), {
@@ -38,7 +38,7 @@ t.test("a container runs since it was first seen to", async (t) => {
   );
 });
 
-t.test("an end is told by its cause", async (t) => {
+t.test("describeExit classifies an exit and formats its message", async (t) => {
   for (const [state, cause, how] of [
     [exited(0), "exited", 'exited (exit code 0). It printed last: "bye".'],
     [
@@ -63,7 +63,7 @@ t.test("an end is told by its cause", async (t) => {
   }
 });
 
-t.test("that a companion ends well is no success of its task", async (t) => {
+t.test("a sidecar's exit code 0 is not the task's exit code", async (t) => {
   t.strictSame(
     endOfExited(record(), { name: "log", role: "companion" }, { ...exited(0), lastOutput: "" }),
     {
@@ -74,19 +74,19 @@ t.test("that a companion ends well is no success of its task", async (t) => {
   );
 });
 
-t.test("what was removed has worked until now, as far as that is known", async (t) => {
+t.test("a removed container's uptime counts until now, if its start is known", async (t) => {
   t.equal(endOfMissing(up, "", 350).workedForMs, 250);
   t.equal(endOfMissing(up, "", 50).workedForMs, 0, "the clock was set back");
   t.equal(endOfMissing(record(), "", 350).workedForMs, 0);
 });
 
-t.test("volumes without a name belong to a place, but not of a job", async (t) => {
+t.test("anonymous volumes are owned by the slot, except in a job", async (t) => {
   t.equal(volumeOwnerOf(task({ slot: 2 }), ""), "shop/web.2");
   t.equal(volumeOwnerOf(task(), "log"), "shop/web.1/log");
   t.equal(volumeOwnerOf(task({ run: 1 }), ""), undefined);
 });
 
-t.test("after an end", async (t) => {
+t.test("recordTermination", async (t) => {
   function after(
     before: TaskRecord,
     end: Partial<ContainerEnd>,
@@ -101,7 +101,7 @@ t.test("after an end", async (t) => {
     );
   }
 
-  t.test("starts that fail are counted while they are in a row", async (t) => {
+  t.test("counts consecutive failed starts", async (t) => {
     const before = { ...up, startFailures: 2, exitCode: 9 };
     t.strictSame(
       after(before, { cause: "start_failed" }),
@@ -113,7 +113,7 @@ t.test("after an end", async (t) => {
     t.equal(after(before, {}).startFailures, 0);
   });
 
-  t.test("success is final without a message, unless it is always to run", async (t) => {
+  t.test("completes on success without a failure, unless the policy always restarts", async (t) => {
     t.strictSame(
       after(up, { exitCode: 0 }, { condition: "none" }),
       record({ final: "completed", exitCode: 0, startFailures: 0 }),
@@ -125,14 +125,14 @@ t.test("after an end", async (t) => {
     t.equal(after(up, { exitCode: 0 }).final, undefined);
   });
 
-  t.test("ten seconds of work, or the policy's window, end a row of quick failures", async (t) => {
+  t.test("resets quick failures after a run of ten seconds or of the policy's window", async (t) => {
     const before = record({}, { quickFailures: 5 });
     t.equal(after(before, { workedForMs: 9_999 }).final, "failed");
     t.equal(after(before, { workedForMs: 10_000 }).history.quickFailures, 0);
     t.equal(after(before, { workedForMs: 2_000 }, { windowMs: 2_000 }).final, undefined);
   });
 
-  t.test("attempts are counted anew only after the policy's own window", async (t) => {
+  t.test("resets attempts only after an explicit window", async (t) => {
     const attemptsAfter = (workedForMs: number, windowMs: number) =>
       after(record({}, { attempts: 3 }), { workedForMs }, { windowMs }).history.attempts;
     t.strictSame(
@@ -142,7 +142,7 @@ t.test("after an end", async (t) => {
   });
 
   t.test(
-    "a kill within the first second is free once, and never a reason to give up",
+    "skips the backoff for the first kill within a second, and never fails on kills",
     async (t) => {
       const startOf = (killsInARow: number, workedForMs: number) =>
         after(record({}, { killsInARow, backOffSteps: 1, quickFailures: 5 }), {

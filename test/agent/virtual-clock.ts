@@ -1,3 +1,5 @@
+// A virtual `Clock` for tests.
+
 import type { Clock } from "../../src/lib/index.ts";
 
 type Sleeper = {
@@ -7,19 +9,19 @@ type Sleeper = {
   isDone: boolean;
 };
 
-/** Lets everything that is ready run, promises and the callbacks of aborted signals included. */
+/** Lets pending promise and abort callbacks run. */
 async function settle(woken = 1): Promise<void> {
   for (let turn = 0; turn < 3 * woken; turn += 1) {
     await new Promise((resolve) => setImmediate(resolve));
   }
 }
 
-/** A clock that moves only when told to, and lets everybody act who waited for it. */
+/** Moves only in `advance`, which also lets the woken sleepers run. */
 export class VirtualClock implements Clock {
   readonly #startMs: number;
   #nowMs: number;
   #order = 0;
-  /** A binary heap: the next to wake comes first. Those who gave up stay until it is their turn. */
+  /** A min-heap by due time. Aborted sleepers are removed lazily. */
   readonly #sleepers: Sleeper[] = [];
 
   constructor(startMs = 1_000_000) {
@@ -31,7 +33,7 @@ export class VirtualClock implements Clock {
     return this.#nowMs;
   }
 
-  /** Another number than the wall clock's, as on every machine: who mixes them up is found out. */
+  /** Differs from the wall clock, to expose code that confuses the two. */
   monotonic(): number {
     return this.#nowMs - this.#startMs;
   }
@@ -50,7 +52,9 @@ export class VirtualClock implements Clock {
     return promise.finally(() => signal.removeEventListener("abort", abort));
   }
 
-  /** Passes `ms`, waking sleepers at their time; those of the same time wake together. */
+  /**
+   * Advances by `ms`, waking each sleeper at its due time. Those with the same time wake together.
+   */
   async advance(ms: number): Promise<void> {
     const endMs = this.#nowMs + ms;
     await settle();
@@ -100,7 +104,7 @@ export class VirtualClock implements Clock {
     return first;
   }
 
-  /** Swaps a child with its parent where it is due earlier; says whether it was. */
+  /** Swaps a child with its parent if it is due earlier, and returns whether it was. */
   #swapWhere(child: number, parent: number): boolean {
     const heap = this.#sleepers;
     const [lower, upper] = [heap[child], heap[parent]];

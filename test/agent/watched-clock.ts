@@ -1,6 +1,6 @@
 import { VirtualClock } from "./virtual-clock.ts";
 
-/** Knows how many wait for it: a timer that is left behind keeps a real process from ending. */
+/** A virtual clock that counts pending sleeps, to detect leaked timers. */
 export class WatchedClock extends VirtualClock {
   sleepers = 0;
 

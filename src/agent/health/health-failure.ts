@@ -6,7 +6,10 @@ import type { ContainerHealth } from "./health.ts";
 
 const maxPortsTold = 5;
 
-/** Why a container does not serve. If it listens on other ports than the awaited ones, names those. */
+/**
+ * Returns why a container is not ready. If it listens on ports other than the expected ones, the
+ * message lists them.
+ */
 export function healthFailure(
   health: ContainerHealth | undefined,
   { endpoints }: Container,
@@ -15,12 +18,12 @@ export function healthFailure(
   const failure = reportedFailure(health);
   if (failure?.details.ports === undefined) return failure;
   const open = network?.tcp ?? [];
-  // Where its sockets cannot be seen, these are only the ports that it declares.
+  // If its sockets cannot be inspected, `open` holds only its declared ports.
   if (failure.details.ports.some((port) => open.includes(port))) return failure;
   const otherPorts = open
     .filter((port) => !endpoints.some(({ target }) => target === port))
     .slice(0, maxPortsTold);
   if (otherPorts.length === 0) return failure;
-  const message = `${failure.message} It listens on port ${otherPorts.join(", ")}: if that is meant, name it in the Compose file.`;
+  const message = `${failure.message} It listens on port ${otherPorts.join(", ")}: if that is the right port, set it in the Compose file.`;
   return { ...failure, message, details: { ...failure.details, otherPorts } };
 }

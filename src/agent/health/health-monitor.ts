@@ -1,3 +1,5 @@
+// Runs the health checks of this node's containers and tracks their results.
+
 import { codeOf, messageOf, withTimeout } from "../../lib/index.ts";
 import type { HealthCheckSpec } from "../../model/spec/index.ts";
 import type { Container, ContainerRuntime } from "../runtime/index.ts";
@@ -20,7 +22,7 @@ const maxMessageLength = 500;
 export type HealthTarget =
   | ProbeTarget
   | PortTarget
-  /** Its engine makes the check, by what the image says. */
+  /** A container that the engine checks with the image's HEALTHCHECK. */
   | (Start & {
       readonly containerId: string;
       readonly imageHealth: NonNullable<Container["imageHealth"]>;
@@ -30,12 +32,12 @@ type ProbeTarget = Start & {
   readonly containerId: string;
   readonly spec: HealthCheckSpec;
   readonly endpoints: Container["endpoints"];
-  /** By which an application is asked for over HTTP. */
+  /** The Host header of HTTP probes. */
   readonly host: string;
 };
 
 type Watch = {
-  /** As it was wanted last: by other host names a container is reached without a new start. */
+  /** The latest target. Its host can change without a container restart. */
   target: ProbeTarget;
   readonly stopping: AbortController;
   readonly done: Promise<void>;
@@ -48,8 +50,8 @@ export type HealthMonitorOptions = PortWatchOptions & {
 };
 
 /**
- * Probes containers one by one, each at its own pace, and knows what came of it, as it knows what
- * engines say of those that they check.
+ * Runs an independent probe loop for each container, and also tracks the results of engine-run
+ * checks.
  */
 export class HealthMonitor implements AsyncDisposable {
   readonly #options: HealthMonitorOptions;
@@ -62,13 +64,13 @@ export class HealthMonitor implements AsyncDisposable {
     this.#ports = new PortWatch(options);
   }
 
-  /** Undefined for a container that is not watched. */
+  /** Returns undefined for a container that is not monitored. */
   of(containerId: string): ContainerHealth | undefined {
     const checked = this.#watches.get(containerId)?.health ?? this.#ofImages.get(containerId);
     return checked ?? this.#ports.of(containerId);
   }
 
-  /** From now on exactly these are probed; one that was probed before goes on as it is. */
+  /** Replaces the set of monitored containers. Existing probe loops keep running. */
   watch(targets: readonly HealthTarget[]): void {
     const wanted = new Map<string, ProbeTarget>();
     const ofImages = new Map<string, ContainerHealth>();
@@ -109,7 +111,7 @@ export class HealthMonitor implements AsyncDisposable {
     const stopping = new AbortController();
     const { promise, resolve } = Promise.withResolvers<void>();
     const watch: Watch = { target, stopping, done: promise, health: startingHealth };
-    // A probe that fails is a result; what is thrown here is the abort.
+    // Rejects only when aborted: a failed probe is a result.
     this.#run(watch)
       .catch(() => undefined)
       .finally(resolve);
@@ -142,7 +144,9 @@ export class HealthMonitor implements AsyncDisposable {
     }
   }
 
-  /** Undefined when the engine does not answer: then nothing is known of the container. */
+  /**
+   * Returns undefined if the engine is unreachable, because the container's health is then unknown.
+   */
   async #probe(target: ProbeTarget, signal: AbortSignal): Promise<ProbeResult | undefined> {
     const { timeoutMs } = target.spec;
     try {
@@ -172,7 +176,7 @@ export class HealthMonitor implements AsyncDisposable {
     }
     const endpoint = target.endpoints.find((each) => each.target === test.port);
     if (endpoint === undefined) {
-      return failed(`Port ${test.port} is not exposed. Name it in the service's file.`);
+      return failed(`Health check port ${test.port} is not exposed. Add it to "expose" in the Compose file.`);
     }
     const { address, port } = endpoint;
     return test.kind === "http"

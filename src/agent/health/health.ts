@@ -1,3 +1,5 @@
+// The health state machine: turns probe results into `starting`, `healthy` or `unhealthy`.
+
 import { type Abortable, backoffMs, elapsedMs } from "../../lib/index.ts";
 import type { FailureFields } from "../../model/reasons/failure.ts";
 import type { TaskFailure } from "../../model/reasons/schemas.ts";
@@ -5,20 +7,20 @@ import type { HealthCheckSpec } from "../../model/spec/index.ts";
 import type { TaskHealth } from "../../model/state/index.ts";
 import type { Container } from "../runtime/index.ts";
 
-/** What is known of the health of one container that is checked. */
+/** The health state of a monitored container. */
 export type ContainerHealth = FailureFields & {
-  /** `none`: it has no check, and was seen to listen. */
+  /** `none` means that it has no health check and is listening. */
   readonly health: TaskHealth;
-  /** What the last probe said when it failed; empty otherwise. */
+  /** The message of the last probe if it failed, otherwise empty. */
   readonly message: string;
 
   readonly failuresInARow: number;
-  /** Those of them that ended within the start period, and do not count. */
+  /** The consecutive failures that fell within the start period and do not count. */
   readonly excusedFailures: number;
   readonly healthySinceMs?: number;
-  /** How long it had been healthy when it became unhealthy; 0 when it never was. */
+  /** How long it was healthy before it became unhealthy, or 0 if it never was. */
   readonly wasHealthyForMs: number;
-  /** It is unhealthy, and no check will find otherwise. */
+  /** It is unhealthy and cannot recover. */
   readonly isForGood?: true;
   /** It has never been healthy, and its start deadline has not passed. */
   readonly isInStartGrace?: true;
@@ -28,9 +30,11 @@ export type ProbeResult = { readonly kind: "passed" } | ({ readonly kind: "faile
 
 type FailedProbe = Omit<FailureFields, "reason"> & { readonly message: string };
 
-/** What asks a container from outside. Resolves with the result; rejects only at the abort. */
+/**
+ * Network probes for containers. A failed probe resolves with its result; only an abort rejects.
+ */
 export interface Probes {
-  /** Passes with any status from 200 to 399. `host` is the name that is asked for. */
+  /** Passes with any status from 200 to 399. `host` is the Host header. */
   http(
     target: {
       readonly address: string;
@@ -40,7 +44,7 @@ export interface Probes {
     },
     options: Abortable,
   ): Promise<ProbeResult>;
-  /** Passes when a connection can be made. */
+  /** Passes if the port accepts a connection. */
   tcp(
     target: { readonly address: string; readonly port: number },
     options: Abortable,
@@ -55,13 +59,13 @@ export const startingHealth: ContainerHealth = {
   wasHealthyForMs: 0,
 };
 
-/** Probes of a container that has not passed yet begin this close together. */
+/** The initial probe interval of a container that has not passed yet. */
 const firstProbeIntervalMs = 250;
 
 /**
- * The health after one more probe. One pass makes it healthy. It becomes unhealthy after
- * `retries` failures in a row. Before its first pass, when probes follow more closely, it also
- * has its start period and `retries` intervals, as it would at the normal pace.
+ * Applies a probe result. One pass makes the container healthy, and `retries` consecutive failures
+ * make it unhealthy. Probes are more frequent before the first pass, so a starting container always
+ * gets its start period plus `retries` normal intervals.
  */
 export function nextHealth(
   spec: HealthCheckSpec,
@@ -90,7 +94,7 @@ export function nextHealth(
   return { ...failed, health: "unhealthy", wasHealthyForMs };
 }
 
-/** The health after the engine has told what the check of the image found. */
+/** Applies the result of the image's health check, as reported by the engine. */
 export function healthOfImage(
   { status, ...check }: NonNullable<Container["imageHealth"]>,
   before: ContainerHealth,
@@ -103,7 +107,10 @@ export function healthOfImage(
   return { ...startingHealth, health: status, ...probeFailure(check), wasHealthyForMs };
 }
 
-/** Marks an unhealthy container that has never been healthy, until its start deadline. */
+/**
+ * Sets `isInStartGrace` on an unhealthy container that has never been healthy, until its start
+ * deadline.
+ */
 export function withStartGrace(
   before: ContainerHealth,
   { isInStartGrace: _, ...next }: ContainerHealth,
@@ -116,14 +123,14 @@ export function withStartGrace(
     : next;
 }
 
-/** Sets every field, so that none of an earlier probe remains. */
+/** Sets every field, to overwrite those of an earlier probe. */
 function probeFailure({ message, details = {}, output }: FailedProbe): TaskFailure {
   return { reason: "probe_failed", message, details, output };
 }
 
 /**
- * The pause before the next probe. A container that starts is asked often at first, so that
- * it gets traffic as soon as it can serve, then at the pace of the start interval.
+ * Returns the delay before the next probe. For a starting container it begins short, so that
+ * traffic arrives as early as possible, and backs off to the start interval.
  */
 export function probePauseMs(
   spec: HealthCheckSpec,
@@ -138,14 +145,17 @@ export type Start = {
   readonly startedAtMs: number;
   /** How long the container may take to pass its first health check. */
   readonly deadlineMs?: number;
-  /** Of a service that may sleep: for so long, requests may be waiting for this container. */
+  /** For a service that scales to zero: how long requests may be held for this container. */
   readonly awaitedMs?: number;
 };
 
-/** While requests wait, each pause is theirs too. A command costs more than a connection. */
+/**
+ * Probe delays while requests are held, since they add to latency. A command costs more than a
+ * connection.
+ */
 const awaitedPausesMs = { tcp: 10, http: 20, command: 100 };
 
-/** The longest pause between the probes of a container that does not serve yet. */
+/** Returns the upper limit on the probe delay of a container that is not ready yet. */
 export function longestPauseMs(
   { startedAtMs, awaitedMs }: Start,
   kind: HealthCheckSpec["test"]["kind"],

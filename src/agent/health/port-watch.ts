@@ -1,3 +1,6 @@
+// The default readiness check: waits until a container without a health check accepts TCP
+// connections.
+
 import { backoffMs, type Clock, withTimeout } from "../../lib/index.ts";
 import type { Container } from "../runtime/index.ts";
 import {
@@ -11,14 +14,19 @@ import {
 const firstPauseMs = 100;
 const maxPauseMs = 1_000;
 const timeoutMs = 1_000;
-/** Some ports are opened on demand only, as those for the data of FTP: one that listens will do. */
+/**
+ * How long to wait for the remaining ports once one is open. Some, such as FTP data ports, open
+ * only on demand.
+ */
 const othersWithinMs = 10_000;
 
-/** A container without a health check, and where it is to be reached. */
+/** A container without a health check, and the ports to probe. */
 export type PortTarget = Start & {
   readonly containerId: string;
   readonly ports: Container["endpoints"];
-  /** It has UDP ports as well, which nobody can try: they may be all that it serves. */
+  /**
+   * Whether it also has UDP ports. These cannot be probed, and may be the only ones that it serves.
+   */
   readonly hasUdp: boolean;
 };
 
@@ -31,20 +39,24 @@ type Watch = {
 export type PortWatchOptions = {
   readonly probes: Pick<Probes, "tcp">;
   readonly clock: Clock;
-  /** Is awaited before a container counts as serving: who hears of that may call it at once. */
+  /**
+   * Awaited before a container is reported ready, since clients may connect immediately afterwards.
+   */
   readonly beforeServing?: (containerId: string, tried?: readonly number[]) => Promise<void>;
   readonly onChange: () => void;
 };
 
 /**
- * Tries the ports of containers that have no health check until they take connections: a program
- * that still starts must not take the place of one that serves. What has listened once is not
- * asked again.
+ * Probes ports until they accept connections, so that a starting container never replaces a serving
+ * one. A port that was open once is not probed again.
  */
 export class PortWatch implements AsyncDisposable {
   readonly #options: PortWatchOptions;
   readonly #watches = new Map<string, Watch>();
-  /** What ran before has most likely been listening: that it does not is to be seen first. */
+  /**
+   * Containers started before this time are probably listening, so they are not marked as starting
+   * until a probe fails.
+   */
   readonly #sinceMs: number;
 
   constructor(options: PortWatchOptions) {
@@ -52,12 +64,12 @@ export class PortWatch implements AsyncDisposable {
     this.#sinceMs = options.clock.now();
   }
 
-  /** Undefined where nothing is watched, or known yet. */
+  /** Returns undefined if the container is not monitored or has no result yet. */
   of(containerId: string): ContainerHealth | undefined {
     return this.#watches.get(containerId)?.health;
   }
 
-  /** From now on exactly these are watched. */
+  /** Replaces the set of monitored containers. */
   watch(targets: readonly PortTarget[]): void {
     const wanted = new Set(targets.map(({ containerId }) => containerId));
     for (const [id, { stopping }] of this.#watches) {
@@ -82,7 +94,7 @@ export class PortWatch implements AsyncDisposable {
     const isNew = target.startedAtMs >= this.#sinceMs;
     const health = isNew ? startingHealth : undefined;
     const watch: Watch = { stopping: new AbortController(), done, health };
-    // What is thrown here is the abort.
+    // Rejects only when aborted.
     this.#run(watch, target)
       .catch(() => undefined)
       .finally(resolve);
@@ -93,7 +105,8 @@ export class PortWatch implements AsyncDisposable {
     const { containerId, ports, hasUdp, startedAtMs } = target;
     const { clock, beforeServing, onChange } = this.#options;
     const { signal } = watch.stopping;
-    // What has run for long, as under the daemon before this one, has had its time for the others.
+    // An older container, such as one adopted from the previous daemon, has had time to open its
+    // other ports.
     const patienceMs = clock.now() - startedAtMs >= othersWithinMs ? 0 : othersWithinMs;
     let closed = ports;
     let firstAtMs = hasUdp ? clock.monotonic() : undefined;
@@ -104,7 +117,7 @@ export class PortWatch implements AsyncDisposable {
       const isOver = firstAtMs !== undefined && clock.monotonic() - firstAtMs >= patienceMs;
       if (closed.length === 0 || isOver) break;
       const awaited = closed.map(({ target }) => target);
-      const message = `It does not listen yet on port ${awaited.join(", ")}, or only on its own localhost.`;
+      const message = `It does not listen yet on port ${awaited.join(", ")}, or listens only on localhost inside the container.`;
       const isKnown = watch.health?.details?.ports?.join() === awaited.join();
       watch.health = {
         ...startingHealth,

@@ -1,28 +1,30 @@
-/** Whose sockets are meant. */
+// The interface for finding the listening sockets of a task.
+
+/** Selects the sockets to scan. */
 export type SocketOwner =
-  /** All in the network of this process. */
+  /** All sockets in this process's network namespace. */
   | { readonly kind: "network"; readonly pid: number }
-  /** Those in the machine's network that these processes have, or what they have started. */
+  /** The sockets in the host's network that belong to these processes or their descendants. */
   | { readonly kind: "processes"; readonly pids: readonly number[] };
 
-/** A socket that waits for callers over IPv4. */
+/** A listening socket that is reachable over IPv4. */
 export type Listener = {
   readonly protocol: "tcp" | "udp";
-  /** `0.0.0.0`: any. */
+  /** `0.0.0.0` means any address. */
   readonly address: string;
   readonly port: number;
 };
 
 /**
- * One look at the kernel's sockets: what owners have in common is read once. Undefined is what
- * cannot be read, as the process has ended or is another user's.
+ * A single scan of the kernel's sockets. Data shared by several owners is read once. Methods return
+ * undefined if the process has exited or belongs to another user.
  */
 export interface SocketLook {
   /**
-   * Costs next to nothing, and changes when the listeners do. That of a network changes with its
-   * connections too, and misses a socket that takes the place of another.
+   * Returns a cheap value that changes when the listeners do. For a network namespace it also
+   * changes with connections, and misses one socket replacing another.
    */
   sign(owner: SocketOwner): Promise<string | undefined>;
-  /** Costs up to some ten milliseconds: the kernel walks its table of all connections. */
+  /** Can take tens of milliseconds, because the kernel walks its whole connection table. */
   listeners(owner: SocketOwner): Promise<readonly Listener[] | undefined>;
 }

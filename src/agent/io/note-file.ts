@@ -7,8 +7,8 @@ import type { Notes } from "../notes.ts";
 const fileSchema = z.object({ version: z.literal(1), notes: z.record(z.string(), z.number()) });
 
 /**
- * Notes in a small file. It is not flushed: what ends the machine ends the containers too. Where
- * it cannot be written they are known for as long as this daemon runs.
+ * Stores run counters in a small JSON file, without fsync: a host crash ends the runs anyway. If
+ * writing fails, the counters are still kept in memory.
  */
 export function openNoteFile(file: string, logger: Logger): Notes {
   const notes = new Map(read(file, logger));
@@ -17,7 +17,7 @@ export function openNoteFile(file: string, logger: Logger): Notes {
       const text = JSON.stringify({ version: 1, notes: Object.fromEntries(notes) });
       writeFileAtomicSync(file, text, { isVolatile: true });
     } catch (error) {
-      logger.warn({ file, reason: messageOf(error) }, "notes on containers cannot be written");
+      logger.warn({ file, reason: messageOf(error) }, "cannot write container run counters");
     }
   };
   return {
@@ -38,7 +38,7 @@ function read(file: string, logger: Logger): readonly [string, number][] {
     return Object.entries(fileSchema.parse(JSON.parse(readFileSync(file, "utf8"))).notes);
   } catch (error) {
     if (codeOf(error) !== "ENOENT")
-      logger.warn({ file, reason: messageOf(error) }, "notes on containers cannot be read");
+      logger.warn({ file, reason: messageOf(error) }, "cannot read container run counters");
     return [];
   }
 }

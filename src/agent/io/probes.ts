@@ -5,7 +5,7 @@ import type { ProbeResult, Probes } from "../index.ts";
 
 const passed: ProbeResult = { kind: "passed" };
 
-/** Health probes over the machine's own network; each opens a connection of its own. */
+/** HTTP and TCP health probes from the host's network. Each opens a new connection. */
 export const networkProbes: Probes = {
   http: (target, { signal }) => askHttp(target, signal).catch(asFailure),
   tcp: ({ address, port }, { signal }) => openTcp({ host: address, port }, signal).catch(asFailure),
@@ -20,7 +20,7 @@ async function askHttp(
   const target = { host: address, port, path, agent: false, headers, signal };
   const asking = http.request(target, (response) => {
     resolve(response.statusCode ?? 0);
-    // The body is of no interest, and may never end.
+    // The body is not needed, and may be endless.
     response.destroy();
   });
   asking.on("error", reject);
@@ -28,9 +28,9 @@ async function askHttp(
   const status = await promise;
   if (status >= 200 && status <= 399) return passed;
   const answer = `GET ${path} answered with status ${status}.`;
-  // So frameworks refuse requests for host names that they do not know, and seldom say it.
+  // Frameworks reject unknown hosts with these statuses, usually without explanation.
   const isRefusal = status === 400 || status === 403 || status === 421;
-  const advice = ` It was asked for the host ${host}; \`host\` in \`x-healthcheck\` names another.`;
+  const advice = ` The Host header was ${host}; set \`host\` in \`x-healthcheck\` to change it.`;
   return {
     kind: "failed",
     message: isRefusal ? answer + advice : answer,

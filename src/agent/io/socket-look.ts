@@ -1,3 +1,5 @@
+// Finds the listening sockets of containers and process trees through /proc.
+
 import { readlinkSync } from "node:fs";
 import { readdir } from "node:fs/promises";
 import { setImmediate as nextTurn } from "node:timers/promises";
@@ -5,13 +7,15 @@ import { codeOf } from "../../lib/index.ts";
 import type { Listener, SocketLook, SocketOwner } from "../index.ts";
 import { countSockets, type KernelListener, readListeners, readSmall } from "./socket-tables.ts";
 
-/** A read takes microseconds, and several times that by way of another thread. */
+/**
+ * Synchronous reads per event loop turn. Each takes microseconds, and several times that in the
+ * thread pool.
+ */
 const readsPerTurn = 200;
 
-/** By process: its children, and those in the session that it leads, whose parent may be gone. */
+/** Maps a pid to its children and the members of its session, whose parents may have exited. */
 type Offspring = ReadonlyMap<number, readonly number[]>;
 
-/** The sockets of this machine as /proc shows them. */
 export class ProcSocketLook implements SocketLook {
   #ofMachine: Promise<readonly KernelListener[] | undefined> | undefined;
   #machineSign: Promise<string | undefined> | undefined;
@@ -46,7 +50,7 @@ async function readOffspring(): Promise<Offspring> {
   await forEachNumbered("/proc", (pid) => {
     const stat = readSmall(`/proc/${pid}/stat`);
     if (stat === undefined) return;
-    // The name before them may contain anything.
+    // The command name before these fields can contain any character.
     const [, parent, , session] = stat.slice(stat.lastIndexOf(")") + 2).split(" ", 4);
     for (const elder of [Number(parent), Number(session)]) {
       const known = offspring.get(elder) ?? [];

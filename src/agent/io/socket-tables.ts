@@ -1,9 +1,11 @@
+// Parses the kernel's socket tables in /proc/PID/net.
+
 import { closeSync, openSync, readSync } from "node:fs";
 import { open } from "node:fs/promises";
 import { endianness } from "node:os";
 import type { Listener } from "../index.ts";
 
-/** A line of /proc/PID/net/tcp and its kin. Addresses are absent where they are IPv6 only. */
+/** A row of a TCP or UDP socket table. IPv6-only addresses are undefined. */
 type Row = {
   readonly address: string | undefined;
   readonly port: number;
@@ -17,12 +19,12 @@ export type KernelListener = Listener & { readonly inode: string };
 type Caller = { readonly peer: string; readonly port: number };
 
 const established = "01";
-/** To the kernel a UDP socket without a peer is closed. */
+/** The state of a listening socket. The kernel lists an unconnected UDP socket as closed. */
 const waiting = { tcp: "0A", udp: "07" };
 const pageBytes = 4096;
 const scratch = Buffer.alloc(pageBytes);
 
-/** The first page of a file that the kernel makes up at once; undefined where it is gone. */
+/** Synchronously reads the first page of a /proc file. Returns undefined if it cannot be read. */
 export function readSmall(path: string): string | undefined {
   let file: number | undefined;
   try {
@@ -35,22 +37,25 @@ export function readSmall(path: string): string | undefined {
   }
 }
 
-/** How many sockets the network of a process has: of all kinds, and bound ones of IPv4. */
+/**
+ * Returns the socket counts of a process's network namespace: the total, and the bound IPv4
+ * sockets.
+ */
 export function countSockets(pid: number): string | undefined {
-  // The other figures are of the whole machine, or of what has ended.
+  // The other counters are host-wide, or count closed sockets.
   return readSmall(`/proc/${pid}/net/sockstat`)
     ?.match(/used? \d+/g)
     ?.join();
 }
 
-/** All that listen in the network of a process. */
+/** Lists the listening sockets in a process's network namespace. */
 export async function readListeners(pid: number | "self"): Promise<readonly KernelListener[]> {
   const found: KernelListener[] = [];
   for (const protocol of ["tcp", "udp"] as const) {
     for (const table of tablesInUse(pid, protocol)) {
       for await (const { address, port, state, inode } of rowsOf(table)) {
         const isWaiting = state === waiting[protocol];
-        // They come first, and thousands of connections may follow.
+        // TCP listeners come first, and thousands of connections may follow.
         if (!isWaiting && protocol === "tcp") break;
         if (isWaiting && address !== undefined) found.push({ protocol, address, port, inode });
       }
@@ -59,7 +64,7 @@ export async function readListeners(pid: number | "self"): Promise<readonly Kern
   return found;
 }
 
-/** The open TCP connections to listeners in the network of a process. */
+/** Lists the established inbound TCP connections in a process's network namespace. */
 export async function readCallers(pid: number): Promise<readonly Caller[]> {
   const callers: Caller[] = [];
   for (const table of tablesInUse(pid, "tcp")) {
@@ -74,7 +79,10 @@ export async function readCallers(pid: number): Promise<readonly Caller[]> {
   return callers;
 }
 
-/** An empty table takes as long to read as any. A kernel without IPv6 has no files for it. */
+/**
+ * Returns the non-empty tables, since an empty one is just as slow to read. A kernel without IPv6
+ * has no files for it.
+ */
 function tablesInUse(pid: number | "self", protocol: Listener["protocol"]): readonly string[] {
   return ["", "6"].flatMap((family) => {
     const counts = readSmall(`/proc/${pid}/net/sockstat${family}`);
@@ -95,7 +103,7 @@ async function* rowsOf(path: string): AsyncGenerator<Row> {
     rest = lines.pop() ?? "";
     for (const line of lines) {
       const [number, local = "", remote = "", state = "", ...others] = line.trim().split(/ +/);
-      if (number === "sl") continue; // The heading.
+      if (number === "sl") continue; // Header row.
       const port = Number.parseInt(local.slice(-4), 16);
       const inode = others[5] ?? "";
       yield { address: addressOf(local), port, peer: addressOf(remote), state, inode };
@@ -103,11 +111,14 @@ async function* rowsOf(path: string): AsyncGenerator<Row> {
   }
 }
 
-/** Of `0100007F:1F90`: words of 32 bits in the processor's order, and the port. */
+/**
+ * Parses the address in a field such as `0100007F:1F90`: 32-bit words in host byte order, then the
+ * port.
+ */
 function addressOf(field: string): string | undefined {
   const bytes = Buffer.from(field.slice(0, -5), "hex");
   if (endianness() === "LE") bytes.swap32();
-  // `::` and `::ffff:a.b.c.d` take IPv4 as well.
+  // `::` and `::ffff:a.b.c.d` also accept IPv4.
   const isReached = bytes.length === 4 || /^0{20}(0{12}|f{4})/.test(bytes.toString("hex"));
   return isReached ? bytes.subarray(-4).join(".") : undefined;
 }

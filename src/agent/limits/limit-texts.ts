@@ -1,8 +1,12 @@
+// Formats the messages for OOM kills and CPU throttling.
+
 import { formatBytes, formatCpus } from "../../lib/units.ts";
 import type { TaskTemplate } from "../../model/spec/index.ts";
 import { containerText } from "../task-record.ts";
 
-/** Of the kill of that `number` since the container's start; with `exitCode` where it was its end. */
+/**
+ * `number` counts kills since the container started. `exitCode` is set if this kill terminated it.
+ */
 export function killText(kill: {
   readonly container: string;
   readonly template: TaskTemplate | undefined;
@@ -12,17 +16,17 @@ export function killText(kill: {
   const { container, template, number, exitCode } = kill;
   const what =
     exitCode === undefined
-      ? `${containerText(container)} lost a process for lack of memory (kill ${number} since its start).`
-      : `${containerText(container)} was killed for lack of memory (exit code ${exitCode}).`;
+      ? `${containerText(container)} ran out of memory and lost a process (OOM kill ${number} since it started).`
+      : `${containerText(container)} ran out of memory and was killed (exit code ${exitCode}).`;
   if (template === undefined) return what;
   const { memoryBytes } = template.limits;
   if (memoryBytes === undefined)
-    return `${what} It has no limit: its machine ran out. Set deploy.resources for what runs there.`;
+    return `${what} It has no memory limit, so its node ran out. Set deploy.resources for the services on that node.`;
   return `${what} Its limit is ${formatBytes(memoryBytes)}; to raise it, set deploy.resources.limits.memory.`;
 }
 
 export function throttlingText(template: TaskTemplate | undefined, percent: number): string {
   const cpuMillis = template?.limits.cpuMillis;
   const limit = cpuMillis === undefined ? "cpu_quota" : `limit of ${formatCpus(cpuMillis)}`;
-  return `It was throttled ${percent} % of the time by its ${limit}: raise that, or give the check more time.`;
+  return `It was throttled ${percent} % of the time by its ${limit}: raise the limit or the health check timeout.`;
 }

@@ -1,3 +1,5 @@
+// Detects OOM kills and CPU throttling of containers, from engine events and cgroup counters.
+
 import type { Clock, TaskId } from "../../lib/index.ts";
 import {
   type ControlGroup,
@@ -14,32 +16,37 @@ import { containerNameOf } from "../task-record.ts";
 import { killText, throttlingText } from "./limit-texts.ts";
 
 const measureEveryMs = 5_000;
-/** By then all alarms of one kill have come, and it shows whether the container has survived. */
+/**
+ * Time for all OOM events of one kill to arrive, and for the container to exit if it did not
+ * survive.
+ */
 const settleMs = 1_000;
-/** A container that ends later than this after a kill did not end of it. */
+/** An exit is attributed to an OOM kill only within this time. */
 const dyingMs = 5_000;
-/** An alarm may come when its container is gone, or started again. */
+/**
+ * How long to remember a run. An OOM event may arrive after its container was removed or restarted.
+ */
 const rememberMs = 10_000;
-/** Of more kills at once the last ones are told, whose numbers say the rest. */
+/** Only the last kills of a larger burst are reported. Their sequence numbers reveal the total. */
 const maxToldAtOnce = 100;
-/** Far more than can have started since the last look. */
+/** Far more than the starts that can happen between two listings. */
 const maxStartsKept = 1_000;
-/** Less throttling than this explains no failed check. */
+/** Less throttling than this does not explain a failed health check. */
 const tellingPercent = 10;
 
 export type LimitWatchOptions = {
-  /** Absent: only what the engine says is known. */
+  /** If absent, only the engine's information is used. */
   readonly counters?: KernelCounters | undefined;
   readonly templateOf: (container: MemoryAlarm) => TaskTemplate | undefined;
-  /** How many kills of a container have been told. */
+  /** The number of OOM kills already reported, per container run. */
   readonly notes: Notes;
   readonly clock: Clock;
   readonly onIncident: (incident: Incident) => void;
-  /** A share of throttled time has changed. */
+  /** Called when a throttling percentage changes. */
   readonly onChange: () => void;
 };
 
-/** One container from a start to its end. Times are monotonic. */
+/** One run of a container, from start to exit. Times are monotonic. */
 type Life = {
   readonly container: MemoryAlarm;
   readonly kills: KillCount;
@@ -52,19 +59,19 @@ type Life = {
   end?: {
     readonly exitCode: number;
     readonly atMs: number;
-    /** As the engine says it. */
+    /** The engine's wall-clock timestamp. */
     readonly finishedAtMs: number;
   };
 };
 
-/** Finds out what their limits do to containers: kills for memory, and time without a CPU. */
+/** Tracks the effects of resource limits on each container run. */
 export class LimitWatch implements Disposable {
   readonly #options: LimitWatchOptions;
   readonly #lives = new Map<string, Life>();
-  /** The kills of the whole machine before the last start of a task; the oldest first. */
+  /** The host's OOM kill count before each task's last start, oldest first. */
   readonly #killsBefore = new Map<TaskId, number>();
   readonly #stopping = new AbortController();
-  /** Those that run under a limit, by the container's id. Without any, no timer runs. */
+  /** The running containers that have a limit, by id. No timer runs while this is empty. */
   #limited: ReadonlyMap<string, Life> = new Map();
   #isMeasuring = false;
 
@@ -72,7 +79,7 @@ export class LimitWatch implements Disposable {
     this.#options = options;
   }
 
-  /** Takes in what the engine has listed, and gives it back with the truth about `isOomKilled`. */
+  /** Processes a container listing and returns it with corrected `isOomKilled` flags. */
   watch(containers: readonly Container[]): readonly Container[] {
     const { notes, clock } = this.#options;
     const limited = new Map<string, Life>();
@@ -105,7 +112,7 @@ export class LimitWatch implements Disposable {
 
   alarm(container: MemoryAlarm): void {
     const life = this.#lifeOf(container);
-    // Its processes are made to wait, not killed.
+    // With the OOM killer disabled, processes block instead of being killed.
     if (life.template?.engine?.oomKillDisable !== true) life.kills.alarm();
     this.#countKills(life);
   }
@@ -114,11 +121,11 @@ export class LimitWatch implements Disposable {
     return this.#limited.get(containerId)?.throttling.percent ?? 0;
   }
 
-  /** The same health; where its check fails while it is throttled, the message says so. */
+  /** Appends the throttling to the message of a failing health check. */
   explain(containerId: string, health: ContainerHealth | undefined): ContainerHealth | undefined {
     const life = this.#limited.get(containerId);
     if (life === undefined || health === undefined || health.message === "") return health;
-    // It is stopped before the next measurement.
+    // Measure now: an unhealthy container is stopped before the next measurement.
     if (health.health === "unhealthy") this.#measureThrottling(life);
     const { percent } = life.throttling;
     if (percent < tellingPercent) return health;
@@ -145,7 +152,10 @@ export class LimitWatch implements Disposable {
     return life;
   }
 
-  /** A container gets its next name before it is started again, and still shows how it ended. */
+  /**
+   * Whether the exit belongs to the previous run. A container is renamed before its restart, while
+   * it still shows that exit.
+   */
   #isEarlierEnd(container: Container): boolean {
     const { id, state } = container;
     if (state.kind !== "exited") return false;
@@ -172,7 +182,7 @@ export class LimitWatch implements Disposable {
     const { exitCode, isOomKilled, finishedAtMs } = state;
     if (life.end === undefined) {
       life.end = { exitCode, finishedAtMs, atMs: this.#options.clock.monotonic() };
-      // Its next start makes a new group in the same place.
+      // A restart creates a new cgroup at the same path.
       delete life.group;
       life.kills.atLeast(
         Number(isOomKilled || (state.isKilledUnwatched === true && this.#hasKernelKilled(life))),
@@ -184,7 +194,10 @@ export class LimitWatch implements Disposable {
     return { ...state, isOomKilled: isOfKill && exitCode !== 0 };
   }
 
-  /** Anything at all since its start: of one that died at once, no other trace is left. */
+  /**
+   * Whether the host had any OOM kill since the container started. An immediate kill leaves no
+   * other trace.
+   */
   #hasKernelKilled({ container }: Life): boolean {
     const before = this.#killsBefore.get(container.taskId);
     return before !== undefined && this.#options.counters?.oomKills() !== before;
@@ -199,7 +212,7 @@ export class LimitWatch implements Disposable {
       this.#settle(life);
     };
     this.#after(settleMs, () => {
-      // Without its group it may have ended, and a busy engine takes its time to say how.
+      // A missing cgroup may mean that it has exited, which a busy engine is slow to report.
       const isUnclear = life.end === undefined && life.group?.oomKills() === undefined;
       if (isUnclear) this.#after(dyingMs, settle);
       else settle();

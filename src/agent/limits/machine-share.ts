@@ -1,3 +1,5 @@
+// Fits container requests to the host: caps CPU limits and assigns generic resources such as GPUs.
+
 import { CodedError } from "../../lib/index.ts";
 import { Slots } from "../../lib/slots.ts";
 import { cpuLimitOn, type Equipment } from "../../model/spec/index.ts";
@@ -10,12 +12,12 @@ import {
 
 type Run = ContainerRuntime["run"];
 
-/** Every machine has one CPU: up to that the engine need not be asked. */
+/** Every host has at least one CPU, so smaller limits need no engine request. */
 const oneCpu = 1_000;
 
-/** Runs containers with what this machine can give them: of CPUs, and of its generic resources. */
+/** Wraps `run` to cap the CPU limit at the host's capacity and to claim generic resources. */
 export function withMachineShare(runtime: Pick<ContainerRuntime, "info" | "list">, run: Run): Run {
-  // What a container has got is known from its label, and so only once it exists.
+  // Claims are stored in container labels, so claiming and creating must be serialized.
   const claiming = new Slots(1);
   const claimAndRun: Run = async (request, options) => {
     using _turn = await claiming.take(options);
@@ -33,7 +35,10 @@ export function withMachineShare(runtime: Pick<ContainerRuntime, "info" | "list"
   };
 }
 
-/** Tells the container in Swarm's variables what is its own; NVIDIA's runtime reads them too. */
+/**
+ * Assigns resources and exposes them in Swarm's environment variables, which NVIDIA's runtime also
+ * reads.
+ */
 function withResources(
   { again, ...request }: ContainerRequest,
   equipment: Equipment | undefined,
@@ -41,7 +46,7 @@ function withResources(
 ): ContainerRequest {
   const others = containers.filter(({ id }) => id !== again);
   const taken = new Set(others.filter(({ state }) => state.kind === "running").flatMap(claimsOf));
-  // A container that has ended may be started again, and then wants what it had.
+  // Assign the resources of stopped containers last, since they need them again if they restart.
   const missed = new Set(others.flatMap(claimsOf));
   const environment = { ...request.template.environment };
   const claims: string[] = [];
@@ -55,7 +60,7 @@ function withResources(
     if (names !== undefined && names.length < count) {
       throw new CodedError(
         "resources_taken",
-        `It needs ${count} ${kind}, and other containers of this machine leave ${names.length}.`,
+        `The task needs ${count} ${kind}, but other containers on this node leave only ${names.length} free.`,
         { details: { isNodeSpecific: true } },
       );
     }

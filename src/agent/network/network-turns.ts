@@ -1,29 +1,40 @@
+// Schedules the socket scans of task networks, so that their cost does not grow with the number of
+// tasks.
+
 import { maxPauseMs, type WatchedNetwork } from "./watched-network.ts";
 
-/** Of networks that are no longer young, in `maxPauseMs`: an idle machine pays the same for any number. */
+/**
+ * Fingerprints of old networks to read per `maxScanIntervalMs`. This caps the cost on an idle node.
+ */
 const maxSigns = 12;
-/** To be woken costs more than a dozen signs do, so where nothing hurries more are read at once. */
+/** A wakeup costs more than a dozen fingerprints, so an idle node reads them in larger batches. */
 const maxSignsAtOnce = 120;
 
-/** Whose turn it is to be looked at. A round touches no network whose turn it is not. */
+/** Decides which networks each round scans. */
 export class NetworkTurns {
-  /** Each at its own pace. */
+  /** Recently started networks, each scanned at its own interval. */
   readonly #young = new Set<WatchedNetwork>();
-  /** The one that has waited longest comes first. */
+  /** The other networks, in round-robin order. */
   readonly #old = new Set<WatchedNetwork>();
-  /** Old ones that share the one sign of the machine. */
+  /** Old tasks on the host's network, which share one fingerprint. */
   readonly #sharing = new Set<WatchedNetwork>();
 
-  /** The last sweep has found no sign of change. Else most would have to be read, which takes long. */
+  /**
+   * Whether the last sweep found no changed fingerprint. Otherwise a large batch would need many
+   * slow reads.
+   */
   isQuiet = false;
 
-  /** Until the next round; infinite where there is nothing to look at. */
+  /** The delay until the next round, or infinity if there is nothing to scan. */
   get pauseMs(): number {
     const ofOld = this.#old.size + this.#sharing.size > 0 ? this.sweepMs : Number.POSITIVE_INFINITY;
     return Math.min(ofOld, ...[...this.#young].map(({ pauseMs }) => pauseMs));
   }
 
-  /** Between two rounds that look at old ones. Each has its turn as often, however long this is. */
+  /**
+   * The interval between sweeps of old networks. The batch size scales with it, so each is scanned
+   * equally often.
+   */
   get sweepMs(): number {
     const { size } = this.#old;
     const isAtRest = this.isQuiet && this.#young.size + this.#sharing.size === 0;
@@ -31,7 +42,7 @@ export class NetworkTurns {
     return (maxPauseMs * Math.ceil(size / maxSigns)) / Math.ceil(size / maxSignsAtOnce);
   }
 
-  /** From now on exactly these take turns, as far as they can be seen. */
+  /** Replaces the set of scheduled networks. Skips those whose sockets cannot be inspected. */
   keep(all: readonly WatchedNetwork[]): void {
     const unplaced = new Set(all.filter(({ owner }) => owner !== undefined));
     for (const group of [this.#young, this.#old, this.#sharing]) {
@@ -40,7 +51,7 @@ export class NetworkTurns {
     for (const each of unplaced) this.#young.add(each);
   }
 
-  /** After it was read: one that has closed its last port may be in a hurry again. */
+  /** Call after a read: a network that has closed its last port may need frequent scans again. */
   review(network: WatchedNetwork): void {
     if (network.pauseMs >= maxPauseMs) return;
     if (this.#old.delete(network) || this.#sharing.delete(network)) this.#young.add(network);

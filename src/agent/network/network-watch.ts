@@ -1,3 +1,5 @@
+// Tracks the addresses and listening ports of this node's tasks.
+
 import { type Clock, type TaskId, Wakeup } from "../../lib/index.ts";
 import type { TaskNetwork } from "../../model/state/index.ts";
 import type { Expectation } from "../expectation.ts";
@@ -8,7 +10,7 @@ import { NetworkTurns } from "./network-turns.ts";
 import { holderOf } from "./task-network.ts";
 import { type NumberedLook, WatchedNetwork } from "./watched-network.ts";
 
-/** Between two reads that no sign has asked for, each of which walks a table of the whole kernel. */
+/** The interval of reads that no fingerprint change triggered. Each walks a kernel-wide table. */
 const blindReadMs = 30_000;
 
 type NetworkWatchOptions = {
@@ -19,8 +21,8 @@ type NetworkWatchOptions = {
 };
 
 /**
- * Knows where this node's tasks are, and on which ports they listen. The kernel tells nobody of a
- * new listener, so it is asked: for all tasks in one round, and first only for a sign of change.
+ * Polls, because the kernel has no notification for new listeners. Each round compares cheap
+ * fingerprints first, and reads the socket tables only where they changed.
  */
 export class NetworkWatch implements AsyncDisposable {
   readonly #options: NetworkWatchOptions;
@@ -43,13 +45,16 @@ export class NetworkWatch implements AsyncDisposable {
     return this.#watched.get(taskId)?.network;
   }
 
-  /** Whether it listens where its predecessor does; undefined where there is none. */
+  /**
+   * Reports whether the container listens on its predecessor's ports. Undefined without a
+   * predecessor.
+   */
   healthOf(containerId: string): ContainerHealth | undefined {
     const watched = this.#byContainer.get(containerId);
     return watched?.containerId === containerId ? watched.health : undefined;
   }
 
-  /** From now on exactly these are watched. Resolves when the ports of all are known. */
+  /** Replaces the set of monitored containers. Resolves when all their ports are known. */
   async watch(containers: readonly Container[]): Promise<void> {
     const { expectationOf, clock } = this.#options;
     const watched = new Map<TaskId, WatchedNetwork>();
@@ -75,7 +80,9 @@ export class NetworkWatch implements AsyncDisposable {
     if (isAnyRead) this.#wakeup.wake();
   }
 
-  /** Reads the ports of a container's task anew, unless it was just seen with those that were `tried`. */
+  /**
+   * Reads the ports of a container's task again, unless a recent read already found `probedPorts`.
+   */
   async refresh(containerId: string, tried: readonly number[] = []): Promise<void> {
     const watched = this.#byContainer.get(containerId);
     if (watched === undefined || (tried.length > 0 && watched.hasJustShown(tried))) return;
@@ -119,7 +126,7 @@ export class NetworkWatch implements AsyncDisposable {
     if (hasNews) onChange();
   }
 
-  /** One that comes late, as rounds are far apart, does not put off those after it. */
+  /** Whether a forced read is due. A late one does not delay those that follow. */
   #takesBlindRead(isHurried: boolean): boolean {
     const nowMs = this.#options.clock.monotonic();
     const dueAtMs = this.#blindAtMs + blindReadMs;
@@ -128,7 +135,7 @@ export class NetworkWatch implements AsyncDisposable {
     return true;
   }
 
-  /** The one whose turn it is to be read whatever its sign says, which may miss a change. */
+  /** Picks the network to read regardless of its fingerprint, which can miss a change. */
   #stalest(): WatchedNetwork | undefined {
     let stalest: WatchedNetwork | undefined;
     for (const each of this.#watched.values()) {

@@ -1,28 +1,33 @@
+// Derives a task's reported address and ports from its containers and their listening sockets.
+
 import { compareText, maxListeningPorts, type TaskNetwork } from "../../model/state/index.ts";
 import type { Listener, SocketOwner } from "../health/sockets.ts";
 import type { Container } from "../runtime/index.ts";
 
-/** From here on the system gives ports to clients, and with UDP those look like servers. */
+/** The start of the ephemeral port range. UDP clients in this range look like servers. */
 export const firstClientPort = 32_768;
 const anyAddress = "0.0.0.0";
 
-/** The container whose network is that of its task. */
+/** The container that owns its task's network namespace. */
 export type Holder = Container & {
   readonly network: NonNullable<Container["network"]>;
   readonly state: { readonly kind: "running" };
 };
 
-/** A listener, and the port by which callers know it. */
+/** A listening socket and the port that clients use for it. */
 export type OpenPort = Listener & { readonly target: number };
 
-/** Of the containers of one task. Should several have a network: the first to start. */
+/**
+ * Returns the container that owns a task's network. If several have a network, the first to start
+ * wins.
+ */
 export function holderOf(containers: readonly Container[]): Holder | undefined {
   return containers
     .filter((each): each is Holder => each.network !== undefined && each.state.kind === "running")
     .sort((a, b) => a.state.startedAtMs - b.state.startedAtMs)[0];
 }
 
-/** Undefined where the task's processes cannot be seen. */
+/** Returns undefined if the task's processes are not visible. */
 export function ownerOf(
   { pid, network }: Holder,
   containers: readonly Container[],
@@ -32,21 +37,21 @@ export function ownerOf(
   return { kind: "processes", pids: containers.flatMap((each) => each.pid ?? []) };
 }
 
-/** Those of a task's listeners that are there for others. */
+/** Selects the listening sockets that clients can use. */
 export function openPorts(holder: Holder, listeners: readonly Listener[]): readonly OpenPort[] {
   const bound = holder.hostPorts.map(({ target, hostPort }) => ({ target, port: hostPort }));
   const given = holder.network.address === undefined ? [...holder.endpoints, ...bound] : [];
   return listeners.flatMap(({ protocol, address, port }) => {
     const endpoint = given.find((each) => each.port === port);
     const open = { protocol, address, port, target: endpoint?.target ?? port };
-    // A program of the machine is told to listen there.
+    // Ignore loopback, except for the ports assigned to a host process.
     if (address.startsWith("127.") && endpoint === undefined) return [];
     if (protocol === "udp" && port >= firstClientPort && !isDeclared(holder, open)) return [];
     return [open];
   });
 }
 
-/** What has to do where nobody can see a task's sockets. */
+/** Returns the declared ports, as a fallback when sockets cannot be inspected. */
 export function declaredPorts({ network, endpoints }: Holder): readonly OpenPort[] {
   return (["tcp", "udp"] as const).flatMap((protocol) =>
     network.declared[protocol].map((target) => ({
@@ -63,7 +68,7 @@ export function isDeclared({ network }: Holder, { protocol, target }: OpenPort):
   return network.declared[protocol].includes(target);
 }
 
-/** What is reported: the same for the same ports, in whatever order they were found. */
+/** Builds the network for the task's status. The result does not depend on the order of `ports`. */
 export function describeNetwork(holder: Holder, ports: readonly OpenPort[]): TaskNetwork {
   const { declared: _declared, ...place } = holder.network;
   const [tcp, udp] = [chosen(holder, ports, "tcp"), chosen(holder, ports, "udp")];
@@ -79,7 +84,10 @@ export function describeNetwork(holder: Holder, ports: readonly OpenPort[]): Tas
   };
 }
 
-/** One socket for each port, in order. Of too many the declared ones stay, then the lowest. */
+/**
+ * Returns one socket per port, sorted. Over the limit, declared ports are kept first, then the
+ * lowest.
+ */
 function chosen(
   holder: Holder,
   ports: readonly OpenPort[],

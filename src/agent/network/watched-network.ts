@@ -1,3 +1,5 @@
+// Tracks one task's listening ports, and whether it has opened those of its predecessor.
+
 import type { Clock } from "../../lib/index.ts";
 import { sameValue, type TaskNetwork } from "../../model/state/index.ts";
 import type { Expectation } from "../expectation.ts";
@@ -14,24 +16,31 @@ import {
   ownerOf,
 } from "./task-network.ts";
 
-/** A read itself takes about as long on a machine with much memory, whose tables are large. */
+/**
+ * A read counts as recent for this long, about its own duration on a host with large socket tables.
+ */
 const freshMs = 20;
 const minPauseMs = 100;
 export const maxPauseMs = 3_000;
-/** After so many changes a port that nobody declared counts only when it is found twice. */
+/**
+ * After this many changes, an undeclared port is reported only if two consecutive reads find it.
+ */
 const promptChanges = 8;
-/** How long a task may take to listen where its predecessor does; less once it does elsewhere. */
+/**
+ * How long to wait for the predecessor's ports. The shorter timeout applies once other ports are
+ * open.
+ */
 const patienceMs = 60_000;
 const movedPatienceMs = 10_000;
 
-/** Looks may overlap: the one that was begun later has the greater number. */
+/** Scans can overlap, so they are numbered in start order. */
 export type NumberedLook = { readonly number: number; readonly sockets: SocketLook | undefined };
 
-/** What is known of the network of one container, from one start to its end. */
+/** The network state of one container run. */
 export class WatchedNetwork {
-  /** Undefined until it was read. */
+  /** Undefined until the first read. */
   network: TaskNetwork | undefined;
-  /** Undefined where no port was ever waited for. */
+  /** Undefined if no port was ever expected. */
   health: ContainerHealth | undefined;
   /** Monotonic, ms. */
   readAtMs = 0;
@@ -60,12 +69,15 @@ export class WatchedNetwork {
     return this.#holder.id;
   }
 
-  /** Undefined where there is nothing to look at. */
+  /** Undefined if there is nothing to scan. */
   get owner(): SocketOwner | undefined {
     return this.#owner;
   }
 
-  /** Between two looks: programs open their ports early, and most have one. */
+  /**
+   * The scan interval. It grows with age: programs open their ports early, and most open at least
+   * one.
+   */
   get pauseMs(): number {
     const { tcp = [], udp = [] } = this.network ?? {};
     const isExpected = tcp.length + udp.length === 0 || this.health?.health === "starting";
@@ -73,12 +85,12 @@ export class WatchedNetwork {
     return Math.min(maxPauseMs, Math.max(minPauseMs, Math.round(ageMs / (isExpected ? 30 : 5))));
   }
 
-  /** Rather early than alone. */
+  /** Due after half the interval, so that scans are batched. */
   get isDue(): boolean {
     return this.#clock.monotonic() - this.checkedAtMs >= this.pauseMs / 2;
   }
 
-  /** The share of its life that has passed since it was read. */
+  /** The time since the last read, as a fraction of the container's age. */
   get staleness(): number {
     const now = this.#clock.monotonic();
     return (now - this.readAtMs) / (now - this.#startedAtMs + 1);
@@ -95,7 +107,9 @@ export class WatchedNetwork {
     return isSameStart && network.address === own.network.address;
   }
 
-  /** Takes the task's containers as they are now; true where that is a reason to read. */
+  /**
+   * Stores the task's current containers. Returns true if they changed enough to require a read.
+   */
   update(containers: readonly Container[]): boolean {
     const marks = (all: readonly Container[]) =>
       all.map(({ pid, imageHealth }) => `${pid} ${imageHealth?.status}`).join();
@@ -111,10 +125,13 @@ export class WatchedNetwork {
     return this.#owner !== undefined && (await sockets?.sign(this.#owner)) !== this.#sign;
   }
 
-  /** True where there is news. A look that was begun before the last one read tells none. */
+  /**
+   * Reads the ports and returns whether anything changed. Ignores a scan older than the last one
+   * applied.
+   */
   async read(look: NumberedLook): Promise<boolean> {
     const owner = this.#owner;
-    // The sign first: what changes in between is then read once more.
+    // Read the fingerprint first, so that a change in between triggers another read.
     const sign = owner && (await look.sockets?.sign(owner));
     const listeners = owner && (await look.sockets?.listeners(owner));
     if (look.number < this.#lastLook) return false;
@@ -142,7 +159,10 @@ export class WatchedNetwork {
     this.#changes += 1;
   }
 
-  /** Ports that were seen before stay: most likely it is just ending. */
+  /**
+   * Falls back to the declared ports, unless ports were seen before: then the task is probably
+   * exiting.
+   */
   #assume(): void {
     if (this.#found.size > 0) return;
     const ports = this.#expected.isInit ? [] : declaredPorts(this.#holder);

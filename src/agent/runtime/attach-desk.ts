@@ -1,20 +1,20 @@
 import { type Abortable, raceAbort, type TaskId } from "../../lib/index.ts";
 import type { ContainerConsole } from "./container-console.ts";
 
-/** Somebody who wants to be joined with a container before it starts. */
+/** A client that waits to be attached to a container before it starts. */
 export type WaitingClient = {
-  /** Aborted when the client has gone. */
+  /** Aborted when the client disconnects. */
   readonly signal: AbortSignal;
   connect(console: ContainerConsole): void;
   fail(error: unknown): void;
 };
 
-/** Where clients wait for their containers, and containers that must not start alone for clients. */
+/** Pairs waiting clients with the containers that must not start unattached. */
 export class AttachDesk {
   readonly #clients = new Map<TaskId, WaitingClient>();
   #change = Promise.withResolvers<void>();
 
-  /** Resolves when the task's container is about to run; at most one client waits for each. */
+  /** Resolves just before the task's container starts. At most one client waits per task. */
   async join(taskId: TaskId, { signal }: Abortable): Promise<ContainerConsole> {
     signal.throwIfAborted();
     const { promise, resolve, reject } = Promise.withResolvers<ContainerConsole>();
@@ -27,7 +27,7 @@ export class AttachDesk {
     });
   }
 
-  /** The client of a task's container; undefined when none has come by the abort. */
+  /** Waits for the task's client. Returns undefined if the signal aborts first. */
   async clientOf(taskId: TaskId, { signal }: Abortable): Promise<WaitingClient | undefined> {
     for (;;) {
       const client = this.#clients.get(taskId);

@@ -1,13 +1,15 @@
-/** A command to run in a container that runs. */
+// The interface for exec and attach sessions: the stdio streams of a process in a container.
+
+/** A command to run in a running container. */
 export type ExecRequest = {
   readonly argv: readonly string[];
-  /** On top of the container's own. */
+  /** Added to the container's environment. */
   readonly environment: Readonly<Record<string, string>>;
   readonly workingDirectory?: string | undefined;
   readonly user?: string | undefined;
-  /** With all capabilities. */
+  /** Grants all capabilities. */
   readonly privileged?: true | undefined;
-  /** With a terminal, which has no stderr of its own. */
+  /** Allocates a TTY, which merges stderr into stdout. */
   readonly tty: boolean;
   readonly stdin: boolean;
 };
@@ -19,27 +21,26 @@ export type ConsoleOutput = {
   readonly bytes: Uint8Array;
 };
 
-/** What became of a process whose output has ended. */
+/** The state of a process after its output has ended. */
 export type ConsoleOutcome =
   | { readonly kind: "exited"; readonly exitCode: number }
-  /** It goes on without this console. */
+  /** The process keeps running without this session. */
   | { readonly kind: "detached" };
 
 /**
- * The streams of a process in a container. All of it ends when the signal that it was opened
- * with aborts. Disposing it releases the streams, and ends a command that still runs, as far
- * as the engine allows.
+ * The streams of a process in a container. They close when the signal used to open them aborts.
+ * Disposing the session releases them and, if the engine allows it, kills a running exec command.
  */
 export interface ContainerConsole extends AsyncDisposable {
-  /** To be read by one reader, once. A reader that stops makes the process wait. */
+  /** Can be read only once. A slow reader applies backpressure to the process. */
   output(): AsyncIterable<ConsoleOutput>;
-  /** Resolves when there is room for more. What comes after the process's end is dropped. */
+  /** Resolves when more can be written. Input after the process has exited is dropped. */
   write(bytes: Uint8Array): Promise<void>;
   endInput(): void;
-  /** Does nothing where there is no terminal. */
+  /** Does nothing without a TTY. */
   resize(size: TerminalSize): Promise<void>;
-  /** To a container's own process; a command that was run in it gets none. */
+  /** Signals the container's main process. Not available for exec commands. */
   signal?(name: string): Promise<void>;
-  /** To be asked when the output has ended. */
+  /** Call after the output has ended. */
   outcome(): Promise<ConsoleOutcome>;
 }

@@ -1,24 +1,30 @@
+// The interface for copying files into and out of containers.
+
 import type { Abortable } from "../../lib/index.ts";
 
-/** What lies at a path in a container. */
+/** Describes a path in a container. */
 export type PathFacts = {
   readonly kind: "file" | "folder" | "link" | "other";
-  /** Of a link: the absolute path in the container at which it ends, however many lie between. */
+  /** For a symlink: the fully resolved absolute path in the container. */
   readonly target?: string | undefined;
 };
 
 /**
- * The files of this node's containers, running or not. The engine reads and writes them, so an
- * image needs no program for it. Paths count from the container's root.
- *
- * Failures are {@link RuntimeError}s.
+ * Accesses files in running and stopped containers through the engine, so the image needs no tools.
+ * Paths are relative to the container's root. Methods throw {@link RuntimeError}.
  */
 export interface ContainerFiles {
-  /** Undefined where nothing lies there. A link at the end of the path is not followed. */
+  /** Returns undefined if the path does not exist. Does not follow a final symlink. */
   stat(containerId: string, path: string, options: Abortable): Promise<PathFacts | undefined>;
-  /** A tar archive of `/a/b` as `b`, `b/c`; of `/a/b/.` as `./`, `./c`. Throws where it is not whole. */
+  /**
+   * Streams a tar archive: `/a/b` as `b`, `b/c`, and `/a/b/.` as `./`, `./c`. Throws if it is
+   * truncated.
+   */
   read(containerId: string, path: string, options: Abortable): AsyncIterable<Uint8Array>;
-  /** Unpacks a tar archive into a folder that is there. No folder replaces a file, nor a file one. */
+  /**
+   * Extracts a tar archive into an existing directory. Never replaces a file with a directory, or
+   * the reverse.
+   */
   write(
     containerId: string,
     folder: string,

@@ -1,6 +1,6 @@
 import type { NodeId, ServiceKey, TaskId } from "../../lib/index.ts";
 
-/** The labels from which a container can be adopted again after a restart of the daemon. */
+/** The `skein.*` container labels, from which a restarted daemon adopts its containers. */
 export const containerLabels = {
   clusterId: "skein.cluster",
   nodeId: "skein.node",
@@ -8,23 +8,23 @@ export const containerLabels = {
   service: "skein.service",
   slot: "skein.slot",
   revision: "skein.revision",
-  /** How often this task's container was started again before this one. */
+  /** The task's restart count when the container was created. */
   restarts: "skein.restarts",
-  /** Its name in its pod; absent where a task has one container. */
+  /** The container's name in its pod. Absent for a single-container task. */
   container: "skein.container",
-  /** The named generic resources that are its own, as `KIND=NAME,…`. */
+  /** The named generic resources that it has claimed, as `KIND=NAME,…`. */
   resources: "skein.resources",
-  /** Written by the runtimes themselves: the exposed ports, which the image's own would blur. */
+  /** Set by the runtime: the template's exposed ports, without those of the image. */
   exposedPorts: "skein.ports",
-  /** Written by the runtimes themselves: where the data of its daemon lay when it was made. */
+  /** Set by the runtime: identifies the data directory of the daemon that created it. */
   home: "skein.home",
-  /** Written by the runtimes themselves: it has volumes that its successor finds again. */
+  /** Set by the runtime: it has anonymous volumes that its successor inherits. */
   holdsVolumes: "skein.volumes",
-  /** Written by the runtimes themselves: it asks the cluster's resolver. */
+  /** Set by the runtime: it uses the cluster's DNS resolver. */
   hasNames: "skein.names",
   /** Its task mounts volumes of another service, by `volumes_from`. */
   hasVolumeSources: "skein.volumes-from",
-  /** Of a volume: it is a copy of delivered files, which its daemon removes when it is time. */
+  /** On a volume: it holds synced files, and its daemon deletes it when it is no longer needed. */
   delivery: "skein.delivery",
 } as const;
 
@@ -36,7 +36,7 @@ export function makeContainerLabels(of: {
   readonly slot: number;
   readonly revision: number;
   readonly restarts: number;
-  /** Empty where the task has one container. */
+  /** Empty for a single-container task. */
   readonly container?: string;
 }): Readonly<Record<string, string>> {
   return {
@@ -54,8 +54,8 @@ export function makeContainerLabels(of: {
 type Labels = Readonly<Record<string, string>>;
 
 /**
- * `shop-web-3-k3j9x2`, of a pod `shop-web-3-k3j9x2-sidecar`, with `-2` for the second restart:
- * unique among what exists at a time.
+ * Returns the container's unique name in the engine: `shop-web-3-k3j9x2`, or
+ * `shop-web-3-k3j9x2-sidecar` in a pod. The second restart appends `-2`.
  */
 export function engineNameOf(labels: Labels): string {
   const restarts = restartsAtCreation(labels);
@@ -63,8 +63,8 @@ export function engineNameOf(labels: Labels): string {
 }
 
 /**
- * The labels as they would be if engines could change them: a container that is started again gets
- * another name, and that tells its restarts.
+ * Updates the restart count label from the container's name. Labels are immutable, so a restarted
+ * container is renamed instead.
  */
 export function labelsOfNamed(name: string, labels: Labels): Labels {
   const base = `${baseNameOf(labels)}-`;
@@ -90,7 +90,7 @@ function baseNameOf(labels: Labels): string {
     .join("-");
 }
 
-/** The user's labels and Skein's: whatever the user names `skein.*` is left out. */
+/** Merges the user's labels with Skein's, dropping user labels that start with `skein.`. */
 export function mergeContainerLabels(
   users: Readonly<Record<string, string>>,
   ours: Readonly<Record<string, string>>,

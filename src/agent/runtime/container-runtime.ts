@@ -1,3 +1,5 @@
+// The `ContainerRuntime` interface, which the Docker, process and in-memory runtimes implement.
+
 import type { Abortable, ReadableCell, TaskId } from "../../lib/index.ts";
 import type { FailureDetails } from "../../model/reasons/schemas.ts";
 import type { RegistryLogin } from "../../model/spec/images/registry-login.ts";
@@ -8,7 +10,7 @@ import type { ForeignContainers } from "./foreign-containers.ts";
 import type { ImageStore } from "./image-store.ts";
 import type { VolumeStore } from "./volume-store.ts";
 
-/** What a container is made of. Everything needed to adopt it again later goes into its labels. */
+/** Describes a container to run. Its labels hold everything needed to adopt it later. */
 export type ContainerRequest = {
   readonly taskId: TaskId;
   /** Unique on the node while the container exists, e.g. `default-web-3-k3j9x2ab`. */
@@ -17,39 +19,42 @@ export type ContainerRequest = {
   /** `skein.*` labels; see `container-labels.ts`. */
   readonly labels: Readonly<Record<string, string>>;
   /**
-   * A running container of this node whose network this one shares, so that both reach each
-   * other on `localhost`. The ports of both are those of that one. Absent: a network of its own.
+   * The id of a running container whose network namespace and ports this one shares. If absent, it
+   * gets its own network.
    */
   readonly networkOf?: string;
-  /** Containers of this node, running or not, whose mounts it has besides its own. */
+  /** Containers on this node, running or not, whose mounts it inherits. */
   readonly volumesFrom?: readonly { readonly containerId: string; readonly readOnly: boolean }[];
   /**
-   * A container of the same task that has ended: it is started again, with all that it has written
-   * and printed, under this request's name and labels. One that has come up meanwhile stays as it
-   * is, but for these. Where it cannot be started, a new one is made.
+   * The id of an exited container of the same task. It is restarted with its writable layer and
+   * logs, under this request's name and labels. If it is already running, only those are updated.
+   * If it cannot be restarted, a new container is created.
    */
   readonly again?: string;
   /**
-   * Whose data it is that lies in volumes which nobody named, such as those that images declare:
-   * the next container with the same owner finds them again. Absent: they go with the container.
+   * The owner key of its anonymous volumes, including those that the image declares. The next
+   * container with the same owner inherits them. If absent, they are deleted with the container.
    */
   readonly volumeOwner?: string;
-  /** The names of those volumes by target, where the cluster has recorded them as data. */
+  /** The names of those volumes by target, if the cluster has a storage record for them. */
   readonly recordedVolumes?: Readonly<Record<string, string>>;
-  /** Absent where this machine has no resolver of the cluster. */
+  /** Service discovery settings. Absent if this node runs no cluster resolver. */
   readonly names?: {
-    /** The only name server that it is to ask. */
+    /** The container's only name server. */
     readonly resolver: string;
-    /** Its first search domain, if it has the network of the machine: it says who asks. */
+    /**
+     * The first search domain of a host-network container. It identifies the client to the
+     * resolver.
+     */
     readonly askerDomain: string;
     /** The fixed address of its task, for `SKEIN_TASK_ADDRESS`. */
     readonly address?: string | undefined;
   };
 };
 
-/** A container as the engine sees it now. */
+/** A container's current state in the engine. */
 export type Container = {
-  /** The engine's own id. */
+  /** The id assigned by the engine. */
   readonly id: string;
   readonly taskId: TaskId;
   readonly labels: Readonly<Record<string, string>>;
@@ -58,7 +63,7 @@ export type Container = {
     | {
         readonly kind: "running";
         readonly startedAtMs: number;
-        /** Somebody has paused it: it holds everything that it has, and answers nobody. */
+        /** It was paused outside Skein. It keeps its resources but does not respond. */
         readonly isPaused?: true;
       }
     | {
@@ -66,22 +71,24 @@ export type Container = {
         readonly exitCode: number;
         readonly finishedAtMs: number;
         readonly isOomKilled: boolean;
-        /** It was killed so soon after its start that the engine cannot know whether for memory. */
+        /** It was killed so soon after starting that the engine could have missed an OOM event. */
         readonly isKilledUnwatched?: true;
-        /** The engine's own words, e.g. that the command was not found. */
+        /** The engine's error message, such as that the command was not found. */
         readonly error: string;
-        /** It ended because the engine or the machine did, whatever its exit code says. */
+        /** It exited because the engine or the host stopped, regardless of its exit code. */
         readonly isInterrupted?: boolean;
       };
-  /** What the engine finds by the check of the image; absent: it makes none, or does not run. */
+  /**
+   * The result of the image's HEALTHCHECK. Absent if there is none or the container is not running.
+   */
   readonly imageHealth?: {
     readonly status: "starting" | "healthy" | "unhealthy";
-    /** What the last check said when it failed; empty otherwise. */
+    /** The message of the last check if it failed, otherwise empty. */
     readonly message: string;
     readonly details?: FailureDetails;
     readonly output?: string;
   };
-  /** Where its exposed ports are reached from this machine; empty unless it runs. */
+  /** The addresses at which the host reaches its exposed ports. Empty unless it is running. */
   readonly endpoints: readonly {
     readonly target: number;
     readonly address: string;
@@ -91,23 +98,23 @@ export type Container = {
     readonly target: number;
     readonly hostPort: number;
     readonly protocol: "tcp" | "udp";
-    /** Where it is bound to one, and the target has other ports too. */
+    /** Set if the port is bound to one address and the target has several host ports. */
     readonly address?: string;
   }[];
-  /** Its first process, while it runs and this daemon's /proc shows it. */
+  /** Its init process, if it is running and visible in the daemon's /proc. */
   readonly pid?: number;
-  /** While it runs, unless it has none, or that of another container. */
+  /** Set while it is running, unless it has no network or shares another container's. */
   readonly network?: {
-    /** Absent: it has the network of the machine itself. */
+    /** Absent if it uses the host's network. */
     readonly address?: string;
-    /** The host name that its engine has made up for it. */
+    /** The hostname generated by the engine. */
     readonly hostname?: string;
-    /** It asks the cluster's resolver. */
+    /** Whether it uses the cluster's DNS resolver. */
     readonly hasNames?: true;
-    /** The ports that its template or image names; in both lists where no protocol is said. */
+    /** The ports declared by its template or image. A port without a protocol is in both lists. */
     readonly declared: { readonly tcp: readonly number[]; readonly udp: readonly number[] };
   };
-  /** It has volumes that nobody named: a successor has them only once this one has ended. */
+  /** It has anonymous volumes, which a successor can use only after it has stopped. */
   readonly holdsVolumes?: true;
 };
 
@@ -115,7 +122,7 @@ export type RuntimeInfo = {
   readonly kind: "docker" | "process" | "memory";
   readonly version: string;
   readonly os: string;
-  /** As container platforms name it: `amd64`, `arm64`. */
+  /** The OCI architecture name, such as `amd64` or `arm64`. */
   readonly arch: string;
   readonly cpuMillis: number;
   readonly memoryBytes: number;
@@ -129,32 +136,32 @@ export type EngineDns = {
   readonly dnsOptions?: readonly string[] | undefined;
 };
 
-/** The container that has run out of memory, with its labels as they were then. */
+/** Identifies a container that ran out of memory, with its labels at that time. */
 export type MemoryAlarm = Pick<Container, "id" | "taskId" | "labels">;
 
-/** Of the layers that this machine lacks, as the registry sends them. */
+/** The progress of a pull. Sizes are those of the missing layers, as transferred. */
 export type PullProgress = {
   readonly step: "pulling" | "unpacking";
   readonly bytes: number;
   readonly totalBytes: number;
-  /** The size of some is not known yet. */
+  /** Whether some layer sizes are still unknown. */
   readonly isTotalOpen: boolean;
 };
 
 export type PullOptions = {
   readonly onProgress?: ((progress: PullProgress) => void) | undefined;
-  /** For the registry of the image. */
+  /** Credentials for the image's registry. */
   readonly login?: RegistryLogin | undefined;
   readonly signal: AbortSignal;
 };
 
-/** `unknown`: the registry could not be asked. */
+/** The result of a registry login. `unknown` means that the registry could not be queried. */
 export type LoginCheck = {
   readonly verdict: "accepted" | "refused" | "unknown";
   readonly reason: string;
 };
 
-/** One line (without its end) that a container printed. */
+/** A line of container output, without its line ending. */
 export type LogLine = {
   readonly stream: "stdout" | "stderr";
   /** Wall clock, ms. */
@@ -164,76 +171,79 @@ export type LogLine = {
 
 export type LogOptions = {
   readonly follow: boolean;
-  /** How many of the last lines; absent means all. */
+  /** The number of trailing lines to return. If absent, all are returned. */
   readonly tail?: number;
   readonly signal: AbortSignal;
 };
 
 export type RunOptions = {
-  /** The container may be created, but does not run, before this resolves. May be called twice. */
+  /**
+   * The container may be created, but is not started, before this resolves. May be called twice.
+   */
   readonly mayStart?: () => Promise<unknown>;
   readonly signal: AbortSignal;
 };
 
-/**
- * What runs containers on this machine. It sees only containers that it made for this node
- * (by label), never others. Every method may be repeated after a crash: removing what is
- * gone and stopping what stands still succeed.
- *
- * Failures are {@link RuntimeError}s; `engine_unreachable` means that nothing is known.
- */
 export type RemoveOptions = {
-  /** Whether it has ended, or never ran, as far as the caller knows. */
+  /** Removes the container only if it has exited or never started. */
   readonly isEnded?: boolean;
-  /** As in its {@link ContainerRequest}: volumes that nobody named stay for the next of this owner. */
+  /**
+   * Keeps its anonymous volumes for the next container of this owner. See {@link ContainerRequest}.
+   */
   readonly volumeOwner?: string;
   readonly signal: AbortSignal;
 };
 
+/**
+ * Runs containers on this host. A runtime sees only the containers that carry this node's label.
+ * Every method can be retried after a crash: removing a missing container and stopping a stopped
+ * one both succeed. Methods throw {@link RuntimeError}; after `engine_unreachable`, the outcome is
+ * unknown.
+ */
 export interface ContainerRuntime extends AsyncDisposable {
-  /** Absent where there is no engine. Changes when the engine restarts. */
+  /** Absent without an engine. Changes when the engine restarts. */
   readonly dns?: ReadableCell<EngineDns>;
-  /** Absent in runtimes that have none. */
+  /** Absent in runtimes without volumes. */
   readonly volumes?: VolumeStore;
-  /** Absent where there is no engine. */
+  /** Absent without an engine. */
   readonly foreign?: ForeignContainers;
-  /** Absent in runtimes whose containers have no files of their own. */
+  /** Absent in runtimes whose containers have no separate filesystem. */
   readonly files?: ContainerFiles;
   info(options: Abortable): Promise<RuntimeInfo>;
-  /** All of this node's containers, running or not. */
+  /** Lists all of this node's containers, running or not. */
   list(options: Abortable): Promise<readonly Container[]>;
-  /** Makes the image available: at once when it is present, else by pulling it. */
+  /** Pulls the image unless it is already present. */
   ensureImage(image: string, options: PullOptions): Promise<void>;
-  /** Tries a login at its registry. Absent in runtimes that pull nothing. */
+  /** Verifies credentials against a registry. Absent in runtimes that pull no images. */
   checkLogin?(
     registry: string,
     options: { readonly login: RegistryLogin; readonly signal: AbortSignal },
   ): Promise<LoginCheck>;
   /**
-   * The image with the digest that the name stands for now, so that it means the same for ever
-   * and everywhere: of the copy that is present, else what its registry says. Undefined where
-   * no registry has served it. With `isFresh` only the registry counts. Absent in runtimes whose
-   * images have no digests.
+   * Resolves an image name to a reference with a digest. Uses the local copy if there is one and
+   * `isFresh` is not set, and otherwise asks the registry. Returns undefined if the image never
+   * came from a registry. Absent in runtimes without digests.
    */
   pinImage?(
     image: string,
     options: PullOptions & { readonly isFresh?: boolean },
   ): Promise<string | undefined>;
-  /** Absent in runtimes that have none. */
+  /** Absent in runtimes without images. */
   readonly images?: ImageStore;
   /**
-   * Whether a container was made of what the name of an image stands for now; true where that
-   * cannot be told. Of a program of the machine: whether it is as it was at the start.
+   * Whether the container runs the image that the name currently refers to, or true if that is
+   * unknown. For a host process: whether its executable is unchanged since it started.
    */
   isMadeOf?(containerId: string, image: string, options: Abortable): Promise<boolean>;
   /**
-   * Creates and starts; resolves with the engine's id. Leaves nothing behind when it fails, and a
-   * container that was to be started again as it was.
+   * Creates and starts a container, and returns its id. On failure, a new container is removed and
+   * a reused one is left as it was.
    */
   run(request: ContainerRequest, options: RunOptions): Promise<string>;
   /**
-   * Names of containers, or numbers of processes, that run and are nobody's any more, as this machine was set up anew since.
-   * Each is stopped as soon as a task needs what it has. Absent in runtimes that cannot tell.
+   * Lists the names or pids of orphaned containers, left running by an earlier identity of this
+   * host. Each is stopped when a task needs its resources. Absent in runtimes that cannot detect
+   * them.
    */
   leftovers?(options: Abortable): Promise<readonly string[]>;
   /** Sends the stop signal, waits for `graceMs`, then kills. */
@@ -246,37 +256,37 @@ export interface ContainerRuntime extends AsyncDisposable {
     },
   ): Promise<void>;
   /**
-   * Kills it where it still runs and removes it with its anonymous volumes.
-   * @throws RuntimeError `still_running`, with `isEnded`: then one that runs is left alone.
+   * Kills the container if it is running, and removes it with its anonymous volumes.
+   * @throws RuntimeError `still_running` if `onlyIfStopped` is set and the container is running.
    */
   remove(containerId: string, options: RemoveOptions): Promise<void>;
   /**
-   * Runs a command inside for a health check; resolves with its exit code and output (≤ 4 KiB).
-   * Given up, it rejects with the signal's reason where the command has taken too long, and with
-   * `engine_unreachable` where the engine has: that says nothing of the container.
+   * Runs a health check command, and returns its exit code and up to 4 KiB of output. When aborted,
+   * rejects with the signal's reason if the command was slow, or with `engine_unreachable` if the
+   * engine was. The latter implies nothing about the container.
    */
   exec(
     containerId: string,
     argv: readonly string[],
     options: Abortable,
   ): Promise<{ readonly exitCode: number; readonly output: string }>;
-  /** Runs a command inside with its streams; it lives until its console is disposed of. */
+  /** Starts an exec session. The command runs until it exits or the session is disposed. */
   openExec(
     containerId: string,
     request: ExecRequest,
     options: Abortable,
   ): Promise<ContainerConsole>;
   /**
-   * Joins with the process of a task's container. Where its template says `startsAttached` the
-   * container need not be there yet: this resolves when it starts, which it does not do before.
+   * Attaches to the main process of a task's container. With `startsAttached`, the container need
+   * not exist yet: its start waits for this call, which resolves when it starts.
    */
   attach(taskId: TaskId, options: Abortable): Promise<ContainerConsole>;
-  /** Ends at the container's end, or when it is removed, or at the abort. */
+  /** Streams the container's logs until it exits, it is removed or the signal aborts. */
   logs(containerId: string, options: LogOptions): AsyncIterable<LogLine>;
   /**
-   * Calls `listener` whenever a container may have changed (start, end, removal, by
-   * anybody). From the engine's events, not from polling; with an alarm where the event is one
-   * of memory, of which one kill may cause several. Returns the undo.
+   * Calls `listener` on every engine event that may have changed a container, whatever its cause.
+   * OOM events are passed as the argument; one kill may produce several. Returns a function that
+   * unsubscribes.
    */
   subscribe(listener: (alarm?: MemoryAlarm) => void): () => void;
 }

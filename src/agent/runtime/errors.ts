@@ -2,13 +2,14 @@ import { CodedError } from "../../lib/index.ts";
 import type { FailureCode, FailureDetails } from "../../model/reasons/schemas.ts";
 
 /**
- * - `image_not_found`: neither present nor pullable.
- * - `port_in_use`: a host port is taken.
- * - `invalid_request`: the engine refuses the container as described.
- * - `not_found`: no such container.
- * - `still_running`: the container has not ended, and was to be left alone then.
- * - `engine_unreachable`: the engine does not answer; nothing is known.
- * - `engine_failed`: the engine answered with a failure of its own.
+ * The error codes of container runtimes.
+ * - `image_not_found`: the image is not present and cannot be pulled.
+ * - `port_in_use`: a host port is in use.
+ * - `invalid_request`: the engine rejects the container's configuration.
+ * - `not_found`: the container does not exist.
+ * - `still_running`: the operation requires a stopped container.
+ * - `engine_unreachable`: the engine does not respond, so the outcome is unknown.
+ * - `engine_failed`: the engine returned an internal error.
  */
 export type RuntimeErrorCode =
   | "image_not_found"
@@ -22,5 +23,5 @@ export type RuntimeErrorCode =
 export class RuntimeError extends CodedError<RuntimeErrorCode, FailureCode, FailureDetails> {}
 
 export function stillRunning(containerId: string): RuntimeError {
-  return new RuntimeError("still_running", `The container ${containerId} has not ended.`);
+  return new RuntimeError("still_running", `The container ${containerId} is still running.`);
 }

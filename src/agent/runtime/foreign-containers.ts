@@ -14,7 +14,10 @@ export type ForeignContainer = {
   }[];
 };
 
-/** Only changed on an admin's request. All methods succeed for a container that is gone. */
+/**
+ * Manages foreign containers, only at an admin's request. All methods succeed for a missing
+ * container.
+ */
 export interface ForeignContainers {
   list(options: Abortable): Promise<readonly ForeignContainer[]>;
   /** Whether the engine would start it at boot, even after it was stopped. */

@@ -1,34 +1,39 @@
+// The interface to an engine's local images: lookup, tagging, removal, export and import.
+
 import type { Abortable } from "../../lib/index.ts";
 
-/** An image that an engine has. */
+/** Describes a local image. */
 export type ImageFacts = {
-  /** The engine's own: the same image has another one in the other kind of store. */
+  /** The engine's id. It differs between the classic and containerd image stores. */
   readonly id: string;
-  /** Of its platform, layers and settings: the same in every engine. */
+  /** A hash of the platform, layers and configuration, which is the same in every engine. */
   readonly fingerprint: string;
-  /** `linux/amd64` */
+  /** For example, `linux/amd64`. */
   readonly platform: string;
-  /** Digests of their unpacked archives, the lowest first. */
+  /** The digests of the uncompressed layers, base layer first. */
   readonly layers: readonly string[];
   readonly size: number;
   readonly createdAtMs: number;
   readonly tags: readonly string[];
-  /** `REPOSITORY@DIGEST`. Containerd's store has them also for what no registry ever saw. */
+  /**
+   * `REPOSITORY@DIGEST` references. The containerd store has them even for images that were never
+   * pushed.
+   */
   readonly digests: readonly string[];
 };
 
-/** The images of one machine, whoever put them there. */
+/** All images on one host, including those that Skein did not pull. */
 export interface ImageStore {
-  /** By a name or an id. */
+  /** Finds an image by name or id. */
   find(name: string, options: Abortable): Promise<ImageFacts | undefined>;
-  /** Those whose layers another one may share. */
+  /** Lists recent images, whose layers a new image may share. */
   recent(options: Abortable): Promise<readonly Pick<ImageFacts, "id" | "layers">[]>;
-  /** Whether `load` does without the lowest layers where an image here begins with the same. */
+  /** Whether `load` accepts an archive that omits the base layers of an existing image. */
   reusesLayers(options: Abortable): Promise<boolean>;
   tag(id: string, name: string, options: Abortable): Promise<void>;
-  /** Takes a name away, and with its last one the image. False where a container needs it. */
+  /** Removes a tag, and the image with its last tag. Returns false if a container uses it. */
   remove(name: string, options: Abortable & { readonly withParents: boolean }): Promise<boolean>;
-  /** As `docker save` writes it. */
+  /** Exports an image in the format of `docker save`. */
   save(id: string, options: Abortable): Promise<AsyncIterable<Uint8Array>>;
   load(archive: AsyncIterable<Uint8Array>, options: Abortable): Promise<void>;
 }

@@ -1,4 +1,4 @@
-/** What runs containers on a machine: the port, its errors, the labels, and one in memory. */
+/** The container runtime interface, its errors and labels, and an in-memory implementation. */
 export type {
   ConsoleOutcome,
   ConsoleOutput,

@@ -1,3 +1,5 @@
+// Simulated exec sessions for the in-memory runtime.
+
 import type {
   ConsoleOutcome,
   ConsoleOutput,
@@ -7,20 +9,20 @@ import type {
 } from "./container-console.ts";
 import { OutputQueue } from "./output-queue.ts";
 
-/** What a command on a {@link MemoryMachine} can do and learn. */
+/** The API available to a simulated command on a {@link MemoryHost}. */
 export type MemoryCommand = {
   readonly request: ExecRequest;
-  /** Resolves when its reader has room for more. */
+  /** Resolves when the reader can accept more. */
   print(stream: ConsoleOutput["stream"], text: string): Promise<void>;
   exit(exitCode: number): void;
   onInput(handler: (text: string) => void | Promise<void>): void;
   onInputEnd(handler: () => void): void;
   onResize(handler: (size: TerminalSize) => void): void;
-  /** Its console has gone, or its container. */
+  /** Aborted when the session closes or the container exits. */
   readonly gone: AbortSignal;
 };
 
-/** The console of a command that plays in memory. */
+/** The session of a simulated command. */
 export class MemoryConsole implements ContainerConsole {
   readonly #queue = new OutputQueue();
   readonly #gone = new AbortController();
@@ -58,13 +60,13 @@ export class MemoryConsole implements ContainerConsole {
     });
   }
 
-  /** The streams break off. */
+  /** Fails the streams. */
   kill(reason: unknown): void {
     this.#queue.fail(reason);
     this.#gone.abort();
   }
 
-  /** Its container has ended, and it with it. */
+  /** Terminates the command because its container has exited. */
   endWithContainer(): void {
     this.#queue.end();
     this.#ended.resolve({ kind: "exited", exitCode: 137 });
@@ -93,6 +95,6 @@ export class MemoryConsole implements ContainerConsole {
 
   async [Symbol.asyncDispose](): Promise<void> {
     this.#stop();
-    this.kill(new Error("The console was closed."));
+    this.kill(new Error("The session was closed."));
   }
 }

@@ -1,19 +1,21 @@
+// A simulated container host with fault injection, for tests and the simulator.
+
 import type { Clock, Wakeup } from "../../lib/index.ts";
 import type { ExecRequest } from "./container-console.ts";
 import type { Container, ContainerRequest, LogLine, RuntimeInfo } from "./container-runtime.ts";
 import { RuntimeError } from "./errors.ts";
 import { type MemoryCommand, MemoryConsole } from "./memory-console.ts";
 
-/** Lines kept of each container. */
+/** Log lines kept per container. */
 const maxLogLines = 10_000;
 
-/** What an image's program can do and learn; see {@link MemoryMachineOptions.program}. */
+/** The API available to a simulated container process. See {@link MemoryHostOptions.program}. */
 export type MemoryProcess = {
   readonly containerId: string;
   readonly request: ContainerRequest;
   print(stream: LogLine["stream"], text: string): void;
   exit(exitCode: number): void;
-  /** By default a signal ends the container with 128 + 15. SIGKILL is never asked about. */
+  /** Without a handler, a signal exits the container with 143. SIGKILL cannot be handled. */
   onSignal(handler: (signal: string) => void): void;
 };
 
@@ -24,15 +26,15 @@ export type MemoryExecResult = { readonly exitCode: number; readonly output: str
 export type MemoryMachineOptions = {
   readonly clock: Clock;
   readonly info?: Partial<RuntimeInfo>;
-  /** From the creation to running; default: at once. */
+  /** The time from creation to running. Default: 0. */
   readonly startDelayMs?: number | ((request: ContainerRequest) => number);
-  /** Endpoints and dynamic host ports count up from here. */
+  /** Endpoints and dynamic host ports are allocated upwards from this port. */
   readonly firstPort?: number;
-  /** Called when a container starts, in place of what its image would do; default: it only runs. */
+  /** Simulates the container's process. By default, it runs until it is stopped. */
   readonly program?: (running: MemoryProcess) => void;
-  /** Answers health checks; default: exit status 0. */
+  /** Simulates health check commands. Default: exit code 0. */
   readonly exec?: (request: ContainerRequest, argv: readonly string[]) => MemoryExecResult;
-  /** What a command with streams does; default: it prints its input and ends with it. */
+  /** Simulates exec sessions. By default, the command echoes its input until that ends. */
   readonly command?: (command: MemoryCommand) => void;
 };
 
@@ -41,7 +43,7 @@ export type MemoryContainer = {
   readonly address: string;
   request: ContainerRequest;
   readonly lines: LogLine[];
-  /** Counts lines that were dropped from the front. */
+  /** The number of old lines dropped from `lines`. */
   droppedLines: number;
   readonly changed: Set<Wakeup>;
   readonly consoles: Set<MemoryConsole>;
@@ -62,17 +64,17 @@ const defaultInfo: RuntimeInfo = {
 };
 
 /**
- * A machine without a machine: what it runs outlives the runtimes that are opened on it,
- * as real containers outlive the daemon. Tests and the simulator make things go wrong here.
+ * Holds the simulated containers. They outlive the runtimes opened on this host, as real containers
+ * outlive the daemon.
  */
 export class MemoryMachine {
   readonly clock: Clock;
   readonly info: RuntimeInfo;
-  /** Images that no registry delivers. */
+  /** Images that cannot be pulled. */
   readonly missingImages = new Set<string>();
-  /** Host ports that somebody else has taken. */
+  /** Host ports in use by other processes. */
   readonly takenPorts = new Set<number>();
-  /** While false every call fails with `engine_unreachable`; what runs goes on running. */
+  /** While false, every call fails with `engine_unreachable`. Containers keep running. */
   isReachable = true;
   readonly #options: MemoryMachineOptions;
   readonly #containers = new Map<string, MemoryContainer>();
@@ -95,7 +97,7 @@ export class MemoryMachine {
     return this.#containers.get(containerId);
   }
 
-  /** The container ends by itself. */
+  /** Makes the container exit on its own. */
   crash(
     containerId: string,
     exitCode: number,
@@ -107,14 +109,14 @@ export class MemoryMachine {
     this.#changed(container);
   }
 
-  /** The check of its image has another result. */
+  /** Sets the result of the image's health check. */
   setImageHealth(containerId: string, health: NonNullable<Container["imageHealth"]>): void {
     const container = this.#require(containerId);
     container.imageHealth = health;
     this.#changed(container);
   }
 
-  /** Somebody freezes it with the engine's own tools, or lets it go on. */
+  /** Simulates `docker pause` or `docker unpause`. */
   pause(containerId: string, isPaused = true): void {
     const container = this.#require(containerId);
     if (container.state.kind !== "running") return;
@@ -124,8 +126,8 @@ export class MemoryMachine {
   }
 
   /**
-   * The machine loses its power and comes back, or the engine is stopped, as programs that exit 0
-   * then say: everything stands still, nothing is forgotten.
+   * Interrupts all containers without removing them. Simulates a power loss or, with exit code 0,
+   * an engine shutdown.
    */
   reboot({ exitCode = 255 }: { readonly exitCode?: number } = {}): void {
     for (const { id } of this.containers) this.crash(id, exitCode, { isInterrupted: true });
@@ -141,7 +143,7 @@ export class MemoryMachine {
     for (const wakeup of container.changed) wakeup.wake();
   }
 
-  /** Removes a container as somebody with the engine's own tools would. */
+  /** Simulates `docker rm --force`. */
   remove(containerId: string): void {
     const container = this.#containers.get(containerId);
     if (container === undefined) return;
@@ -150,11 +152,11 @@ export class MemoryMachine {
     this.#changed(container);
   }
 
-  /** The first half of a start; the second is {@link start}. */
+  /** Creates a container, which {@link start} then runs. */
   create(request: ContainerRequest): MemoryContainer {
     if (this.missingImages.has(request.template.image)) throw missingImage(request.template.image);
     if (this.containers.some((container) => container.request.name === request.name)) {
-      throw new RuntimeError("invalid_request", `The name ${request.name} is taken.`);
+      throw new RuntimeError("invalid_request", `The container name ${request.name} is already in use.`);
     }
     this.#checkOthers(request);
     this.#created += 1;
@@ -176,12 +178,12 @@ export class MemoryMachine {
     return container;
   }
 
-  /** Puts one that has ended back to before its start, as another request describes it. */
+  /** Prepares an exited container to be restarted with a new request. */
   renew(container: MemoryContainer, request: ContainerRequest): void {
     this.#checkOthers(request);
     container.request = request;
     container.onSignal = undefined;
-    // In the order of their starts, as others are.
+    // Reinsert it, to keep the map in start order.
     this.#containers.delete(container.id);
     this.#containers.set(container.id, container);
   }
@@ -193,8 +195,8 @@ export class MemoryMachine {
 
   start(container: MemoryContainer): void {
     const { id, request } = container;
-    this.#require(id); // Somebody may have removed it during the start.
-    // Ports belong to the network, and so to the container whose network it is.
+    this.#require(id); // It may have been removed during the start delay.
+    // Ports belong to the container that owns the network.
     if (request.networkOf === undefined) {
       container.hostPorts = this.#bindHostPorts(request);
       container.endpoints = request.template.exposedPorts.map((target) => {
@@ -274,22 +276,22 @@ export class MemoryMachine {
     });
   }
 
-  /** Those whose network or mounts it is to share. */
+  /** Checks the containers whose network or mounts the request shares. */
   #checkOthers({ name, networkOf, volumesFrom = [] }: ContainerRequest): void {
     if (networkOf !== undefined && this.find(networkOf)?.state.kind !== "running") {
-      const what = `The container ${name} cannot share the network of ${networkOf}, which does not run.`;
+      const what = `The container ${name} cannot share the network of ${networkOf}, which is not running.`;
       throw new RuntimeError("invalid_request", what);
     }
     const missing = volumesFrom.find(({ containerId }) => this.find(containerId) === undefined);
     if (missing === undefined) return;
-    const what = `The container ${name} cannot have the mounts of ${missing.containerId}, which does not exist.`;
+    const what = `The container ${name} cannot inherit the mounts of ${missing.containerId}, which does not exist.`;
     throw new RuntimeError("invalid_request", what);
   }
 
   #require(containerId: string): MemoryContainer {
     const container = this.#containers.get(containerId);
     if (container !== undefined) return container;
-    throw new RuntimeError("not_found", `There is no container ${containerId} on this node.`);
+    throw new RuntimeError("not_found", `Container ${containerId} not found on this node.`);
   }
 
   #changed(container: MemoryContainer): void {

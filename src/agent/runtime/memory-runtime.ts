@@ -1,3 +1,5 @@
+// An in-memory `ContainerRuntime` for tests and the simulator.
+
 import { type Abortable, type NodeId, Wakeup } from "../../lib/index.ts";
 import type { ContainerConsole, ExecRequest } from "./container-console.ts";
 import { containerLabels, mergeContainerLabels } from "./container-labels.ts";
@@ -14,7 +16,7 @@ import type {
 import { RuntimeError, stillRunning } from "./errors.ts";
 import { type MemoryContainer, type MemoryMachine, missingImage } from "./memory-machine.ts";
 
-/** How long a wait goes on without looking again; every change wakes it anyway. */
+/** The fallback polling interval. Every change also wakes the waiter. */
 const resyncMs = 60_000;
 
 export type MemoryRuntimeOptions = {
@@ -23,7 +25,7 @@ export type MemoryRuntimeOptions = {
   readonly clusterId: string;
 };
 
-/** The runtime of tests and of the simulator, on a {@link MemoryMachine}. */
+/** Runs simulated containers on a {@link MemoryHost}. */
 export class MemoryRuntime implements ContainerRuntime {
   readonly #machine: MemoryMachine;
   readonly #owner: Readonly<Record<string, string>>;
@@ -120,7 +122,7 @@ export class MemoryRuntime implements ContainerRuntime {
     this.#enter(signal);
     const container = this.#require(containerId);
     if (container.state.kind === "running") return this.#machine.exec(container, argv);
-    throw new RuntimeError("invalid_request", `The container ${containerId} does not run.`);
+    throw new RuntimeError("invalid_request", `The container ${containerId} is not running.`);
   }
 
   async openExec(
@@ -132,11 +134,11 @@ export class MemoryRuntime implements ContainerRuntime {
     const container = this.#require(containerId);
     if (container.state.kind === "running")
       return this.#machine.openExec(container, request, signal);
-    throw new RuntimeError("invalid_request", `The container ${containerId} does not run.`);
+    throw new RuntimeError("invalid_request", `The container ${containerId} is not running.`);
   }
 
   attach(): Promise<never> {
-    return Promise.reject(new RuntimeError("invalid_request", "Nothing is attached to in memory."));
+    return Promise.reject(new RuntimeError("invalid_request", "The in-memory runtime does not support attaching."));
   }
 
   async *logs(containerId: string, options: LogOptions): AsyncGenerator<LogLine> {
@@ -150,7 +152,7 @@ export class MemoryRuntime implements ContainerRuntime {
     container.changed.add(wakeup);
     try {
       while (!signal.aborted) {
-        wakeup.reset(); // Before the look: what is printed during it must not be missed.
+        wakeup.reset(); // Reset before reading, so that no new line is missed.
         const line = lines[Math.max(0, next - container.droppedLines)];
         if (line !== undefined) {
           next = Math.max(next, container.droppedLines) + 1;
@@ -194,7 +196,7 @@ export class MemoryRuntime implements ContainerRuntime {
   #enter(signal: AbortSignal): void {
     signal.throwIfAborted();
     if (this.#machine.isReachable && !this.#isClosed) return;
-    throw new RuntimeError("engine_unreachable", "The container engine does not answer.");
+    throw new RuntimeError("engine_unreachable", "The container engine is not responding.");
   }
 
   #find(containerId: string): MemoryContainer | undefined {
@@ -205,7 +207,7 @@ export class MemoryRuntime implements ContainerRuntime {
   #require(containerId: string): MemoryContainer {
     const container = this.#find(containerId);
     if (container !== undefined) return container;
-    throw new RuntimeError("not_found", `There is no container ${containerId} on this node.`);
+    throw new RuntimeError("not_found", `Container ${containerId} not found on this node.`);
   }
 
   #isOurs({ request }: MemoryContainer): boolean {

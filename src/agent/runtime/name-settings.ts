@@ -1,9 +1,11 @@
+// Service discovery settings that all runtimes apply to containers.
+
 import type { ContainerRequest } from "./container-runtime.ts";
 
-/** So many that `web.shop.svc.cluster.local` too is asked with the search domain first. */
+/** High enough that even `web.shop.svc.cluster.local` is tried with the search domain first. */
 export const askerDots = "ndots:5";
 
-/** What a container is told of its place in the cluster. */
+/** Returns the environment variable that gives a container its task's address. */
 export function namesEnvironment({ names }: ContainerRequest): Readonly<Record<string, string>> {
   return names?.address === undefined ? {} : { SKEIN_TASK_ADDRESS: names.address };
 }

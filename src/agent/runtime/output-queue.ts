@@ -1,9 +1,11 @@
+// Buffers a session's output for its reader, with backpressure.
+
 import type { ConsoleOutput } from "./container-console.ts";
 
-/** What may wait for its reader before the process has to. */
+/** The buffer size above which the writer has to wait. */
 const maxWaitingBytes = 256 * 1024;
 
-/** A process's output on its way to one reader: in order, bounded. */
+/** A bounded FIFO queue with a single reader. */
 export class OutputQueue {
   #waiting: ConsoleOutput[] = [];
   #waitingBytes = 0;
@@ -11,7 +13,7 @@ export class OutputQueue {
   #failure: unknown;
   #change = Promise.withResolvers<void>();
 
-  /** Resolves when there is room for more. */
+  /** Resolves when the buffer has space again. */
   async push(output: ConsoleOutput): Promise<void> {
     if (this.#hasEnded) return;
     this.#waiting.push(output);
@@ -25,7 +27,7 @@ export class OutputQueue {
     this.#changed();
   }
 
-  /** Ends at once: what waits is lost. */
+  /** Ends the queue immediately and discards buffered output. */
   fail(reason: unknown): void {
     this.#failure ??= reason;
     this.#waiting = [];

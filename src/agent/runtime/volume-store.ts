@@ -1,16 +1,18 @@
+// The interface to an engine's volumes and to the host paths that containers mount.
+
 import type { Abortable } from "../../lib/index.ts";
 
 type Texts = Readonly<Record<string, string>>;
 
-/** What a volume is made with. None of it can be changed afterwards. */
+/** The immutable settings with which a volume is created. */
 export type VolumeDefinition = {
   readonly name: string;
-  /** Absent: `local`. */
+  /** Default: `local`. */
   readonly driver?: string | undefined;
-  /** Of the driver. There may be a password among them. */
+  /** Driver options, which may include a password. */
   readonly options?: Texts | undefined;
   readonly labels?: Texts | undefined;
-  /** It is not labelled as this cluster's, and so never pruned. */
+  /** If true, it does not get this cluster's label and is never pruned. */
   readonly isForeign?: boolean;
 };
 
@@ -19,17 +21,17 @@ export type Volume = {
   readonly driver: string;
   readonly options: Texts;
   readonly labels: Texts;
-  /** Its directory, as the engine sees the machine; empty where it has none. */
+  /** Its directory in the engine's mount namespace, or empty if it has none. */
   readonly mountpoint: string;
 };
 
-/** A container, of whomever, that mounts a volume. */
+/** A container that mounts a volume, whether or not Skein created it. */
 export type VolumeUser = {
   readonly volume: string;
   readonly containerId: string;
   readonly name: string;
   readonly isRunning: boolean;
-  /** It is of a task of this node. */
+  /** Whether it belongs to a task on this node. */
   readonly isOwn: boolean;
   /** Where the container mounts the volume. */
   readonly target: string;
@@ -48,10 +50,10 @@ export type StorageState = {
   readonly shareId?: string;
 };
 
-/** With `allowsCached`, an answer that is expensive to get may be some minutes old. */
+/** With `allowsCached`, an expensive result may be several minutes old. */
 export type ProbeOptions = Abortable & { readonly allowsCached?: boolean };
 
-/** Engines since Docker 23 put this label on volumes that nobody named, and so does Skein. */
+/** Marks anonymous volumes. Set by Docker 23 and later, and by Skein. */
 export const anonymousLabel = "com.docker.volume.anonymous";
 
 export function isAnonymousVolume({ name, labels }: Volume): boolean {
@@ -59,32 +61,37 @@ export function isAnonymousVolume({ name, labels }: Volume): boolean {
 }
 
 /**
- * All volumes of this machine's engine, whoever made them. Their files go in and out as tar
- * archives, with owners, modes, links and times, also while containers use them.
- *
- * Failures are {@link RuntimeError}s; `not_found` is of a volume, or of a path in it.
+ * All volumes of this host's engine, including foreign ones. Files are read and written as tar
+ * archives that preserve owners, modes, links and times, even while containers use them. Methods
+ * throw {@link RuntimeError}; `not_found` refers to a volume or a path in it.
  */
 export interface VolumeStore {
   list(options: Abortable): Promise<readonly Volume[]>;
   find(name: string, options: Abortable): Promise<Volume | undefined>;
   users(options: Abortable): Promise<readonly VolumeUser[]>;
-  /** Bytes of its files, which takes a while to count; undefined where the engine does not tell. */
+  /** Returns the size in bytes, or undefined if the engine does not report it. Can be slow. */
   size(name: string, options: Abortable): Promise<number | undefined>;
-  /** Resolves with the one that is there then: an earlier one stays, whatever it was made with. */
+  /** Creates a volume. An existing one is returned unchanged, even if its settings differ. */
   create(definition: VolumeDefinition, options: Abortable): Promise<Volume>;
-  /** Whether the engine finds the source of a bind mount: a daemon in a container cannot see that. */
+  /**
+   * Whether the source of a bind mount exists for the engine. A containerized daemon cannot check
+   * this directly.
+   */
   hasPath(path: string, options: Abortable): Promise<boolean>;
   /** Inspects a volume, or an absolute path of the host. Undefined if it does not exist. */
   probe(source: string, options: ProbeOptions): Promise<StorageState | undefined>;
-  /** As an empty directory of root, where it is missing. */
+  /** Creates a missing path as an empty directory owned by root. */
   makePath(path: string, options: Abortable): Promise<void>;
-  /** Succeeds for one that is gone, and fails while any container mounts it. */
+  /** Succeeds if the volume does not exist. Fails while any container mounts it. */
   remove(name: string, options: Abortable): Promise<void>;
-  /** All of it as `./`, `./a`, `./a/b`; with the `path` `a/b`, only that, as `b`. */
+  /**
+   * Streams the whole volume as `./`, `./a`, `./a/b`. With `path` set to `a/b`, streams only that,
+   * as `b`.
+   */
   read(name: string, options: Abortable & { readonly path?: string }): AsyncIterable<Uint8Array>;
   /**
-   * Lays an archive over what is there, and resolves when it is on the disk. An entry `./` gives
-   * the volume itself its owner and mode.
+   * Extracts an archive over the existing files, and resolves once it is on disk. The entry `./`
+   * sets the owner and mode of the volume's root.
    */
   write(name: string, archive: AsyncIterable<Uint8Array>, options: Abortable): Promise<void>;
 }

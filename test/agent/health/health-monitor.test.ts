@@ -6,7 +6,7 @@ import { WatchedClock } from "../watched-clock.ts";
 
 const address = "127.0.0.1";
 
-/** A monitor of containers that answer as `told` says. */
+/** Creates a monitor whose probe results are controlled by `behaviour`. */
 function monitorOf(...targets: readonly HealthTarget[]) {
   const clock = new WatchedClock();
   const told = { open: [30_080], takesMs: 0, output: "" };
@@ -46,7 +46,7 @@ function listening(...ports: readonly number[]) {
   return { containerId: "a", startedAtMs: 1_000_000, ports: ports.map(endpoint), hasUdp: false };
 }
 
-t.test("a check asks at its own port and pace, and only changes are told", async (t) => {
+t.test("probes the check's port at its interval, and notifies only on changes", async (t) => {
   const { clock, told, asked, askedAtMs, changedAtMs } = monitorOf(checked());
   await clock.advance(1_000);
   told.open = [];
@@ -56,7 +56,7 @@ t.test("a check asks at its own port and pace, and only changes are told", async
   t.strictSame(changedAtMs, [0, 3_000]);
 });
 
-t.test("a new host name is asked for from the next probe on", async (t) => {
+t.test("a changed host applies from the next probe", async (t) => {
   const test = { kind: "http", port: 80, path: "/up" } as const;
   const { clock, monitor, asked } = monitorOf(checked(test));
   monitor.watch([checked(test, "b.example")]);
@@ -67,13 +67,13 @@ t.test("a new host name is asked for from the next probe on", async (t) => {
   );
 });
 
-t.test("a check of a port that is not exposed says so", async (t) => {
+t.test("a check of an unexposed port fails with a hint", async (t) => {
   const { clock, monitor } = monitorOf(checked({ kind: "tcp", port: 81 }));
   await clock.advance(0);
   t.equal(monitor.of("a")?.message, "Port 81 is not exposed. Name it in the service's file.");
 });
 
-t.test("a command that fails is quoted, in at most 500 characters", async (t) => {
+t.test("a failed command's message has its output, truncated to 500 characters", async (t) => {
   const { clock, monitor, told } = monitorOf(checked({ kind: "command", argv: ["check"] }));
   const first = "The command ended with exit code 2.";
   for (const [output, message] of [
@@ -87,7 +87,7 @@ t.test("a command that fails is quoted, in at most 500 characters", async (t) =>
   }
 });
 
-t.test("a probe fails when its time is over", async (t) => {
+t.test("a probe fails at its timeout", async (t) => {
   const { clock, monitor, told } = monitorOf();
   told.takesMs = 60_000;
   monitor.watch([checked()]);
@@ -97,16 +97,16 @@ t.test("a probe fails when its time is over", async (t) => {
   t.equal(monitor.of("a")?.message, "It took longer than 0.5 s.");
 });
 
-t.test("a probe that is given up is no failure", async (t) => {
+t.test("a cancelled probe does not count as a failure", async (t) => {
   const { clock, monitor, told, changedAtMs } = monitorOf(checked());
   told.takesMs = 60_000;
-  await clock.advance(2_600); // The second of two that may fail is under way.
+  await clock.advance(2_600); // The second of two allowed failures is in flight.
   monitor.watch([]);
   await clock.advance(5_000);
   t.strictSame(changedAtMs, [0]);
 });
 
-t.test("the check of an image is followed from one look to the next", async (t) => {
+t.test("image health keeps its state across listings", async (t) => {
   const target = {
     containerId: "a",
     startedAtMs: 0,
@@ -118,7 +118,7 @@ t.test("the check of an image is followed from one look to the next", async (t) 
   t.strictSame(monitor.of("a"), health("healthy", { healthySinceMs: 1_000_000 }));
 });
 
-t.test("a closed port is tried after pauses that grow to a second, and told of once", async (t) => {
+t.test("a closed port is probed with backoff up to 1 s, and notifies once", async (t) => {
   const { clock, monitor, askedAtMs, changedAtMs } = monitorOf(listening(81));
   monitor.watch([listening(81)]);
   await clock.advance(3_500);
@@ -126,7 +126,7 @@ t.test("a closed port is tried after pauses that grow to a second, and told of o
   t.strictSame(changedAtMs, [0]);
 });
 
-t.test("other ports are waited for ten seconds from the first that listens", async (t) => {
+t.test("waits ten seconds for the remaining ports after the first one opens", async (t) => {
   const { clock, told, changedAtMs } = monitorOf(listening(81, 82, 83));
   await clock.advance(1_000);
   told.open = [30_081];
@@ -136,7 +136,7 @@ t.test("other ports are waited for ten seconds from the first that listens", asy
   t.strictSame(changedAtMs, [0, 1_500, 2_500, 11_500]);
 });
 
-t.test("a port that does not answer within a second counts as closed", async (t) => {
+t.test("a port that does not respond within a second counts as closed", async (t) => {
   const { clock, monitor, told, changedAtMs } = monitorOf();
   told.takesMs = 60_000;
   monitor.watch([listening(80)]);
@@ -148,7 +148,7 @@ for (const [what, target] of [
   ["a check", checked()],
   ["a port", listening(81)],
 ] as const) {
-  t.test(`nothing is left of ${what} that is watched no more`, async (t) => {
+  t.test(`removing ${what} leaves no state or timers`, async (t) => {
     const [dropped, disposed] = [monitorOf(target), monitorOf(target)];
     dropped.monitor.watch([]);
     await disposed.monitor[Symbol.asyncDispose]();
@@ -159,7 +159,7 @@ for (const [what, target] of [
   });
 }
 
-t.test("disposing waits for a check that is under way", async (t) => {
+t.test("disposal waits for an in-flight probe", async (t) => {
   const clock = new WatchedClock();
   const probe = async (): Promise<ProbeResult> => {
     await clock.sleep(70, new AbortController());

@@ -22,12 +22,12 @@ function hostAskedFor(ingress: IngressRule[], host?: string): unknown {
   return target !== undefined && "host" in target ? target.host : undefined;
 }
 
-t.test("a check by http asks for a name under which visitors reach the service", async (t) => {
+t.test("an HTTP check uses an ingress host as its Host header", async (t) => {
   const rule = (host: string, port = 80): IngressRule => ({ host, path: "/", port });
-  t.equal(hostAskedFor([]), "localhost", "where it has none");
-  t.equal(hostAskedFor([rule("admin.example.com", 81), rule("a.com")]), "a.com", "of its port");
+  t.equal(hostAskedFor([]), "localhost", "without ingress");
+  t.equal(hostAskedFor([rule("admin.example.com", 81), rule("a.com")]), "a.com", "prefers the checked port");
   t.equal(hostAskedFor([rule("admin.example.com", 81)]), "admin.example.com");
   t.equal(hostAskedFor([rule("*.example.com"), rule("example.com")]), "example.com");
-  t.equal(hostAskedFor([rule("*.example.com")]), "www.example.com", "one that the pattern covers");
-  t.equal(hostAskedFor([rule("a.com")], "internal:8080"), "internal:8080", "the one that is said");
+  t.equal(hostAskedFor([rule("*.example.com")]), "www.example.com", "expands a wildcard");
+  t.equal(hostAskedFor([rule("a.com")], "internal:8080"), "internal:8080", "an explicit host wins");
 });

@@ -14,14 +14,14 @@ const passedAt = (now: number, before: ContainerHealth) =>
   nextHealth(spec, before, { kind: "passed" }, { now, startedAtMs: 1_000 });
 const well = health("healthy", { healthySinceMs: 2_000 });
 
-t.test("failures are excused until the start period is over", async (t) => {
+t.test("failures within the start period do not count", async (t) => {
   t.equal(failedAt(3_999, health("starting")).excusedFailures, 1);
   t.equal(failedAt(4_000, health("starting")).excusedFailures, 0);
 });
 
 const failure = { reason: "probe_failed", message: "no", details: {}, output: undefined } as const;
 
-t.test("health lasts from the first pass to the failure that ends it", async (t) => {
+t.test("tracks the healthy time from the first pass until the container is unhealthy", async (t) => {
   t.strictSame(passedAt(5_000, failedAt(4_000, well)), well);
   const sick = failedAt(5_000, failedAt(4_000, well));
   t.strictSame(sick, {
@@ -35,7 +35,7 @@ t.test("health lasts from the first pass to the failure that ends it", async (t)
   t.strictSame(passedAt(7_000, sick), { ...well, healthySinceMs: 7_000 });
 });
 
-t.test("so it does by the check of an image", async (t) => {
+t.test("tracks the healthy time for the image's check too", async (t) => {
   t.strictSame(healthOfImage({ status: "healthy", message: "no" }, well, 5_000), well);
   const sick = healthOfImage({ status: "unhealthy", message: "no" }, well, 5_000);
   t.strictSame(sick, health("unhealthy", { ...failure, wasHealthyForMs: 3_000 }));
@@ -46,7 +46,7 @@ t.test("so it does by the check of an image", async (t) => {
   t.strictSame(healthOfImage({ status: "healthy", message: "" }, sick, 2_000), well);
 });
 
-t.test("what starts is asked ever less often, up to the shorter of its intervals", async (t) => {
+t.test("a starting container's probe delay backs off to the shorter of its two intervals", async (t) => {
   const pausesOf = (startIntervalMs: number) =>
     [0, 1, 2, 50].map((failuresInARow) =>
       probePauseMs({ ...spec, startIntervalMs }, health("starting", { failuresInARow })),

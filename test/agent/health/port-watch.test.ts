@@ -7,7 +7,7 @@ import { VirtualClock } from "../virtual-clock.ts";
 
 const refused: ProbeResult = { kind: "failed", message: "connect ECONNREFUSED" };
 
-/** A watch of one container, started `ageMs` ago, whose open ports the test decides on. */
+/** Monitors one container, started `ageMs` ago, whose open ports the test controls. */
 function watchOf(
   targets: readonly number[],
   { ageMs = 0, hasUdp = false, listening = [] as readonly number[] } = {},
@@ -25,7 +25,7 @@ function watchOf(
   return { clock, open, watch, asked: () => asked };
 }
 
-t.test("a container serves from the moment in which its port takes connections", async (t) => {
+t.test("a container is ready once its port accepts connections", async (t) => {
   const { clock, open, watch, asked } = watchOf([80]);
   t.match(watch.of("c1"), { health: "starting" });
   await clock.advance(12_000);
@@ -34,13 +34,13 @@ t.test("a container serves from the moment in which its port takes connections",
   await clock.advance(1_000);
   const { health, healthySinceMs = 0 } = watch.of("c1") ?? {};
   t.equal(health, "none");
-  t.ok(healthySinceMs > clock.now() - 1_000, "its time counts from then on");
+  t.ok(healthySinceMs > clock.now() - 1_000, "healthySinceMs is that moment");
   const before = asked();
   await clock.advance(60_000);
-  t.equal(asked(), before, "and it is not asked again");
+  t.equal(asked(), before, "it is not probed again");
 });
 
-t.test("ports that open on demand do not hold up one that listens for long", async (t) => {
+t.test("ports that open on demand delay readiness by only the grace period", async (t) => {
   const { clock, open, watch } = watchOf([21, 21_100]);
   await clock.advance(30_000);
   open.add(21);
@@ -50,7 +50,7 @@ t.test("ports that open on demand do not hold up one that listens for long", asy
   t.match(watch.of("c1"), { health: "none" });
 });
 
-t.test("what has UDP ports as well may serve by these alone", async (t) => {
+t.test("a container with UDP ports becomes ready without an open TCP port", async (t) => {
   const { clock, watch } = watchOf([53], { hasUdp: true });
   await clock.advance(5_000);
   t.match(watch.of("c1"), { health: "starting" });
@@ -59,7 +59,7 @@ t.test("what has UDP ports as well may serve by these alone", async (t) => {
 });
 
 t.test(
-  "what ran before this daemon keeps its requests until it is seen not to listen",
+  "an adopted container keeps its traffic until a probe fails",
   async (t) => {
     const { clock, watch } = watchOf([80], { ageMs: 60_000 });
     t.equal(watch.of("c1"), undefined);
@@ -68,7 +68,7 @@ t.test(
   },
 );
 
-t.test("a port that was never open takes no requests away at a daemon's start", async (t) => {
+t.test("an adopted container with an unused port is ready immediately", async (t) => {
   for (const how of [{ listening: [80] }, { hasUdp: true }]) {
     const { clock, watch } = watchOf([80, 443], { ageMs: 60_000, ...how });
     await clock.advance(0);
@@ -93,7 +93,7 @@ t.test("a task without a health check serves once its published port listens", a
   t.ok(status.sinceMs >= rig.clock.now() - 1_000);
 });
 
-t.test("a task of a job, and one that nobody reaches, need no port", async (t) => {
+t.test("jobs and unexposed services do not wait for a port", async (t) => {
   const ingress = [{ host: "a.example", path: "/", port: 80 }];
   for (const options of [{ ingress, tasks: [task({ run: 1 })] }, {}]) {
     await using rig = new Rig(options);

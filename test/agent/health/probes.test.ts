@@ -33,7 +33,7 @@ t.test("[G1] http passes with a status from 200 to 399 and fails with others", a
   }
 });
 
-t.test("[G1] tcp passes when somebody listens and fails when nobody does", async (t) => {
+t.test("[G1] tcp passes on an open port and fails on a closed one", async (t) => {
   const server = createTcpServer((socket) => socket.end());
   const port = await listen(t, server);
   const { signal } = new AbortController();
@@ -46,7 +46,7 @@ t.test("[G1] tcp passes when somebody listens and fails when nobody does", async
   });
 });
 
-t.test("a server that never answers fails at the abort", async (t) => {
+t.test("a probe of an unresponsive server fails when aborted", async (t) => {
   const port = await listen(
     t,
     createTcpServer((socket) => socket.unref()),
@@ -60,7 +60,7 @@ t.test("a server that never answers fails at the abort", async (t) => {
   t.match(await asking, { kind: "failed" });
 });
 
-t.test("http asks for the given host name, and says so where it is refused", async (t) => {
+t.test("http sends the given Host header, and names it when the server rejects it", async (t) => {
   const server = createServer((request, response) => {
     response.writeHead(request.headers.host === "shop.example.com" ? 200 : 400).end();
   });

@@ -36,7 +36,7 @@ function watching(first: Container = running, notes = new Map<string, number>())
   return { limits, clock, kernel, told, notes };
 }
 
-t.test("one kill is told once, whoever tells of it and in whatever order", async (t) => {
+t.test("one OOM kill is reported once, whatever its sources and their order", async (t) => {
   for (const order of [
     "alarm alarm flag",
     "count alarm gone alarm flag alarm",
@@ -61,7 +61,7 @@ t.test("one kill is told once, whoever tells of it and in whatever order", async
   }
 });
 
-t.test("a kill from outside is none for memory, though the engine keeps its flag", async (t) => {
+t.test("an external kill is not an OOM kill, even if the engine's flag is still set", async (t) => {
   const { limits, clock, kernel, told } = watching();
   kernel.kills = 2;
   await clock.advance(20_000);
@@ -70,7 +70,7 @@ t.test("a kill from outside is none for memory, though the engine keeps its flag
   t.strictSame(watching(ended(false)).told, []);
 });
 
-t.test("a kill that came before the engine watched is told by the machine's count", async (t) => {
+t.test("an OOM kill right after the start is detected from the host's counter", async (t) => {
   const atOnce = exited(137, { isKilledUnwatched: true });
   for (const [state, more, expected] of [
     [atOnce, 1, 1],
@@ -85,7 +85,7 @@ t.test("a kill that came before the engine watched is told by the machine's coun
   }
 });
 
-t.test("an alarm is believed only where no control group can be read", async (t) => {
+t.test("an OOM event counts only if the cgroup cannot be read", async (t) => {
   for (const [seen, count] of [
     [running, 0],
     [container("c"), 1],
@@ -98,13 +98,13 @@ t.test("an alarm is believed only where no control group can be read", async (t)
   }
 });
 
-t.test("a daemon tells what happened while none ran, and nothing twice", async (t) => {
+t.test("a restarted daemon reports the kills that it missed, and none twice", async (t) => {
   const first = watching(ended(true));
   matchWhole(t, first.told, [fatal]);
   t.strictSame(watching(ended(true), first.notes).told, []);
 });
 
-t.test("a check that fails is put down to throttling only where there is some", async (t) => {
+t.test("a failed check mentions throttling only if it is significant", async (t) => {
   for (const [share, message] of [
     [0.6, /^Late\. It was throttled 60 % .* 0.5 CPUs/],
     [0.02, /^Late\.$/],

@@ -3,7 +3,7 @@ import { taskId } from "../../../src/lib/index.ts";
 import { task } from "../../builders.ts";
 import { Rig } from "../rig.ts";
 
-t.test("a limit of CPUs is the nearest that the machine can set", async (t) => {
+t.test("a CPU limit is clamped to the range that the host supports", async (t) => {
   for (const [cpuMillis, given] of [
     [8_000, 4_000],
     [1_500, 1_500],
@@ -19,14 +19,14 @@ t.test("no two containers are given the same named resource", async (t) => {
   const replica = (slot: number) => task({ id: taskId(`t${slot}`), slot });
   const resources = [
     { kind: "gpu", count: 4, names: ["a", "b", "c", "d"] },
-    { kind: "seat", count: 9 },
+    { kind: "license", count: 9 },
   ];
   await using rig = new Rig({
     tasks: [1, 2, 3].map(replica),
     template: {
       genericResources: [
         { kind: "gpu", count: 2 },
-        { kind: "seat", count: 3 },
+        { kind: "license", count: 3 },
       ],
     },
     machine: { info: { equipment: { drivers: [], resources } }, startDelayMs: 10 },
@@ -38,7 +38,7 @@ t.test("no two containers are given the same named resource", async (t) => {
   const { statuses } = await rig.start();
   await rig.clock.advance(100);
   t.strictSame(given("GPU"), ["a,b", "c,d"]);
-  t.strictSame(given("SEAT"), ["3", "3"]);
+  t.strictSame(given("LICENSE"), ["3", "3"]);
   t.match(statuses.get()[2]?.message, "It needs 2 gpu");
   rig.setTasks(replica(2), replica(3));
   await rig.clock.advance(2_000);

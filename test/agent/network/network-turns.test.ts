@@ -2,7 +2,7 @@ import t from "tap";
 import { NetworkTurns } from "../../../src/agent/network/network-turns.ts";
 import { maxPauseMs, type WatchedNetwork } from "../../../src/agent/network/watched-network.ts";
 
-t.test("an old network that is in a hurry again has its own pace, unless it is gone", async (t) => {
+t.test("an old network whose interval shrinks is scanned as young again, unless it was removed", async (t) => {
   const turns = new NetworkTurns();
   const old = (id: number) => ({ id, owner: {}, pauseMs: maxPauseMs }) as unknown as WatchedNetwork;
   const [calm, hurried, gone] = [old(1), old(2), old(3)];

@@ -11,7 +11,7 @@ import { only, Rig } from "../rig.ts";
 const tcp = (port: number, address = "0.0.0.0"): Listener => ({ protocol: "tcp", address, port });
 const udp = (port: number): Listener => ({ ...tcp(port), protocol: "udp" });
 
-/** Every task has the same sockets, and their number is the sign. */
+/** A fake scanner. Every task has the same sockets, and their count is the fingerprint. */
 class Kernel implements SocketLook {
   open: readonly Listener[] | undefined = [];
   connections = 0;
@@ -55,7 +55,7 @@ async function start(
   return { rig, kernel, statuses, after };
 }
 
-t.test("a task has its network from its start to its end, also while it stops", async (t) => {
+t.test("a task's network is reported from start to exit, including while it stops", async (t) => {
   const { rig, after } = await start(t, {
     template: { restart: { condition: "any", delayMs: 500, windowMs: 0 } },
   });
@@ -68,7 +68,7 @@ t.test("a task has its network from its start to its end, also while it stops", 
   matchWhole(t, await after(0), { phase: "stopping", network: { tcp: [70, 90] } });
 });
 
-t.test("what runs before the others of a pod has an address and no ports", async (t) => {
+t.test("an init container has an address and no ports", async (t) => {
   const { rig, after } = await start(t, { template: podOf({ setup: { role: "init" } }) });
   t.strictSame((await after(500, [tcp(80)])).network, {
     address: "172.17.0.1",
@@ -80,7 +80,7 @@ t.test("what runs before the others of a pod has an address and no ports", async
   matchWhole(t, (await after(0)).network, { address: "172.17.0.2", tcp: [80] });
 });
 
-t.test("ports of localhost and of clients are left out, declared ones never", async (t) => {
+t.test("omits loopback and ephemeral ports, but never declared ones", async (t) => {
   const hostPorts = [
     { target: 51_820, protocol: "udp", mode: "host", appProtocol: "auto" } as const,
   ];
@@ -92,7 +92,7 @@ t.test("ports of localhost and of clients are left out, declared ones never", as
   t.strictSame([ports[0], ports.at(-1), ports.length], [1000, 9000, maxListeningPorts]);
 });
 
-t.test("where sockets cannot be read the declared ports count, and none is awaited", async (t) => {
+t.test("if sockets are unreadable, reports the declared ports and waits for none", async (t) => {
   const kernel = new Kernel();
   kernel.open = undefined;
   const { after } = await start(t, { tasks: [before, successor] }, kernel);
@@ -104,7 +104,7 @@ const checks = {
   "its served port": { ingress: [{ host: "shop.test", port: 80, path: "/" }] },
 };
 for (const [name, options] of Object.entries(checks)) {
-  t.test(`a task that serves by ${name} is never reported without its port`, async (t) => {
+  t.test(`a task that becomes ready through ${name} is never reported without its port`, async (t) => {
     const { rig, statuses, after } = await start(t, options);
     await after(200, [tcp(80, "127.0.0.1")]);
     const told: unknown[] = [];
@@ -123,7 +123,7 @@ for (const [port, reads] of [
   [81, 2],
 ] as const) {
   t.test(
-    `a task that serves port 80 at once, seen with ${port}, is read ${reads} times`,
+    `a task that is ready on port 80 at once, and was seen on ${port}, is read ${reads} times`,
     async (t) => {
       const kernel = new Kernel();
       kernel.open = [tcp(port)];
@@ -136,14 +136,14 @@ for (const [port, reads] of [
   );
 }
 
-t.test("a task that the check of its image finds healthy is reported with its port", async (t) => {
+t.test("a task that passes its image's check is reported with its port", async (t) => {
   const { rig, kernel, after } = await start(t);
   kernel.open = [tcp(80)];
   rig.machine.setImageHealth("memory-000001", { status: "healthy", message: "" });
   matchWhole(t, await after(0), { health: "healthy", network: { tcp: [80] } });
 });
 
-t.test("a port that opens late is found in 3 s; in the place of another, in 30 s", async (t) => {
+t.test("detects a new port within 3 s, and a replaced port within 30 s", async (t) => {
   const { after } = await start(t);
   await after(300_000, [tcp(80)]);
   t.strictSame((await after(3_000, [tcp(80), tcp(81)])).network?.tcp, [80, 81]);
@@ -160,7 +160,7 @@ async function startMany(t: Test, length: number) {
   return { clock: rig.clock, kernel, seenAt };
 }
 
-t.test("many busy tasks cost few reads, and each has its turn", async (t) => {
+t.test("many busy tasks cost few reads per round, and all are eventually read", async (t) => {
   const { clock, kernel, seenAt } = await startMany(t, 40);
   const readsOfRound = async () => {
     kernel.reads = 0;
@@ -179,7 +179,7 @@ for (const [count, mostRounds] of [
   [90, 5],
   [130, 8],
 ] as const) {
-  t.test(`${count} idle tasks are seldom looked at, and a new port is seen as soon`, async (t) => {
+  t.test(`${count} idle tasks need few rounds, and a new port is still detected in time`, async (t) => {
     const { clock, kernel, seenAt } = await startMany(t, count);
     let rounds = 0;
     kernel.reads = 0;
@@ -189,14 +189,14 @@ for (const [count, mostRounds] of [
       if (kernel.signs > 0) rounds += 1;
     }
     t.ok(rounds <= mostRounds, `${rounds} rounds in two minutes`);
-    t.ok(kernel.reads >= 3 && kernel.reads <= 5, `${kernel.reads} reads without a sign`);
+    t.ok(kernel.reads >= 3 && kernel.reads <= 5, `${kernel.reads} forced reads`);
     kernel.open = [tcp(80), tcp(81)];
     await clock.advance(3_000 * Math.ceil(count / 12));
     t.equal(seenAt(81), count);
   });
 }
 
-t.test("sockets that come and go are soon not reported any more", async (t) => {
+t.test("short-lived sockets soon stop causing reports", async (t) => {
   const { kernel, statuses, after } = await start(t);
   let reports = 0;
   statuses.subscribe(() => {
@@ -206,31 +206,31 @@ t.test("sockets that come and go are soon not reported any more", async (t) => {
     await after(100, [tcp(80), udp(2000 + kernel.connections)]);
   }
   t.ok(reports <= 10, `${reports} reports`);
-  t.strictSame((await after(6_000)).network?.udp, [2599], "one that stays is");
+  t.strictSame((await after(6_000)).network?.udp, [2599], "a stable socket is still reported");
 });
 
-t.test("a task starts until it listens where the one before it does", async (t) => {
+t.test("a task is starting until it listens on its predecessor's port", async (t) => {
   const { rig, after } = await start(t, { tasks: [before, successor] });
   t.match(await after(20_000), { health: "starting", message: /port 5432/ });
   const listensAtMs = rig.clock.now();
   const { health, sinceMs } = await after(1_000, [tcp(5432)]);
   t.equal(health, "none");
   t.ok(sinceMs >= listensAtMs);
-  t.equal((await after(5_000, [])).health, "none", "once is enough");
+  t.equal((await after(5_000, [])).health, "none", "it stays ready after closing the port");
 });
 
 for (const [open, seconds] of [
   [[], 60],
   [[tcp(5433)], 10],
 ] as const) {
-  t.test(`with ${open.length} other ports it is waited for ${seconds} s`, async (t) => {
+  t.test(`with ${open.length} other open ports, waits ${seconds} s for the predecessor's port`, async (t) => {
     const { after } = await start(t, { tasks: [before, successor] });
     t.equal((await after(seconds * 1_000 - 1, open)).health, "starting");
     t.equal((await after(2_500)).health, "none");
   });
 }
 
-t.test("one more replica takes nobody's place", async (t) => {
+t.test("an additional replica has no predecessor", async (t) => {
   const { after } = await start(t, { tasks: [before, { ...successor, slot: 2 }] });
   t.equal((await after(0)).health, "none");
 });

@@ -19,14 +19,14 @@ const options = { ...contractOwner, dataDir, logger: silentLogger, clock: system
 
 const none = { ...options, socketPath: join(dataDir, "none"), programPath: dataDir };
 
-t.test("auto takes the process runtime where no engine is installed, and says why", async (t) => {
+t.test("auto picks the process runtime if no engine is installed, and gives the reason", async (t) => {
   const chosen = await chooseRuntime("auto", none);
   await using _runtime = chosen.runtime;
   t.equal(chosen.kind, "process");
   t.match(chosen.reason, /No container engine is installed.*none/);
 });
 
-t.test("auto runs no plain processes in place of an engine that", async (t) => {
+t.test("auto does not fall back to processes for an engine that", async (t) => {
   const isNoEngine = async (t: Test, wanted: Parameters<typeof chooseRuntime>[1]) => {
     const chosen = await chooseRuntime("auto", wanted);
     await using _runtime = chosen.runtime;
@@ -34,20 +34,20 @@ t.test("auto runs no plain processes in place of an engine that", async (t) => {
     t.match(chosen.reason, /cannot be used now.*--runtime process/);
   };
 
-  await t.test("does not run", async (t) => {
+  await t.test("is not running", async (t) => {
     const programPath = await mkdtemp(join(dataDir, "bin-"));
     await writeFile(join(programPath, "dockerd"), "", { mode: 0o755 });
     await isNoEngine(t, { ...none, programPath });
   });
 
-  await t.test("has left its socket behind", async (t) => {
+  await t.test("has left a stale socket", async (t) => {
     const socketPath = join(dataDir, "left.sock");
     const leave = `require("net").createServer().listen(${JSON.stringify(socketPath)}, () => process.kill(process.pid, "SIGKILL"))`;
     spawnSync(process.execPath, ["-e", leave]);
     await isNoEngine(t, { ...none, socketPath });
   });
 
-  await t.test("answers that it may not", async (t) => {
+  await t.test("responds with 403", async (t) => {
     const socketPath = join(dataDir, "refusing.sock");
     const server = createHttpServer((_, response) => response.writeHead(403).end("{}"));
     await new Promise<void>((resolve) => server.listen(socketPath, resolve));
@@ -55,8 +55,8 @@ t.test("auto runs no plain processes in place of an engine that", async (t) => {
     await isNoEngine(t, { ...none, socketPath });
   });
 
-  const skip = process.getuid?.() === 0 ? false : "needs root, to be somebody else";
-  await t.test("lets only others use its socket", { skip }, async (t) => {
+  const skip = process.getuid?.() === 0 ? false : "needs root to switch users";
+  await t.test("denies access to its socket", { skip }, async (t) => {
     const socketPath = join(dataDir, "closed.sock");
     const server = createServer();
     await new Promise<void>((resolve) => server.listen(socketPath, resolve));
@@ -76,7 +76,7 @@ t.test("auto runs no plain processes in place of an engine that", async (t) => {
 });
 
 t.test(
-  "auto takes an engine that is there and silent, after 2 s, for it may be busy after a boot",
+  "auto picks an unresponsive engine after 2 s, since it may be busy",
   async (t) => {
     const socketPath = join(dataDir, "hanging.sock");
     const sockets = new Set<{ destroy(): void }>();
@@ -95,7 +95,7 @@ t.test(
 );
 
 t.test(
-  "auto takes the engine that answers",
+  "auto picks a responding engine",
   { skip: notFull ?? (await whyNoDocker()) ?? false },
   async (t) => {
     const chosen = await chooseRuntime("auto", options);
@@ -105,11 +105,11 @@ t.test(
   },
 );
 
-t.test("what is asked for is taken", async (t) => {
+t.test("an explicit choice is honoured", async (t) => {
   const process = await chooseRuntime("process", options);
   await process.runtime[Symbol.asyncDispose]();
   t.equal(process.kind, "process");
   const docker = await chooseRuntime("docker", { ...options, socketPath: join(dataDir, "none") });
   await docker.runtime[Symbol.asyncDispose]();
-  t.equal(docker.kind, "docker", "even while its engine is down: it may come back");
+  t.equal(docker.kind, "docker", "even while the engine is down");
 });

@@ -16,7 +16,7 @@ const scripts = {
   silent: "exec sleep 1000",
 } as const;
 
-/** What the contract's commands do, for a memory machine. */
+/** Simulates the contract's commands on an in-memory host. */
 export function runContractCommand(command: MemoryCommand): void {
   const { request, print, exit, onInput, onInputEnd } = command;
   switch (request.argv[2]) {
@@ -58,7 +58,7 @@ export const execRequest = (
   options: Partial<ExecRequest> = {},
 ): ExecRequest => ({ argv, environment: {}, tty: false, stdin: false, ...options });
 
-/** What a {@link ContainerRuntime} must do for commands with streams. */
+/** The contract for the exec sessions of every {@link ContainerRuntime}. */
 export async function consoleContract(
   t: Test,
   of: {
@@ -76,7 +76,7 @@ export async function consoleContract(
   const open = (script: string, options: Partial<ExecRequest> = {}) =>
     runtime.openExec(id, execRequest(["sh", "-c", script], options), { signal });
 
-  await t.test("a command's input, both outputs and exit code are its own", async (t) => {
+  await t.test("passes stdin, stdout, stderr and the exit code", async (t) => {
     await using console = await open(scripts.both, { stdin: true });
     await console.write(Buffer.from("one\n"));
     await console.write(Buffer.from("two\n"));
@@ -86,10 +86,10 @@ export async function consoleContract(
       stderr: "oops\n",
       outcome: { kind: "exited", exitCode: 5 },
     });
-    await console.write(Buffer.from("too late")); // Dropped, not a failure.
+    await console.write(Buffer.from("too late")); // Dropped without an error.
   });
 
-  await t.test("it gets the variables and the folder that were asked for", async (t) => {
+  await t.test("applies the requested environment and working directory", async (t) => {
     await using console = await open(scripts.environment, {
       environment: { GREETING: "hello 'there'" },
       workingDirectory: "/bin",
@@ -97,14 +97,14 @@ export async function consoleContract(
     t.match((await outputOf(console)).stdout, /^hello 'there' \/(usr\/)?bin\n$/);
   });
 
-  await t.test("a command that is not there ends as engines say it", async (t) => {
+  await t.test("a missing command exits with 126 or 127", async (t) => {
     await using console = await runtime.openExec(id, execRequest(["no-such-command"]), { signal });
     const { outcome } = await outputOf(console);
     // Newer engines: 127.
     t.ok(outcome.kind === "exited" && [126, 127].includes(outcome.exitCode));
   });
 
-  await t.test("output that is read slowly arrives whole", async (t) => {
+  await t.test("a slow reader receives all output", async (t) => {
     await using console = await open(scripts.much);
     let bytesRead = 0;
     for await (const { bytes } of console.output()) {
@@ -115,9 +115,9 @@ export async function consoleContract(
     t.same(await console.outcome(), { kind: "exited", exitCode: 0 });
   });
 
-  await t.test("a command whose console is given up ends", async (t) => {
+  await t.test("disposing the session kills the command", async (t) => {
     const mark = randomName(systemRandom, 8);
-    // The mark is the name of the child, which has to end as well.
+    // The marker identifies the child, which must be killed too.
     const script = `sh -c 'echo up; sleep 1000; : ${mark}'; :`;
     const console = await runtime.openExec(id, execRequest(["sh", "-c", script]), { signal });
     for await (const _output of console.output()) break;
@@ -126,7 +126,7 @@ export async function consoleContract(
     t.equal(await of.runs(id, mark), false);
   });
 
-  await t.test("an abort ends what is read", async (t) => {
+  await t.test("an abort rejects the reader", async (t) => {
     const abandon = new AbortController();
     const request = execRequest(["sh", "-c", scripts.silent]);
     await using console = await runtime.openExec(id, request, { signal: abandon.signal });
@@ -135,7 +135,7 @@ export async function consoleContract(
     await t.rejects(reading, { message: "no longer wanted" });
   });
 
-  await t.test("there is none in a container that does not run, or is not there", async (t) => {
+  await t.test("rejects a stopped or missing container", async (t) => {
     const ended = await runtime.run(containerRequest({ ...template, command: ["exit 0"] }), {
       signal,
     });
@@ -148,13 +148,13 @@ export async function consoleContract(
     await runtime.remove(ended, { signal });
   });
 
-  await t.test("the end of the container is the end of its commands", async (t) => {
+  await t.test("removing the container ends its sessions", async (t) => {
     const other = await runtime.run(containerRequest(template), { signal });
     const request = execRequest(["sh", "-c", scripts.silent]);
     await using console = await runtime.openExec(other, request, { signal });
     await runtime.remove(other, { signal });
     const outcome = await outputOf(console).catch(() => undefined);
     t.ok(outcome === undefined || outcome.outcome.kind === "exited");
-    t.notOk(signal.aborted, "before anybody gives up waiting");
+    t.notOk(signal.aborted, "before the test's timeout");
   });
 }

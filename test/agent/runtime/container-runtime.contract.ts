@@ -15,32 +15,32 @@ import { systemRandom } from "../../../src/lib/io/system.ts";
 import type { TaskTemplate } from "../../../src/model/spec/index.ts";
 import { matchWhole } from "../../match-whole.ts";
 
-/** Apart for every run: containers of another run on the same engine must not be in the way. */
+/** Unique per test run, so that runs on the same engine do not interfere. */
 export const contractOwner = {
   nodeId: nodeId("contract-node"),
   clusterId: `contract-${randomName(systemRandom, 8)}`,
 };
 
-/** What a runtime under test brings along. */
+/** A runtime under test, with its fixtures. */
 export type ContractHarness = AsyncDisposable & {
   readonly runtime: ContainerRuntime;
-  /** Closes the runtime, as a daemon that ends, and opens another on the same machine. */
+  /** Simulates a daemon restart: closes the runtime and opens another on the same host. */
   reopen(): Promise<ContainerRuntime>;
-  /** Has `sh`. */
+  /** An image with `sh`. */
   readonly image: string;
   readonly missingImage: string;
-  /** Listens on TCP port 8080; absent when nothing real runs. */
+  /** A server on TCP port 8080. Absent for simulated runtimes. */
   readonly server?: Partial<TaskTemplate>;
-  /** Kills the container's program with SIGKILL, as nobody of Skein would. */
+  /** Sends SIGKILL without going through the runtime. */
   killFromOutside(container: Container): Promise<void>;
   removeFromOutside(container: Container): Promise<void>;
 };
 
 const memoryRuns = new Map<string, number>();
 
-/** The programs of the contract: shell scripts, and what they do as {@link MemoryProcess}. */
+/** The test programs, each as a shell script and as a {@link MemoryProcess}. */
 const programs = {
-  polite: {
+  graceful: {
     script:
       "trap 'echo bye; exit 3' TERM; trap 'exit 4' USR1; echo ready; while :; do sleep 1 & wait $!; done",
     run(self: MemoryProcess) {
@@ -51,7 +51,7 @@ const programs = {
       self.print("stdout", "ready");
     },
   },
-  stubborn: {
+  ignoresTerm: {
     script: "trap '' TERM; echo ready; while :; do sleep 1; done",
     run(self: MemoryProcess) {
       self.onSignal(() => undefined);
@@ -66,7 +66,7 @@ const programs = {
       self.exit(7);
     },
   },
-  remembering: {
+  countsRuns: {
     script: 'echo run >>runs; echo "run $(($(wc -l <runs)))"; exit 7',
     run(self: MemoryProcess) {
       const runs = (memoryRuns.get(self.containerId) ?? 0) + 1;
@@ -77,7 +77,7 @@ const programs = {
   },
 } as const;
 
-/** Plays the contract's scripts on a memory machine. */
+/** Simulates the contract's scripts on an in-memory host. */
 export function runContractProgram(self: MemoryProcess): void {
   if (self.request.template.entrypoint?.[0] === "env") {
     for (const [name, value] of Object.entries(self.request.template.environment)) {
@@ -127,7 +127,7 @@ export function containerRequest(template: TaskTemplate): ContainerRequest {
   };
 }
 
-/** Lists after every event until one container fits; fails by the signal when none does. */
+/** Lists after every event until the container matches. Rejects when the signal aborts. */
 export async function whenContainer(
   runtime: ContainerRuntime,
   id: string,
@@ -136,8 +136,8 @@ export async function whenContainer(
 ): Promise<Container | undefined> {
   for (;;) {
     const event = Promise.withResolvers<void>();
-    const undo = runtime.subscribe(() => event.resolve()); // Before the look, so that no change is missed.
-    const abort = () => event.reject(new Error("the container did not come to fit in time"));
+    const undo = runtime.subscribe(() => event.resolve()); // Subscribe before listing, so that no change is missed.
+    const abort = () => event.reject(new Error("timed out waiting for the container's state"));
     signal.addEventListener("abort", abort, { once: true });
     try {
       const container = (await runtime.list({ signal })).find((each) => each.id === id);
@@ -158,7 +158,7 @@ export async function collect(lines: AsyncIterable<LogLine>): Promise<readonly L
 
 const isExited = (container: Container | undefined) => container?.state.kind === "exited";
 
-/** What every {@link ContainerRuntime} must do, whatever runs the containers. */
+/** The contract of every {@link ContainerRuntime}. */
 export async function containerRuntimeContract(
   t: Test,
   makeHarness: () => Promise<ContractHarness>,
@@ -184,7 +184,7 @@ export async function containerRuntimeContract(
         ...overrides,
       }),
     );
-  /** Resolves when the program has printed its first line: its traps are set then. */
+  /** Waits for the program's first line, after which its traps are set. */
   const whenReady = async (id: string) => {
     for await (const _line of runtime.logs(id, { follow: true, signal: soon() })) return;
   };
@@ -193,14 +193,14 @@ export async function containerRuntimeContract(
     return container?.state.kind === "exited" ? container.state.exitCode : undefined;
   };
 
-  await t.test("tells what the machine has", async (t) => {
+  await t.test("reports the host's capacity and platform", async (t) => {
     const info = await runtime.info({ signal });
     t.ok(info.cpuMillis >= 1000 && info.memoryBytes > 2 ** 20 && info.version.length > 0);
     t.match(info.arch, /^(amd64|arm64)$/);
   });
 
   await t.test("runs a container and lists it with its task and labels", async (t) => {
-    const request = shell("polite", {
+    const request = shell("graceful", {
       labels: { team: "birds", [containerLabels.taskId]: "forged" },
     });
     const startedAfterMs = Date.now() - 2_000;
@@ -211,43 +211,43 @@ export async function containerRuntimeContract(
     t.match(container?.labels, { ...request.labels, team: "birds" });
     t.equal(container?.state.kind, "running");
     const startedAtMs = container?.state.kind === "running" ? container.state.startedAtMs : 0;
-    t.ok(startedAtMs > startedAfterMs && startedAtMs <= Date.now(), "the start has its time");
+    t.ok(startedAtMs > startedAfterMs && startedAtMs <= Date.now(), "the start time is set");
   });
 
   await t.test(
-    "stops with SIGTERM when nothing else is said, and learns the exit code",
+    "stops with SIGTERM by default, and reports the exit code",
     async (t) => {
-      const id = await runtime.run(shell("polite"), { signal });
+      const id = await runtime.run(shell("graceful"), { signal });
       await whenReady(id);
       await runtime.stop(id, { graceMs: 10_000, signal });
       t.equal(await exitCodeOf(id), 3);
     },
   );
 
-  await t.test("stops with the signal that is asked for", async (t) => {
-    const id = await runtime.run(shell("polite"), { signal });
+  await t.test("stops with the requested signal", async (t) => {
+    const id = await runtime.run(shell("graceful"), { signal });
     await whenReady(id);
     await runtime.stop(id, { graceMs: 10_000, stopSignal: "SIGUSR1", signal });
     t.equal(await exitCodeOf(id), 4);
   });
 
-  await t.test("stops with the signal of the template", async (t) => {
-    const id = await runtime.run(shell("polite", { stopSignal: "SIGUSR1" }), { signal });
+  await t.test("stops with the template's signal", async (t) => {
+    const id = await runtime.run(shell("graceful", { stopSignal: "SIGUSR1" }), { signal });
     await whenReady(id);
     await runtime.stop(id, { graceMs: 10_000, signal });
     t.equal(await exitCodeOf(id), 4);
   });
 
-  await t.test("kills what ignores the signal after the grace period, not before", async (t) => {
-    const id = await runtime.run(shell("stubborn"), { signal });
+  await t.test("kills a container that ignores the signal, only after the grace period", async (t) => {
+    const id = await runtime.run(shell("ignoresTerm"), { signal });
     await whenReady(id);
     const beginMs = performance.now();
     await runtime.stop(id, { graceMs: 400, signal });
-    t.ok(performance.now() - beginMs >= 390, "the grace was given");
+    t.ok(performance.now() - beginMs >= 390, "the grace period elapsed");
     t.equal(await exitCodeOf(id), 137);
   });
 
-  await t.test("stopping and removing succeed for what stands still or is gone", async (t) => {
+  await t.test("stop and remove succeed for a stopped or missing container", async (t) => {
     const id = await runtime.run(shell("failing"), { signal });
     t.equal(await exitCodeOf(id), 7);
     await runtime.stop(id, { graceMs: 1_000, signal });
@@ -257,14 +257,14 @@ export async function containerRuntimeContract(
     t.notOk((await runtime.list({ signal })).some((container) => container.id === id));
   });
 
-  /** The same container, started again so many times. */
+  /** Builds the request that restarts a container with this restart count. */
   const again = (request: ContainerRequest, id: string, restarts: number): ContainerRequest => {
     const labels = { ...request.labels, [containerLabels.restarts]: String(restarts) };
     return { ...request, labels, name: engineNameOf(labels), again: id };
   };
 
-  await t.test("starts one again with all that it has written and printed", async (t) => {
-    const request = shell("remembering");
+  await t.test("restarts a container with its files and logs", async (t) => {
+    const request = shell("countsRuns");
     const id = await runtime.run({ ...request, name: engineNameOf(request.labels) }, { signal });
     t.equal(await exitCodeOf(id), 7);
     for (const restarts of [1, 2]) {
@@ -281,14 +281,14 @@ export async function containerRuntimeContract(
     t.equal(
       found?.labels[containerLabels.restarts],
       "2",
-      "also the next daemon knows the restarts",
+      "the restart count survives a daemon restart",
     );
   });
 
   await t.test(
-    "leaves alone what has come up meanwhile, and makes anew what is gone",
+    "a restart keeps a container that is already running, and recreates a missing one",
     async (t) => {
-      const request = shell("polite");
+      const request = shell("graceful");
       const id = await runtime.run(request, { signal });
       const before = (await runtime.list({ signal })).find((container) => container.id === id);
       t.equal(await runtime.run(again(request, id, 1), { signal }), id);
@@ -302,8 +302,8 @@ export async function containerRuntimeContract(
     },
   );
 
-  await t.test("runs nothing that may not start, neither anew nor again", async (t) => {
-    const request = shell("remembering");
+  await t.test("neither starts nor restarts a container if mayStart rejects", async (t) => {
+    const request = shell("countsRuns");
     const states = async () =>
       (await runtime.list({ signal }))
         .filter(({ taskId }) => taskId === request.taskId)
@@ -324,14 +324,14 @@ export async function containerRuntimeContract(
     );
   });
 
-  await t.test("one that cannot be started again stays as it was", async (t) => {
+  await t.test("a failed restart leaves the container unchanged", async (t) => {
     const published = 20_000 + Math.floor(systemRandom.next() * 10_000);
     const port = { target: 80, published, protocol: "tcp", mode: "host", appProtocol: "auto" };
     const hostPorts = [port] as TaskTemplate["hostPorts"];
-    const request = shell("remembering", { hostPorts });
+    const request = shell("countsRuns", { hostPorts });
     const id = await runtime.run(request, { signal });
     t.equal(await exitCodeOf(id), 7);
-    const other = await runtime.run(shell("polite", { hostPorts }), { signal });
+    const other = await runtime.run(shell("graceful", { hostPorts }), { signal });
     await t.rejects(runtime.run(again(request, id, 1), { signal }), { code: "port_in_use" });
     await runtime.remove(other, { signal });
     t.equal(await runtime.run(again(request, id, 2), { signal }), id);
@@ -340,8 +340,8 @@ export async function containerRuntimeContract(
     t.equal(lines[0]?.text, "run 2");
   });
 
-  await t.test("leaves one alone that runs where it was to have ended", async (t) => {
-    const id = await runtime.run(shell("polite"), { signal });
+  await t.test("remove with onlyIfStopped keeps a running container", async (t) => {
+    const id = await runtime.run(shell("graceful"), { signal });
     await t.rejects(runtime.remove(id, { isEnded: true, signal }), { code: "still_running" });
     const left = (await runtime.list({ signal })).find((container) => container.id === id);
     t.equal(left?.state.kind, "running");
@@ -350,14 +350,14 @@ export async function containerRuntimeContract(
     t.notOk((await runtime.list({ signal })).some((container) => container.id === id));
   });
 
-  await t.test("removes a container that runs", async (t) => {
-    const id = await runtime.run(shell("stubborn"), { signal });
+  await t.test("removes a running container", async (t) => {
+    const id = await runtime.run(shell("ignoresTerm"), { signal });
     await runtime.remove(id, { signal });
     t.notOk((await runtime.list({ signal })).some((container) => container.id === id));
   });
 
   await t.test(
-    "an image that nobody has is image_not_found and leaves nothing behind",
+    "a missing image fails with image_not_found and leaves no container",
     async (t) => {
       const { missingImage: image } = harness;
       const before = (await runtime.list({ signal })).length;
@@ -369,18 +369,18 @@ export async function containerRuntimeContract(
     },
   );
 
-  await t.test("a start whose caller gives up leaves nothing behind", async (t) => {
+  await t.test("a cancelled start leaves no container", async (t) => {
     const before = (await runtime.list({ signal })).length;
     const abandon = new AbortController();
-    const starting = runtime.run(shell("polite"), { signal: abandon.signal });
+    const starting = runtime.run(shell("graceful"), { signal: abandon.signal });
     abandon.abort(new Error("no longer wanted"));
     const id = await starting.catch(() => undefined);
-    if (id !== undefined) await runtime.remove(id, { signal }); // It was faster.
+    if (id !== undefined) await runtime.remove(id, { signal }); // The start won the race.
     t.equal((await runtime.list({ signal })).length, before);
   });
 
-  await t.test("a name is given once", async (t) => {
-    const request = shell("polite");
+  await t.test("rejects a duplicate name", async (t) => {
+    const request = shell("graceful");
     const id = await runtime.run(request, { signal });
     await t.rejects(runtime.run(request, { signal }), { code: "invalid_request" });
     const containers = await runtime.list({ signal });
@@ -393,12 +393,12 @@ export async function containerRuntimeContract(
       { target: 80, published, protocol: "tcp", mode: "host", appProtocol: "auto" },
       { target: 81, protocol: "tcp", mode: "host", appProtocol: "auto" },
     ] as const;
-    const id = await runtime.run(shell("polite", { hostPorts: [...hostPorts] }), { signal });
+    const id = await runtime.run(shell("graceful", { hostPorts: [...hostPorts] }), { signal });
     const container = await whenContainer(runtime, id, (each) => each !== undefined, soon());
     t.match(container?.hostPorts[0], { target: 80, hostPort: published, protocol: "tcp" });
-    t.ok((container?.hostPorts[1]?.hostPort ?? 0) > 0, "a free one was found");
+    t.ok((container?.hostPorts[1]?.hostPort ?? 0) > 0, "a free port was assigned");
     const before = (await runtime.list({ signal })).length;
-    const second = shell("polite", { hostPorts: [hostPorts[0]] });
+    const second = shell("graceful", { hostPorts: [hostPorts[0]] });
     await t.rejects(runtime.run(second, { signal }), {
       code: "port_in_use",
       message: new RegExp(String(published)),
@@ -407,7 +407,7 @@ export async function containerRuntimeContract(
     await runtime.remove(id, { signal });
   });
 
-  await t.test("exposed ports are reached at the endpoints, while it runs", async (t) => {
+  await t.test("exposed ports are reachable at the endpoints while the container runs", async (t) => {
     const id = await runtime.run(
       containerRequest(
         taskTemplate({ image: harness.image, exposedPorts: [8080, 9090], ...harness.server }),
@@ -429,8 +429,8 @@ export async function containerRuntimeContract(
   });
 
   await t.test("a container that shares another's network has no ports of its own", async (t) => {
-    const owner = await runtime.run(shell("polite", { exposedPorts: [8080] }), { signal });
-    const request = { ...shell("polite", { exposedPorts: [9090] }), networkOf: owner };
+    const owner = await runtime.run(shell("graceful", { exposedPorts: [8080] }), { signal });
+    const request = { ...shell("graceful", { exposedPorts: [9090] }), networkOf: owner };
     const guest = await runtime.run(request, { signal });
     const found = await whenContainer(runtime, guest, (each) => each !== undefined, soon());
     matchWhole(t, found, { state: { kind: "running" }, endpoints: [], hostPorts: [] });
@@ -438,14 +438,14 @@ export async function containerRuntimeContract(
     matchWhole(t, targets, [{ target: 8080 }]);
     await runtime.remove(owner, { signal });
     const before = (await runtime.list({ signal })).length;
-    const late = { ...shell("polite"), networkOf: owner };
+    const late = { ...shell("graceful"), networkOf: owner };
     await t.rejects(runtime.run(late, { signal }), { code: /^(invalid_request|engine_failed)$/ });
-    t.equal((await runtime.list({ signal })).length, before, "nothing is left of it");
+    t.equal((await runtime.list({ signal })).length, before, "no container is left");
     await runtime.remove(guest, { signal });
   });
 
-  await t.test("listeners hear of a crash", async (t) => {
-    const id = await runtime.run(shell("polite"), { signal });
+  await t.test("notifies subscribers of a crash", async (t) => {
+    const id = await runtime.run(shell("graceful"), { signal });
     await whenReady(id);
     const container = await whenContainer(runtime, id, (each) => each !== undefined, soon());
     if (container === undefined) throw new Error("it is not listed");
@@ -453,8 +453,8 @@ export async function containerRuntimeContract(
     t.equal(await exitCodeOf(id), 137);
   });
 
-  await t.test("listeners hear of a removal by somebody else", async (t) => {
-    const id = await runtime.run(shell("polite"), { signal });
+  await t.test("notifies subscribers of an external removal", async (t) => {
+    const id = await runtime.run(shell("graceful"), { signal });
     await whenReady(id);
     const container = await whenContainer(runtime, id, (each) => each !== undefined, soon());
     if (container === undefined) throw new Error("it is not listed");
@@ -462,7 +462,7 @@ export async function containerRuntimeContract(
     t.equal(await whenContainer(runtime, id, (each) => each === undefined, soon()), undefined);
   });
 
-  await t.test("a listener that has been taken back hears nothing", async (t) => {
+  await t.test("does not notify after unsubscribing", async (t) => {
     let calls = 0;
     runtime.subscribe(() => {
       calls += 1;
@@ -472,7 +472,7 @@ export async function containerRuntimeContract(
     t.equal(calls, 0);
   });
 
-  await t.test("logs give every line with its stream and time", async (t) => {
+  await t.test("logs returns every line with its stream and time", async (t) => {
     const id = await runtime.run(shell("failing"), { signal });
     await exitCodeOf(id);
     const lines = await collect(runtime.logs(id, { follow: false, signal: soon() }));
@@ -483,26 +483,26 @@ export async function containerRuntimeContract(
     t.ok(lines.every(({ timeMs }) => Math.abs(Date.now() - timeMs) < 60_000));
   });
 
-  await t.test("logs give the last lines only when asked to", async (t) => {
+  await t.test("logs honours tail", async (t) => {
     const id = await runtime.run(shell("failing"), { signal });
     await exitCodeOf(id);
     t.equal((await collect(runtime.logs(id, { follow: false, tail: 2, signal }))).length, 2);
     t.equal((await collect(runtime.logs(id, { follow: false, tail: 0, signal }))).length, 0);
   });
 
-  await t.test("followed logs go on until the container ends", async (t) => {
-    const id = await runtime.run(shell("polite"), { signal });
+  await t.test("followed logs continue until the container exits", async (t) => {
+    const id = await runtime.run(shell("graceful"), { signal });
     const texts: string[] = [];
     for await (const { stream, text } of runtime.logs(id, { follow: true, signal: soon() })) {
-      if (stream === "stderr") continue; // Where shells tell of signals to their children.
+      if (stream === "stderr") continue; // Shells report signalled children there.
       texts.push(text);
       if (text === "ready") await runtime.stop(id, { graceMs: 5_000, signal });
     }
     t.same(texts, ["ready", "bye"]);
   });
 
-  await t.test("followed logs end at the abort and at the removal", async (t) => {
-    const id = await runtime.run(shell("polite"), { signal });
+  await t.test("followed logs end on abort and on removal", async (t) => {
+    const id = await runtime.run(shell("graceful"), { signal });
     const abandon = new AbortController();
     for await (const { text } of runtime.logs(id, { follow: true, signal: abandon.signal })) {
       t.equal(text, "ready");
@@ -514,20 +514,20 @@ export async function containerRuntimeContract(
     t.pass("both ended");
   });
 
-  await t.test("logs of what does not exist are not_found", async (t) => {
+  await t.test("logs of a missing container fail with not_found", async (t) => {
     const reading = collect(runtime.logs("0123456789abcdef", { follow: false, signal }));
     await t.rejects(reading, { code: "not_found" });
   });
 
-  await t.test("exec gives exit code and output", async (t) => {
-    const id = await runtime.run(shell("polite"), { signal });
+  await t.test("exec returns the exit code and output", async (t) => {
+    const id = await runtime.run(shell("graceful"), { signal });
     t.same(await runtime.exec(id, ["sh", "-c", "echo fine; exit 5"], { signal }), {
       exitCode: 5,
       output: "fine\n",
     });
   });
 
-  await t.test("the program gets its environment, whatever the names", async (t) => {
+  await t.test("passes environment variables with any name", async (t) => {
     const template = taskTemplate({
       image: harness.image,
       entrypoint: ["env"],
@@ -541,8 +541,8 @@ export async function containerRuntimeContract(
     t.ok(texts.includes("dotted.name=us all"), "a name that shells would drop");
   });
 
-  await t.test("another runtime on the same machine adopts the containers", async (t) => {
-    const survivor = await runtime.run(shell("polite"), { signal });
+  await t.test("a reopened runtime adopts the containers", async (t) => {
+    const survivor = await runtime.run(shell("graceful"), { signal });
     const ended = await runtime.run(shell("failing"), { signal });
     await whenReady(survivor);
     await exitCodeOf(ended);
@@ -552,14 +552,14 @@ export async function containerRuntimeContract(
     runtime = await harness.reopen();
     t.strictSame(summary(await runtime.list({ signal })), before);
     await runtime.stop(survivor, { graceMs: 5_000, signal });
-    t.equal(await exitCodeOf(survivor), 3, "the exit code of an adopted container is learnt");
+    t.equal(await exitCodeOf(survivor), 3, "an adopted container's exit code is reported");
     const lines = await collect(runtime.logs(survivor, { follow: false, signal: soon() }));
     const printed = lines.filter(({ stream }) => stream === "stdout").map(({ text }) => text);
     t.same(printed, ["ready", "bye"]);
   });
 }
 
-/** Tries until something listens: the server may need a moment. */
+/** Retries until the server accepts a connection. */
 async function connects(
   { address, port }: { readonly address: string; readonly port: number },
   signal: AbortSignal,

@@ -9,7 +9,7 @@ import { messageOf } from "../../../src/lib/index.ts";
 
 const execute = promisify(execFile);
 
-/** Built here, because no registry is needed then. */
+/** Built locally, so that no registry is needed. */
 export const testImage = "skein-contract-test:1";
 
 export async function docker(...argv: readonly string[]): Promise<string> {
@@ -18,12 +18,12 @@ export async function docker(...argv: readonly string[]): Promise<string> {
   return stdout.trim();
 }
 
-/** Builds the test image; tells why the Docker tests cannot run here, where they cannot. */
+/** Builds the test image. Returns the reason to skip the Docker tests, if any. */
 export async function whyNoDocker(): Promise<string | undefined> {
   try {
     await docker("version", "--format", "{{.Server.Version}}");
   } catch (error) {
-    return `no container engine answers: ${messageOf(error).split("\n").at(-1)}`;
+    return `no container engine responds: ${messageOf(error).split("\n").at(-1)}`;
   }
   try {
     await buildTestImage();
@@ -41,13 +41,10 @@ async function buildTestImage(): Promise<void> {
   ]);
 }
 
-/**
- * Builds an image of one program, a web server on port 8080 that answers with a page; there is
- * no shell in it, nor anything else to run. Resolves with its name.
- */
+/** Builds an image that has only a web server on port 8080, without a shell. Returns its name. */
 export async function buildBareImage(): Promise<string> {
   const name = "skein-bare-test:1";
-  // Under this name busybox is a web server and nothing else.
+  // Under this name, busybox acts only as a web server.
   await buildFromBusybox(name, [
     "COPY busybox /httpd",
     "COPY Dockerfile /www/index.html",
@@ -73,7 +70,7 @@ async function realBusybox(): Promise<string> {
   return stdout.trim();
 }
 
-/** Stands in front of the engine's socket; can be cut off, and hang as a stopped engine does. */
+/** Proxies the engine's socket, to simulate disconnects and a frozen engine. */
 export async function proxySocket(path: string) {
   const sockets = new Set<Socket>();
   const links = new Set<{ readonly client: Socket; readonly engine: Socket }>();
@@ -105,7 +102,7 @@ export async function proxySocket(path: string) {
   });
   await new Promise<void>((resolve) => server.listen(path, resolve));
   return {
-    /** How often the containers were asked for. */
+    /** The number of list requests so far. */
     get lists() {
       return lists;
     },

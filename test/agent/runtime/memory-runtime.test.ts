@@ -14,7 +14,7 @@ import {
   taskTemplate,
 } from "./container-runtime.contract.ts";
 
-t.test("the memory runtime keeps the contract", async (t) => {
+t.test("the memory runtime satisfies the contract", async (t) => {
   await containerRuntimeContract(t, async () => {
     const machine = new MemoryMachine({
       clock: systemClock,
@@ -42,7 +42,7 @@ t.test("the memory runtime keeps the contract", async (t) => {
   });
 });
 
-t.test("commands with streams in memory", async (t) => {
+t.test("the memory runtime satisfies the exec session contract", async (t) => {
   const commands = new Map<string, MemoryCommand>();
   const machine = new MemoryMachine({
     clock: systemClock,
@@ -57,7 +57,7 @@ t.test("commands with streams in memory", async (t) => {
   await consoleContract(t, { runtime, image: "shell", runs });
 });
 
-t.test("a memory machine", async (t) => {
+t.test("MemoryHost", async (t) => {
   const { signal } = new AbortController();
   const request = containerRequest(taskTemplate({ exposedPorts: [80] }));
 
@@ -73,7 +73,7 @@ t.test("a memory machine", async (t) => {
     t.equal((await runtime.list({ signal }))[0]?.state.kind, "running");
   });
 
-  t.test("says engine_unreachable while it is, and forgets nothing", async (t) => {
+  t.test("fails with engine_unreachable during an outage, and keeps its containers", async (t) => {
     const machine = new MemoryMachine({ clock: systemClock });
     const runtime = new MemoryRuntime({ machine, ...contractOwner });
     const id = await runtime.run(request, { signal });
@@ -83,7 +83,7 @@ t.test("a memory machine", async (t) => {
     t.equal((await runtime.list({ signal }))[0]?.id, id);
   });
 
-  t.test("ends everything at a reboot", async (t) => {
+  t.test("stops all containers on reboot", async (t) => {
     const machine = new MemoryMachine({ clock: systemClock });
     const runtime = new MemoryRuntime({ machine, ...contractOwner });
     await runtime.run(request, { signal });

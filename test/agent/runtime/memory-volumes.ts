@@ -1,7 +1,10 @@
 import { buffer } from "node:stream/consumers";
 import type { Volume, VolumeStore } from "../../../src/agent/runtime/index.ts";
 
-/** A volume is the archive that was last written to it. `onWrite` may hold that up, or change it. */
+/**
+ * An in-memory `VolumeStore` that keeps each volume's last archive. `onWrite` can delay or alter
+ * it.
+ */
 export function memoryVolumes(ownLabels = {}) {
   const volumes = new Map<string, Volume>();
   const files = new Map<string, Buffer>();

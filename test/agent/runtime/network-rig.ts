@@ -6,14 +6,17 @@ import { systemClock } from "../../../src/lib/io/system.ts";
 import type { TaskTemplate } from "../../../src/model/spec/index.ts";
 import { containerRequest, taskTemplate } from "./container-runtime.contract.ts";
 
-/** Nobody asks this resolver. */
+/** This resolver is never queried. */
 export const names = {
   resolver: "198.18.0.1",
   askerDomain: "t1.task.cluster.local",
   address: "198.18.1.7",
 };
 
-/** Starts containers with names, and tells what an agent would report of their networks. */
+/**
+ * Returns a function that starts a container with service discovery, and reads its network as an
+ * agent would.
+ */
 export function networkRig(t: Test, runtime: ContainerRuntime) {
   const signal = AbortSignal.timeout(80_000);
   const watch = new NetworkWatch({
@@ -28,7 +31,7 @@ export function networkRig(t: Test, runtime: ContainerRuntime) {
     await Promise.all((await runtime.list(late)).map(({ id }) => runtime.remove(id, late)));
     await runtime[Symbol.asyncDispose]();
   });
-  /** Resolves when its program has printed a line. */
+  /** Resolves when the program has printed a line. */
   return async (template: Partial<TaskTemplate>, more: Partial<ContainerRequest> = {}) => {
     const request = { ...containerRequest(taskTemplate(template)), names, ...more };
     const id = await runtime.run(request, { signal });

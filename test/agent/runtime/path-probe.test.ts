@@ -5,7 +5,7 @@ import { shortDirectory } from "../../e2e/directory.ts";
 
 const options = { signal: new AbortController().signal };
 
-t.test("a probe tells an emptied directory from one that has replaced it", async (t) => {
+t.test("a probe distinguishes an emptied directory from a replaced one", async (t) => {
   const paths = new HostPaths(async () => true);
   const data = `${shortDirectory(t)}/data`;
   t.equal(await paths.probe(data, options), undefined);
@@ -25,11 +25,11 @@ t.test("a probe tells an emptied directory from one that has replaced it", async
 });
 
 t.test(
-  "a daemon that does not see the host asks the engine, and always before a start",
+  "a containerized daemon asks the engine, and uses the cache only if allowed",
   async (t) => {
     const onHost = new Set(["/srv/a"]);
     const paths = new HostPaths(async (path) => onHost.has(path));
-    t.equal(await paths.probe("/etc", options), undefined, "its own files do not count");
+    t.equal(await paths.probe("/etc", options), undefined, "the daemon's own filesystem does not count");
     t.strictSame(await paths.probe("/srv/a", options), {});
     onHost.clear();
     t.strictSame(await paths.probe("/srv/a", { ...options, allowsCached: true }), {});

@@ -5,7 +5,7 @@ import {
   type DockerProcess,
 } from "../../../src/agent/runtime/io/docker/streams/docker-console.ts";
 
-t.test("keys reach a terminal only once it has the size that was asked for before", async (t) => {
+t.test("input waits for an earlier resize to finish", async (t) => {
   const stream = new PassThrough();
   const resized = Promise.withResolvers<void>();
   const process = { resize: () => resized.promise } as unknown as DockerProcess;

@@ -1,3 +1,5 @@
+// Selects and opens the container runtime: Docker, or plain processes.
+
 import { type Clock, codeOf, type Logger, messageOf, type NodeId } from "../../../lib/index.ts";
 import { timeoutSignal } from "../../../lib/io/system.ts";
 import type { ContainerRuntime } from "../container-runtime.ts";
@@ -11,13 +13,13 @@ export type ChooseRuntimeOptions = {
   readonly nodeId: NodeId;
   readonly clusterId: string;
   readonly dataDir: string;
-  /** Where the process runtime's programs listen; default: 127.0.0.1. */
+  /** The listen address for programs of the process runtime. Default: 127.0.0.1. */
   readonly address?: string;
-  /** The machine's address on which ports of mode `host` are bound; default: all. */
+  /** The address on which host-mode ports are bound. Default: all addresses. */
   readonly hostAddress?: string;
-  /** Of the container engine; default: from `DOCKER_HOST`, else `/var/run/docker.sock`. */
+  /** The engine's socket. Default: `DOCKER_HOST`, then `/var/run/docker.sock`. */
   readonly socketPath?: string;
-  /** Where the program of an engine is looked for; default: from `PATH`, and where systems have it. */
+  /** The search path for `dockerd`. Default: `PATH` and the standard system directories. */
   readonly programPath?: string;
   /** The engine's network that tasks attach to. */
   readonly network?: string;
@@ -26,7 +28,7 @@ export type ChooseRuntimeOptions = {
   readonly signal: AbortSignal;
 };
 
-/** A running runtime, and a sentence for people about why it is this one. */
+/** An open runtime and a human-readable reason for choosing it. */
 export type ChosenRuntime = {
   readonly runtime: ContainerRuntime;
   readonly kind: "docker" | "process";
@@ -34,35 +36,34 @@ export type ChosenRuntime = {
 };
 
 /**
- * Opens the runtime that is asked for. `auto` takes an engine wherever there is one, also while it
- * is busy, does not run, or refuses this user: `image: nginx` must never start the machine's own
- * nginx in place of a container.
+ * Opens the requested runtime. `auto` picks an installed engine even if it is busy, stopped or
+ * denies access: `image: nginx` must never start the host's nginx instead of a container.
  */
 export async function chooseRuntime(
   choice: RuntimeChoice,
   options: ChooseRuntimeOptions,
 ): Promise<ChosenRuntime> {
   if (choice === "process") {
-    return await openProcess(options, "The process runtime was asked for.");
+    return await openProcess(options, "The process runtime was requested.");
   }
-  // Loaded when needed: the client of the engine takes some 35 MB.
+  // Loaded lazily, because the engine's client library takes about 35 MB.
   const { openDockerRuntime } = await import("./docker/docker-runtime.ts");
   if (choice === "docker") {
     const runtime = await openDockerRuntime(options);
-    return { runtime, kind: "docker", reason: "The container engine was asked for." };
+    return { runtime, kind: "docker", reason: "The Docker runtime was requested." };
   }
   const runtime = await openDockerRuntime(options);
   const timeout = timeoutSignal(answerTimeoutMs);
   try {
     const info = await runtime.info({ signal: AbortSignal.any([options.signal, timeout]) });
-    return { runtime, kind: "docker", reason: `A container engine answers (${info.version}).` };
+    return { runtime, kind: "docker", reason: `Found a container engine (${info.version}).` };
   } catch (error) {
     if (timeout.aborted && !options.signal.aborted) {
-      return { runtime, kind: "docker", reason: "A container engine is there, and is busy." };
+      return { runtime, kind: "docker", reason: "Found a container engine, but it is busy." };
     }
     if (!options.signal.aborted && (await isInstalled(error, options))) {
-      const reason = `A container engine is there, and cannot be used now. ${messageOf(error)} For plain processes in its place: --runtime process`;
-      options.logger.warn({ reason }, "the container engine cannot be used");
+      const reason = `A container engine is installed but unavailable. ${messageOf(error)} To run plain processes instead, use --runtime process`;
+      options.logger.warn({ reason }, "container engine unavailable");
       return { runtime, kind: "docker", reason };
     }
     await runtime[Symbol.asyncDispose]();
@@ -71,14 +72,14 @@ export async function chooseRuntime(
   }
 }
 
-/** Whether there is an engine though it cannot be asked: whatever it says, or does not. */
+/** Whether an engine is installed, given the error from trying to reach it. */
 async function isInstalled(
   error: unknown,
   { programPath }: Pick<ChooseRuntimeOptions, "programPath">,
 ): Promise<boolean> {
   const cause = error instanceof Error ? error.cause : undefined;
   if (codeOf(cause) !== "ENOENT" || process.env["DOCKER_HOST"]) return true;
-  // It has no socket while it does not run.
+  // A stopped engine has no socket.
   const path = programPath ?? `${process.env["PATH"] ?? ""}:/usr/bin:/usr/sbin:/usr/local/bin`;
   return (await findOnPath("dockerd", path)) !== undefined;
 }

@@ -1,3 +1,6 @@
+// Tracks which node owns a data directory, to detect containers orphaned by an earlier identity of
+// this host.
+
 import { createHash } from "node:crypto";
 import { readFile, realpath } from "node:fs/promises";
 import { connect, createServer, type Server } from "node:net";
@@ -7,14 +10,13 @@ import { createDirectorySync, writeFileAtomic } from "../../../lib/io/atomic-fil
 import { findMount, isWithin, readMounts } from "./mount-table.ts";
 
 /**
- * Says whose data directory it is. A copy or a move takes it along, a machine that is set up anew
- * writes another.
+ * The file that names the directory's node. It survives a copy or move, and is replaced when the
+ * host rejoins as a new node.
  */
 const markerName = "node";
 
 /**
- * Where a directory lies on this machine, told so that it can be compared between daemons that see
- * the file system differently, as those in containers do.
+ * Returns a directory's location as device and path, which is comparable across mount namespaces.
  */
 export async function placeOf(directory: string): Promise<string | undefined> {
   try {
@@ -22,22 +24,22 @@ export async function placeOf(directory: string): Promise<string | undefined> {
     const mount = await findMount(path);
     return `${mount.device} ${posix.join(mount.root, posix.relative(mount.at, path))}`;
   } catch {
-    return undefined; // No Linux: nothing can be told.
+    return undefined; // Unknown on systems other than Linux.
   }
 }
 
-/** Settles into a directory; resolves with its place. */
+/** Marks the directory as owned by the node, and returns its location. */
 export async function settleIn(directory: string, nodeId: NodeId): Promise<string | undefined> {
   createDirectorySync(directory);
-  // Not rewritten, so that a daemon restarts on a full disk.
+  // Write only if it changed, so that a daemon can restart on a full disk.
   if ((await ownerOf(directory)) !== nodeId)
     await writeFileAtomic(join(directory, markerName), nodeId, { mode: 0o644 });
   return await placeOf(directory);
 }
 
 /**
- * Whether a node is known to have left its place: that can be seen from here, and is empty or
- * another's by now. One whose daemon only does not run has not left.
+ * Whether a node has certainly abandoned its data directory: the location is visible from here, and
+ * is now empty or owned by another node. A stopped daemon does not count.
  */
 export async function hasLeft(nodeId: string, place: string): Promise<boolean> {
   const paths = (await readMounts().catch(() => [])).flatMap(({ device, root, at }) => {
@@ -51,7 +53,7 @@ export async function hasLeft(nodeId: string, place: string): Promise<boolean> {
   return owners.every((owner) => owner !== nodeId && owner !== "unknown") && !(await lives(nodeId));
 }
 
-/** Empty where nobody lives there. */
+/** Returns an empty string if the directory has no owner. */
 async function ownerOf(path: string): Promise<string> {
   try {
     return await readFile(join(path, markerName), "utf8");
@@ -60,12 +62,12 @@ async function ownerOf(path: string): Promise<string> {
   }
 }
 
-/** A name of the machine, not of its files: the kernel forgets it with the process. */
+/** An abstract socket name, which has no file and disappears with the process. */
 function signOf(nodeId: string): string {
   return `\0skein-${createHash("sha256").update(nodeId).digest("hex").slice(0, 32)}`;
 }
 
-/** Shows other daemons of this machine that the node lives, wherever its data has been moved. */
+/** Shows other daemons on this host that the node is running, even if its data has moved. */
 export async function showLife(nodeId: NodeId): Promise<Disposable> {
   const { promise, resolve } = Promise.withResolvers<void>();
   const server: Server = createServer((socket) => socket.destroy());
@@ -75,7 +77,7 @@ export async function showLife(nodeId: NodeId): Promise<Disposable> {
   return { [Symbol.dispose]: () => void server.close() };
 }
 
-/** Whether its daemon runs on this machine. */
+/** Whether the node's daemon is running on this host. */
 export async function lives(nodeId: string): Promise<boolean> {
   const { promise, resolve } = Promise.withResolvers<boolean>();
   const socket = connect(signOf(nodeId));

@@ -1,10 +1,12 @@
+// Parses image metadata and computes a fingerprint that is the same in every engine.
+
 import { hash } from "node:crypto";
 import { z } from "zod";
 import type { ImageFacts } from "../image-store.ts";
 
 /**
- * What a container takes from its image. Fingerprints are stored in services: this list and the
- * form in which it is hashed must never change.
+ * The image settings that affect a container. Fingerprints are stored in service specs, so this
+ * list and its hashed form must never change.
  */
 const settingKeys = [
   "Cmd",
@@ -18,7 +20,7 @@ const settingKeys = [
   "Volumes",
   "WorkingDir",
 ];
-/** Without `StartInterval`, which older engines do not show. */
+/** Omits `StartInterval`, which older engines do not report. */
 const healthKeys = ["Test", "Interval", "Timeout", "StartPeriod", "Retries"];
 
 const texts = z
@@ -48,7 +50,7 @@ const configSchema = z.object({
   rootfs: z.object({ diff_ids: texts }),
 });
 
-/** Of what `docker image inspect` says. */
+/** Parses the output of `docker image inspect`. */
 export function factsOf(inspection: unknown): ImageFacts {
   const said = inspectionSchema.parse(inspection);
   return {
@@ -63,7 +65,7 @@ export function factsOf(inspection: unknown): ImageFacts {
 
 type Identity = Pick<ImageFacts, "fingerprint" | "platform" | "layers">;
 
-/** Of the configuration that an image carries. */
+/** Parses an OCI image configuration. */
 export function identityIn(configuration: unknown): Identity {
   const { os, architecture, config, rootfs } = configSchema.parse(configuration);
   return identityOf(`${os || "linux"}/${architecture}`, rootfs.diff_ids, config);
@@ -82,7 +84,7 @@ function identityOf(
   return { fingerprint, platform, layers };
 }
 
-/** What is not set is absent, null or empty, as the engine's version has it. */
+/** Normalizes unset values, which are absent, null or empty depending on the engine version. */
 function canonical(value: unknown): unknown {
   if (typeof value !== "object" || value === null) return value || null;
   const items = Array.isArray(value)

@@ -1,3 +1,6 @@
+// The `KillSwitch` implementations that the fencing watchdog uses for the Docker and process
+// runtimes.
+
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { z } from "zod";

@@ -1,15 +1,20 @@
+// Reads the mount table from /proc/self/mountinfo.
+
 import { readFile } from "node:fs/promises";
 
 type Mount = {
-  /** What is mounted, by a name that means the same in every mount namespace of the machine. */
+  /** A name for the mounted device that is the same in every mount namespace. */
   readonly device: string;
-  /** The directory of the device that is mounted. */
+  /** The directory within the device that is mounted. */
   readonly root: string;
   readonly at: string;
   readonly type: string;
 };
 
-/** The mount that holds a path, without following links. Rejects on systems other than Linux. */
+/**
+ * Finds the mount that holds a path, without following symlinks. Rejects on systems other than
+ * Linux.
+ */
 export async function findMount(path: string): Promise<Mount> {
   const mounts = (await readMounts()).filter(({ at }) => isWithin(path, at));
   return mounts.reduce((best, each) => (each.at.length >= best.at.length ? each : best));
@@ -20,13 +25,13 @@ export async function readMounts(): Promise<readonly Mount[]> {
   return text.split("\n").filter(Boolean).map(mountOf);
 }
 
-/** A line of `/proc/self/mountinfo`; see proc_pid_mountinfo(5). */
+/** Parses a line as described in proc_pid_mountinfo(5). */
 function mountOf(line: string): Mount {
   const [front = "", back = ""] = line.split(" - ");
   const [, , number = "", root = "", at = ""] = front.split(" ").map(unescaped);
   const [type = "", source = "", options = ""] = back.split(" ").map(unescaped);
   const upper = /(?:^|,)upperdir=([^,]*)/.exec(options)?.[1];
-  // Disks keep their name over a restart of the machine, what is only in memory has a number.
+  // A disk's name survives a reboot. In-memory filesystems are identified by device number.
   const device = upper ?? (source.startsWith("/") ? source : `${number}:${type}:${source}`);
   return { device: device.replaceAll(" ", "_"), root, at, type };
 }

@@ -1,3 +1,5 @@
+// Probes a host path for its identity, and for whether it is empty, ephemeral or shared.
+
 import { createHash, randomUUID } from "node:crypto";
 import { opendir, readFile, realpath, stat } from "node:fs/promises";
 import { dirname } from "node:path";
@@ -26,7 +28,7 @@ export async function probePath(path: string, { signal }: Abortable): Promise<Re
   limit.throwIfAborted();
   const { promise: expired, reject } = Promise.withResolvers<never>();
   using _listener = onAbort(limit, () =>
-    reject(signal.reason ?? new Error(`The file system of ${path} does not respond.`)),
+    reject(signal.reason ?? new Error(`The filesystem of ${path} is not responding.`)),
   );
   // The result of an earlier call may be from before a change that this caller has made.
   while (inFlight.has(path)) await Promise.race([inFlight.get(path), expired]);
@@ -36,7 +38,7 @@ export async function probePath(path: string, { signal }: Abortable): Promise<Re
 }
 
 async function inspect(path: string): Promise<Result> {
-  // Without touching it: any call on an unreachable file server would block a thread.
+  // Do not access it: a call to an unreachable file server would block a thread.
   if (networkTypes.test(await fileSystemTypeOf(path))) return onNetwork;
   try {
     const real = await realpath(path);
@@ -45,16 +47,16 @@ async function inspect(path: string): Promise<Result> {
     const type = await fileSystemTypeOf(real);
     if (networkTypes.test(type)) return onNetwork;
     if (!stats.isDirectory() && !stats.isFile()) return { isEphemeral: true };
-    // Cloned disks have equal inodes. Only under one running kernel is it the same directory.
+    // Cloned disks have equal inodes, so inodes are only comparable under one running kernel.
     bootId ??= readFile("/proc/sys/kernel/random/boot_id", "utf8").catch(() => randomUUID());
-    // Editors replace a file whenever they save it, so its directory stands for it.
+    // Editors replace a file when they save it, so identify it by its directory.
     const { dev, ino, birthtimeNs } = stats.isFile()
       ? await stat(dirname(real), { bigint: true })
       : stats;
     const place = `${await bootId}:${dev}:${ino}`;
     return {
       shareId: createHash("sha256").update(place).digest("base64url").slice(0, 16),
-      // Other file systems, such as FAT and FUSE, number their inodes anew at each mount.
+      // Other filesystems, such as FAT and FUSE, renumber their inodes at each mount.
       identity: stableTypes.test(type) ? `${ino}:${birthtimeNs}` : type,
       ...(isEmpty && { isEmpty }),
       ...((type === "tmpfs" || type === "ramfs") && { isEphemeral: true }),

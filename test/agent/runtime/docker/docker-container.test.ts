@@ -12,7 +12,7 @@ function stateWhileRemoved(StartedAt: string) {
   })?.container.state.kind;
 }
 
-t.test("a container that is removed before its start has not ended well", async (t) => {
+t.test("a container removed before it started is created, not exited with 0", async (t) => {
   t.equal(stateWhileRemoved("0001-01-01T00:00:00Z"), "created");
   t.equal(stateWhileRemoved("2026-01-01T00:00:00Z"), "exited");
 });

@@ -9,7 +9,7 @@ import {
   engineReasonOf,
 } from "../../../../src/agent/runtime/io/docker/docker-engine.ts";
 
-t.test("a call prints nothing of the other calls that are under way", async (t) => {
+t.test("inspecting the HTTP agent does not print the in-flight requests", async (t) => {
   // The path of a socket must be short.
   const directory = mkdtempSync(join(tmpdir(), "skein-"));
   const socketPath = join(directory, "engine.sock");
@@ -32,7 +32,7 @@ t.test("a call prints nothing of the other calls that are under way", async (t) 
   );
   await allWait;
 
-  // As the client does it for every request, whether anybody reads it or not.
+  // The client library does this for every request, even without a debug log.
   const agent: unknown = Reflect.get(engine.docker.modem, "agent");
   const printed = inspect(agent, { showHidden: true, depth: null });
   t.equal(printed, "[Agent]");
@@ -42,7 +42,7 @@ t.test("a call prints nothing of the other calls that are under way", async (t) 
 });
 
 t.test(
-  "what an engine repeats of a command says which program is missing, and no more",
+  "engine errors keep the missing executable and redact its arguments",
   async (t) => {
     const cases = [
       [

@@ -6,13 +6,13 @@ import { template } from "../../../builders.ts";
 
 const request = { taskId: taskId("t1"), name: "shop-web-1", template: template(), labels: {} };
 
-/** As the client of the engine throws it. */
+/** Builds an error as the Docker client throws it. */
 function answer(statusCode: number, reason: string): Error {
   const text = `(HTTP code ${statusCode}) server error - ${reason} `;
   return Object.assign(new Error(text), { statusCode });
 }
 
-t.test("what an engine says of itself is told from what it says of the request", async (t) => {
+t.test("distinguishes engine errors from invalid requests", async (t) => {
   const cases: readonly (readonly [string, string])[] = [
     [
       'connection error: desc = "transport: Error while dialing dial unix /run/containerd/containerd.sock: connect: no such file or directory"',
@@ -27,7 +27,7 @@ t.test("what an engine says of itself is told from what it says of the request",
   }
 });
 
-t.test("the port that is taken is the machine's, in the words of each engine", async (t) => {
+t.test("extracts the conflicting host port from each engine's message", async (t) => {
   for (const words of [
     "Bind for 0.0.0.0:8080 failed: port is already allocated",
     "Bind for :::8080 failed: port is already allocated",
@@ -45,7 +45,7 @@ t.test("the port that is taken is the machine's, in the words of each engine", a
   }
 });
 
-t.test("who needs an image of a private registry is told how it gets here", async (t) => {
+t.test("a denied pull suggests skein registry login", async (t) => {
   const said = (reason: string) => notFound("r.test/a:1", reason, undefined).message;
   t.match(said("no basic auth credentials"), /skein registry login r\.test$/);
   t.notMatch(said("connection refused"), /login/);

@@ -23,14 +23,14 @@ function hearing(): InspectionCache {
   return cache;
 }
 
-/** Inspects a container, while something happens. */
+/** Simulates an inspection during which `meanwhile` runs. */
 function inspect(cache: InspectionCache, id: string, meanwhile: () => void = () => undefined) {
   const heardBefore = cache.heard;
   meanwhile();
   cache.remember(summaryOf(id), containerOf(id), { heardBefore });
 }
 
-t.test("an inspection is remembered until an event names its container", async (t) => {
+t.test("an inspection is cached until its container has an event", async (t) => {
   const cache = hearing();
   inspect(cache, "a");
   inspect(cache, "b");
@@ -40,14 +40,14 @@ t.test("an inspection is remembered until an event names its container", async (
   t.match(cache.find(summaryOf("b")), { id: "b" });
 });
 
-t.test("events of other containers during an inspection do not spoil it", async (t) => {
+t.test("another container's event during an inspection does not invalidate it", async (t) => {
   const cache = hearing();
   cache.hear("a");
   inspect(cache, "a", () => cache.hear("b"));
   t.match(cache.find(summaryOf("a")), { id: "a" });
 });
 
-t.test("a list holds through the events of what it has inspected after them", async (t) => {
+t.test("a listing is current if each container was inspected after its last event", async (t) => {
   const holdsAfter = (later: (cache: InspectionCache) => void) => {
     const cache = hearing();
     cache.hear("long gone");
@@ -60,10 +60,10 @@ t.test("a list holds through the events of what it has inspected after them", as
   };
   t.ok(holdsAfter(() => undefined));
   const spoilers: Readonly<Record<string, (cache: InspectionCache) => void>> = {
-    "it is named again": (cache) => cache.hear("a"),
-    "one is named that is not listed": (cache) => cache.hear("b"),
-    "the events came back": (cache) => cache.setHearing(true),
-    "only another list has seen the latest": (cache) => {
+    "it has another event": (cache) => cache.hear("a"),
+    "an unlisted container has an event": (cache) => cache.hear("b"),
+    "the event stream reconnected": (cache) => cache.setHearing(true),
+    "only a later listing inspected it again": (cache) => {
       cache.hear("a");
       inspect(cache, "a");
     },
@@ -71,15 +71,15 @@ t.test("a list holds through the events of what it has inspected after them", as
   for (const [name, later] of Object.entries(spoilers)) t.notOk(holdsAfter(later), name);
 });
 
-t.test("an inspection is not remembered when meanwhile", async (t) => {
+t.test("an inspection is not cached if it overlaps an invalidation", async (t) => {
   const cases: Readonly<Record<string, (cache: InspectionCache) => void>> = {
-    "an event named the container": (cache) => cache.hear("a"),
-    "the events broke off": (cache) => cache.setHearing(false),
-    "the events broke off and came back": (cache) => {
+    "the container had an event": (cache) => cache.hear("a"),
+    "the event stream disconnected": (cache) => cache.setHearing(false),
+    "the event stream disconnected and reconnected": (cache) => {
       cache.setHearing(false);
       cache.setHearing(true);
     },
-    "more containers were named than are kept": (cache) => {
+    "the tracking limit was exceeded": (cache) => {
       cache.hear("a");
       for (let i = 0; i < 10_000; i += 1) cache.hear(`other-${i}`);
     },
@@ -91,14 +91,14 @@ t.test("an inspection is not remembered when meanwhile", async (t) => {
   }
 });
 
-t.test("a container that looks different in the list is inspected again", async (t) => {
+t.test("a container whose list entry has changed is inspected again", async (t) => {
   const cache = hearing();
   inspect(cache, "a");
   t.equal(cache.find(summaryOf("a", "exited")), undefined);
   t.equal(cache.find({ ...summaryOf("a"), Names: ["/renamed"] }), undefined);
 });
 
-t.test("what the list tells of a container that has not started is all of it", async (t) => {
+t.test("a created container is built from its list entry alone", async (t) => {
   const labels = { [containerLabels.taskId]: "task", "other.label": "kept" };
   const listed = (state: string, known: object = labels): ContainerInfo =>
     ({ ...summaryOf("a", state), Labels: known }) as never;

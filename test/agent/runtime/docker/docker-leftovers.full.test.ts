@@ -25,24 +25,24 @@ const newNode = () => {
   return nodeId(`${contractOwner.clusterId}-${named}`);
 };
 
-t.test("a node has left its place when that can be seen, and is another's or empty", async (t) => {
+t.test("a data location is abandoned if it is visible, and empty or owned by another node", async (t) => {
   const directory = join(root, "with a space", "data");
   const [before, next] = [newNode(), newNode()];
   const place = (await settleIn(directory, before)) ?? "";
   t.equal(await placeOf(directory), place);
-  t.equal(await hasLeft(before, place), false, "though no daemon runs: it may come back");
+  t.equal(await hasLeft(before, place), false, "a stopped daemon may come back");
   await rename(directory, `${directory}.away`);
   t.equal(await hasLeft(before, place), true);
   await settleIn(directory, next);
   t.equal(await hasLeft(before, place), true);
   t.equal(await hasLeft(next, place), false);
   const sign = await showLife(before);
-  t.equal(await hasLeft(before, place), false, "it lives, wherever its data is now");
+  t.equal(await hasLeft(before, place), false, "its daemon is running, wherever its data is");
   sign[Symbol.dispose]();
-  t.equal(await hasLeft(before, "/dev/elsewhere /data"), false, "nobody can tell");
+  t.equal(await hasLeft(before, "/dev/elsewhere /data"), false, "the location is not visible");
 });
 
-t.test("containers of a former identity, in Docker", { skip, timeout: 90_000 }, async (t) => {
+t.test("stops only the orphaned containers that conflict with a new task", { skip, timeout: 90_000 }, async (t) => {
   const signal = AbortSignal.timeout(80_000);
   const volume = `skein-leftovers-${contractOwner.clusterId}`;
   const mine = `label=skein.cluster=${contractOwner.clusterId}`;
@@ -76,17 +76,17 @@ t.test("containers of a former identity, in Docker", { skip, timeout: 90_000 }, 
   await former[Symbol.asyncDispose]();
   const neighbour = await open(newNode(), stopped);
   const kept = await neighbour.run(request("db", { mounts }), { signal });
-  await neighbour[Symbol.asyncDispose](); // For its upgrade.
+  await neighbour[Symbol.asyncDispose](); // As during an upgrade.
 
   await rename(lost, `${lost}.away`);
   const next = await open(newNode(), lost);
   t.teardown(async () => await next[Symbol.asyncDispose]());
-  t.equal((await next.leftovers?.({ signal }))?.length, 2, "all are named");
+  t.equal((await next.leftovers?.({ signal }))?.length, 2, "all orphans are listed");
   await next.run(request("web"), { signal });
-  t.ok(await isRunning(writer), "nothing needs what it has");
+  t.ok(await isRunning(writer), "there is no conflict yet");
   await next.run(request("db", { mounts }), { signal });
-  t.notOk(await isRunning(writer), "two would write to one volume");
+  t.notOk(await isRunning(writer), "both would write to one volume");
   t.ok(await isRunning(harmless));
-  t.ok(await isRunning(kept), "that of a daemon that is only stopped goes on");
+  t.ok(await isRunning(kept), "a stopped daemon's container keeps running");
   t.equal(await docker("volume", "ls", "-q", "--filter", `name=${volume}`), volume);
 });

@@ -2,7 +2,7 @@ import { Readable } from "node:stream";
 import t from "tap";
 import { readLogLines } from "../../../../src/agent/runtime/io/docker/streams/docker-logs.ts";
 
-t.test("a cut through a character costs that one with json-file, and else none", async (t) => {
+t.test("a character split between frames is restored, or with json-file becomes one U+FFFD", async (t) => {
   const stamp = Buffer.from("2030-01-01T00:00:00Z ");
   const line = async (...pieces: readonly Buffer[]) => {
     const frames = pieces.map((each) => ({
@@ -13,7 +13,7 @@ t.test("a cut through a character costs that one with json-file, and else none",
   };
   const bytes = Buffer.from("a€b\n");
   t.strictSame(await line(bytes.subarray(0, 2), bytes.subarray(2)), ["a€b"]);
-  // As Docker 20.10 writes the same two pieces to its file.
+  // The same two fragments, as Docker 20.10 stores them.
   t.strictSame(await line(Buffer.from("a\ufffd"), Buffer.from("\ufffd\ufffdb\n")), ["a\ufffdb"]);
   t.strictSame(await line(Buffer.from("a"), Buffer.from("\ufffd\ufffdb\n")), ["a\ufffd\ufffdb"]);
 });

@@ -13,22 +13,24 @@ import { shortDirectory } from "../../../e2e/directory.ts";
 import { containerRequest, contractOwner, taskTemplate } from "../container-runtime.contract.ts";
 
 type Case = {
-  /** As in a manifest. */
+  /** In manifest syntax. */
   readonly mount: unknown;
   readonly volume: unknown;
-  /** What the engine was asked for. Without a `failure`, the container then read the mounted file. */
+  /**
+   * The mount that was sent to the engine. Without a `failure`, the container could read the
+   * mounted file.
+   */
   readonly sent: unknown;
   readonly failure?: { readonly status: number; readonly message: string };
 };
 
 /**
- * Recorded between this runtime and Debian's Docker 28 on Debian's kernel, in QEMU, with the
- * kernel's NFS server and Samba. Only the version, the mounts and the failures are of the recording:
- * the other answers below are made up, the least that a start needs.
+ * Recorded against Debian's Docker 28 and kernel in QEMU, with the kernel NFS server and Samba.
+ * Only the version, mounts and failures are recorded. The other responses below are minimal stubs.
  */
 const recorded: { readonly version: object; readonly cases: Readonly<Record<string, Case>> } =
   JSON.parse(readFileSync(new URL("docker-28-mounts.json", import.meta.url), "utf8"));
-/** As the engine of Debian 12 answers. */
+/** The engine version of Debian 12. */
 const oldVersion = { Version: "20.10.24+dfsg1", ApiVersion: "1.41" };
 
 async function replay(t: Test, name: string, version = recorded.version) {
@@ -67,7 +69,7 @@ async function replay(t: Test, name: string, version = recorded.version) {
   return { sent, outcome };
 }
 
-t.test("an engine is asked for just what was seen to work", async (t) => {
+t.test("sends exactly the mount settings that worked in the recording", async (t) => {
   for (const name of ["NFS", "CIFS", "subpath", "image"]) {
     t.strictSame(
       await replay(t, name),
@@ -77,7 +79,7 @@ t.test("an engine is asked for just what was seen to work", async (t) => {
   }
 });
 
-t.test("a mount that fails is explained, without any part of a password", async (t) => {
+t.test("a failed mount is explained without leaking its password", async (t) => {
   for (const [name, words] of Object.entries({
     "NFS without a server": "a file server does not answer",
     "NFS without the export": "the `device` of a volume does not exist",
@@ -92,7 +94,7 @@ t.test("a mount that fails is explained, without any part of a password", async 
 });
 
 t.test(
-  "an engine that is too old makes no container, and the needed version is named",
+  "an engine that is too old creates no container, and the error names the required version",
   async (t) => {
     for (const [name, needed] of Object.entries({
       subpath: "26 (API 1.45)",

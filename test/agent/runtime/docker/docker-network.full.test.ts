@@ -16,21 +16,21 @@ const running = (script: string) => ({
   command: ["sh", "-c", `${script}; echo ready; exec sleep 1000`],
 });
 
-t.test("a search domain of the service comes after the names of the cluster", async (t) => {
+t.test("cluster names are resolved before the service's search domains", async (t) => {
   const optionsOf = (engine: EngineOptions, network: string) =>
     dnsSettingsOf({ ...containerRequest(taskTemplate({ engine })), names }, network)?.DnsOptions;
   const dnsSearch = ["corp.test"];
   t.strictSame(optionsOf({ dnsSearch }, "bridge"), ["ndots:0"]);
-  t.strictSame(optionsOf({ dnsSearch }, "own"), ["attempts:2"], "the engine sees to it there");
+  t.strictSame(optionsOf({ dnsSearch }, "own"), ["attempts:2"], "the engine handles this on user-defined networks");
   t.strictSame(optionsOf({ dnsSearch, dnsOptions: ["ndots:2"] }, "bridge"), ["ndots:2"]);
   t.strictSame(optionsOf({ dnsOptions: ["ndots:0", "edns0"] }, "host"), ["edns0", "ndots:5"]);
 });
 
-t.test("the networks of containers", { skip, timeout: 90_000 }, async (t) => {
+t.test("container networks", { skip, timeout: 90_000 }, async (t) => {
   const runtime = await openDockerRuntime({ ...contractOwner, logger: silentLogger, clock });
   const start = networkRig(t, runtime);
 
-  t.test("a pod asks the cluster alone, and has the ports on which it listens", async (t) => {
+  t.test("a pod uses only the cluster's resolver, and reports its listening ports", async (t) => {
     const main = await start({
       ...running("httpd -p 81; httpd -p 0.0.0.0:80; httpd -p 127.0.0.1:82"),
       exposedPorts: [83],
@@ -48,7 +48,7 @@ t.test("the networks of containers", { skip, timeout: 90_000 }, async (t) => {
     );
   });
 
-  t.test("on the machine's network it says who asks, and has its own sockets only", async (t) => {
+  t.test("a host-network container gets a client search domain, and reports only its own sockets", async (t) => {
     const port = 10_000 + (process.pid % 5_000);
     const { network, shell } = await start({
       ...running(`httpd -h /bin -p 127.0.0.1:${port}`),
@@ -71,13 +71,13 @@ t.test("the networks of containers", { skip, timeout: 90_000 }, async (t) => {
     });
   });
 
-  t.test("one without a network reports none", async (t) => {
+  t.test("a container without a network reports none", async (t) => {
     const { network, shell } = await start({ ...running("true"), networkMode: "none" });
     t.equal(network, undefined);
     t.notMatch(await shell("ls /sys/class/net"), "eth0");
   });
 
-  t.test("a process that only has the number of a container's is not taken for it", async (t) => {
+  t.test("a pid outside the container's cgroup is not accepted", async (t) => {
     const all = await runtime.list({ signal: AbortSignal.timeout(10_000) });
     t.ok(all.length > 0);
     for (const { pid: _pid, ...container } of all) {

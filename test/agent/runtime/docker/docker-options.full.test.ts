@@ -10,17 +10,17 @@ import { collect, containerRequest, contractOwner } from "../container-runtime.c
 import { docker, testImage, whyNoDocker } from "../docker-fixture.ts";
 
 /**
- * From a key of a manifest to what a process in the container sees, on a real engine. Where
- * the kernel of this machine may lack a feature, what the engine wrote down is looked at.
+ * Checks each manifest key's effect inside a container on a real engine. For features that the
+ * kernel may lack, it checks the engine's recorded configuration.
  */
 
 type Case = {
   readonly key: string;
-  /** What stands in the service. */
+  /** The YAML lines of the service. */
   readonly lines: string;
-  /** Run inside; its output must match. */
+  /** A command to run in the container. */
   readonly inside?: string;
-  /** `docker inspect --format`, where looking inside is not possible. */
+  /** A `docker inspect --format` template, for effects that are not visible inside. */
   readonly inspect?: string;
   readonly output: RegExp;
 };
@@ -171,8 +171,8 @@ const cases: readonly Case[] = [
   {
     key: "ulimits",
     lines: "ulimits: {nofile: {soft: 333, hard: 444}}",
-    // Those of the container's own process: at times runc gives the process of an `exec` the hard
-    // limit for the soft one.
+    // Read the init process's limits: runc sometimes gives an exec process the hard limit as its
+    // soft limit.
     inside: "grep 'open files' /proc/1/limits",
     output: /\b333 +444\b/,
   },
@@ -215,7 +215,7 @@ const cases: readonly Case[] = [
   },
 ];
 
-/** What this machine's kernel may be unable to do: what the engine would be told is checked. */
+/** Features that the kernel may lack. Only the create request is checked. */
 const onlyTranslated: readonly {
   readonly key: string;
   readonly lines: string;
@@ -267,7 +267,7 @@ function templateOf(lines: string) {
   return template;
 }
 
-t.test("every key that the engine acts on has a case", async (t) => {
+t.test("every engine key has a test case", async (t) => {
   const tried = [...cases.map(({ key }) => key), ...onlyTranslated.map(({ key }) => key)];
   t.strictSame(
     Object.keys(containerKeys).filter((key) => !tried.includes(key)),
@@ -277,7 +277,7 @@ t.test("every key that the engine acts on has a case", async (t) => {
 
 const placement = { ...contractOwner, network: "bridge", hostAddress: "" };
 
-t.test("what the kernel may lack is told to the engine", async (t) => {
+t.test("kernel-dependent keys are passed to the engine", async (t) => {
   for (const { key, lines, hostConfig } of onlyTranslated) {
     const options = createOptionsOf(containerRequest(templateOf(lines)), placement);
     t.match(options.HostConfig, hostConfig, key);
@@ -295,7 +295,7 @@ t.test("on a real engine", { skip, timeout: 180_000 }, async (t) => {
   const signal = AbortSignal.timeout(170_000);
   t.teardown(async () => await runtime[Symbol.asyncDispose]());
 
-  t.test("the logs of a daemon's first containers have limits, however they overlap", async (t) => {
+  t.test("a daemon's first containers get log limits even when started concurrently", async (t) => {
     const options = { ...contractOwner, logger: silentLogger, clock: systemClock };
     await using fresh = await openDockerRuntime(options);
     const template = { ...templateOf("logging: {driver: json-file}"), entrypoint: ["true"] };
@@ -308,7 +308,7 @@ t.test("on a real engine", { skip, timeout: 180_000 }, async (t) => {
   });
 
   for (const { key, lines, inside, inspect, output } of cases) {
-    t.test(`${key} has its effect`, async (t) => {
+    t.test(`${key} takes effect`, async (t) => {
       const template = { ...templateOf(lines), entrypoint: ["sleep"], command: ["100"] };
       const id = await runtime.run(containerRequest(template), { signal });
       t.teardown(async () => await runtime.remove(id, { signal }));
@@ -320,7 +320,7 @@ t.test("on a real engine", { skip, timeout: 180_000 }, async (t) => {
     });
   }
 
-  t.test("[O5] a container is confined by default, more and less on request", async (t) => {
+  t.test("[O5] a container is confined by default, and can be restricted or relaxed", async (t) => {
     const look =
       "grep -E '^(Uid|CapEff|NoNewPrivs|Seccomp):' /proc/self/status; touch /x && echo writes";
     const seen = async (lines: string) => {
@@ -343,14 +343,14 @@ t.test("on a real engine", { skip, timeout: 180_000 }, async (t) => {
     );
     const loose = await seen('cap_add: [SYS_PTRACE]\nsecurity_opt: ["seccomp:unconfined"]');
     t.match(usual, { seccomp: "2", writes: true });
-    t.ok(usual.capabilities < loose.capabilities, "not all that root may do");
+    t.ok(usual.capabilities < loose.capabilities, "root's capabilities are reduced by default");
     t.strictSame(strict, {
       ...{ uid: "1000", capabilities: 0n, seccomp: "2", noNewPrivileges: "1", writes: false },
     });
     t.match(loose, { uid: "0", seccomp: "0" });
   });
 
-  t.test("the log of a container with a terminal is read line by line", async (t) => {
+  t.test("a TTY container's log is read line by line", async (t) => {
     const template = {
       ...templateOf("tty: true"),
       entrypoint: ["sh", "-c"],
@@ -368,11 +368,11 @@ t.test("on a real engine", { skip, timeout: 180_000 }, async (t) => {
   });
 });
 
-t.test("a log has a limit where neither manifest nor engine gives it one", async (t) => {
+t.test("logs get default limits if neither the manifest nor the engine sets any", async (t) => {
   const file = { Type: "json-file", Config: {} };
   const limits = neededLimits(file);
   t.strictSame(Object.keys(limits).sort(), ["max-file", "max-size"]);
-  t.strictSame(neededLimits({ ...file, Config: { "max-size": "1g" } }), {}, "the engine's own");
+  t.strictSame(neededLimits({ ...file, Config: { "max-size": "1g" } }), {}, "the engine's limit is kept");
   t.strictSame(neededLimits({ Type: "journald", Config: {} }), {});
   const logOf = (lines: string) =>
     createOptionsOf(containerRequest(templateOf(lines)), placement, { logLimits: limits })

@@ -12,7 +12,7 @@ import { shortDirectory } from "../../../e2e/directory.ts";
 const one = `sha256:${"1".repeat(64)}`;
 const two = `sha256:${"2".repeat(64)}`;
 
-t.test("[J7] the digest of an image is that of its own repository", async (t) => {
+t.test("[J7] an image is pinned to the digest of its own repository", async (t) => {
   const cases: readonly (readonly [
     image: string,
     digests: readonly string[],
@@ -36,7 +36,7 @@ t.test("[J7] the digest of an image is that of its own repository", async (t) =>
 });
 
 t.test(
-  "[J7] only what a registry served is pinned to a digest, in containerd's store too",
+  "[J7] only images from a registry are pinned, in the containerd store too",
   async (t) => {
     const answers: Record<string, object> = {
       "/images/classic/json": { Id: two, RepoDigests: [`classic@${one}`] },

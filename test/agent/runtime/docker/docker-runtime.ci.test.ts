@@ -45,13 +45,13 @@ const controlSequences = new RegExp(`${String.fromCharCode(27)}\\[[0-9;]*[A-Za-z
 
 const waitFor = (file: string) => `until [ -e ${file} ]; do sleep 0.05; done`;
 
-t.test("the Docker runtime keeps the contract", { skip, timeout: 120_000 }, async (t) => {
+t.test("the Docker runtime satisfies the contract", { skip, timeout: 120_000 }, async (t) => {
   await containerRuntimeContract(t, async () => {
     let runtime = await open();
     return {
       runtime,
       image: testImage,
-      // Nothing listens there: the engine is refused at once.
+      // Nothing listens there, so the pull fails immediately.
       missingImage: "127.0.0.1:9/nobody/nothing:1",
       server: {
         entrypoint: ["httpd"],
@@ -69,7 +69,7 @@ t.test("the Docker runtime keeps the contract", { skip, timeout: 120_000 }, asyn
   });
 });
 
-t.test("commands with streams in Docker", { skip, timeout: 90_000 }, async (t) => {
+t.test("Docker exec sessions", { skip, timeout: 90_000 }, async (t) => {
   const runtime = await open();
   t.teardown(async () => await runtime[Symbol.asyncDispose]());
   const signal = AbortSignal.timeout(80_000);
@@ -77,7 +77,7 @@ t.test("commands with streams in Docker", { skip, timeout: 90_000 }, async (t) =
     (await docker("top", id, "-eo", "pid,args")).includes(mark);
   await consoleContract(t, { runtime, image: testImage, runs });
 
-  await t.test("[D8] a terminal has its size, new sizes, and the keys of a person", async (t) => {
+  await t.test("[D8] a TTY session supports resizing and control keys", async (t) => {
     const template = taskTemplate({ image: testImage, entrypoint: ["sleep"], command: ["1000"] });
     const id = await runtime.run(containerRequest(template), { signal });
     const request = execRequest(["sh"], { tty: true, stdin: true });
@@ -86,17 +86,17 @@ t.test("commands with streams in Docker", { skip, timeout: 90_000 }, async (t) =
     let printed = "";
     const sent = new Set<string>();
     const step = async (after: RegExp, keys: string) => {
-      // The shell asks its terminal where the cursor is, and may draw its prompt anew.
+      // The shell queries the cursor position, and may redraw its prompt.
       const text = printed.replaceAll(controlSequences, "");
       if (sent.has(keys) || !after.test(text)) return;
       sent.add(keys);
       if (keys === "stty size\n") await console.resize({ columns: 101, rows: 33 });
-      // An interrupt between two commands of a line is lost on this shell.
+      // This shell loses an interrupt that arrives between two commands of a line.
       while (keys === "\x03" && !(await runs(id, "sleep 77")));
       await console.write(Buffer.from(keys));
     };
     for await (const { stream, bytes } of console.output()) {
-      t.equal(stream, "stdout", "a terminal has one output");
+      t.equal(stream, "stdout", "a TTY has one output stream");
       printed += Buffer.from(bytes).toString();
       await step(/[#$] $/, "stty size\n");
       await step(/33 101\r\n[\s\S]*[#$] $/, "echo asleep; sleep 77\n");
@@ -109,7 +109,7 @@ t.test("commands with streams in Docker", { skip, timeout: 90_000 }, async (t) =
 });
 
 t.test(
-  "containers that start with their client in Docker",
+  "a Docker container that starts attached",
   { skip, timeout: 60_000 },
   async (t) => {
     const runtime = await open();
@@ -124,7 +124,7 @@ t.test(
       );
     const remove = (id: string) => runtime.remove(id, { signal });
 
-    await t.test("nothing that it prints is missed, its input is the client's", async (t) => {
+    await t.test("loses no output, and reads the client's input", async (t) => {
       for (const first of ["client", "container"] as const) {
         const request = attached("echo first; cat; exit 9");
         const start = () => runtime.run(request, { signal });
@@ -144,7 +144,7 @@ t.test(
       }
     });
 
-    await t.test("a signal goes to its process; one that runs can be joined", async (t) => {
+    await t.test("can be reattached and signalled while it runs", async (t) => {
       const request = attached("trap 'exit 4' USR1; echo up; while :; do sleep 0.1; done");
       const starting = runtime.run(request, { signal });
       const console = await runtime.attach(request.taskId, { signal });
@@ -158,7 +158,7 @@ t.test(
       await remove(id);
     });
 
-    await t.test("a start that fails is told to both", async (t) => {
+    await t.test("reports a failed start to both the agent and the client", async (t) => {
       const request = attached("true");
       const broken = { ...request, template: { ...request.template, entrypoint: ["no-such"] } };
       const starting = runtime.run(broken, { signal });
@@ -169,7 +169,7 @@ t.test(
       ]);
     });
 
-    await t.test("a client that goes before the start is not waited with", async (t) => {
+    await t.test("does not start for a client that has disconnected", async (t) => {
       const request = attached("true");
       const leave = new AbortController();
       const joining = runtime.attach(request.taskId, { signal: leave.signal });
@@ -196,7 +196,7 @@ t.test("the Docker runtime", { skip, timeout: 150_000 }, async (t) => {
   });
   const idle = { image: testImage, entrypoint: ["sleep"], command: ["100"] };
 
-  await t.test("hands over the whole template", async (t) => {
+  await t.test("passes the whole template to the engine", async (t) => {
     const template = taskTemplate({
       ...idle,
       environment: { A: "1", "b.c": "x=y" },
@@ -266,12 +266,12 @@ t.test("the Docker runtime", { skip, timeout: 150_000 }, async (t) => {
     t.equal(
       await docker("volume", "ls", "-q", "--filter", `name=${volume}`),
       "",
-      "the anonymous volume went with it",
+      "the anonymous volume is removed too",
     );
   });
 
   await t.test(
-    "tells what the check of an image finds, unless the service says more",
+    "reports the image's health check, unless the service overrides it",
     async (t) => {
       const image = "skein-contract-test:sick";
       const from = await docker("create", testImage, "sleep");
@@ -307,13 +307,13 @@ t.test("the Docker runtime", { skip, timeout: 150_000 }, async (t) => {
       t.equal(
         await docker("inspect", "-f", "{{json .Config.Healthcheck}}", rarely),
         '{"Test":["CMD-SHELL","echo no answer; exit 1"],"Interval":60000000000,"Timeout":5000000000,"Retries":1}',
-        "with the times of the service, and else its own",
+        "the service's timing is merged with the image's",
       );
       for (const id of [plain, rarely, ...others]) await runtime.remove(id, { signal });
     },
   );
 
-  await t.test("neither lists nor touches what is not of this node", async (t) => {
+  await t.test("neither lists nor touches another node's containers", async (t) => {
     const foreign = await docker(
       "run",
       "-d",
@@ -358,7 +358,7 @@ t.test("the Docker runtime", { skip, timeout: 150_000 }, async (t) => {
     t.equal((await runtime.list({ signal })).length, before, "nothing is left behind");
   });
 
-  await t.test("a command that the image does not have is an invalid request", async (t) => {
+  await t.test("a command missing from the image is an invalid request", async (t) => {
     const before = (await runtime.list({ signal })).length;
     const request = containerRequest(taskTemplate({ image: testImage, command: ["no-such"] }));
     await t.rejects(runtime.run(request, { signal }), {
@@ -368,7 +368,7 @@ t.test("the Docker runtime", { skip, timeout: 150_000 }, async (t) => {
     t.equal((await runtime.list({ signal })).length, before, "nothing is left behind");
   });
 
-  await t.test("a bind mount without a source is an invalid request that names it", async (t) => {
+  await t.test("a bind mount with a missing source is an invalid request that names it", async (t) => {
     const request = containerRequest(
       taskTemplate({
         ...idle,
@@ -381,13 +381,13 @@ t.test("the Docker runtime", { skip, timeout: 150_000 }, async (t) => {
     });
   });
 
-  await t.test("an image name cannot leave its place in the request", async (t) => {
+  await t.test("rejects image names that would alter the request path", async (t) => {
     for (const image of ["../containers", "x?y=1", "a b", ""]) {
       await t.rejects(runtime.ensureImage(image, { signal }), { code: "image_not_found" });
     }
   });
 
-  await t.test("says why an image cannot be pulled", async (t) => {
+  await t.test("reports why an image cannot be pulled", async (t) => {
     await t.rejects(runtime.ensureImage("127.0.0.1:9/a/b", { signal }), {
       code: "image_not_found",
       message: /127\.0\.0\.1:9\/a\/b.*connection refused/,
@@ -395,9 +395,9 @@ t.test("the Docker runtime", { skip, timeout: 150_000 }, async (t) => {
   });
 
   await t.test(
-    "a registry that hangs keeps neither present images nor the abort waiting",
+    "a hanging registry blocks neither local images nor cancellation",
     async (t) => {
-      const silent = createServer(); // Accepts and says nothing.
+      const silent = createServer(); // Accepts connections and never responds.
       await new Promise<void>((resolve) => silent.listen(0, "127.0.0.1", resolve));
       const sockets = new Set<{ destroy(): void }>();
       silent.on("connection", (socket) => sockets.add(socket));
@@ -419,10 +419,10 @@ t.test("the Docker runtime", { skip, timeout: 150_000 }, async (t) => {
     },
   );
 
-  await t.test("a pull that is under way ends at the abort", async (t) => {
+  await t.test("an in-flight pull can be aborted", async (t) => {
     const folder = await mkdtemp(join(tmpdir(), "skein-engine-"));
     const socketPath = join(folder, "engine.sock");
-    // An engine that begins to report the pull and then says nothing more.
+    // An engine that starts to report the pull and then stalls.
     const engine = createHttpServer((request, response) => {
       if (request.method === "GET") response.writeHead(404).end('{"message":"no such image"}');
       else response.write('{"status":"Pulling"}\n');
@@ -438,12 +438,12 @@ t.test("the Docker runtime", { skip, timeout: 150_000 }, async (t) => {
     const abandon = new AbortController();
     const pulling = client.ensureImage("slow", { signal: abandon.signal });
     await new Promise((resolve) => engine.once("request", () => engine.once("request", resolve)));
-    await systemClock.sleep(50, { signal }); // The first line is on its way.
+    await systemClock.sleep(50, { signal }); // Let the first line arrive.
     abandon.abort(new Error("no longer wanted"));
     await t.rejects(pulling, /no longer/);
   });
 
-  await t.test("an exec that is given up is killed and does not pile up", async (t) => {
+  await t.test("a cancelled exec is killed", async (t) => {
     const id = await runtime.run(containerRequest(taskTemplate(idle)), { signal });
     const giveUp = new AbortController();
     const argv = ["sh", "-c", "touch /begun; exec sleep 77"];
@@ -456,7 +456,7 @@ t.test("the Docker runtime", { skip, timeout: 150_000 }, async (t) => {
   });
 
   await t.test(
-    "an exec that an engine that hangs keeps says nothing of the container",
+    "an exec that times out on a frozen engine fails with engine_unreachable",
     async (t) => {
       const folder = await mkdtemp(join(tmpdir(), "skein-engine-"));
       const proxy = await proxySocket(join(folder, "engine.sock"));
@@ -471,7 +471,7 @@ t.test("the Docker runtime", { skip, timeout: 150_000 }, async (t) => {
       const giveUp = new AbortController();
       const argv = ["sh", "-c", `touch /begun; ${waitFor("/end")}`];
       const begun = client.exec(id, argv, { signal: giveUp.signal });
-      const isUnknown = t.rejects(begun, { code: "engine_unreachable" }, "it ended unseen");
+      const isUnknown = t.rejects(begun, { code: "engine_unreachable" }, "its exit was not reported");
       await run(waitFor("/begun"));
       proxy.freeze();
       await run("touch /end");
@@ -479,14 +479,14 @@ t.test("the Docker runtime", { skip, timeout: 150_000 }, async (t) => {
       giveUp.abort(new Error("It took too long."));
       for (const each of [id, "not-looked-up"]) {
         const late = client.exec(each, ["true"], { signal: AbortSignal.timeout(100) });
-        await t.rejects(late, { code: "engine_unreachable" }, "it has not begun");
+        await t.rejects(late, { code: "engine_unreachable" }, "it never started");
       }
       proxy.thaw();
       await isUnknown;
     },
   );
 
-  await t.test("the output of an exec is cut at 4 KiB", async (t) => {
+  await t.test("exec output is truncated to 4 KiB", async (t) => {
     const id = await runtime.run(containerRequest(taskTemplate(idle)), { signal });
     const argv = ["sh", "-c", "yes | head -c 100000; exit 9"];
     const { exitCode, output } = await runtime.exec(id, argv, { signal });
@@ -494,7 +494,7 @@ t.test("the Docker runtime", { skip, timeout: 150_000 }, async (t) => {
     t.equal(output.length, 4096);
   });
 
-  await t.test("containers with one network reach each other on localhost", async (t) => {
+  await t.test("containers that share a network reach each other on localhost", async (t) => {
     const mounts = [{ kind: "volume", target: "/www", readOnly: false }] as const;
     const script = "echo shared > /www/index.html; exec httpd -f -p 8080 -h /www";
     const web = taskTemplate({ ...idle, entrypoint: ["sh", "-c"], command: [script] });
@@ -512,7 +512,7 @@ t.test("the Docker runtime", { skip, timeout: 150_000 }, async (t) => {
     for (const each of [id, networkOf]) await runtime.remove(each, { signal });
   });
 
-  await t.test("a line of many pieces arrives as one", async (t) => {
+  await t.test("a log line split into many frames is reassembled", async (t) => {
     const script = "head -c 50000 /dev/zero | tr '\\0' x; echo; echo end";
     const template = taskTemplate({ ...idle, entrypoint: ["sh", "-c"], command: [script] });
     const id = await runtime.run(containerRequest(template), { signal });
@@ -524,7 +524,7 @@ t.test("the Docker runtime", { skip, timeout: 150_000 }, async (t) => {
   });
 });
 
-/** A container that sleeps, and the proxy through which its runtime talks with the engine. */
+/** Starts a sleeping container, with a proxy between the runtime and the engine. */
 async function startBehindProxy(t: Test, signal: AbortSignal) {
   const folder = await mkdtemp(join(tmpdir(), "skein-engine-"));
   const socketPath = join(folder, "engine.sock");
@@ -542,7 +542,7 @@ async function startBehindProxy(t: Test, signal: AbortSignal) {
 }
 
 t.test(
-  "a lost engine is found again, and what happened meanwhile is noticed",
+  "reconnects to the engine, and detects changes made during the outage",
   { skip },
   async (t) => {
     const signal = AbortSignal.timeout(30_000);
@@ -561,14 +561,14 @@ t.test(
 );
 
 t.test(
-  "the engine is asked for its containers only when one may have changed",
+  "lists containers only when one may have changed",
   { skip },
   async (t) => {
     const signal = AbortSignal.timeout(30_000);
     const { proxy, runtime, id } = await startBehindProxy(t, signal);
     const isRunning = (each?: Container) => each?.state.kind === "running";
     await whenContainer(runtime, id, isRunning, signal);
-    // The news of its start may still be under way.
+    // Its start event may still be in flight.
     let before = -1;
     while (before !== proxy.lists) {
       before = proxy.lists;
@@ -578,11 +578,11 @@ t.test(
     }
     await docker("kill", id);
     await whenContainer(runtime, id, (each) => each?.state.kind === "exited", signal);
-    t.ok(proxy.lists > before, "an event has it ask again");
+    t.ok(proxy.lists > before, "an event invalidates the listing");
     await runtime.remove(id, { signal });
     t.notOk(
       (await runtime.list({ signal })).some((each) => each.id === id),
-      "and so does a deed",
+      "and so does a removal through the runtime",
     );
   },
 );
@@ -604,12 +604,12 @@ t.test("pulls from a registry", { skip: skip || whyNoRegistry() }, async (t) => 
   await docker("rmi", image);
   const template = taskTemplate({ image, entrypoint: ["sleep"], command: ["100"] });
   const id = await runtime.run(containerRequest(template), { signal });
-  t.pass("one that was removed since it was seen is pulled again");
+  t.pass("an image removed after it was cached is pulled again");
   await runtime.remove(id, { signal });
   await docker("rmi", image);
 });
 
-t.test("without an engine calls are engine_unreachable", async (t) => {
+t.test("without an engine, calls fail with engine_unreachable", async (t) => {
   await using runtime = await open("/no/such/engine.sock");
   const { signal } = new AbortController();
   await t.rejects(runtime.list({ signal }), { code: "engine_unreachable" });

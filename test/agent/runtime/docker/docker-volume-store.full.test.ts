@@ -17,7 +17,7 @@ echo two > "$(printf 'caf\\351')"; echo three > ${"long".repeat(50)}; ln long* z
 chown 3000000:70 d/f .; chmod 4750 d/f; chmod 700 .; touch -d '2001-02-03 04:05:06' d/f d .`;
 const describe = "find . | sort | xargs stat -c '%N %F %u:%g %a %h %Y'; cat caf$(printf '\\351') z";
 
-t.test("the files of a volume go out of an engine and in again", { skip }, async (t) => {
+t.test("a volume's files survive a round trip through an archive", { skip }, async (t) => {
   const wanted = { signal: AbortSignal.timeout(60_000) };
   using engine = await DockerEngine.open(engineSocketPath(process.env["DOCKER_HOST"]));
   const store = new DockerVolumeStore(engine, contractOwner);
@@ -27,7 +27,7 @@ t.test("the files of a volume go out of an engine and in again", { skip }, async
   const inside = (volume: string, line: string) =>
     docker("run", "--rm", "--network=none", "-v", `${volume}:/a`, testImage, "sh", "-ec", line);
 
-  await t.rejects(buffer(store.read(a, wanted)), { code: "not_found" }, "reading makes none");
+  await t.rejects(buffer(store.read(a, wanted)), { code: "not_found" }, "reading does not create a volume");
   const original = await inside(a, `${fill}; ${describe}`);
   await store.create({ name: b }, wanted);
   const archive = await buffer(store.read(a, wanted));
@@ -39,7 +39,7 @@ t.test("the files of a volume go out of an engine and in again", { skip }, async
     store.write(b, Readable.from([archive.subarray(0, -1024)]), wanted),
     /breaks off/,
   );
-  // What a restart of the engine leaves of a read.
+  // A helper container, as left by an engine restart during a read.
   await docker(
     "create",
     `--label=skein.hatch=${contractOwner.nodeId}`,
@@ -57,5 +57,5 @@ t.test("the files of a volume go out of an engine and in again", { skip }, async
     "a read in progress keeps its container",
   );
   await reading.return(undefined);
-  t.equal(await store.find(b, wanted), undefined, "no container is left that holds it");
+  t.equal(await store.find(b, wanted), undefined, "the leaked helper does not block the removal");
 });

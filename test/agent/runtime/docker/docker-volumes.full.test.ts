@@ -16,7 +16,7 @@ const skip = (await whyNoDocker()) ?? false;
 
 type Mounts = TaskTemplate["mounts"];
 
-t.test("volumes that nobody named are those of the image and of the manifest", async (t) => {
+t.test("anonymous volumes come from the image and from mounts without a source", async (t) => {
   const mounts: Mounts = [
     { kind: "volume", source: "named", target: "/named", readOnly: false },
     { kind: "volume", target: "/scratch", readOnly: true },
@@ -88,7 +88,7 @@ t.test("volumes that an image declares, in Docker", { skip, timeout: 90_000 }, a
     await runtime.remove(id, { isEnded: true, ...owner, signal });
   };
 
-  await t.test("are found again by whoever has the place next", async (t) => {
+  await t.test("are inherited by the next task in the slot", async (t) => {
     const volumeOwner = "shop/db.1";
     const first = await start(volumeOwner, 1_000);
     const listed = (await runtime.list({ signal })).find(({ id }) => id === first.id);
@@ -97,24 +97,24 @@ t.test("volumes that an image declares, in Docker", { skip, timeout: 90_000 }, a
     await runtime[Symbol.asyncDispose]();
     runtime = await open();
     t.equal((await start(volumeOwner)).text, "2");
-    t.equal((await start("shop/db.2")).text, "1", "another place has its own");
+    t.equal((await start("shop/db.2")).text, "1", "another slot has its own");
   });
 
-  await t.test("are never shared with one that still runs", async (t) => {
+  await t.test("are never shared with a running container", async (t) => {
     const first = await start("shop/busy.1", 1_000);
     t.equal((await start("shop/busy.1")).text, "1");
     await end(first.id);
   });
 
-  await t.test("are found again where an earlier version let the engine name them", async (t) => {
+  await t.test("are inherited even if an earlier version let the engine name them", async (t) => {
     const before = await start(undefined, 1_000);
     await end(before.id, { volumeOwner: "shop/old.1" });
     await runtime[Symbol.asyncDispose]();
     runtime = await open();
-    t.equal((await start("shop/old.1")).text, "2", "also by the next daemon");
+    t.equal((await start("shop/old.1")).text, "2", "across a daemon restart");
   });
 
-  await t.test("go with the container of a job", async (t) => {
+  await t.test("are removed with a job's container", async (t) => {
     const { id } = await start(undefined);
     const volume = await docker("inspect", "-f", "{{(index .Mounts 0).Name}}", id);
     await end(id);

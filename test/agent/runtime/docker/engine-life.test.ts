@@ -10,9 +10,9 @@ import { silentLogger, taskId } from "../../../../src/lib/index.ts";
 
 const { signal } = new AbortController();
 
-/** What of an engine is asked: it answers new connections, under the bridge that it has now. */
+/** Starts a fake engine that serves its bridge id and live-restore setting. */
 async function startEngine(t: Test) {
-  // Not tap's folder: the path of a socket is short.
+  // Not tap's directory, which is too long for a socket path.
   const folder = await mkdtemp(join(tmpdir(), "skein-"));
   t.teardown(() => rm(folder, { recursive: true }));
   const socketPath = join(folder, "engine.sock");
@@ -32,7 +32,7 @@ async function startEngine(t: Test) {
   const file = join(folder, "notes", "engine.json");
   return {
     socketPath,
-    /** A daemon's view of it: what an earlier one noted is there. */
+    /** Creates a detector as a restarted daemon would, from the same file. */
     life: () => new EngineLife({ socketPath, file, logger: silentLogger }),
     goDown: close,
     comeUp: async ({ bridge = engine.bridge, hasLiveRestore = false } = {}) => {
@@ -57,23 +57,23 @@ async function interrupted(life: EngineLife, containers: readonly Container[]) {
   );
 }
 
-t.test("what the engine ended is told from what had ended by itself", async (t) => {
+t.test("distinguishes exits caused by an engine restart from normal exits", async (t) => {
   const engine = await startEngine(t);
   const life = engine.life();
   t.strictSame(await interrupted(life, [container("a", 5), container("b")]), []);
   await engine.goDown();
   life.doubt();
   const dying = life.judge([container("a", 5), container("b", 9)], { signal });
-  await t.rejects(dying, { code: "engine_unreachable" }, "nothing is known while it goes down");
+  await t.rejects(dying, { code: "engine_unreachable" }, "exits cannot be classified during the shutdown");
   await engine.comeUp({ bridge: "b2" });
   const ended = [container("a", 5), container("b", 9)];
   t.strictSame(await interrupted(life, ended), ["b"]);
-  t.strictSame(await interrupted(engine.life(), ended), ["b"], "the next daemon knows it too");
+  t.strictSame(await interrupted(engine.life(), ended), ["b"], "the result survives a daemon restart");
   const again = [container("a", 5), container("b", 20)];
-  t.strictSame(await interrupted(life, again), [], "one that ran again and ended by itself");
+  t.strictSame(await interrupted(life, again), [], "a later exit of the same container is a normal one");
 });
 
-t.test("a list of the engine that went down hides no end from the next one", async (t) => {
+t.test("a stale listing from the old engine hides no interruption", async (t) => {
   const engine = await startEngine(t);
   const life = engine.life();
   await interrupted(life, [container("a"), container("b"), container("c")]);
@@ -82,10 +82,10 @@ t.test("a list of the engine that went down hides no end from the next one", asy
   const halfway = [container("a", 5), container("b"), container("c")];
   t.strictSame(await interrupted(life, halfway), ["a"]);
   const ended = [container("a", 5), container("b", 6), container("c", Date.now() + 1_000)];
-  t.strictSame(await interrupted(life, ended), ["a", "b"], "c has run in the new one");
+  t.strictSame(await interrupted(life, ended), ["a", "b"], "c exited under the new engine");
 });
 
-t.test("a daemon that was away finds what the engine ended meanwhile", async (t) => {
+t.test("detects an engine restart that happened while the daemon was down", async (t) => {
   const engine = await startEngine(t);
   t.strictSame(await interrupted(engine.life(), [container("a", 5), container("b")]), []);
   await engine.goDown();
@@ -94,7 +94,7 @@ t.test("a daemon that was away finds what the engine ended meanwhile", async (t)
   t.strictSame(await interrupted(engine.life(), ended), ["b"]);
 });
 
-t.test("what ends while the engine is away ends by itself where containers go on", async (t) => {
+t.test("with live restore, exits during an engine outage are normal exits", async (t) => {
   const engine = await startEngine(t);
   const life = engine.life();
   t.strictSame(await interrupted(life, [container("a"), container("b")]), []);
@@ -104,21 +104,21 @@ t.test("what ends while the engine is away ends by itself where containers go on
   t.strictSame(await interrupted(life, [container("a"), container("b", 9)]), []);
   await engine.goDown();
   life.doubt();
-  await engine.comeUp({ bridge: "b2", hasLiveRestore: true }); // As none was left running.
+  await engine.comeUp({ bridge: "b2", hasLiveRestore: true }); // A new bridge, since no container was running.
   t.strictSame(await interrupted(life, [container("a", 12), container("b", 9)]), []);
 });
 
-t.test("what an engine says while it goes down is no fault of the request", async (t) => {
+t.test("an error during an engine shutdown becomes engine_unreachable", async (t) => {
   const engine = await startEngine(t);
   const life = engine.life();
   await life.judge([], { signal });
   const refused = new RuntimeError("invalid_request", "no such file or directory");
-  t.equal(await life.explain(refused, { signal }), refused, "it works, and means it");
+  t.equal(await life.explain(refused, { signal }), refused, "a healthy engine's error is kept");
   await engine.goDown();
   t.match(await life.explain(refused, { signal }), { code: "engine_unreachable" });
   await engine.comeUp({ bridge: "b2" });
-  t.match(await life.explain(refused, { signal }), { code: "engine_unreachable" }, "back already");
+  t.match(await life.explain(refused, { signal }), { code: "engine_unreachable" }, "even if the engine is already back");
   life.doubt();
   await life.judge([], { signal });
-  t.equal(await life.explain(refused, { signal }), refused, "and the new one means it as well");
+  t.equal(await life.explain(refused, { signal }), refused, "the new engine's error is kept");
 });

@@ -1,7 +1,7 @@
 import t from "tap";
 import { PullMeter } from "../../../../src/agent/runtime/io/docker/images/pull-meter.ts";
 
-t.test("a pull adds up the layers that are missing, as their sizes become known", async (t) => {
+t.test("sums the missing layers as their sizes become known", async (t) => {
   const meter = new PullMeter();
   const read = (id: string, status: string, current?: number, total?: number) =>
     Object.values(meter.read({ id, status, progressDetail: { current, total } }));

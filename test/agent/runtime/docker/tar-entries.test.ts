@@ -26,7 +26,7 @@ async function* inParts(bytes: Buffer): AsyncGenerator<Uint8Array> {
   }
 }
 
-t.test("what tar writes in any format, tar reads when it was moved into a folder", async (t) => {
+t.test("ustar, GNU and pax archives stay readable after their entries are prefixed", async (t) => {
   for (const format of ["ustar", "gnu", "pax"]) {
     const archive = tar(`--format=${format}`);
     t.ok(archive.equals(await buffer(whole(inParts(archive)))));
@@ -38,7 +38,7 @@ t.test("what tar writes in any format, tar reads when it was moved into a folder
   }
 });
 
-t.test("an archive is refused that is cut anywhere, damaged, or leads out", async (t) => {
+t.test("rejects truncated and corrupt archives, and paths that escape the volume", async (t) => {
   const archive = tar();
   for (let end = 0; end <= archive.length - 1_024; end += 256) {
     await t.rejects(buffer(whole(inParts(archive.subarray(0, end)))), /breaks off/);
@@ -47,13 +47,13 @@ t.test("an archive is refused that is cut anywhere, damaged, or leads out", asyn
   await t.rejects(buffer(movedInto("in", inParts(tar("-P", "--transform=s,^,../,")))), /leads out/);
 });
 
-t.test("the fingerprint tells of another owner, mode or name", async (t) => {
+t.test("the fingerprint changes with the owner, mode or name", async (t) => {
   const archives = [tar(), tar("--owner=:7"), tar("--mode=1"), tar("--transform=s,f,g,")];
   const prints = await Promise.all(archives.map((each) => fingerprintOf(Readable.from([each]))));
   t.equal(new Set(prints).size, archives.length);
 });
 
-t.test("the owner of a volume's root is written and read, also a large id", async (t) => {
+t.test("the root entry's owner survives a round trip, even with a large id", async (t) => {
   const input = Buffer.concat([
     rootEntry({ mode: 0o40700, uid: 3_000_000, gid: 70, mtimeMs: 0 }),
     emptyArchive(),

@@ -30,7 +30,7 @@ t.test("programs of a former identity", { skip, timeout: 60_000 }, async (t) => 
   ] as TaskTemplate["hostPorts"];
 
   for (const how of ["moved away", "deleted"]) {
-    await t.test(`whose data directory was ${how}`, async (t) => {
+    await t.test(`are stopped on conflict if their data directory was ${how}`, async (t) => {
       const data = how.replace(" ", "-");
       const former = await open(`${data}-former`, data);
       await former.run(request("port", { hostPorts }), { signal });
@@ -43,19 +43,19 @@ t.test("programs of a former identity", { skip, timeout: 60_000 }, async (t) => 
       const left = async () => (await next.leftovers?.({ signal }))?.filter(isOurs).length;
       const before = new Set(await next.leftovers?.({ signal }));
       const isOurs = (id: string) => before.has(id);
-      t.ok(before.size >= 2, "both are named");
+      t.ok(before.size >= 2, "both are listed");
       const all = (await left()) ?? 0;
       const ids = [await next.run(request("other"), { signal })];
-      t.equal(await left(), all, "nothing needs what they have");
+      t.equal(await left(), all, "there is no conflict yet");
       ids.push(await next.run(request("another", { hostPorts }), { signal }));
-      t.equal(await left(), all - 1, "two cannot have one port");
+      t.equal(await left(), all - 1, "the one with the same port is stopped");
       ids.push(await next.run(request("job"), { signal }));
-      t.equal(await left(), all - 2, "nor is one job done twice at a time");
+      t.equal(await left(), all - 2, "the one of the same service is stopped");
       for (const id of ids) await next.remove(id, { signal });
     });
   }
 
-  await t.test("are let alone where their daemon lives on with its data elsewhere", async (t) => {
+  await t.test("keep running if their daemon runs with a moved data directory", async (t) => {
     const first = await open("mover", "old");
     await first.run(request("kept"), { signal });
     await first[Symbol.asyncDispose]();

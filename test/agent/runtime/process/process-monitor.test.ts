@@ -9,7 +9,7 @@ import { silentLogger } from "../../../../src/lib/index.ts";
 import { systemClock } from "../../../../src/lib/io/system.ts";
 
 await t.test(
-  "who asks between two looks hears of an end only when the log is written",
+  "a check between two reads reports an exit only after the log is written",
   async (t) => {
     await using folder = await mkdtempDisposable(join(tmpdir(), "skein-monitor-"));
     let isWritten = false;

@@ -29,7 +29,7 @@ Promise.all([tcp(0), tcp(PORT, "127.0.0.1"), tcp(0, "127.0.0.1"), udp(+PORT), ud
   .then(([own, given]) => console.log(own + " " + given));
 `;
 
-t.test("the networks of programs", { skip }, async (t) => {
+t.test("a program", { skip }, async (t) => {
   const dataDir = await mkdtemp(join(tmpdir(), "skein-process-"));
   t.teardown(() => rm(dataDir, { recursive: true }));
   const start = networkRig(
@@ -38,7 +38,7 @@ t.test("the networks of programs", { skip }, async (t) => {
   );
 
   t.test(
-    "what its children open for others is its own, by the numbers that callers know",
+    "reports its children's listening sockets under their target ports",
     async (t) => {
       const { network, printed } = await start({
         image: "sh",
@@ -55,7 +55,7 @@ t.test("the networks of programs", { skip }, async (t) => {
   );
 
   t.test(
-    "it and its commands ask the cluster",
+    "uses the cluster's resolver, as do its exec commands",
     { skip: !mayMount && "no mount namespaces here" },
     async (t) => {
       const ofMachine = await readFile("/etc/resolv.conf", "utf8");
@@ -69,17 +69,17 @@ t.test("the networks of programs", { skip }, async (t) => {
       t.equal(printed, `${settings} ${names.address} ${process.geteuid?.()} /usr`);
       t.equal(await shell(script), printed);
       t.match(network, { hasNames: true });
-      t.strictSame(network?.sockets, [], "its neighbour's are not its own");
+      t.strictSame(network?.sockets, [], "another program's sockets are not included");
       t.equal(await readFile("/etc/resolv.conf", "utf8"), ofMachine);
     },
   );
 
-  t.test("it cannot be without a network", async (t) => {
+  t.test("cannot have network_mode none", async (t) => {
     await t.rejects(start({ image: "sh", networkMode: "none" }), /network_mode: none/);
   });
 });
 
-t.test("a connection has a caller at its listener's end only", { skip }, async (t) => {
+t.test("a connection counts as inbound only at the listener's end", { skip }, async (t) => {
   await using listener = createServer((socket) => socket.resume()).listen(0);
   await once(listener, "listening");
   const { port } = listener.address() as AddressInfo;

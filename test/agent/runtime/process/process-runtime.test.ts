@@ -44,7 +44,7 @@ async function processIdOf(dataDir: string, id: string, file: "program" | "super
 const serverScript =
   "require('node:net').createServer().listen(process.env.SKEIN_PORT_8080, process.env.SKEIN_ADDRESS)";
 
-t.test("the process runtime keeps the contract", { skip, timeout: 120_000 }, async (t) => {
+t.test("the process runtime satisfies the contract", { skip, timeout: 120_000 }, async (t) => {
   await containerRuntimeContract(t, async () => {
     const dataDir = await mkdtemp(join(tmpdir(), "skein-process-"));
     let runtime = await open(dataDir);
@@ -70,7 +70,7 @@ t.test("the process runtime keeps the contract", { skip, timeout: 120_000 }, asy
   });
 });
 
-t.test("commands with streams beside processes", { skip, timeout: 90_000 }, async (t) => {
+t.test("process exec sessions", { skip, timeout: 90_000 }, async (t) => {
   const dataDir = await mkdtemp(join(tmpdir(), "skein-process-"));
   const runtime = await open(dataDir);
   t.teardown(async () => await runtime[Symbol.asyncDispose]());
@@ -86,7 +86,7 @@ t.test("commands with streams beside processes", { skip, timeout: 90_000 }, asyn
   );
   const terminal = execRequest(["sh"], { tty: true });
   await t.rejects(runtime.openExec(id, terminal, { signal }), { message: /no terminals/ });
-  const other = execRequest(["sh"], { user: "nobody-of-this-machine" });
+  const other = execRequest(["sh"], { user: "nobody-on-this-host" });
   await t.rejects(runtime.openExec(id, other, { signal }), { message: /not as nobody/ });
   await runtime.remove(id, { signal });
 });
@@ -121,7 +121,7 @@ t.test("the process runtime", { skip, timeout: 90_000 }, async (t) => {
     return lines.filter(({ stream }) => stream === "stdout").map(({ text }) => text);
   };
 
-  await t.test("no value of its environment stands in the arguments of any process", async (t) => {
+  await t.test("never puts environment values on a command line", async (t) => {
     const secret = `secret-${randomUUID()}`;
     const environment = { "spring.datasource.password": secret, PLAIN: secret, NODE_OPTIONS: "-x" };
     const script =
@@ -135,14 +135,14 @@ t.test("the process runtime", { skip, timeout: 90_000 }, async (t) => {
     t.ok(seen.includes(`spring.datasource.password=${secret}`));
     t.ok(seen.includes(`PLAIN=${secret}`));
     t.notOk(await runsAnywhere(secret));
-    t.match(seen.at(-1), /^SigIgn:\s0{12}1000$/, "no signal is ignored but what it ignores itself");
+    t.match(seen.at(-1), /^SigIgn:\s0{12}1000$/, "the program inherits no ignored signals");
     await runtime.remove(id, { signal });
   });
   const reopen = async () => {
     await runtime[Symbol.asyncDispose]();
     runtime = await open(dataDir);
   };
-  /** Resolves when the process is gone, or only waits for a parent to take notice. */
+  /** Waits until the process is gone or a zombie. */
   const whenGone = async (processId: number) => {
     const path = `/proc/${processId}/stat`;
     const isThere = () =>
@@ -153,7 +153,7 @@ t.test("the process runtime", { skip, timeout: 90_000 }, async (t) => {
     while (await isThere()) await systemClock.sleep(20, { signal });
   };
 
-  await t.test("runs the run file of a folder, with the command behind it", async (t) => {
+  await t.test("executes a directory's run file with the command as arguments", async (t) => {
     const image = t.testdir({ run: '#!/bin/sh\necho "$0 $1 in $PWD"\n' });
     await chmod(join(image, "run"), 0o755);
     const id = await run({ image, command: ["argument"] });
@@ -161,7 +161,7 @@ t.test("the process runtime", { skip, timeout: 90_000 }, async (t) => {
   });
 
   await t.test(
-    "takes the command of a folder that has no run file, and its directory",
+    "runs the command in a directory without a run file",
     async (t) => {
       const image = t.testdir({ "server.sh": "#!/bin/sh\necho $PWD\n" });
       await chmod(join(image, "server.sh"), 0o755);
@@ -171,17 +171,17 @@ t.test("the process runtime", { skip, timeout: 90_000 }, async (t) => {
     },
   );
 
-  await t.test("tells a program that was put there anew while it runs", async (t) => {
+  await t.test("detects an executable that was replaced while it runs", async (t) => {
     const image = t.testdir({ run: "#!/bin/sh\nexec sleep 60\n" });
     const program = join(image, "run");
     await chmod(program, 0o755);
-    // The clock of files goes in steps.
+    // File timestamps are coarse.
     const nextStep = () => systemClock.sleep(50, { signal });
     await nextStep();
     const id = await run({ image });
     await nextStep();
     t.equal(await runtime.isMadeOf?.(id, image, { signal }), true);
-    // As tools do that copy files with their times. Not in place: the shell may still be reading.
+    // Preserve mtime, as copy tools do. Replace the file, since the shell may still be reading it.
     const { mtime } = await stat(program);
     const copy = `${program}.new`;
     await writeFile(copy, "#!/bin/sh\nexec sleep 61\n", { mode: 0o755 });
@@ -190,7 +190,7 @@ t.test("the process runtime", { skip, timeout: 90_000 }, async (t) => {
     t.equal(await runtime.isMadeOf?.(id, image, { signal }), false);
   });
 
-  await t.test("says what an image has to be", async (t) => {
+  await t.test("explains what an image must be", async (t) => {
     for (const image of ["nginx:1.27", "library/nginx", "./app", "/no/such/folder", ""]) {
       await t.rejects(runtime.ensureImage(image, { signal }), {
         code: "image_not_found",
@@ -200,7 +200,7 @@ t.test("the process runtime", { skip, timeout: 90_000 }, async (t) => {
     await runtime.ensureImage("/bin/sh", { signal });
   });
 
-  await t.test("refuses what would make a program work wrongly", async (t) => {
+  await t.test("rejects unsupported and invalid options", async (t) => {
     const mount = { kind: "volume", source: "data", target: "/data", readOnly: false } as const;
     const refused: readonly Partial<TaskTemplate>[] = [
       { mounts: [mount] },
@@ -215,7 +215,7 @@ t.test("the process runtime", { skip, timeout: 90_000 }, async (t) => {
     t.same(await readdir(join(dataDir, "containers")), before, "nothing is left behind");
   });
 
-  await t.test("hands over a port of its own for each that is exposed", async (t) => {
+  await t.test("assigns a unique port for each exposed port", async (t) => {
     const script = "echo $PORT $SKEIN_PORT_80 $SKEIN_PORT_81 $SKEIN_ADDRESS; exec sleep 50";
     const ids = [
       await runScript(script, { exposedPorts: [80, 81] }),
@@ -235,7 +235,7 @@ t.test("the process runtime", { skip, timeout: 90_000 }, async (t) => {
   });
 
   await t.test(
-    "a container that shares another's network knows the ports of that one",
+    "passes the main container's ports to a container that shares its network",
     async (t) => {
       const owner = await run({ image: "sleep", command: ["50"], exposedPorts: [80] });
       const template = taskTemplate({
@@ -245,11 +245,11 @@ t.test("the process runtime", { skip, timeout: 90_000 }, async (t) => {
       const guest = { ...containerRequest(template), networkOf: owner };
       const id = await runtime.run(guest, { signal });
       const port = (await runtime.list({ signal })).find((each) => each.id === owner)?.endpoints[0];
-      t.same(await outputOf(id), [`${port?.port} 127.0.0.1`], "and none of them is its own");
+      t.same(await outputOf(id), [`${port?.port} 127.0.0.1`], "PORT is not set");
     },
   );
 
-  await t.test("PORT of the user stays, unless it names an exposed port", async (t) => {
+  await t.test("keeps the user's PORT, unless it names an exposed port", async (t) => {
     const ofDatabase = await runScript("echo $PORT", {
       exposedPorts: [80],
       environment: { PORT: "5432" },
@@ -262,13 +262,13 @@ t.test("the process runtime", { skip, timeout: 90_000 }, async (t) => {
     t.same(await outputOf(ofItself), ["same"]);
   });
 
-  await t.test("keeps the daemon's own environment from programs", async (t) => {
+  await t.test("does not leak the daemon's environment", async (t) => {
     process.env["SKEIN_TOKEN"] = "secret";
     const id = await runScript('echo "token:$SKEIN_TOKEN"');
     t.same(await outputOf(id), ["token:"]);
   });
 
-  await t.test("honours SIGINT and SIGQUIT, which shells take from background jobs", async (t) => {
+  await t.test("delivers SIGINT and SIGQUIT, which background jobs would ignore", async (t) => {
     for (const [stopSignal, exitCode] of [
       ["SIGINT", 130],
       ["SIGQUIT", 131],
@@ -280,7 +280,7 @@ t.test("the process runtime", { skip, timeout: 90_000 }, async (t) => {
     }
   });
 
-  await t.test("stops the whole group, and ends what a program leaves behind", async (t) => {
+  await t.test("kills the whole process group, on stop and on exit", async (t) => {
     const id = await runScript("sleep 61 & echo $!; wait");
     const left = await runScript("sleep 62 & echo $!");
     const children: number[] = [];
@@ -296,13 +296,13 @@ t.test("the process runtime", { skip, timeout: 90_000 }, async (t) => {
     t.equal(children.length, 2);
   });
 
-  await t.test("learns the exit code of what ended while no daemon ran", async (t) => {
+  await t.test("reports the exit code of a program that exited while the daemon was down", async (t) => {
     const gate = join(dataDir, "gate");
     const id = await runScript(`until [ -e ${gate} ]; do sleep 0.05; done; echo late; exit 42`);
     const supervisor = await processIdOf(dataDir, id, "supervisor");
     await runtime[Symbol.asyncDispose]();
     await writeFile(gate, "");
-    // Nobody tells us here: the end of the supervisor is what a daemon would miss.
+    // No runtime is open, so poll for the supervisor's exit.
     await whenGone(supervisor);
     runtime = await open(dataDir);
     const container = await whenContainer(runtime, id, isExited, signal);
@@ -311,27 +311,27 @@ t.test("the process runtime", { skip, timeout: 90_000 }, async (t) => {
   });
 
   await t.test(
-    "says that the exit code is unknown when the supervisor is killed too",
+    "reports an unknown exit code if the supervisor was killed too",
     async (t) => {
       const id = await run({ image: "sleep", command: ["63"] });
       const program = await processIdOf(dataDir, id, "program");
       process.kill(await processIdOf(dataDir, id, "supervisor"), "SIGKILL");
       const orphan = await whenContainer(runtime, id, (each) => each !== undefined, signal);
-      t.equal(orphan?.state.kind, "running", "the program itself goes on");
+      t.equal(orphan?.state.kind, "running", "the program keeps running");
       process.kill(program, "SIGKILL");
       const container = await whenContainer(runtime, id, isExited, signal);
       t.match(container?.state, { exitCode: 255, error: /not known/ });
     },
   );
 
-  await t.test("takes no other process for its own when the number is reused", async (t) => {
+  await t.test("does not mistake a reused pid for its program", async (t) => {
     const id = await run({ image: "sleep", command: ["64"] });
     const folder = folderOf(dataDir, id);
     const program = await processIdOf(dataDir, id, "program");
     const supervisor = await processIdOf(dataDir, id, "supervisor");
     await runtime[Symbol.asyncDispose]();
     const stat = await readFile(`/proc/${process.pid}/stat`, "utf8");
-    // As if this test's own process had got both numbers after a crash.
+    // Pretend that the test process has reused both pids after a crash.
     for (const file of ["program", "supervisor"]) {
       const fields = stat.split(" ");
       fields[21] = "1"; // The start time.
@@ -341,21 +341,21 @@ t.test("the process runtime", { skip, timeout: 90_000 }, async (t) => {
     const [container] = (await runtime.list({ signal })).filter((each) => each.id === id);
     t.equal(container?.state.kind, "exited");
     await runtime.stop(id, { graceMs: 0, signal });
-    t.pass("and we are still alive");
+    t.pass("the test process was not signalled");
     process.kill(supervisor, "SIGKILL");
     process.kill(program, "SIGKILL");
   });
 
-  await t.test("a removal by hand ends the program as well", async (t) => {
+  await t.test("kills a program whose directory is deleted", async (t) => {
     const id = await run({ image: "sleep", command: ["65"] });
     const program = await processIdOf(dataDir, id, "program");
     await rm(folderOf(dataDir, id), { recursive: true });
     await whenContainer(runtime, id, (each) => each === undefined, signal);
     await whenGone(program);
-    t.pass("it has ended");
+    t.pass("it has exited");
   });
 
-  await t.test("no look writes into a folder that is being deleted", async (t) => {
+  await t.test("a retired monitor does not write to a directory that is being deleted", async (t) => {
     const id = await run({ image: "sleep", command: ["66"] });
     const folder = folderOf(dataDir, id);
     const record = await readRecord(folder);
@@ -372,14 +372,14 @@ t.test("the process runtime", { skip, timeout: 90_000 }, async (t) => {
     t.equal((await monitor.check()).kind, "running");
     await monitor.retire();
     await runtime.stop(id, { graceMs: 5_000, signal });
-    await rm(join(folder, "exit")); // The first of its files to go.
-    t.equal((await monitor.check()).kind, "running", "as it was last seen");
+    await rm(join(folder, "exit")); // The first file to be deleted.
+    t.equal((await monitor.check()).kind, "running", "the last known state");
     t.notOk((await readdir(folder)).includes("exit"));
     await runtime.remove(id, { signal });
   });
 
   await t.test(
-    "a container that begins while the folder is read is not taken for gone",
+    "a container adopted during a refresh is not treated as removed",
     async (t) => {
       const id = await run({ image: "sleep", command: ["67"] });
       const record = await readRecord(folderOf(dataDir, id));
@@ -402,7 +402,7 @@ t.test("the process runtime", { skip, timeout: 90_000 }, async (t) => {
   );
 
   await t.test("followers miss nothing when the log is rotated", async (t) => {
-    const count = 40_000; // Some 6 MB: one rotation.
+    const count = 40_000; // About 6 MB, which causes one rotation.
     const padding = "x".repeat(150);
     const id = await runScript(
       `i=0; while [ $i -lt ${count} ]; do echo "$i ${padding}"; i=$((i+1)); done`,
@@ -414,18 +414,19 @@ t.test("the process runtime", { skip, timeout: 90_000 }, async (t) => {
       next += 1;
     }
     t.equal(next, count);
-    t.ok(isComplete, "every line came, in order");
+    t.ok(isComplete, "all lines arrived in order");
     t.ok((await readdir(folderOf(dataDir, id))).includes("log.1"), "it was rotated");
     const [last] = await collect(runtime.logs(id, { follow: false, tail: 1, signal }));
     t.ok(last?.text.startsWith(`${count - 1} `));
   });
 
-  await t.test("keeps what is printed without pause within bounds", async (t) => {
+  await t.test("bounds the log size under continuous output", async (t) => {
     const id = await runScript(`yes ${"x".repeat(100)} | head -c 60000000; echo; echo last`);
     await whenContainer(runtime, id, isExited, signal);
     const [last] = await collect(runtime.logs(id, { follow: false, tail: 1, signal }));
     t.equal(last?.text, "last");
-    // A fast program may print all of it between two looks: most is dropped then, and nothing rotated.
+    // A fast program may print everything between two collections. Most is then dropped instead of
+    // rotated.
     let logBytes = 0;
     for (const file of await readdir(folderOf(dataDir, id))) {
       if (/^log(\.|$)/.test(file)) logBytes += (await stat(join(folderOf(dataDir, id), file))).size;
@@ -434,7 +435,7 @@ t.test("the process runtime", { skip, timeout: 90_000 }, async (t) => {
     t.ok(logBytes < 9 * 2 ** 20, `${logBytes} bytes of log are kept`);
   });
 
-  await t.test("a line without an end is not lost", async (t) => {
+  await t.test("keeps a final line without a newline", async (t) => {
     t.same(await outputOf(await runScript("printf 'a\\n\\nb'")), ["a", "", "b"]);
   });
 
@@ -449,7 +450,7 @@ t.test("the process runtime", { skip, timeout: 90_000 }, async (t) => {
     t.same(await outputOf(id), ["one", "two"]);
   });
 
-  await t.test("an exec that is given up is killed with its children", async (t) => {
+  await t.test("a cancelled exec is killed with its children", async (t) => {
     const id = await run({ image: "sleep", command: ["66"] });
     const pidFile = join(dataDir, "exec-child");
     const argv = ["sh", "-c", `sleep 67 & echo $! > ${pidFile}; wait`];
@@ -458,7 +459,7 @@ t.test("the process runtime", { skip, timeout: 90_000 }, async (t) => {
     });
     const child = Number(await readFile(pidFile, "utf8"));
     await whenGone(child);
-    t.pass("the child has ended");
+    t.pass("the child has exited");
     const missing = await runtime.exec(id, ["no-such-command"], { signal });
     t.equal(missing.exitCode, 127);
   });

@@ -1,3 +1,5 @@
+// Wraps the Docker API client with timeouts, cancellation and error translation.
+
 import type { Agent } from "node:http";
 import { Duplex, Readable } from "node:stream";
 import { inspect } from "node:util";
@@ -8,16 +10,16 @@ import { longestTimerMs, timeoutSignal } from "../../../../lib/io/system.ts";
 import { formatSeconds } from "../../../../lib/units.ts";
 import { RuntimeError } from "../../errors.ts";
 
-/** An ordinary call to the engine may take this long; a busy disk makes removals slow. */
+/** The default request timeout. Removals can be slow on a busy disk. */
 const callTimeoutMs = 30_000;
 const defaultSocketPath = "/var/run/docker.sock";
 
 export type EngineCallOptions = { readonly signal: AbortSignal; readonly timeoutMs?: number };
 
 /**
- * Says little of itself when it is printed. The client prints each request in full for a debug
- * log that nobody reads, and by the agent that is every connection and all that waits for one:
- * with eight containers starting 50 ms of computing for each call, most of what a daemon used.
+ * An HTTP agent with a short `inspect` output. The Docker client formats every request for its
+ * debug log, including the agent's connections and queue. With eight containers starting, that
+ * costs 50 ms of CPU per request.
  */
 class TerseAgent extends http.Agent {
   [inspect.custom](): string {
@@ -25,21 +27,22 @@ class TerseAgent extends http.Agent {
   }
 }
 
-/** The socket of this machine's engine, from `DOCKER_HOST` where that is set. */
+/** Returns the local engine's socket path, honouring `DOCKER_HOST`. */
 export function engineSocketPath(dockerHost: string | undefined): string {
   if (dockerHost === undefined || dockerHost === "") return defaultSocketPath;
   if (dockerHost.startsWith("unix://")) return dockerHost.slice("unix://".length);
   if (dockerHost.startsWith("/")) return dockerHost;
-  // Endpoints are addresses on this machine's bridge: an engine elsewhere cannot be routed to.
+  // Endpoints are addresses on the local bridge, so a remote engine's containers would be
+  // unreachable.
   throw new RuntimeError(
     "invalid_request",
-    `DOCKER_HOST is ${dockerHost}, but Skein only uses the engine of its own machine: set it to unix:///path/to/socket.`,
+    `DOCKER_HOST is ${dockerHost}, but Skein requires a local engine: set it to unix:///path/to/socket.`,
   );
 }
 
 /**
- * The connection to one engine: every call has an upper time bound, ends when its caller
- * or the engine object ends, and fails with a {@link RuntimeError}.
+ * A connection to one engine. Every request has a timeout, is cancelled by its signal or by
+ * disposal, and fails with a {@link RuntimeError}.
  */
 export class DockerEngine implements Disposable {
   readonly docker: Docker;
@@ -54,7 +57,7 @@ export class DockerEngine implements Disposable {
   }
 
   static async open(socketPath: string): Promise<DockerEngine> {
-    // Loaded here because it takes some 35 MB, which a node without an engine need not pay.
+    // Loaded lazily, which saves about 35 MB on a node without an engine.
     const { default: Dockerode } = await import("dockerode");
     const agent = new TerseAgent({ keepAlive: true });
     const options = { socketPath, agent };
@@ -65,7 +68,9 @@ export class DockerEngine implements Disposable {
     return this.#closed.signal;
   }
 
-  /** `what` begins the message of a failure, e.g. "The container could not be created". */
+  /**
+   * Sends a request. `errorPrefix` starts the error message, as in "Cannot create the container".
+   */
   async call<T>(
     what: string,
     work: (abortSignal: AbortSignal) => Promise<T>,
@@ -75,7 +80,7 @@ export class DockerEngine implements Disposable {
     const either = AbortSignal.any([signal, timeout, this.#closed.signal]);
     try {
       either.throwIfAborted();
-      // The race covers answers that break off half-way, which the client never reports.
+      // The race covers truncated responses, which the client never reports.
       return await raceAbort(work(either), either);
     } catch (error) {
       signal.throwIfAborted();
@@ -84,7 +89,9 @@ export class DockerEngine implements Disposable {
     }
   }
 
-  /** A stream that lives until it ends or `signal` aborts; only its opening is bounded in time. */
+  /**
+   * Opens a stream that lasts until it ends or `signal` aborts. The timeout covers only opening it.
+   */
   async stream(
     what: string,
     open: (abortSignal: AbortSignal) => Promise<unknown>,
@@ -99,8 +106,9 @@ export class DockerEngine implements Disposable {
     try {
       either.throwIfAborted();
       const stream = await raceAbort(open(either), either);
-      if (!(stream instanceof Readable)) throw new TypeError("The engine opened no stream.");
-      // Whoever reads learns of failures by the iteration; an abort between two reads must not crash.
+      if (!(stream instanceof Readable)) throw new TypeError("The engine did not return a stream.");
+      // Readers get errors from the iterator. Without a listener, an abort between reads would
+      // crash the process.
       stream.on("error", () => undefined);
       either.addEventListener("abort", () => stream.destroy(), { once: true });
       return stream;
@@ -113,7 +121,7 @@ export class DockerEngine implements Disposable {
     }
   }
 
-  /** The same for a connection that the engine gives up to us, in both directions. */
+  /** Like {@link stream}, for a hijacked, bidirectional connection. */
   async duplex(
     what: string,
     open: (abortSignal: AbortSignal) => Promise<unknown>,
@@ -124,7 +132,7 @@ export class DockerEngine implements Disposable {
     stream.destroy();
     throw new RuntimeError(
       "engine_failed",
-      `${what}: the engine takes no input on its connection.`,
+      `${what}: the engine's connection is not writable.`,
     );
   }
 
@@ -136,7 +144,7 @@ export class DockerEngine implements Disposable {
   #unanswered(what: string, timeoutMs: number, cause: unknown): RuntimeError {
     return new RuntimeError(
       "engine_unreachable",
-      `${what}: the container engine at ${this.socketPath} gave no answer within ${formatSeconds(timeoutMs)}.`,
+      `${what}: the container engine at ${this.socketPath} did not respond within ${formatSeconds(timeoutMs)}.`,
       { cause },
     );
   }
@@ -148,7 +156,7 @@ export class DockerEngine implements Disposable {
       const code = codeOf(error);
       const why =
         code === "EACCES" || code === "EPERM"
-          ? `refuses this user (${code}): run the daemon as root, or as a member of the group that owns the socket.`
+          ? `refuses access to this user (${code}): run the daemon as root, or as a member of the group that owns the socket.`
           : `is not reachable (${code ?? messageOf(error)}). Is it running?`;
       const message = `${what}: the container engine at ${this.socketPath} ${why}`;
       return new RuntimeError("engine_unreachable", message, { cause: error });
@@ -159,27 +167,27 @@ export class DockerEngine implements Disposable {
   }
 }
 
-/** The HTTP status of the engine's answer; absent when there was none. */
+/** Returns the HTTP status of the engine's response, or undefined if there was none. */
 export function engineStatusOf(error: unknown): number | undefined {
   const thrown = error instanceof RuntimeError ? error.cause : error;
   if (typeof thrown !== "object" || thrown === null || !("statusCode" in thrown)) return undefined;
   return typeof thrown.statusCode === "number" ? thrown.statusCode : undefined;
 }
 
-/** The words around a program that is not there, as runc and crun have them. */
+/** Matches the errors of runc and crun for a missing executable. */
 const missingProgram = /((?:exec: "|executable file `)[^\s"`]+)\s(?:\\.|[^"`\\])*/g;
-/** Of one that is named by its path, runc says it all a second time. */
+/** runc repeats the command if the executable is given as a path. */
 const missingPath = /(…": stat \S+)\s.*(?=: (?:no such file|not a directory|file name too long))/s;
 
 /**
- * A whole line where a program is expected is a common slip, and engines repeat it, with the
- * passwords that may be among its arguments, for everybody to see.
+ * Removes command arguments from an engine error. Users often pass a whole command line as the
+ * executable, and the engine echoes it with any passwords in it.
  */
 export function withoutArguments(text: string): string {
   return text.replace(missingProgram, "$1 …").replace(missingPath, "$1 …");
 }
 
-/** The engine's own words, without what the client puts around them. */
+/** Returns the engine's error message without the client library's prefix. */
 export function engineReasonOf(error: unknown): string {
   const thrown = error instanceof RuntimeError ? (error.cause ?? error) : error;
   return withoutArguments(messageOf(thrown))

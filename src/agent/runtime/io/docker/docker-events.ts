@@ -1,3 +1,5 @@
+// Follows the Docker event stream, reconnecting with backoff.
+
 import { z } from "zod";
 import { backoffMs, type Clock, type Logger, messageOf, taskId } from "../../../../lib/index.ts";
 import { containerLabels, labelsOfNamed } from "../../container-labels.ts";
@@ -7,33 +9,33 @@ import { readLines } from "./streams/docker-lines.ts";
 
 const retryMinMs = 100;
 const retryMaxMs = 10_000;
-/** How far back a new stream reaches, so that nothing falls between asking and listening. */
+/** A new stream replays this much history, so that no event is lost while it connects. */
 const overlapMs = 2_000;
 /**
- * What changes a container that runs or has run; health checks would otherwise wake everybody with
- * their execs. Who creates one starts it too, and is told of that.
+ * The subscribed events. Exec events are excluded because health checks cause them constantly, and
+ * `create` because `start` follows it.
  */
 const events = [
   ...["start", "die", "oom", "pause", "unpause", "rename", "destroy"],
-  "health_status", // Another result than before, not every check.
+  "health_status", // Sent when the result changes, not for every check.
 ];
 
 const eventSchema = z.object({
   Action: z.string().default(""),
   timeNano: z.number().default(0),
-  /** Its attributes are the name and the labels of the container. */
+  /** The attributes hold the container's name and labels. */
   Actor: z.object({ ID: z.string(), Attributes: z.record(z.string(), z.string()).nullish() }),
 });
 
-/** Who is told; see {@link followEvents}. */
+/** The callbacks of {@link followEvents}. */
 export type EventListener = {
-  /** Something may have been missed before. */
+  /** Events may have been missed before this call. */
   onConnect(): void;
   onEvent(containerId: string, alarm?: MemoryAlarm): void;
   onDisconnect(): void;
 };
 
-/** Tells of every event of a labelled container, and of the connection, until `signal` aborts. */
+/** Reports the events of matching containers, and connection changes, until `signal` aborts. */
 export async function followEvents(
   engine: DockerEngine,
   options: {
@@ -46,12 +48,12 @@ export async function followEvents(
 ): Promise<void> {
   const { labels, listener, clock, logger, signal } = options;
   let failures = 0;
-  // A new stream repeats what the last one, or the last daemon, has heard.
+  // A new stream replays events that the previous stream or daemon has already handled.
   let lastAlarmNanos = clock.now() * 1e6;
   while (!signal.aborted) {
     try {
       const stream = await engine.stream(
-        "The engine's events cannot be followed",
+        "Cannot follow the engine's events",
         (abortSignal) =>
           engine.docker.getEvents({
             since: Math.floor((clock.now() - overlapMs) / 1000),
@@ -60,10 +62,10 @@ export async function followEvents(
           }),
         { signal },
       );
-      if (failures > 0) logger.info({}, "container engine answers again");
+      if (failures > 0) logger.info({}, "container engine reconnected");
       failures = 0;
       listener.onConnect();
-      // The clock may have been set back since.
+      // The clock may have been set back in the meantime.
       const heardNanos = Math.min(lastAlarmNanos, (clock.now() + 1) * 1e6);
       for await (const line of readLines(stream)) {
         const { id, timeNano, alarm } = readEvent(line);
@@ -73,7 +75,7 @@ export async function followEvents(
       }
     } catch (error) {
       if (signal.aborted) return;
-      if (failures === 0) logger.warn({ reason: messageOf(error) }, "container engine lost");
+      if (failures === 0) logger.warn({ reason: messageOf(error) }, "container engine disconnected");
     }
     listener.onDisconnect();
     const retryInMs = backoffMs(failures, { initialMs: retryMinMs, maxMs: retryMaxMs });
@@ -82,7 +84,7 @@ export async function followEvents(
   }
 }
 
-/** A line of the engine's stream. */
+/** Parses a line of the event stream. */
 export function readEvent(line: string) {
   const { Action, Actor, timeNano } = eventSchema.parse(JSON.parse(line));
   return { id: Actor.ID, timeNano, alarm: Action === "oom" ? alarmOf(Actor) : undefined };

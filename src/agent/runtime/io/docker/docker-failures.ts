@@ -1,19 +1,24 @@
+// Translates Docker's errors from starting a container into coded errors with remedies.
+
 import { askedText, withoutPasswords } from "../../../../model/spec/index.ts";
 import type { ContainerRequest } from "../../container-runtime.ts";
 import { RuntimeError } from "../../errors.ts";
 import { engineReasonOf, engineStatusOf } from "./docker-engine.ts";
 import { notFound } from "./images/docker-images.ts";
 
-/** By the kernel's words at the end. They go first, as long messages are cut. */
+/**
+ * Hints, selected by the kernel error that ends the message. They are prepended, because long
+ * messages are truncated.
+ */
 const mountRemedies: readonly (readonly [RegExp, string])[] = [
-  [/no such device$/, "this machine's kernel lacks the `type` of a volume; load its module: "],
-  [/protocol not supported$/, "a file server does not speak the version in `driver_opts`: "],
-  [/permission denied$/, "a file server refuses this machine, or the login in `driver_opts`: "],
-  [/(?:refused|timed out|no route to host|is down)$/, "a file server does not answer: "],
-  [/no such file or directory$/, "the `device` of a volume does not exist; make it first: "],
+  [/no such device$/, "this node's kernel does not support a volume's `type`; load its module: "],
+  [/protocol not supported$/, "the file server does not support the version in `driver_opts`: "],
+  [/permission denied$/, "the file server rejects this node or the credentials in `driver_opts`: "],
+  [/(?:refused|timed out|no route to host|is down)$/, "the file server is not responding: "],
+  [/no such file or directory$/, "a volume's `device` does not exist; create it first: "],
 ];
 
-/** Finds the code that the agent decides by; the engine only has status codes and prose. */
+/** Derives the error code that the agent acts on from the engine's HTTP status and message. */
 export function explainRunFailure({ template, name }: ContainerRequest, error: unknown): unknown {
   const status = engineStatusOf(error);
   if (status === undefined) return error;
@@ -22,7 +27,7 @@ export function explainRunFailure({ template, name }: ContainerRequest, error: u
     engineReasonOf(error),
   );
   if (reason !== engineReasonOf(error) || reason.includes("failed to mount local volume")) {
-    // Without its cause, which may hold a password.
+    // Omit the cause, which may contain a password.
     const remedy = mountRemedies.find(([end]) => end.test(reason))?.[1] ?? "";
     return new RuntimeError(
       "invalid_request",
@@ -31,18 +36,18 @@ export function explainRunFailure({ template, name }: ContainerRequest, error: u
     );
   }
   if (isOfEngineItself(reason)) {
-    const message = `The container engine has lost a part of itself: ${reason}`;
+    const message = `The container engine cannot reach its runtime: ${reason}`;
     return new RuntimeError("engine_unreachable", message, { cause: error });
   }
   if (isImageMissing(error)) {
     return notFound(template.image, "it has not been pulled", error);
   }
   if (/port is already allocated|all ports are allocated|address already in use/i.test(reason)) {
-    // The first address is the machine's; Docker 28 names the container's after it.
+    // The first address is the host's. Docker 28 appends the container's.
     const port = /(?:\d+\.\d+\.\d+\.\d+|\]|\s(?:::)?):(\d+)\b/.exec(reason)?.[1];
     const wanted = template.hostPorts.map(askedText).join(", ");
     const summary = `The port ${port ?? wanted} of this machine is taken`;
-    const remedy = "free it, or publish another";
+    const remedy = "free it, or publish another port";
     const ports = port === undefined ? [] : [Number(port)];
     return new RuntimeError(
       "port_in_use",
@@ -62,14 +67,14 @@ export function explainRunFailure({ template, name }: ContainerRequest, error: u
   });
 }
 
-/** Whether it cannot reach what it runs containers with: that is upgraded, or ends before it. */
+/** Whether the engine cannot reach containerd, which is being upgraded or has shut down first. */
 function isOfEngineItself(reason: string): boolean {
   return /containerd\.sock|transport is closing|code = Unavailable|shutting down|ttrpc: closed|context canceled/i.test(
     reason,
   );
 }
 
-/** Whether the engine does not have the image of a container that it was to create. */
+/** Whether creating a container failed because its image is missing. */
 export function isImageMissing(error: unknown): boolean {
   return engineStatusOf(error) !== undefined && /no such image/i.test(engineReasonOf(error));
 }

@@ -1,13 +1,18 @@
+// Builds the DNS settings that point a Docker container at the cluster's resolver.
+
 import type { HostConfig } from "dockerode";
 import type { ContainerRequest, EngineDns } from "../../container-runtime.ts";
 import { askerDots } from "../../name-settings.ts";
 
-/** Every resolver's default. Any option at all keeps the engine from copying the machine's. */
+/**
+ * The default of every resolver. Setting any option stops the engine from copying the host's
+ * options.
+ */
 const neutralOption = "attempts:2";
 
 /**
- * Makes a container on `network` ask the cluster's resolver, and no other: musl asks all at once.
- * Undefined where it has no resolver to ask, or that of another container.
+ * Makes the cluster's resolver the only name server, because musl queries all servers in parallel.
+ * Returns undefined if there is no resolver or the container has no network of its own.
  */
 export function dnsSettingsOf(
   { names, template: { engine }, networkOf }: ContainerRequest,
@@ -24,8 +29,8 @@ export function dnsSettingsOf(
       DnsOptions: [...options.filter((option) => !isDots(option)), askerDots],
     };
   }
-  // `db` is asked before `db.example.com`. On other networks the engine sees to that itself, and
-  // passes no name without a dot on once it is told any number.
+  // Query `db` before `db.example.com`. On other networks the engine does this itself, and stops
+  // forwarding single-label names if `ndots` is set.
   const needsDots = network === "bridge" && search.length > 0 && !options.some(isDots);
   const all = needsDots ? [...options, "ndots:0"] : options;
   return {

@@ -1,3 +1,5 @@
+// The `ContainerRuntime` for Docker and Podman.
+
 import { join } from "node:path";
 import {
   type Abortable,
@@ -53,23 +55,21 @@ import { LeftVolumes } from "./volumes/docker-volumes.ts";
 export type DockerRuntimeOptions = {
   readonly nodeId: NodeId;
   readonly clusterId: string;
-  /** Default: from `DOCKER_HOST`, else `/var/run/docker.sock`. */
+  /** Default: `DOCKER_HOST`, then `/var/run/docker.sock`. */
   readonly socketPath?: string;
-  /** The engine's network that tasks attach to; default: the engine's default bridge. */
+  /** The engine network that tasks attach to. Default: `bridge`. */
   readonly network?: string;
-  /** The machine's address on which ports of mode `host` are bound; default: all. */
+  /** The address on which host-mode ports are bound. Default: all addresses. */
   readonly hostAddress?: string;
-  /** Where this machine's notes on its containers are kept; default: nowhere. */
+  /** The directory for the runtime's state. If absent, nothing is persisted. */
   readonly dataDir?: string;
   readonly logger: Logger;
   readonly clock: Clock;
 };
 
 /**
- * Runs containers with this machine's Docker engine (or Podman behind the same socket).
- *
- * It opens whether the engine answers or not: calls fail with `engine_unreachable` until
- * it does, and the subscribers are told when it does.
+ * Opens the runtime for the local engine, even if that is down. Calls fail with
+ * `engine_unreachable` until it responds, and subscribers are notified when it does.
  */
 export async function openDockerRuntime(options: DockerRuntimeOptions): Promise<ContainerRuntime> {
   const socketPath = options.socketPath ?? engineSocketPath(process.env["DOCKER_HOST"]);
@@ -80,9 +80,9 @@ export async function openDockerRuntime(options: DockerRuntimeOptions): Promise<
 }
 
 type Settled = {
-  /** Where its data lies. */
+  /** The location of the data directory. */
   readonly home: string | undefined;
-  /** Of life, for other daemons. */
+  /** Shows other daemons that this node is running. */
   readonly sign: Disposable;
 };
 
@@ -163,7 +163,7 @@ class DockerRuntime implements ContainerRuntime {
         onDisconnect: () => {
           this.#inspections.setHearing(false);
           this.#life.doubt();
-          // Else nobody would look, and miss the engine, for half a minute.
+          // Trigger a listing. Otherwise the outage would go unnoticed until the next resync.
           this.#changed();
         },
       },
@@ -175,7 +175,7 @@ class DockerRuntime implements ContainerRuntime {
 
   async info({ signal }: Abortable): Promise<RuntimeInfo> {
     const info = await this.#engine.call(
-      "The engine cannot be asked about itself",
+      "Cannot get the engine's info",
       () => this.#engine.docker.info(),
       { signal },
     );
@@ -268,13 +268,13 @@ class DockerRuntime implements ContainerRuntime {
   }
 
   async attach(taskId: TaskId, { signal }: Abortable): Promise<ContainerConsole> {
-    // Looked at first: one that waits for its client cannot start in between.
+    // Listing first is safe: a container that waits for its client cannot start in between.
     const known = (await this.list({ signal })).find((each) => each.taskId === taskId);
     if (known === undefined || known.state.kind === "created") {
       return await this.#desk.join(taskId, { signal });
     }
     if (known.state.kind === "exited") {
-      throw new RuntimeError("invalid_request", `The container of task ${taskId} has ended.`);
+      throw new RuntimeError("invalid_request", `The container of task ${taskId} has exited.`);
     }
     const inspected = await this.#containers.inspect(known.id, { signal });
     return await attachToDocker(this.#engine, known.id, { tty: inspected?.tty ?? false, signal });
@@ -291,9 +291,9 @@ class DockerRuntime implements ContainerRuntime {
         stream.destroy();
       }
     } catch (error) {
-      if (signal.aborted || this.#closing.signal.aborted) return; // The end that was asked for.
+      if (signal.aborted || this.#closing.signal.aborted) return; // The stream was closed on request.
       if (error instanceof RuntimeError) throw error;
-      const message = `The logs of the container ${containerId} broke off before their end.`;
+      const message = `The log stream of container ${containerId} ended unexpectedly.`;
       throw new RuntimeError("engine_unreachable", message, { cause: error });
     }
   }
@@ -313,7 +313,7 @@ class DockerRuntime implements ContainerRuntime {
     await this.#following;
   }
 
-  /** Only what the engine says while it works is an answer. */
+  /** Converts errors from an engine that is shutting down to `engine_unreachable`. */
   async #answered<T>(work: Promise<T>, signal: AbortSignal): Promise<T> {
     try {
       return await work;

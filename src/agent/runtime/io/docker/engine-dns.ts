@@ -16,8 +16,9 @@ const flags = {
 };
 
 /**
- * Reads dockerd's DNS defaults from its command line and `daemon.json`: its API does not have them.
- * The process is found by the pid file beside the socket. What cannot be read counts as unset.
+ * Reads dockerd's DNS defaults from its command line and `daemon.json`, because its API does not
+ * expose them. The process is found through the pid file next to the socket. Unreadable settings
+ * count as unset.
  */
 export function readEngineDns(socketPath: string): EngineDns {
   const socket = existsSync(socketPath) ? realpathSync(socketPath) : socketPath;

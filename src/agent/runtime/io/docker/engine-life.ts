@@ -1,3 +1,6 @@
+// Detects engine restarts and host reboots, so that the container exits they cause are not counted
+// as failures.
+
 import { readFile } from "node:fs/promises";
 import { dirname } from "node:path";
 import { json } from "node:stream/consumers";
@@ -9,7 +12,10 @@ import { systemClock, timeoutSignal } from "../../../../lib/io/system.ts";
 import type { Container } from "../../container-runtime.ts";
 import { RuntimeError } from "../../errors.ts";
 
-/** An engine that works answers in milliseconds; one that goes down may hold the connection. */
+/**
+ * A healthy engine responds in milliseconds. One that is shutting down may hold the connection
+ * open.
+ */
 const answerTimeoutMs = 5_000;
 
 const networksSchema = z.array(z.object({ Name: z.string(), Id: z.string() }));
@@ -17,7 +23,7 @@ const infoSchema = z.object({ LiveRestoreEnabled: z.boolean().default(false) });
 const notesSchema = z.object({
   bridge: z.string(),
   bootId: z.string(),
-  /** Of each container that stands still: whether it was ended with the engine or the machine. */
+  /** For each container exit: whether the engine or the host caused it. */
   ends: z.record(z.string(), z.boolean()),
 });
 
@@ -26,30 +32,32 @@ type ExitedState = Extract<Container["state"], { readonly kind: "exited" }>;
 
 export type EngineLifeOptions = {
   readonly socketPath: string;
-  /** Where it is noted what ended how, for the next daemon; absent: nowhere. */
+  /** The file that persists the classified exits. If absent, they are kept only in memory. */
   readonly file?: string | undefined;
   readonly logger: Logger;
 };
 
 /**
- * Tells what ended by itself from what ended because the engine or the machine did. The exit code
- * does not: programs that take a SIGTERM well exit 0 either way. Nor does the engine.
+ * Classifies container exits. The engine does not report their cause, and a program that handles
+ * SIGTERM exits 0 either way.
  *
- * An engine that is stopped takes no more connections first, then ends its containers, and goes on
- * to answer on the connections that it has. When it starts and finds none running, which only
- * `live-restore` changes, it makes its default bridge anew. So an end that was seen is the
- * container's own if a new connection is answered after it, by the engine with the bridge of before.
+ * A stopping engine first refuses new connections, then stops its containers, while still
+ * responding on open connections. It recreates its default bridge when it starts with no running
+ * containers, which is always the case without `live-restore`. So a container exited on its own if
+ * a new connection afterwards reaches an engine with the same bridge.
  */
 export class EngineLife {
   readonly #options: EngineLifeOptions;
   #notes: Notes | undefined;
   #hasRead = false;
-  /** Counts how often the engine may have become another one, and for which of them it was asked. */
+  /**
+   * Incremented whenever the engine may have restarted. The second field is the last value checked.
+   */
   #doubts = 1;
   #settledDoubts = 0;
   /**
-   * What was listed as running when the engine was found new; wall clock, ms. Where systemd holds the
-   * socket, the list may be the old engine's and the answer after it the new one's.
+   * The containers listed as running when a restart was detected, and the wall-clock time. With
+   * systemd socket activation, that listing may have come from the old engine.
    */
   #outlived: { readonly ids: ReadonlySet<string>; readonly atMs: number } | undefined;
 
@@ -57,14 +65,14 @@ export class EngineLife {
     this.#options = options;
   }
 
-  /** The connection to the engine was lost. */
+  /** Records that the connection to the engine was lost. */
   doubt(): void {
     this.#doubts += 1;
   }
 
   /**
-   * The containers as listed, with {@link ExitedState.isInterrupted} where that is so.
-   * @throws RuntimeError `engine_unreachable` while that cannot be told, as the engine goes down.
+   * Returns the containers with {@link ExitedState.isInterrupted} set where it applies.
+   * @throws RuntimeError `engine_unreachable` while the engine is shutting down.
    */
   async judge(containers: readonly Container[], wanted: Abortable): Promise<readonly Container[]> {
     const notes = await this.#read();
@@ -96,20 +104,23 @@ export class EngineLife {
     });
   }
 
-  /** What an engine says while it goes down is about itself, and not about what it was asked for. */
+  /**
+   * Converts an error to `engine_unreachable` if the engine was shutting down, since the request
+   * did not cause it.
+   */
   async explain(error: unknown, wanted: Abortable): Promise<unknown> {
     if (!(error instanceof RuntimeError) || error.code === "engine_unreachable") return error;
     try {
       const bridge = await this.#bridge(wanted);
       if (this.#notes === undefined || bridge === this.#notes.bridge) return error;
     } catch {
-      // It goes down, or is gone by now.
+      // The engine is shutting down or has stopped.
     }
-    const message = `The container engine was stopped meanwhile. ${error.message}`;
+    const message = `The container engine stopped during the request. ${error.message}`;
     return new RuntimeError("engine_unreachable", message, { cause: error });
   }
 
-  /** Whether the containers that ran have ended with the engine, or the machine. */
+  /** Whether an engine restart or a reboot has terminated the running containers. */
   async #isNew(
     before: Notes,
     { bridge, bootId }: Pick<Notes, "bridge" | "bootId">,
@@ -117,19 +128,20 @@ export class EngineLife {
   ): Promise<boolean> {
     if (bootId !== before.bootId) return true;
     if (bridge === before.bridge) return false;
-    // With live restore they go on without it; the bridge is new where all have ended by themselves.
+    // With live restore, containers survive the restart. A new bridge then means that all had
+    // exited on their own.
     const info = infoSchema.parse(await this.#ask("/info", wanted));
     return !info.LiveRestoreEnabled;
   }
 
-  /** Empty where the engine was told to have none. */
+  /** Returns the default bridge's id, or an empty string if it is disabled. */
   async #bridge(wanted: Abortable): Promise<string> {
     const filters = encodeURIComponent(JSON.stringify({ name: ["bridge"] }));
     const networks = networksSchema.parse(await this.#ask(`/networks?filters=${filters}`, wanted));
     return networks.find(({ Name }) => Name === "bridge")?.Id ?? "";
   }
 
-  /** On a connection of its own: one from before would be answered until the very end. */
+  /** Uses a new connection, because a stopping engine still responds on existing ones. */
   async #ask(path: string, { signal }: Abortable): Promise<unknown> {
     const { socketPath } = this.#options;
     const { promise, resolve, reject } = Promise.withResolvers<unknown>();
@@ -144,7 +156,7 @@ export class EngineLife {
       return await promise;
     } catch (error) {
       signal.throwIfAborted();
-      const message = `The container engine at ${socketPath} takes no connection: it may be going down (${messageOf(error)}).`;
+      const message = `The container engine at ${socketPath} is not accepting connections and may be shutting down (${messageOf(error)}).`;
       throw new RuntimeError("engine_unreachable", message, { cause: error });
     }
   }
@@ -154,7 +166,7 @@ export class EngineLife {
     if (this.#hasRead || file === undefined) return this.#notes;
     const text = await readFile(file, "utf8").catch(() => undefined);
     this.#hasRead = true;
-    // What nobody can read tells as much as none: exit codes count then.
+    // Treat a corrupt file as missing. Exits are then judged by their exit codes.
     this.#notes = text === undefined ? undefined : notesSchema.safeParse(parsed(text)).data;
     return this.#notes;
   }
@@ -168,18 +180,18 @@ export class EngineLife {
       createDirectorySync(dirname(file));
       await writeFileAtomic(file, JSON.stringify(notes));
     } catch (error) {
-      // A full disk must not keep containers from being seen.
-      logger.warn({ reason: messageOf(error) }, "how containers ended cannot be noted");
+      // A full disk must not make listings fail.
+      logger.warn({ reason: messageOf(error) }, "cannot save the causes of container exits");
     }
   }
 }
 
-/** One container may end more than once. */
+/** Identifies an exit. A container can exit more than once. */
 function keyOf({ id, state }: { readonly id: string; readonly state: ExitedState }): string {
   return `${id} ${state.finishedAtMs}`;
 }
 
-/** Another one after each start of the machine; empty where the system has none. */
+/** Returns an id that changes with every boot, or an empty string if the system has none. */
 async function readBootId(): Promise<string> {
   const text = await readFile("/proc/sys/kernel/random/boot_id", "utf8").catch(() => "");
   return text.trim();

@@ -1,3 +1,5 @@
+// Resolves a task template to the command line and environment of a host process.
+
 import { constants } from "node:fs";
 import { access, stat } from "node:fs/promises";
 import { userInfo } from "node:os";
@@ -7,17 +9,17 @@ import { type TaskTemplate, withoutPin } from "../../../../model/spec/index.ts";
 import { RuntimeError } from "../../errors.ts";
 import type { ProcessRecord } from "./process-record.ts";
 
-/** What of the daemon's environment a program sees; the rest may hold secrets of the daemon. */
+/** The variables inherited from the daemon. Others may hold its secrets. */
 const inherited = ["PATH", "HOME", "USER", "LOGNAME", "LANG", "LC_ALL", "TZ", "TMPDIR"];
 export const defaultPath = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
-/** Shells drop other names, so these have to be set behind them. */
+/** Shells drop variables whose names do not match this. */
 const shellName = /^[A-Za-z_][A-Za-z0-9_]*$/;
 
 export type ProcessImage =
   | { readonly kind: "folder"; readonly path: string; readonly program: string | undefined }
   | { readonly kind: "program"; readonly path: string };
 
-/** Finds what an image names on this machine: a folder, a program by its path, or one on PATH. */
+/** Resolves an image name to a directory, an executable's path or a command on PATH. */
 export async function resolveImage(image: string): Promise<ProcessImage> {
   if (isAbsolute(image)) {
     if (await isExecutableFile(image)) return { kind: "program", path: image };
@@ -31,7 +33,7 @@ export async function resolveImage(image: string): Promise<ProcessImage> {
     if (path !== undefined) return { kind: "program", path };
   }
   const cause = (name: string) =>
-    `The process runtime has no container images, and ${name} is neither a folder nor a program of this machine`;
+    `The process runtime has no container images, and ${name} is neither a directory nor an executable on this node`;
   const remedy = "give an absolute path or a command on PATH, or run a container engine";
   const unpinned = withoutPin(image);
   throw new RuntimeError("image_not_found", `${cause(image)}: ${remedy}.`, {
@@ -40,12 +42,14 @@ export async function resolveImage(image: string): Promise<ProcessImage> {
   });
 }
 
-/** When the program that an image names was last put there, wall clock, ms; 0 where there is none. */
+/**
+ * Returns when an image's executable was last replaced, in wall-clock ms, or 0 if it is missing.
+ */
 export async function changedAtMs(image: string): Promise<number> {
   try {
     const found = await resolveImage(image);
     const path = found.kind === "folder" ? (found.program ?? found.path) : found.path;
-    // Not the time of its content, which tools that copy files keep.
+    // Use ctime, because copy tools preserve mtime.
     return (await stat(path)).ctimeMs;
   } catch {
     return 0;
@@ -53,9 +57,12 @@ export async function changedAtMs(image: string): Promise<number> {
 }
 
 export const whyNotAttached =
-  "The process runtime cannot join its programs with a client. Add -d, and read its logs; or run a container engine.";
+  "The process runtime does not support attaching. Add -d and read the logs, or run a container engine.";
 
-/** Refuses what would make the program work wrongly; see the runtime for what is not enforced. */
+/**
+ * Rejects options that cannot be ignored safely. The runtime documents those that it does not
+ * enforce.
+ */
 export function refuseUnsupported({
   mounts,
   user,
@@ -73,12 +80,12 @@ export function refuseUnsupported({
     throw new RuntimeError(
       "invalid_request",
       ...withRemedy(
-        "The process runtime cannot take the network from a program (network_mode: none)",
+        "The process runtime cannot disable networking (network_mode: none)",
         "leave it out, or run a container engine",
       ),
     );
   }
-  // That it has no terminal and no input is true of every process.
+  // Disabling the TTY or stdin is fine: processes never have them.
   const { tty, openStdin, ...others } = engine ?? {};
   const [option] = Object.keys({ ...others, ...(tty && { tty }), ...(openStdin && { openStdin }) });
   if (option !== undefined) {
@@ -86,7 +93,7 @@ export function refuseUnsupported({
     throw new RuntimeError(
       "invalid_request",
       ...withRemedy(
-        `The process runtime cannot set what only a container engine can (${words})`,
+        `The process runtime does not support container engine options (${words})`,
         "leave it out, or run a container engine",
       ),
     );
@@ -96,8 +103,8 @@ export function refuseUnsupported({
     throw new RuntimeError(
       "invalid_request",
       ...withRemedy(
-        `The process runtime cannot mount ${mount.target}, because its programs see the machine's own files`,
-        "name the path directly, or run a container engine",
+        `The process runtime cannot mount ${mount.target}, because its programs use the host's filesystem`,
+        "name the host path directly, or run a container engine",
       ),
     );
   }
@@ -105,7 +112,7 @@ export function refuseUnsupported({
     throw new RuntimeError(
       "invalid_request",
       ...withRemedy(
-        "The process runtime has no mounts that a container could take over from another (volumes_from)",
+        "The process runtime does not support inheriting mounts (volumes_from)",
         "leave it out, or run a container engine",
       ),
     );
@@ -123,7 +130,7 @@ export function refuseUnsupported({
   }
 }
 
-/** The command line with the program's absolute path in front. */
+/** Returns the command line, with the executable as an absolute path. */
 export async function resolveArgv(
   { image, entrypoint, command = [] }: TaskTemplate,
   environment: Readonly<Record<string, string>>,
@@ -136,15 +143,15 @@ export async function resolveArgv(
   if (name === undefined) {
     throw new RuntimeError(
       "invalid_request",
-      `The folder ${image} has no executable file run or start, and no command is given.`,
+      `The directory ${image} has no executable named "run" or "start". Add one, or set a command.`,
     );
   }
   const path = await resolveProgram(name, imageFolder, environment["PATH"] ?? defaultPath);
   if (path === undefined) {
-    // A whole line where a program is expected is a common slip, and may hold a password.
+    // Users often pass a whole command line as the executable, and it may contain a password.
     throw new RuntimeError(
       "invalid_request",
-      `The command ${name.replace(/\s.*/s, " …")} is not an executable file of this machine.`,
+      `The command ${name.replace(/\s.*/s, " …")} is not an executable file on this node.`,
       { reason: "command_not_found", details: { isNodeSpecific: true } },
     );
   }
@@ -163,8 +170,8 @@ async function resolveProgram(
 }
 
 /**
- * What the program sees: little of the daemon's, the template's, and where it has to listen.
- * `isGuest`: the ports are another program's, among which one of its own may be.
+ * Builds a program's environment from the inherited variables, the template and its assigned ports.
+ * With `sharesNetwork`, the ports are those of the pod's main program, so `PORT` gets no default.
  */
 export function environmentOf(
   template: TaskTemplate,
@@ -182,7 +189,7 @@ export function environmentOf(
   );
   const environment = { ...base, ...template.environment, ...assigned };
   if (ports.length === 0) return environment;
-  // A PORT that names one of the exposed ports means "where I listen"; any other is the user's.
+  // A `PORT` that names an exposed port is mapped to the assigned one. Any other value is kept.
   const wanted = template.environment["PORT"];
   const first =
     wanted === undefined && !isGuest
@@ -193,8 +200,8 @@ export function environmentOf(
 }
 
 /**
- * Becomes the program of the container whose folder it is given, with its whole environment. Node
- * ignores two signals, which a program would inherit; those with a handler begin anew with it.
+ * A Node script that execs the program in a record with its full environment. Node ignores SIGPIPE
+ * and SIGXFSZ, which the program would inherit. Signals with a handler are reset by exec.
  */
 const launcher = `
 for (const name of ["SIGPIPE", "SIGXFSZ"]) process.on(name, () => {});
@@ -203,9 +210,8 @@ process.execve(argv[0], argv, environment);
 `;
 
 /**
- * What the supervising shell is told to start. Shells drop variables with other names than their
- * own, and in arguments everybody on the machine could read them: then the program is started by
- * way of its record.
+ * Returns the command for the supervisor shell. Shells drop variables with unusual names, and
+ * arguments are visible to all users, so in that case the launcher reads them from the record.
  */
 export function launchOf(
   { argv, environment }: Pick<ProcessRecord, "argv" | "environment">,

@@ -1,3 +1,5 @@
+// Exec sessions for the process runtime.
+
 import { type ChildProcess, spawn } from "node:child_process";
 import { resolve } from "node:path";
 import type { Readable } from "node:stream";
@@ -15,11 +17,13 @@ import { refuseUnsupported } from "./process-command.ts";
 import { killGroup } from "./process-exec.ts";
 
 const killAfterMs = 2_000;
-/** As shells say that a command is not there, and that it cannot be run. */
+/** The shell's exit codes for a missing and a non-executable command. */
 const notFoundExitCode = 127;
 const notExecutableExitCode = 126;
 
-/** Runs a command beside a container's program, in its folder and environment, with its streams. */
+/**
+ * Starts a command with a container's working directory and environment, and returns its session.
+ */
 export async function openProcessExec(
   request: ExecRequest,
   of: { readonly workingDirectory: string; readonly environment: Readonly<Record<string, string>> },
@@ -28,7 +32,7 @@ export async function openProcessExec(
     endSignal,
   }: {
     readonly signal: AbortSignal;
-    /** Of the container, with which its commands end. */
+    /** Aborts when the container exits, which kills the command. */
     readonly endSignal: AbortSignal;
   },
 ): Promise<ContainerConsole> {
@@ -36,7 +40,7 @@ export async function openProcessExec(
   if (request.tty) {
     throw new RuntimeError(
       "invalid_request",
-      "The process runtime has no terminals: run a container engine, or on the command line leave -t out.",
+      "The process runtime does not support TTYs. Omit -t, or run a container engine.",
     );
   }
   const { user } = request;
@@ -45,7 +49,7 @@ export async function openProcessExec(
   const child = spawn(command, rest, {
     cwd: resolve(of.workingDirectory, request.workingDirectory ?? ""),
     env: { ...of.environment, ...request.environment },
-    detached: true, // A group of its own, so that its children end with it.
+    detached: true, // A new process group, so that its children are killed with it.
     stdio: [request.stdin ? "pipe" : "ignore", "pipe", "pipe"],
   });
   const { pid } = child;
@@ -61,7 +65,7 @@ class ProcessConsole implements ContainerConsole {
 
   constructor(child: ChildProcess, signal: AbortSignal) {
     this.#child = child;
-    child.stdin?.on("error", () => undefined); // It may end without reading its input.
+    child.stdin?.on("error", () => undefined); // It may exit without reading its input.
     const abort = () => this.#queue.fail(signal.reason);
     signal.addEventListener("abort", abort, { once: true });
     const { promise, resolve } = Promise.withResolvers<ConsoleOutcome>();
@@ -115,7 +119,7 @@ class ProcessConsole implements ContainerConsole {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    this.#queue.fail(new Error("The console was closed."));
+    this.#queue.fail(new Error("The session was closed."));
     const { pid } = this.#child;
     if (pid === undefined || this.#child.exitCode !== null || this.#child.signalCode !== null)
       return;
@@ -129,7 +133,7 @@ class ProcessConsole implements ContainerConsole {
     try {
       for await (const bytes of from) await this.#queue.push({ stream, bytes: bytes as Buffer });
     } catch {
-      // It was never started: the child's error says why.
+      // It failed to spawn. The child's error event reports why.
     }
   }
 }

@@ -1,3 +1,5 @@
+// Tracks the process runtime's containers, each of which is a directory on disk.
+
 import { type FSWatcher, watch } from "node:fs";
 import { rm } from "node:fs/promises";
 import { join } from "node:path";
@@ -14,12 +16,12 @@ import {
 } from "./process-record.ts";
 
 const pollMs = 1_000;
-/** Ids are never given twice, so a forgotten one only matters while its folder goes away. */
+/** Ids are never reused, so a forgotten one matters only while its directory is being deleted. */
 const maxForgottenIds = 10_000;
 
 /**
- * The containers in a folder, each with its monitor. The folder is the truth: what is in it
- * is adopted, what has gone from it is forgotten.
+ * Keeps one monitor per container. The disk is the source of truth: new directories are adopted,
+ * and deleted ones forgotten.
  */
 export class ProcessContainers implements AsyncDisposable {
   readonly folder: string;
@@ -52,7 +54,7 @@ export class ProcessContainers implements AsyncDisposable {
     this.#logger = of.logger;
     this.#onChange = of.onChange;
     this.#watcher = watch(of.folder, { persistent: false }, () => {
-      this.refresh().catch((error: unknown) => this.#warn(error, "container folder is unreadable"));
+      this.refresh().catch((error: unknown) => this.#warn(error, "cannot read the containers directory"));
     });
     this.#polling = this.#poll();
   }
@@ -89,7 +91,7 @@ export class ProcessContainers implements AsyncDisposable {
     return monitor;
   }
 
-  /** For one that runs. */
+  /** Updates the name and labels of a running container. */
   async relabel(
     { record, folder }: ProcessMonitor,
     described: Pick<ProcessRecord, "name" | "labels">,
@@ -99,22 +101,22 @@ export class ProcessContainers implements AsyncDisposable {
     this.#monitors.get(record.id)?.describe(next);
   }
 
-  /** Puts one that has ended back to before its start; `describe` writes down what it is now. */
+  /** Prepares an exited container for a restart. `writeNewRecord` persists its new record. */
   async renew(
     containerId: string,
     describe: () => Promise<ProcessRecord>,
   ): Promise<ProcessMonitor> {
     const before = this.#monitors.get(containerId);
-    await before?.retire(); // It is still known, so that no look at the folder adopts it half made.
+    await before?.retire(); // Its monitor is still registered, so a concurrent refresh cannot adopt it half-written.
     const record = await describe();
     await clearRun(join(this.folder, containerId));
     this.#monitors.delete(containerId);
     return this.adopt(record);
   }
 
-  /** Adopts what has come and forgets what has gone. */
+  /** Synchronizes the monitors with the directories on disk. */
   async refresh(): Promise<void> {
-    // One that is adopted while the folder is read may be missing in what was read.
+    // Take the snapshot first: a container adopted during the read may be missing from the result.
     const before = [...this.#monitors];
     const ids = new Set(await listContainerIds(this.folder));
     for (const [id, monitor] of before) {
@@ -134,10 +136,10 @@ export class ProcessContainers implements AsyncDisposable {
     }
   }
 
-  /** For one that does not run: deletes its folder. */
+  /** Deletes the directory of a stopped container. */
   async remove(containerId: string): Promise<void> {
     const monitor = this.#monitors.get(containerId);
-    this.#forget(containerId); // Before the folder goes, so that no look at it adopts it again.
+    this.#forget(containerId); // First, so that a concurrent refresh cannot adopt it again.
     await monitor?.retire();
     await rm(join(this.folder, containerId), { recursive: true, force: true });
     this.#onChange();
@@ -157,7 +159,7 @@ export class ProcessContainers implements AsyncDisposable {
     this.#ports.release(containerId);
   }
 
-  /** What causes no event is noticed within a second. */
+  /** Catches the changes that cause no filesystem event. */
   async #poll(): Promise<void> {
     const { signal } = this.#closing;
     while (!signal.aborted) {
@@ -168,7 +170,7 @@ export class ProcessContainers implements AsyncDisposable {
         monitor.log.touch();
         await monitor
           .check()
-          .catch((error: unknown) => this.#warn(error, "container cannot be looked at"));
+          .catch((error: unknown) => this.#warn(error, "cannot check container"));
       }
     }
   }

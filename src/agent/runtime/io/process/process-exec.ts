@@ -1,12 +1,14 @@
+// Runs health check commands for the process runtime.
+
 import { spawn } from "node:child_process";
 import { type Abortable, codeOf, messageOf, onAbort } from "../../../../lib/index.ts";
 
 const maxOutputBytes = 4 * 1024;
-/** As shells say that a command does not exist. */
+/** The shell's exit code for a missing command. */
 const notFoundExitCode = 127;
 const signalExitCode = 128 + 9;
 
-/** Runs a command beside a container's program, in its folder and environment. */
+/** Runs a command to completion, with a container's working directory and environment. */
 export async function execBeside(
   argv: readonly string[],
   of: { readonly workingDirectory: string; readonly environment: Readonly<Record<string, string>> },
@@ -21,7 +23,7 @@ export async function execBeside(
   const child = spawn(command, rest, {
     cwd: of.workingDirectory,
     env: of.environment,
-    detached: true, // A group of its own: a check that hangs is killed with its children.
+    detached: true, // A new process group, so that a hung check is killed with its children.
     stdio: ["ignore", "pipe", "pipe"],
   });
   const kept: Buffer[] = [];
@@ -33,7 +35,7 @@ export async function execBeside(
   child.stdout.on("data", keep);
   child.stderr.on("data", keep);
   child.once("error", (error) => {
-    // The command's own fault, like an exit code; anything else is the machine's.
+    // These are failures of the command, like an exit code. Other errors are the host's.
     const isCommand = codeOf(error) === "ENOENT" || codeOf(error) === "EACCES";
     if (isCommand) resolve({ exitCode: notFoundExitCode, output: messageOf(error) });
     else reject(error);
@@ -51,11 +53,11 @@ export async function execBeside(
   return await promise;
 }
 
-/** Signals a process that leads a group, with its children. */
+/** Signals the process group that a process leads. */
 export function killGroup(processId: number, signal: NodeJS.Signals): void {
   try {
     process.kill(-processId, signal);
   } catch {
-    // It has ended in this moment.
+    // It has just exited.
   }
 }

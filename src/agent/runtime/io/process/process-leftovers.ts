@@ -1,3 +1,5 @@
+// Finds and stops processes orphaned by an earlier identity of this host.
+
 import { readdir, readFile, readlink } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
 import type { Abortable, Clock, Logger } from "../../../../lib/index.ts";
@@ -14,7 +16,7 @@ import {
   supervisedBy,
 } from "./process-supervisor.ts";
 
-/** A machine that was found without any is not searched again for so long. */
+/** How long a search that found no orphans stays valid. */
 const noneForMs = 10_000;
 const graceMs = 10_000;
 const lookMs = 100;
@@ -26,8 +28,8 @@ type Leftover = {
 };
 
 /**
- * Programs that a former identity of this machine has left running: the folder from which the next
- * daemon would have found them is gone. One that lies elsewhere now is its daemon's, if that runs.
+ * A program is orphaned when its container directory is gone, so that no daemon can adopt it. If
+ * the directory was only moved and its daemon is running, the program is left alone.
  */
 export class ProcessLeftovers {
   readonly #clock: Clock;
@@ -39,7 +41,7 @@ export class ProcessLeftovers {
     this.#logger = logger;
   }
 
-  /** Ends those that hold a port that is needed, or do the same work. */
+  /** Stops the orphans that hold a requested port or belong to the same service. */
   async makeRoom(
     { template, labels, name }: ContainerRequest,
     { signal }: Abortable,
@@ -71,7 +73,7 @@ export class ProcessLeftovers {
     const { processId } = program;
     this.#logger.warn(
       { processId, service, for: name },
-      "stopping a program of a former identity of this machine",
+      "stopping a program of a former identity of this node",
     );
     await signalGroup(program, "SIGTERM");
     const deadlineMs = this.#clock.monotonic() + graceMs;
@@ -82,12 +84,12 @@ export class ProcessLeftovers {
   }
 }
 
-/** The process id of a supervisor whose container's folder is gone, and the service. */
+/** Returns the pid and service if the process is a supervisor whose container directory is gone. */
 async function lostSupervisor(id: string): Promise<readonly [number, string] | undefined> {
   const line = await readIfPresent(`/proc/${id}/cmdline`).catch(() => undefined);
   const supervised = supervisedBy(line?.split("\0") ?? []);
   if (supervised === undefined || !containerIdPattern.test(basename(supervised.folder))) return;
-  // As the process sees it, which may be in a container.
+  // Use the process's own root, since it may be in a container.
   const record = await readRecord(`/proc/${id}/root${supervised.folder}`).catch(() => "unknown");
   return record === undefined ? [Number(id), supervised.service] : undefined;
 }
@@ -113,7 +115,9 @@ async function leftoverOf(
   };
 }
 
-/** Of a container whose folder was moved: what the program writes to, or works in, tells where. */
+/**
+ * Finds the record of a moved container through its program's output files or working directory.
+ */
 async function movedRecord(id: string) {
   for (const link of ["fd/1", "fd/2", "cwd"]) {
     const path = await readlink(`/proc/${id}/${link}`).catch(() => "");

@@ -5,7 +5,7 @@ import type { LogLine } from "../../container-runtime.ts";
 const chunkBytes = 64 * 1024;
 const linePattern = /^(\d+) ([oe]) (.*)$/s;
 
-/** Reads a log file line by line, also while it grows, and after it has been renamed. */
+/** Reads a process's log file line by line, even while it grows or after it is renamed. */
 export class LineReader {
   readonly #path: string;
   #file: FileHandle | undefined;
@@ -18,24 +18,24 @@ export class LineReader {
     this.#path = path;
   }
 
-  /** A file that does not exist (yet) reads as empty. */
+  /** A missing file reads as empty until it is created. */
   static async open(path: string): Promise<LineReader> {
     const reader = new LineReader(path);
     await reader.#openFile();
     return reader;
   }
 
-  /** Tells whether two paths were the same file. */
+  /** Identifies the file across renames. */
   get inode(): number | undefined {
     return this.#inode;
   }
 
-  /** Whether the last read came to the end of what was there. */
+  /** Whether the last read reached the end of the file. */
   get isAtEnd(): boolean {
     return this.#isAtEnd;
   }
 
-  /** The lines of the next piece of the file. */
+  /** Reads the next chunk and returns its complete lines. */
   async readLines(): Promise<readonly LogLine[]> {
     if (this.#file === undefined) await this.#openFile();
     const buffer = Buffer.allocUnsafe(chunkBytes);

@@ -1,3 +1,5 @@
+// Collects a process's stdout and stderr into a timestamped, rotated log.
+
 import { fstatSync, ftruncateSync } from "node:fs";
 import { type FileHandle, open, rename, stat, writeFile } from "node:fs/promises";
 import { join } from "node:path";
@@ -8,17 +10,17 @@ import type { LogLine, LogOptions } from "../../container-runtime.ts";
 import { LineReader } from "./process-log-reader.ts";
 import { readIfPresent } from "./process-supervisor.ts";
 
-/** Two of these are kept: the present one and the one before. */
+/** The size at which the log is rotated. One rotated file is kept. */
 const maxLogBytes = 4 * 1024 * 1024;
-/** A raw file that has been read to its end is emptied when it is longer and nothing is written, */
+/** A fully read raw file is truncated above this size, once the program stops writing. */
 const emptyBytes = 1024 * 1024;
 const emptyIdleMs = 200;
-/** or in any case when it is longer than this. */
+/** Above this size it is truncated even while the program writes. */
 const emptyBusyBytes = 8 * 1024 * 1024;
-/** What piled up beyond this (the daemon was down for long) is dropped, and the log says so. */
+/** A larger backlog, as after a long daemon outage, is dropped with a note in the log. */
 const maxBacklogBytes = 16 * 1024 * 1024;
 const chunkBytes = 64 * 1024;
-/** Between two looks at a program that prints without pause; the delay of a followed log. */
+/** The collection interval under continuous output, and so the latency of a followed log. */
 const pauseMs = 20;
 const resyncMs = 1_000;
 
@@ -29,13 +31,12 @@ const offsetsSchema = z.object({
 });
 
 /**
- * The log of one container: takes what the program has appended to its raw output files,
- * gives each line the time at which it was found, and keeps a bounded, rotated log.
+ * The log of one container. Reads the program's raw output files and stamps each line with the time
+ * of reading.
  *
- * The raw files are emptied in place when they have been read, like logrotate's
- * copytruncate, if possible while nothing is written: a line of the very moment would be lost. After a crash of the daemon
- * the lines of one look may appear twice. Lines from while it was down get the time at which
- * it came back.
+ * Raw files are truncated in place, like logrotate's copytruncate. A concurrent write would be
+ * lost, so truncation waits for a pause where possible. After a daemon crash the last batch may be
+ * duplicated. Lines written while the daemon was down get the time of its restart.
  */
 export class ProcessLog {
   readonly #folder: string;
@@ -57,22 +58,25 @@ export class ProcessLog {
     this.#signal = signal;
   }
 
-  /** Something may have been printed. Any number of calls at a time cause at most one more look. */
+  /** Schedules a collection. Concurrent calls are coalesced. */
   touch(): void {
     this.#isDirty = true;
     if (this.#isCollecting || this.#isFinishing) return;
     this.#isCollecting = true;
     this.#work = this.#collectWhileDirty();
-    this.#work.catch(() => undefined); // Whoever reads the log is told.
+    this.#work.catch(() => undefined); // Readers get the error from `collect`.
   }
 
-  /** Resolves when everything that had been printed before the call is in the log. */
+  /** Resolves when all output written before the call is in the log. */
   async collect(): Promise<void> {
     this.touch();
     await this.#work;
   }
 
-  /** The program has ended: takes the rest, also a line without an end, and lets followers go. */
+  /**
+   * Collects an exited program's remaining output, including a partial line, and ends all
+   * followers.
+   */
   async finish(): Promise<void> {
     if (this.#isFinishing) return;
     try {
@@ -86,7 +90,7 @@ export class ProcessLog {
     }
   }
 
-  /** For a container that is gone: followers end, and resolves when no file is touched any more. */
+  /** Ends the followers of a removed container. Resolves when no more files will be accessed. */
   async abandon(): Promise<void> {
     this.#isFinishing = true;
     this.#isFinished = true;
@@ -106,7 +110,7 @@ export class ProcessLog {
     try {
       yield* await this.#firstLines(reader, tail);
       while (!signal.aborted) {
-        wakeup.reset(); // Before the look: what is written during it must not be missed.
+        wakeup.reset(); // Reset before reading, so that no write is missed.
         const isLastLook = this.#isFinished;
         const newest = this.#generation;
         for (const line of await reader.readLines()) {
@@ -115,8 +119,8 @@ export class ProcessLog {
         }
         if (!reader.isAtEnd) continue;
         if (generation !== newest) {
-          // It was rotated away before the look, so nothing can follow in it. Who reads more
-          // slowly than two rotations come skips what is between.
+          // The file was rotated before this read, so it is complete. A reader that is two
+          // rotations behind skips the file in between.
           await reader.close();
           ({ reader, generation } = await this.#openNewest());
         } else if (!follow || isLastLook) {
@@ -136,14 +140,14 @@ export class ProcessLog {
       const generation = this.#generation;
       const reader = await LineReader.open(join(this.#folder, "log"));
       if (generation === this.#generation) return { reader, generation };
-      await reader.close(); // Rotated in between: which of the two it is cannot be known.
+      await reader.close(); // Rotated while opening, so the file's generation is unknown.
     }
   }
 
-  /** The log before the last rotation, and what of the present one belongs to the tail. */
+  /** Returns the existing lines of the rotated and the current file, limited to `tail`. */
   async #firstLines(reader: LineReader, tail: number | undefined): Promise<readonly LogLine[]> {
     const previous = await LineReader.open(join(this.#folder, "log.1"));
-    // The same file when the rotation came between the two openings.
+    // They are the same file if a rotation happened between the two opens.
     const older = previous.inode === reader.inode ? [] : await previous.readAll();
     await previous.close();
     const lines = older.concat(await reader.readAll());
@@ -160,7 +164,7 @@ export class ProcessLog {
         if (this.#signal.aborted) return;
       }
     } catch (error) {
-      // Removed by somebody: its monitor notices as well, and ends this.
+      // The directory was removed. The monitor detects that too and closes the log.
       if (codeOf(error) !== "ENOENT") throw error;
     } finally {
       this.#isCollecting = false;
@@ -187,7 +191,7 @@ export class ProcessLog {
     { isLast }: { readonly isLast: boolean },
   ): Promise<void> {
     const { size } = await file.stat();
-    if (size < this.#offsets[stream]) this.#offsets[stream] = 0; // It was emptied.
+    if (size < this.#offsets[stream]) this.#offsets[stream] = 0; // It was truncated.
     const backlogBytes = size - this.#offsets[stream];
     if (backlogBytes > maxBacklogBytes) {
       await this.#append(stream, [`[${backlogBytes} bytes of output were dropped]`]);
@@ -198,7 +202,7 @@ export class ProcessLog {
       const { bytesRead } = await file.read(buffer, 0, chunkBytes, this.#offsets[stream]);
       const chunk = buffer.subarray(0, bytesRead);
       const newline = chunk.lastIndexOf(10);
-      // A line without an end waits for it, unless it fills the buffer or nothing comes any more.
+      // Wait for the rest of a partial line, unless it fills the buffer or the program has exited.
       const isCut = newline < 0 && (bytesRead === chunkBytes || isLast);
       const usedBytes = isCut ? bytesRead : newline + 1;
       if (usedBytes === 0 && !(isLast && bytesRead > 0)) break;
@@ -213,7 +217,7 @@ export class ProcessLog {
   async #emptyWhenRead(stream: LogLine["stream"], file: FileHandle): Promise<void> {
     const offset = this.#offsets[stream];
     if (offset < emptyBytes) return;
-    // Synchronous, so that as little as possible can be written between look and deed.
+    // Synchronous, to minimize the window between the check and the truncation.
     const { size, mtimeMs } = fstatSync(file.fd);
     const isIdle = elapsedMs(mtimeMs, this.#clock.now()) > emptyIdleMs;
     if (size !== offset || !(isIdle || size > emptyBusyBytes)) return;

@@ -6,9 +6,9 @@ import { type ProcessRecord, readState } from "./process-record.ts";
 import { type ProcessIdentity, readIdentity, signalGroup } from "./process-supervisor.ts";
 
 /**
- * Keeps an eye on one container: its files tell by events what it prints and that it has
- * ended. `check` covers what causes no event (the supervising shell was killed, or the
- * machine has no more watches to give) and is called every second.
+ * Monitors one container of the process runtime for output and exit, through filesystem events.
+ * `check` also runs every second, in case the supervisor was killed or the host is out of inotify
+ * watches.
  */
 export class ProcessMonitor {
   readonly folder: string;
@@ -50,12 +50,12 @@ export class ProcessMonitor {
     return this.#record;
   }
 
-  /** It goes by another name, or has other labels. */
+  /** Replaces the record after a change of name or labels. */
   describe(record: ProcessRecord): void {
     this.#record = record;
   }
 
-  /** Of its program, once that was seen to run. */
+  /** The program's pid, once it has been seen running. */
   get processId(): number | undefined {
     return this.#program?.processId;
   }
@@ -64,18 +64,17 @@ export class ProcessMonitor {
     return this.#ending.signal.aborted;
   }
 
-  /** Aborts when the program has ended: so do the commands beside it. */
+  /** Aborts when the program exits, which also ends its exec commands. */
   get endSignal(): AbortSignal {
     return this.#ending.signal;
   }
 
   /**
-   * The state as it is now, one look at a time: a call during a look shares the next one,
-   * because the present one may have read too early. The first that finds the end tells
-   * everybody.
+   * Reads the current state and notifies listeners of a change. Reads are serialized: a call during
+   * one shares the next, because the current one may already be stale.
    */
   async check(): Promise<Container["state"]> {
-    // First: the next look begins some moments after the last has ended.
+    // Test this first, because the next read begins a few ticks after the last has finished.
     if (this.#nextLook !== undefined) return await this.#nextLook;
     if (this.#looking === undefined) return await this.#startLook();
     this.#nextLook = this.#looking
@@ -87,7 +86,7 @@ export class ProcessMonitor {
     return await this.#nextLook;
   }
 
-  /** False when the time was over first. */
+  /** Waits for the program to exit. Returns false on timeout. */
   async whenEnded({
     atMostMs,
     signal,
@@ -98,7 +97,7 @@ export class ProcessMonitor {
     return await this.#until(async () => (await this.check()).kind === "exited", atMostMs, signal);
   }
 
-  /** Resolves when the program has been started (and may have ended again). */
+  /** Waits until the program has started. It may already have exited. */
   async whenStarted({
     atMostMs,
     signal,
@@ -114,14 +113,14 @@ export class ProcessMonitor {
     return this.#program !== undefined && (await signalGroup(this.#program, name));
   }
 
-  /** For one that does not run: a supervisor that is about to start the program is ended. */
+  /** Kills a supervisor that is about to start the program. */
   async preventStart(): Promise<void> {
     const supervisor = await readIdentity(this.folder, "supervisor");
     if (supervisor !== undefined) await signalGroup(supervisor, "SIGKILL");
     await this.signal("SIGKILL");
   }
 
-  /** Its folder is gone: what still runs could never be found again, so it is killed. */
+  /** Kills the program after its directory was deleted, since it could never be found again. */
   async vanish(): Promise<void> {
     await this.retire();
     if (!this.isEnded) await this.signal("SIGKILL");
@@ -130,8 +129,8 @@ export class ProcessMonitor {
   }
 
   /**
-   * Resolves when nothing is written into its folder any more: a look writes down an end that
-   * nobody recorded, and would take half a folder, being deleted, for such an end.
+   * Stops monitoring, and resolves when nothing more will be written to the directory. A state read
+   * would mistake a half-deleted directory for an unrecorded exit, and write that exit to it.
    */
   async retire(): Promise<void> {
     this.#isRetired = true;
@@ -177,7 +176,7 @@ export class ProcessMonitor {
     this.#waiting.add(wakeup);
     try {
       for (;;) {
-        wakeup.reset(); // Before the look: a change during it must not be missed.
+        wakeup.reset(); // Reset before checking, so that no change is missed.
         if (await test()) return true;
         const leftMs = deadlineMs - this.#clock.monotonic();
         if (leftMs <= 0) return false;
@@ -197,13 +196,13 @@ export class ProcessMonitor {
       });
       this.#watcher.on("error", () => this.close());
     } catch (error) {
-      // The kernel's watches are used up: the check of every second goes on without.
-      this.#warn(error, "container folder is not watched");
+      // The host is out of inotify watches. Polling continues without them.
+      this.#warn(error, "cannot watch the container directory");
     }
   }
 
   #changed(): void {
-    this.check().catch((error: unknown) => this.#warn(error, "container cannot be looked at"));
+    this.check().catch((error: unknown) => this.#warn(error, "cannot check container"));
   }
 
   #warn(error: unknown, message: string): void {

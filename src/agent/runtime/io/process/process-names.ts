@@ -1,3 +1,5 @@
+// Points a host process at the cluster's resolver, through a private mount namespace.
+
 import { chmod, mkdir, realpath, writeFile } from "node:fs/promises";
 import { basename, dirname, join, resolve } from "node:path";
 import { timeoutSignal } from "../../../../lib/io/system.ts";
@@ -15,16 +17,16 @@ const trialMs = 5_000;
 const nsswitchPath = "/etc/nsswitch.conf";
 const nscdFolder = "/var/run/nscd";
 
-/** `MOUNT SOURCE TARGET … -- COMMAND …` */
+/** Usage: `MOUNT SOURCE TARGET … -- COMMAND …` */
 const mountScript = `
 while [ "$1" != -- ]; do "$0" -n --bind "$1" "$2" || exit 126; shift 2; done
 shift; exec "$@"
 `;
 
 /**
- * How a program gets a mount namespace in which the cluster's resolver is the only one; the files
- * for it go into `folder`. Only a trial tells whether this machine allows that.
- * @throws where it does not, with the words of the tool that refused.
+ * Writes the resolver files into `folder`, and returns the commands that create and enter the mount
+ * namespace. A test run verifies that the host allows this.
+ * @throws with the failing tool's output if it does not.
  */
 export async function prepareNames(names: Names, folder: string): Promise<ProcessRecord["names"]> {
   const isRoot = process.geteuid?.() === 0;
@@ -32,7 +34,7 @@ export async function prepareNames(names: Names, folder: string): Promise<Proces
   const create = [
     await tool("unshare"),
     ...(isRoot ? [] : ["--map-current-user", "--keep-caps"]),
-    // What the machine mounts later is seen, and nothing from here gets out.
+    // Later host mounts propagate in, and nothing propagates out.
     ...["--mount", "--propagation=slave"],
     ...["/bin/sh", "-c", mountScript, await tool("mount"), ...mounts.flat(), "--"],
     ...(isRoot ? [] : [await tool("setpriv"), "--ambient-caps=-all", "--inh-caps=-all"]),
@@ -49,14 +51,14 @@ export async function prepareNames(names: Names, folder: string): Promise<Proces
   return { create, enter, env };
 }
 
-/** The command line by which `argv` has the names that a running container's program has. */
+/** Wraps `argv` so that it runs in a running container's mount namespace. */
 export async function withNamesOf(
   { record, folder }: { readonly record: ProcessRecord; readonly folder: string },
   argv: readonly string[],
   workingDirectory = "",
 ): Promise<readonly string[]> {
   if (record.names === undefined) return argv;
-  // The program may have outlived its supervisor, or hide from its own user.
+  // The supervisor may have exited, and the program may be inaccessible even to its own user.
   for (const file of ["supervisor", "program"] as const) {
     const member = await readIdentity(folder, file);
     if (member === undefined || !(await isAlive(member))) continue;
@@ -71,7 +73,7 @@ async function writeSettings(
   { resolver, askerDomain }: Names,
   folder: string,
 ): Promise<readonly Mount[]> {
-  // For everybody, whatever the daemon's umask: a program may become another user.
+  // World-readable regardless of umask, since a program may switch users.
   await mkdir(folder, { recursive: true });
   await chmod(folder, 0o755);
   const replace = async (target: string, text: string): Promise<Mount> => {
@@ -83,9 +85,9 @@ async function writeSettings(
   const real = await realpath("/etc/resolv.conf");
   const text = `nameserver ${resolver}\nsearch ${askerDomain}\noptions ${askerDots}\n`;
   const file = await replace(real, text);
-  // Network managers put a new file in the place of theirs, which ends a mount on it.
+  // Network managers replace the file, which would drop a mount on it, so mount the directory.
   const mounts: Mount[] = [dirname(real).startsWith("/run/") ? [folder, dirname(real)] : file];
-  // systemd-resolved and mDNS would answer before the name server is asked, and so would nscd.
+  // Bypass systemd-resolved, mDNS and nscd, which would answer before the name server.
   const sources = (await readIfPresent(nsswitchPath)) ?? "";
   const direct = sources.replace(/^hosts:.*(resolve|mdns).*$/m, "hosts: files dns myhostname");
   if (direct !== sources) mounts.push(await replace(nsswitchPath, direct));
@@ -93,7 +95,7 @@ async function writeSettings(
   return mounts;
 }
 
-/** By its whole path: a program's own PATH may be any. */
+/** Returns an absolute path, because the program's PATH can be anything. */
 async function tool(name: string): Promise<string> {
   const path = await findOnPath(name, `${process.env["PATH"] ?? ""}:${defaultPath}`);
   if (path === undefined) throw new Error(`The command ${name} is missing: install util-linux.`);

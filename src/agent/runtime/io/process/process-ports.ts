@@ -1,3 +1,5 @@
+// Allocates host ports to the programs of the process runtime.
+
 import { randomInt } from "node:crypto";
 import { createSocket } from "node:dgram";
 import { createServer } from "node:net";
@@ -11,7 +13,7 @@ import {
 import type { Container } from "../../container-runtime.ts";
 import { RuntimeError } from "../../errors.ts";
 
-/** Below the range from which systems give outgoing connections their ports. */
+/** Below the ephemeral port range. */
 const firstPort = 20_000;
 const portCount = 10_000;
 const maxAttempts = 200;
@@ -22,8 +24,8 @@ export type AssignedPorts = {
 };
 
 /**
- * Gives out ports of this machine. A port is only reserved here, not held: its program
- * binds it later, and when another was faster it fails and is started with a new one.
+ * Reserves ports without holding them open. If another process binds one first, the program fails
+ * and is restarted with a new port.
  */
 export class PortBook {
   /** The address of endpoints. */
@@ -36,7 +38,7 @@ export class PortBook {
     this.#hostAddress = options.hostAddress;
   }
 
-  /** Where a program has to listen to be reached at all of its ports. */
+  /** Returns the address on which a program must listen for all its ports to be reachable. */
   listenAddressOf({ hostPorts }: AssignedPorts): string {
     return hostPorts.length > 0 ? this.#hostAddress : this.#address;
   }
@@ -54,7 +56,7 @@ export class PortBook {
       }
       const endpoints: { target: number; address: string; port: number }[] = [];
       for (const target of template.exposedPorts) {
-        // A program listens once: a port that is bound on the machine is its endpoint as well.
+        // A program has one listener per port, so a host port is also its endpoint.
         const bound = hostPorts.find((each) => each.target === target && each.protocol === "tcp");
         const port = bound?.hostPort ?? (await this.#claimAny(containerId, this.#address, "tcp"));
         const isElsewhere = bound !== undefined && this.#hostAddress !== "0.0.0.0";
@@ -67,7 +69,7 @@ export class PortBook {
     }
   }
 
-  /** For a container that is found running. */
+  /** Reserves the ports of an adopted container. */
   adopt(containerId: string, { endpoints, hostPorts }: AssignedPorts): void {
     for (const { port } of endpoints) this.#taken.set(port, containerId);
     for (const { hostPort } of hostPorts) this.#taken.set(hostPort, containerId);
@@ -80,7 +82,7 @@ export class PortBook {
   async #claimHostPort(containerId: string, port: PortSpec): Promise<number> {
     const { published, among, address, protocol } = port;
     if (address !== undefined) {
-      const message = `A plain process cannot be held to the address of ${portText(port)}: publish it in mode \`ingress\`.`;
+      const message = `The process runtime cannot bind ${portText(port)} to a specific address: publish it in mode \`ingress\`.`;
       throw new RuntimeError("invalid_request", message);
     }
     const first = among?.first ?? published;
@@ -93,7 +95,7 @@ export class PortBook {
       "port_in_use",
       ...withRemedy(
         `The port ${askedText(port)} of this machine is taken`,
-        "free it, or publish another",
+        "free it, or publish another port",
         "port_in_use",
         { ports: port.published === undefined ? [] : [port.published] },
       ),
@@ -107,7 +109,7 @@ export class PortBook {
     }
     throw new RuntimeError(
       "port_in_use",
-      `No free port was found from ${firstPort} to ${firstPort + portCount - 1} of this machine.`,
+      `No free port was found between ${firstPort} and ${firstPort + portCount - 1} on this node.`,
       { details: { isNodeSpecific: true } },
     );
   }
@@ -120,7 +122,7 @@ export class PortBook {
   ): Promise<boolean> {
     const owner = this.#taken.get(port);
     if (owner !== undefined) return owner === containerId;
-    this.#taken.set(port, containerId); // Before the wait, so that nobody else tries the same.
+    this.#taken.set(port, containerId); // Reserve before awaiting, so that concurrent claims skip it.
     const isFree =
       protocol === "tcp" ? await canListen(port, address) : await canBind(port, address);
     if (!isFree) this.#taken.delete(port);

@@ -11,7 +11,10 @@ import { prepareNames } from "./process-names.ts";
 import type { AssignedPorts, PortBook } from "./process-ports.ts";
 import { type ProcessRecord, writeRecord } from "./process-record.ts";
 
-/** Finds out all that a start needs, and writes it into the container's new folder. */
+/**
+ * Resolves a process's ports, environment and command, and writes them as a record to its
+ * directory.
+ */
 export async function prepareContainer(
   request: ContainerRequest,
   of: {
@@ -22,7 +25,7 @@ export async function prepareContainer(
     readonly clusterId: string;
     readonly ports: PortBook;
     readonly logger: Logger;
-    /** Of the container whose network it shares. */
+    /** The ports of the container whose network it shares. */
     readonly sharedPorts: AssignedPorts | undefined;
   },
 ): Promise<ProcessRecord> {
@@ -76,7 +79,7 @@ async function namesOf(
   } catch (error) {
     logger.warn(
       { container: name, reason: messageOf(error) },
-      "started without the cluster's names, which need root or user namespaces",
+      "started without service discovery, which needs root or user namespaces",
     );
     return undefined;
   }
@@ -92,7 +95,7 @@ async function workingDirectoryOf(
   if (await isFolder(path)) return path;
   throw new RuntimeError(
     "invalid_request",
-    `The working directory ${path} of the container ${name} does not exist on this machine.`,
+    `The working directory ${path} of the container ${name} does not exist on this node.`,
     { details: { isNodeSpecific: true } },
   );
 }

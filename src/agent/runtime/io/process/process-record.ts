@@ -1,3 +1,5 @@
+// The on-disk record and state files of a process runtime container.
+
 import { readdir, rm, stat, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { z } from "zod";
@@ -16,17 +18,17 @@ const recordSchema = z.object({
   name: z.string(),
   taskId: z.string(),
   labels: z.record(z.string(), z.string()),
-  /** Process ids start anew with the machine. */
+  /** Process ids are only valid within one boot. */
   bootId: z.string(),
   argv: z.array(z.string()),
   environment: z.record(z.string(), z.string()),
   workingDirectory: z.string(),
   stopSignal: z.string().optional(),
-  /** The commands that make, and enter, the mount namespace in which it has the cluster's names. */
+  /** Service discovery: the commands that create and enter its mount namespace. */
   names: z
     .object({ create: z.array(z.string()), enter: z.array(z.string()), env: z.string() })
     .optional(),
-  /** It shares the ports of another. */
+  /** Whether it shares another container's ports, as a sidecar does. */
   isGuest: z.literal(true).optional(),
   endpoints: z.array(z.object({ target: z.number(), address: z.string(), port: z.number() })),
   hostPorts: z.array(
@@ -34,7 +36,7 @@ const recordSchema = z.object({
   ),
 });
 
-/** What a container of the process runtime was made of; written once, before it starts. */
+/** The resolved configuration of a container, written before it starts. */
 export type ProcessRecord = z.infer<typeof recordSchema>;
 
 export function containerOf(
@@ -59,14 +61,14 @@ export async function writeRecord(folder: string, record: ProcessRecord): Promis
   await writeFileAtomic(join(folder, recordFile), JSON.stringify(record));
 }
 
-/** Absent when the folder is not (yet, or no longer) that of a container. */
+/** Returns undefined if the directory has no valid record. */
 export async function readRecord(folder: string): Promise<ProcessRecord | undefined> {
   const text = await readIfPresent(join(folder, recordFile));
   if (text === undefined) return undefined;
   try {
     return recordSchema.safeParse(JSON.parse(text)).data;
   } catch {
-    return undefined; // Not JSON: not written by this runtime.
+    return undefined; // Invalid JSON was not written by this runtime.
   }
 }
 
@@ -75,7 +77,7 @@ export async function listContainerIds(containersFolder: string): Promise<readon
   return names.filter((name) => containerIdPattern.test(name)).toSorted();
 }
 
-/** Read anew from the files and /proc each time: nothing that is remembered can be wrong. */
+/** Derives the state from the container's files and /proc, without any cache. */
 export async function readState(
   folder: string,
   record: ProcessRecord,
@@ -92,31 +94,31 @@ export async function readState(
     return { kind: "running", startedAtMs };
   }
   if (isSameBoot && (await isAlive(supervisor))) {
-    // Between the program's end and the written exit code, or before the program's start.
+    // The program has not started yet, or its exit code is about to be written.
     const startedAtMs = (await modifiedAtMs(join(folder, "supervisor"))) ?? 0;
     return program === undefined ? { kind: "created" } : { kind: "running", startedAtMs };
   }
-  const late = await readExit(folder); // Written while we looked elsewhere.
+  const late = await readExit(folder); // It may have been written since the first read.
   if (late !== undefined) return late;
   try {
     await writeFile(join(folder, "exit"), `${lostExitCode} lost\n`);
   } catch (error) {
-    if (codeOf(error) === "ENOENT") return { kind: "created" }; // Removed meanwhile.
-    // A full disk, most likely. It has ended all the same, and somebody waits for that.
+    if (codeOf(error) === "ENOENT") return { kind: "created" }; // Removed in the meantime.
+    // Probably a full disk. Report the exit anyway, since callers wait for it.
     return lostExit((await modifiedAtMs(join(folder, "supervisor"))) ?? 0);
   }
   return (await readExit(folder)) ?? { kind: "created" };
 }
 
-/** Forgets that it ran; what it has written and printed stays. */
+/** Deletes the state files of the last run. The program's files and logs are kept. */
 export async function clearRun(folder: string): Promise<void> {
-  // The end last: as long as it is there nothing else is looked at.
+  // Delete `exit` last: while it exists, the other files are ignored.
   for (const file of ["program", "supervisor", "exit"]) {
     await rm(join(folder, file), { force: true });
   }
 }
 
-/** Of one that could not be started again: it has ended, as before. */
+/** Marks a container as exited again after a failed restart. */
 export async function noteNotStarted(folder: string): Promise<void> {
   await writeFile(join(folder, "exit"), `${lostExitCode}\n`, { flag: "wx" }).catch(
     (error: unknown) => {
@@ -131,7 +133,7 @@ function lostExit(finishedAtMs: number): Container["state"] {
     exitCode: lostExitCode,
     finishedAtMs,
     isOomKilled: false,
-    error: "The exit code is not known: the machine or the supervising shell ended first.",
+    error: "The exit code is unknown, because the host rebooted or the supervisor shell died.",
     isInterrupted: true,
   };
 }

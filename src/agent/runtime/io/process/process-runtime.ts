@@ -1,3 +1,6 @@
+// The `ContainerRuntime` that runs tasks as plain Linux processes, for hosts without a container
+// engine.
+
 import { randomBytes } from "node:crypto";
 import { readFile, rm } from "node:fs/promises";
 import { availableParallelism, release, totalmem } from "node:os";
@@ -56,31 +59,31 @@ const killWaitMs = 10_000;
 export type ProcessRuntimeOptions = {
   readonly nodeId: NodeId;
   readonly clusterId: string;
-  /** Containers live in `<dataDir>/containers/`. Only one runtime may use it at a time. */
+  /** State is kept in `<dataDir>/containers/`. Only one runtime may use it at a time. */
   readonly dataDir: string;
-  /** Where programs are told to listen, and where endpoints are; default: 127.0.0.1. */
+  /** The address on which programs must listen. Default: 127.0.0.1. */
   readonly address?: string;
-  /** The machine's address on which ports of mode `host` are bound; default: all. */
+  /** The address on which host-mode ports are bound. Default: all addresses. */
   readonly hostAddress?: string;
   readonly logger: Logger;
   readonly clock: Clock;
 };
 
 /**
- * Runs programs of this machine as if they were containers, where no engine answers (Linux).
+ * Opens the process runtime.
  *
- * `image` is the absolute path of a folder (whose executable `run` or `start` is the
- * program) or of a program, or a command on PATH; `command` is what follows it, `entrypoint`
- * replaces it. A program runs in a folder of its own, or in `workingDirectory` (relative to
- * the image's folder). For each exposed port it finds a free one in `SKEIN_PORT_<target>`
- * and must listen there, on `SKEIN_ADDRESS`; the first is in `PORT` as well.
+ * `image` is a command on PATH, or the absolute path of an executable or of a directory that
+ * contains `run` or `start`. `command` supplies the arguments, and `entrypoint` replaces the
+ * executable. A program runs in a private directory, or in `workingDirectory`, which is relative to
+ * the image's directory. For each exposed port it must listen on `SKEIN_ADDRESS` at
+ * `SKEIN_PORT_<target>`. The first is also in `PORT`.
  *
- * What it is not: there is no isolation of files, network, users, processes or memory.
- * Limits, reservations, capabilities, hostname, init and a read-only root are not enforced;
- * mounts and other users are refused. A program that leaves its session escapes a stop.
+ * Files, network, users, processes and memory are not isolated. Limits, reservations, capabilities,
+ * hostname, init and a read-only root are not enforced. Mounts and other users are rejected. A
+ * program that leaves its session cannot be stopped.
  *
- * Programs outlive the daemon and are found again by the next one with the same ids. A
- * service manager must therefore end the daemon alone (systemd: `KillMode=process`).
+ * Programs outlive the daemon, and the next daemon with the same ids adopts them. A service manager
+ * must therefore kill only the daemon (systemd: `KillMode=process`).
  */
 export async function openProcessRuntime(
   options: ProcessRuntimeOptions,
@@ -99,7 +102,7 @@ export async function openProcessRuntime(
   createDirectorySync(containersFolder);
   const bootId = (await readFile("/proc/sys/kernel/random/boot_id", "utf8")).trim();
   for (const id of await listContainerIds(containersFolder)) {
-    // Half made or half removed when the daemon ended.
+    // Clean up containers that the previous daemon left half-created or half-removed.
     const folder = join(containersFolder, id);
     if ((await readRecord(folder)) === undefined) await rm(folder, { recursive: true });
   }
@@ -124,7 +127,7 @@ class ProcessRuntime implements ContainerRuntime {
       readonly setsidPath: string;
       readonly containersFolder: string;
       readonly bootId: string;
-      /** Of life, for other daemons. */
+      /** Shows other daemons that this node is running. */
       readonly sign: Disposable;
     },
   ) {
@@ -194,7 +197,7 @@ class ProcessRuntime implements ContainerRuntime {
       const record = await this.#prepare(request, id);
       await mayStart?.();
       signal.throwIfAborted();
-      await this.#start(this.#containers.adopt(record), signal); // Adopted first, to miss no event.
+      await this.#start(this.#containers.adopt(record), signal); // Adopt it first, so that no event is missed.
       return id;
     } catch (error) {
       await this.#discard(id);
@@ -247,7 +250,7 @@ class ProcessRuntime implements ContainerRuntime {
     if (await monitor.whenStarted({ atMostMs: startTimeoutMs, signal })) return;
     throw new RuntimeError(
       "engine_failed",
-      `The container ${record.name} was not started within ${formatSeconds(startTimeoutMs)}.`,
+      `The container ${record.name} did not start within ${formatSeconds(startTimeoutMs)}.`,
     );
   }
 
@@ -293,7 +296,7 @@ class ProcessRuntime implements ContainerRuntime {
     if ((await monitor.check()).kind === "running") {
       return await execBeside(await withNamesOf(monitor, argv), monitor.record, { signal });
     }
-    throw new RuntimeError("invalid_request", `The container ${containerId} does not run.`);
+    throw new RuntimeError("invalid_request", `The container ${containerId} is not running.`);
   }
 
   async openExec(
@@ -309,7 +312,7 @@ class ProcessRuntime implements ContainerRuntime {
         endSignal: monitor.endSignal,
       });
     }
-    throw new RuntimeError("invalid_request", `The container ${containerId} does not run.`);
+    throw new RuntimeError("invalid_request", `The container ${containerId} is not running.`);
   }
 
   attach(): Promise<never> {
@@ -340,22 +343,24 @@ class ProcessRuntime implements ContainerRuntime {
     if (owner === undefined) return;
     throw new RuntimeError(
       "invalid_request",
-      `The name ${name} is taken by the container ${owner.record.id}.`,
+      `The name ${name} is already in use by container ${owner.record.id}.`,
     );
   }
 
-  /** All programs share the machine's network; of another one it has to know the ports. */
+  /**
+   * All programs use the host's network, so sharing a network only means sharing port assignments.
+   */
   async #sharedPorts({ name, networkOf }: ContainerRequest): Promise<AssignedPorts | undefined> {
     if (networkOf === undefined) return undefined;
     const owner = this.#containers.find(networkOf);
     if (owner !== undefined && (await owner.check()).kind === "running") return owner.record;
     throw new RuntimeError(
       "invalid_request",
-      `The container ${name} cannot share the network of ${networkOf}, which does not run.`,
+      `The container ${name} cannot share the network of ${networkOf}, which is not running.`,
     );
   }
 
-  /** After a failed run; what failed is the better thing to report. */
+  /** Cleans up after a failed start. Ignores errors, so that the original one is reported. */
   async #discard(containerId: string): Promise<void> {
     const signal = this.#containers.closingSignal;
     await this.remove(containerId, { signal }).catch(() => undefined);
@@ -367,14 +372,14 @@ class ProcessRuntime implements ContainerRuntime {
     if (await monitor.whenEnded({ atMostMs: killWaitMs, signal })) return;
     throw new RuntimeError(
       "engine_failed",
-      `The container ${monitor.record.id} still runs ${formatSeconds(killWaitMs)} after it was killed.`,
+      `The container ${monitor.record.id} is still running ${formatSeconds(killWaitMs)} after SIGKILL.`,
     );
   }
 
   #require(containerId: string): ProcessMonitor {
     const monitor = this.#containers.find(containerId);
     if (monitor !== undefined) return monitor;
-    throw new RuntimeError("not_found", `There is no container ${containerId} on this node.`);
+    throw new RuntimeError("not_found", `Container ${containerId} not found on this node.`);
   }
 }
 

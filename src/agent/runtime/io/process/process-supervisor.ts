@@ -4,17 +4,15 @@ import { join } from "node:path";
 import { codeOf } from "../../../../lib/index.ts";
 
 /**
- * One small shell per container (about 1 MB; a Node would be 45) starts the program,
- * outlives the daemon, and writes the exit code into a file, where the next daemon finds it.
+ * The supervisor: one shell per container (about 1 MB, against 45 MB for Node). It starts the
+ * program, outlives the daemon and writes the exit code to a file.
  *
- * - The program is in the foreground, because shells make background jobs ignore SIGINT
- *   and SIGQUIT, and it leads a session of its own, so that a signal to its group misses the
- *   shell that must record how it ended.
- * - It writes its own line of /proc before it becomes the program: process id and start
- *   time, which together are never given twice.
- * - Its output goes to files and not through a pipe: a pipe needs a reader, and there is
- *   none while the daemon is down. A shell cannot put times on lines, so the daemon does.
- * - What the program leaves behind in its group is killed, as a container's processes are.
+ * - The program runs in the foreground, because background jobs ignore SIGINT and SIGQUIT.
+ * - It leads its own session, so that a signal to its group spares the supervisor.
+ * - Its /proc stat line is saved before exec. Pid and start time identify it uniquely.
+ * - Output goes to files, since a pipe would have no reader while the daemon is down. The daemon
+ * adds the timestamps.
+ * - When the program exits, the rest of its group is killed, as in a container.
  */
 const supervisorScript = `
 folder=$1; shift
@@ -27,7 +25,9 @@ read -r leader rest <"$folder/program" && kill -9 "-$leader"
 printf '%s\\n' "$code" >"$folder/exit"
 `;
 
-/** What a command line says, where it is that of a supervisor, also of an earlier version. */
+/**
+ * Parses the command line of a supervisor of any version. Returns undefined for other processes.
+ */
 export function supervisedBy(
   argv: readonly string[],
 ): { readonly folder: string; readonly service: string } | undefined {
@@ -38,23 +38,23 @@ export function supervisedBy(
   return { folder, service: /\n# (.+)\n$/.exec(script)?.[1] ?? "" };
 }
 
-/** A process that cannot be mistaken for a later one with the same number. */
+/** Identifies a process even if its pid is later reused. */
 export type ProcessIdentity = { readonly processId: number; readonly startTicks: number };
 
-/** Starts the supervisor of a container; resolves when it is under way, not when the program is. */
+/** Spawns a container's supervisor. Does not wait for the program to start. */
 export async function spawnSupervisor(of: {
   readonly setsidPath: string;
   readonly folder: string;
-  /** Told to whoever finds it without its folder. */
+  /** Embedded in the command line, to identify an orphan whose directory is gone. */
   readonly service: string;
-  /** A command that becomes the one that follows it, in other surroundings. */
+  /** A command prefix that execs the supervisor, such as in a new namespace. */
   readonly wrapper: readonly string[];
   readonly argv: readonly string[];
   readonly environment: Readonly<Record<string, string>>;
   readonly workingDirectory: string;
 }): Promise<void> {
   const { promise, resolve, reject } = Promise.withResolvers<void>();
-  const comment = `# ${of.service.replace(/[^\w./-]/g, "")}\n`; // No more than a comment.
+  const comment = `# ${of.service.replace(/[^\w./-]/g, "")}\n`; // Sanitized, so that it stays a shell comment.
   const argv = ["-c", supervisorScript + comment, of.setsidPath, of.folder, ...of.argv];
   const [command = "", ...rest] = [...of.wrapper, "/bin/sh", ...argv];
   const child = spawn(command, rest, {
@@ -70,7 +70,7 @@ export async function spawnSupervisor(of: {
   await promise;
 }
 
-/** Absent while the file is not written, or when its process has never come that far. */
+/** Returns undefined if the process has not written the file. */
 export async function readIdentity(
   folder: string,
   file: "supervisor" | "program",
@@ -78,13 +78,13 @@ export async function readIdentity(
   return parseStat(await readIfPresent(join(folder, file)))?.identity;
 }
 
-/** Whether exactly this process still exists and has not ended (a zombie has). */
+/** Whether this exact process exists and is not a zombie. */
 export async function isAlive({ processId, startTicks }: ProcessIdentity): Promise<boolean> {
   const stat = parseStat(await readIfPresent(`/proc/${processId}/stat`));
   return stat?.identity.startTicks === startTicks && stat.state !== "Z" && stat.state !== "X";
 }
 
-/** Signals the program and its group. False when it has ended already. */
+/** Signals the program's process group. Returns false if it has already exited. */
 export async function signalGroup(leader: ProcessIdentity, signal: string): Promise<boolean> {
   if (!(await isAlive(leader))) return false;
   try {
@@ -106,7 +106,7 @@ export async function readIfPresent(path: string): Promise<string | undefined> {
   }
 }
 
-/** Field 3, 4 and 22 of proc(5)'s stat; the name before them may contain anything. */
+/** Parses fields 3, 4 and 22 of /proc/PID/stat. The name before them can contain anything. */
 export function parseStat(line: string | undefined):
   | {
       readonly identity: ProcessIdentity;

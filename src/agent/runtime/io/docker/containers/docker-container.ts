@@ -1,3 +1,5 @@
+// Converts Docker's inspect and list responses to `Container`.
+
 import type { ContainerInfo } from "dockerode";
 import { z } from "zod";
 import { taskId } from "../../../../../lib/index.ts";
@@ -6,7 +8,7 @@ import type { Container } from "../../../container-runtime.ts";
 
 const checkSchema = z.object({ ExitCode: z.number().int(), Output: z.string() });
 
-/** The few fields of an inspection that count; Podman leaves some of them out. */
+/** The fields that Skein reads. Podman omits some of them. */
 const inspectionSchema = z.object({
   Id: z.string(),
   Name: z.string().default(""),
@@ -46,11 +48,14 @@ type Inspection = z.infer<typeof inspectionSchema>;
 
 export type InspectedContainer = {
   readonly container: Container;
-  /** As the engine knows it. */
+  /** The container's name in the engine. */
   readonly name: string;
-  /** Somebody removes it, or has tried to. */
+  /** Whether its removal is in progress or has failed. */
   readonly isDoomed: boolean;
-  /** Its first process as the engine numbers it, where this kernel has its sockets. */
+  /**
+   * The pid of its init process in the engine's namespace. Undefined if it is stopped or has its
+   * own kernel.
+   */
   readonly enginePid: number | undefined;
   readonly stopSignal: string | undefined;
   readonly tty: boolean;
@@ -59,11 +64,11 @@ export type InspectedContainer = {
 
 export type ContainerMount = {
   readonly target: string;
-  /** Of a volume that nobody named. */
+  /** The volume's name, if it is anonymous. */
   readonly anonymousVolume?: string;
 };
 
-/** An inspection as {@link Container}; absent when it is none that Skein made. */
+/** Parses an inspect response. Returns undefined for a container that Skein did not create. */
 export function containerOfInspection(inspected: unknown): InspectedContainer | undefined {
   const inspection = inspectionSchema.parse(inspected);
   const name = inspection.Name.replace(/^\//, "");
@@ -96,7 +101,7 @@ export function containerOfInspection(inspected: unknown): InspectedContainer | 
   return { container, name, isDoomed, enginePid, stopSignal, tty, mounts };
 }
 
-/** Engines name a volume by 64 digits when nobody else does. */
+/** Engines name anonymous volumes with 64 hex digits. */
 function mountOf({
   Type,
   Name,
@@ -107,8 +112,8 @@ function mountOf({
 }
 
 /**
- * A listed container that has not started yet, of which the list tells all: an engine answers
- * an inspection only once the start that is under way is over. Absent for any other.
+ * Converts the list entry of a container that has not started, and returns undefined for others.
+ * Inspecting it would block until its start completes.
  */
 export function createdContainerOf({ Id, State, Labels }: ContainerInfo): Container | undefined {
   const task = Labels[containerLabels.taskId];
@@ -118,11 +123,11 @@ export function createdContainerOf({ Id, State, Labels }: ContainerInfo): Contai
 }
 
 function stateOf(state: Inspection["State"]): Container["state"] {
-  // The exit code 0 that the engine tells of it is that of no process.
+  // It never ran, so the reported exit code 0 is meaningless.
   if (state.Status === "removing" && timeOf(state.StartedAt) === 0) return { kind: "created" };
   switch (state.Status) {
     case "created":
-    case "configured": // Podman's word.
+    case "configured": // Podman's term.
     case "initialized":
       return { kind: "created" };
     case "paused":
@@ -143,7 +148,10 @@ function stateOf(state: Inspection["State"]): Container["state"] {
   }
 }
 
-/** An engine begins to watch a container's memory once it runs, and hears of its end a little late. */
+/**
+ * The engine starts watching for OOM events only once a container runs, so it can miss a kill this
+ * early.
+ */
 const unwatchedMs = 250;
 
 function isKilledUnwatched({
@@ -166,7 +174,7 @@ function imageHealthOf({ Health }: Inspection["State"]): Container["imageHealth"
     case "healthy":
     case "unhealthy":
       return { status: Health.Status, ...result };
-    default: // `none`, or nothing at all.
+    default: // `none`, or absent.
       return undefined;
   }
 }
@@ -177,10 +185,10 @@ function failedCheck(exitCode: number, printed: string) {
   return { message: message.trim(), details: { exitCode }, output };
 }
 
-/** Milliseconds of the engine's timestamps, whose nanoseconds no clock here counts. */
+/** Parses an engine timestamp, truncated to milliseconds. */
 function timeOf(timestamp: string): number {
   const timeMs = Date.parse(timestamp);
-  // The engine writes the year 1 for what has not happened.
+  // The engine uses the year 1 for an unset time.
   return Number.isNaN(timeMs) || timeMs < 0 ? 0 : timeMs;
 }
 

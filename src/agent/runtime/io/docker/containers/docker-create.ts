@@ -1,3 +1,5 @@
+// Translates a `ContainerRequest` into the body of Docker's create request.
+
 import type { ContainerCreateOptions } from "dockerode";
 import type { NodeId } from "../../../../../lib/index.ts";
 import type { TaskTemplate } from "../../../../../model/spec/index.ts";
@@ -15,16 +17,16 @@ import { deviceRequestsOf } from "./docker-equipment.ts";
 export type DockerPlacement = {
   readonly nodeId: NodeId;
   readonly clusterId: string;
-  /** The engine's network that containers attach to. */
+  /** The engine network that containers attach to. */
   readonly network: string;
-  /** The machine's address on which ports of mode `host` are bound. */
+  /** The address on which host-mode ports are bound. */
   readonly hostAddress: string;
-  /** Where this daemon's data lies; absent where that cannot be told. */
+  /** The location of this daemon's data directory, if known. */
   readonly home?: string | undefined;
   readonly dns?: ContainerRuntime["dns"];
 };
 
-/** What the engine is asked for; everything is explicit in the template already. */
+/** Builds the create request. The template already has all defaults applied. */
 export function createOptionsOf(
   request: ContainerRequest,
   placement: DockerPlacement,
@@ -33,7 +35,7 @@ export function createOptionsOf(
     logLimits = {},
   }: {
     readonly keptVolumes?: readonly KeptVolume[];
-    /** For logs that would grow without an end. */
+    /** Rotation settings for logs that would otherwise be unbounded. */
     readonly logLimits?: LogLimits;
   } = {},
 ): ContainerCreateOptions {
@@ -51,18 +53,18 @@ export function createOptionsOf(
     ...(hostname !== undefined && { Hostname: hostname }),
     ...(stopSignal !== undefined && { StopSignal: stopSignal }),
     ...configOf(template.engine),
-    // What is said in the service replaces the check of the image, which the engine would make.
+    // The service's health check replaces the image's, which the engine would otherwise run.
     ...((template.healthCheck !== undefined || template.isHealthCheckDisabled) && {
       Healthcheck: { Test: ["NONE"] },
     }),
     ...(template.imageHealthTiming !== undefined && {
       Healthcheck: imageCheckOf(template.imageHealthTiming),
     }),
-    // The input of one client: it ends with that client.
+    // Close stdin when the attached client disconnects.
     ...(template.startsAttached && template.engine?.openStdin && { StdinOnce: true }),
     Env: Object.entries(environment).map(([name, value]) => `${name}=${value}`),
     StopTimeout: Math.ceil(template.stopGracePeriodMs / 1000),
-    // The engine refuses ports where the network is another container's.
+    // The engine rejects ports on a container that shares another's network.
     ...(networkOf === undefined && { ExposedPorts: portsOf(template) }),
     Labels: {
       ...mergeContainerLabels(template.labels, labels),
@@ -86,12 +88,12 @@ export function createOptionsOf(
           ({ containerId, readOnly }) => `${containerId}:${readOnly ? "ro" : "rw"}`,
         ),
       }),
-      // Only when wanted: false would override an engine that gives every container an init.
+      // Omit rather than send false, which would override an engine that enables init by default.
       ...(template.init && { Init: true }),
       ReadonlyRootfs: template.readOnlyRoot,
       CapAdd: [...template.capAdd],
       CapDrop: [...template.capDrop],
-      // Skein restarts by itself: only it knows whether this node should still run the task.
+      // The agent handles restarts, because only it knows whether the task should still run here.
       RestartPolicy: { Name: "no" },
       ...amountsOf(template),
       ...deviceRequestsOf(template),
@@ -111,7 +113,7 @@ function amountsOf({ limits, reservations }: TaskTemplate) {
   };
 }
 
-/** `service:NAME` is the container whose network it has. */
+/** `service:NAME` refers to the container whose network this one shares. */
 function sharedWithPod({ template: { engine }, networkOf }: ContainerRequest) {
   return {
     ...(engine?.pid?.startsWith("service:") && { PidMode: `container:${networkOf}` }),
@@ -119,7 +121,7 @@ function sharedWithPod({ template: { engine }, networkOf }: ContainerRequest) {
   };
 }
 
-/** Ports of mode `host` as well: the engine ignores a binding of a port that is not exposed. */
+/** Includes host-mode ports, because the engine ignores the binding of an unexposed port. */
 function portsOf({ exposedPorts, hostPorts }: TaskTemplate): Record<string, object> {
   const names = [
     ...exposedPorts.map((port) => `${port}/tcp`),
@@ -134,7 +136,7 @@ function portBindingsOf({ hostPorts }: TaskTemplate, hostAddress: string) {
     const { target, protocol, address = hostAddress } = port;
     const key = `${target}/${protocol}`;
     bindings[key] ??= [];
-    // An empty port, or a range, lets the engine choose a free one.
+    // An empty port or a range lets the engine choose a free port.
     bindings[key].push({ HostIp: address, HostPort: askedText(port) ?? "" });
   }
   return bindings;
@@ -142,7 +144,10 @@ function portBindingsOf({ hostPorts }: TaskTemplate, hostAddress: string) {
 
 const nanosecondsPerMs = 1_000_000;
 
-/** Without a test the engine keeps that of the image, and the times that are zero. */
+/**
+ * Overrides the timing of the image's health check. The engine inherits the test and any zero
+ * value.
+ */
 function imageCheckOf(timing: NonNullable<TaskTemplate["imageHealthTiming"]>): object {
   const { intervalMs = 0, timeoutMs = 0, startPeriodMs = 0, retries = 0 } = timing;
   return {

@@ -1,9 +1,10 @@
+// Maps a template's pass-through engine options to Docker's `Config` and `HostConfig` fields.
+
 import type { ContainerCreateOptions } from "dockerode";
 import type { EngineOptions } from "../../../../../model/spec/index.ts";
 
 type HostConfig = NonNullable<ContainerCreateOptions["HostConfig"]>;
 
-/** Settings of the container itself. */
 export function configOf(engine: EngineOptions | undefined): Partial<ContainerCreateOptions> {
   return defined({
     Domainname: engine?.domainName,
@@ -12,7 +13,7 @@ export function configOf(engine: EngineOptions | undefined): Partial<ContainerCr
   });
 }
 
-/** Settings of how this machine runs it. What is not set is left out, for the engine to choose. */
+/** Omits unset options, so that the engine's defaults apply. */
 export function hostConfigOf(engine: EngineOptions | undefined): Partial<HostConfig> {
   if (engine === undefined) return {};
   return defined({
@@ -40,7 +41,7 @@ export function hostConfigOf(engine: EngineOptions | undefined): Partial<HostCon
     Runtime: engine.ociRuntime,
     PidsLimit: engine.pidsLimit,
     LogConfig: engine.logging && {
-      // Without a driver the engine takes its own and gives it the options.
+      // An empty driver applies the options to the engine's default driver.
       Type: engine.logging.driver ?? "",
       Config: engine.logging.options,
     },
@@ -101,7 +102,6 @@ function listOf<Value, Item>(
   return record && Object.entries(record).map(([name, value]) => itemOf(name, value));
 }
 
-/** Without the keys that are not set. */
 function defined<Values extends object>(
   values: Values,
 ): { [Key in keyof Values]?: NonNullable<Values[Key]> } {

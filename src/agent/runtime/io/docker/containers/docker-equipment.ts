@@ -1,3 +1,5 @@
+// Discovers an engine's GPUs, CDI devices and generic resources, and builds device requests.
+
 import { existsSync } from "node:fs";
 import { delimiter, join } from "node:path";
 import { z } from "zod";
@@ -22,12 +24,14 @@ const infoSchema = z.object({
     .nullish(),
 });
 
-/** An engine has a driver once it finds this program, and does not say so. */
+/** The engine enables a driver when it finds this program, but does not report it. */
 const driverPrograms = { nvidia: "nvidia-container-runtime-hook", amd: "amd-container-runtime" };
-/** From this version on an engine that lists no devices has none. */
+/** The first engine version in which an empty device list means that there are none. */
 const firstToList = "28.2";
 
-/** From what an engine says of itself; undefined where it has nothing of the kind. */
+/**
+ * Parses the engine's info response. Returns undefined if it has no device drivers or resources.
+ */
 export function equipmentOf(answer: unknown, hasProgram = isOnPath): Equipment | undefined {
   const info = infoSchema.safeParse(answer).data;
   if (info === undefined) return undefined;
@@ -67,7 +71,7 @@ function isOnPath(program: string): boolean {
     .some((folder) => existsSync(join(folder, program)));
 }
 
-/** As the engine is asked for them. */
+/** Converts a template's device requests to the engine's format. */
 export function deviceRequestsOf({ deviceRequests }: TaskTemplate) {
   if (deviceRequests === undefined) return {};
   return {

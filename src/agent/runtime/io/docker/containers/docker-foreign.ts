@@ -1,3 +1,6 @@
+// Lists and disables Docker containers that Skein did not create, for the takeover of Compose
+// projects.
+
 import type { Abortable } from "../../../../../lib/index.ts";
 import { longestTimerMs } from "../../../../../lib/io/system.ts";
 import { containerLabels } from "../../../container-labels.ts";
@@ -16,7 +19,7 @@ export class DockerForeignContainers implements ForeignContainers {
 
   async list(options: Abortable): Promise<readonly ForeignContainer[]> {
     const all = await this.#engine.call(
-      "The containers cannot be listed",
+      "Cannot list containers",
       (abortSignal) => this.#engine.docker.listContainers({ all: true, abortSignal }),
       options,
     );
@@ -40,7 +43,7 @@ export class DockerForeignContainers implements ForeignContainers {
   async startsAtBoot(id: string, options: Abortable): Promise<boolean> {
     const inspected = await this.#engine
       .call(
-        `The container ${id} cannot be inspected`,
+        `Cannot inspect container ${id}`,
         (abortSignal) => this.#engine.docker.getContainer(id).inspect({ abortSignal }),
         options,
       )
@@ -53,13 +56,13 @@ export class DockerForeignContainers implements ForeignContainers {
     const container = this.#engine.docker.getContainer(id);
     if (await this.startsAtBoot(id, { signal })) {
       await this.#engine.call(
-        "Its restart policy cannot be changed",
+        "Cannot change the container's restart policy",
         () => container.update({ RestartPolicy: { Name: "no" } }),
         { signal },
       );
     }
     await this.#engine
-      .call("It cannot be stopped", (abortSignal) => container.stop({ abortSignal }), {
+      .call("Cannot stop the container", (abortSignal) => container.stop({ abortSignal }), {
         signal,
         timeoutMs: longestTimerMs,
       })

@@ -1,27 +1,31 @@
+// Caches container inspections, and invalidates them on engine events.
+
 import type { ContainerInfo } from "dockerode";
 import type { Container } from "../../../container-runtime.ts";
 
-/** Containers of which it is known when they were named last; forgetting all costs one look each. */
+/**
+ * Maximum number of containers whose last event is tracked. Clearing the cache costs one inspection
+ * each.
+ */
 const maxNamed = 10_000;
 
 type Entry = { readonly fingerprint: string; readonly container: Container };
 
 /**
- * What inspections said, so that a list costs one request and not one more for every
- * container that has not changed. An entry holds only while the engine's events are heard,
- * none has named the container since, and the list still shows the same.
+ * Lets a listing cost one request instead of one per container. An entry is valid while the event
+ * stream is connected, no event has concerned the container, and its list entry is unchanged.
  */
 export class InspectionCache {
   readonly #entries = new Map<string, Entry>();
-  /** What `heard` was when an event named the container last. */
+  /** The sequence number of each container's last event. */
   readonly #namedAt = new Map<string, number>();
   #isHearing = false;
-  /** Counts what has been heard. */
+  /** Incremented on every event and connection change. */
   #heard = 0;
-  /** What `heard` was when everything was forgotten last. */
+  /** The sequence number at which the cache was last cleared. */
   #forgottenAt = 0;
 
-  /** Whether events are heard: then what none has named is as it was. */
+  /** Whether the event stream is connected. If so, containers without events are unchanged. */
   get isHearing(): boolean {
     return this.#isHearing;
   }
@@ -36,8 +40,8 @@ export class InspectionCache {
   }
 
   /**
-   * Not when the container was named since the inspection began. Events of others do not matter:
-   * while many containers start there is always one.
+   * Caches an inspection, unless the container has had an event since it began. Events of other
+   * containers are ignored, since they are constant while many containers start.
    */
   remember(
     summary: ContainerInfo,
@@ -49,7 +53,10 @@ export class InspectionCache {
     this.#entries.set(summary.Id, { fingerprint: fingerprintOf(summary), container });
   }
 
-  /** Whether these show all that was heard since: each that was named has been inspected after. */
+  /**
+   * Whether every container with an event after `sinceSequence` has been inspected since that
+   * event.
+   */
   areUpToDate(
     containers: readonly Container[],
     { heardBefore }: { readonly heardBefore: number },
@@ -62,7 +69,7 @@ export class InspectionCache {
       .every(([id, at]) => at <= heardBefore || shown.has(this.#entries.get(id)?.container));
   }
 
-  /** Forgets what no longer exists. */
+  /** Evicts the entries of removed containers. */
   keepOnly(containerIds: ReadonlySet<string>): void {
     for (const id of this.#entries.keys()) if (!containerIds.has(id)) this.#entries.delete(id);
   }
@@ -74,7 +81,7 @@ export class InspectionCache {
     this.#namedAt.set(containerId, this.#heard);
   }
 
-  /** Events are heard from now on, or no longer: either way some have been missed. */
+  /** Records a connection change and clears the cache, because events are missed in either case. */
   setHearing(isHearing: boolean): void {
     this.#isHearing = isHearing;
     this.#heard += 1;
@@ -90,7 +97,7 @@ export class InspectionCache {
 
 function fingerprintOf({ Names, State, Status, Ports, NetworkSettings }: ContainerInfo): string {
   const addresses = Object.values(NetworkSettings?.Networks ?? {}).map((each) => each.IPAddress);
-  // Of `Up 5 minutes (healthy)` only what does not change by itself.
+  // From `Up 5 minutes (healthy)`, take only the part that does not change with time.
   const health = /\(.*\)/.exec(Status ?? "")?.[0];
   return JSON.stringify([Names, State, health, addresses, Ports]);
 }

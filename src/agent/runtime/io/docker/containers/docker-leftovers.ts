@@ -1,3 +1,5 @@
+// Finds and stops containers orphaned by an earlier identity of this host.
+
 import type { ContainerInfo } from "dockerode";
 import {
   type Abortable,
@@ -11,16 +13,17 @@ import type { ContainerRequest } from "../../../container-runtime.ts";
 import { hasLeft } from "../../data-home.ts";
 import { type DockerEngine, engineStatusOf } from "../docker-engine.ts";
 
-/** A machine that was found without any is not searched again for so long. */
+/** How long a search that found no containers of other nodes stays valid. */
 const noneForMs = 10_000;
-/** They stop as their own templates say; whoever waits has a limit of his own. */
+/**
+ * Effectively unlimited: each container has its own grace period, and the caller its own timeout.
+ */
 const stopLimitMs = 24 * 3_600_000;
 
 /**
- * Containers of former identities of this machine. Its data was lost, or moved away, and it was set
- * up anew: nobody else would ever stop them, and they write to the volumes, and hold the ports, that
- * the new one's tasks need. Those of other daemons on this engine are let alone, also of such that
- * do not run at the moment.
+ * Containers are orphaned when a host loses its data directory and joins as a new node. Nothing
+ * else would stop them, yet they write to volumes and hold ports that new tasks need. Containers of
+ * other daemons on the same engine are left alone, even if those daemons are stopped.
  */
 export class DockerLeftovers {
   readonly #engine: DockerEngine;
@@ -41,19 +44,19 @@ export class DockerLeftovers {
     this.#logger = of.logger;
   }
 
-  /** Says in the log what there is; never rejects. */
+  /** Logs any orphaned containers. Never rejects. */
   async report(wanted: Abortable): Promise<void> {
     try {
       const found = await this.find(wanted);
       if (found.length === 0) return;
       const containers = found.map(nameOf);
-      this.#logger.warn({ containers }, "containers of a former identity of this machine run");
+      this.#logger.warn({ containers }, "containers of a former identity of this node are running");
     } catch (error) {
-      if (!wanted.signal.aborted) this.#logger.debug({ reason: messageOf(error) }, "not searched");
+      if (!wanted.signal.aborted) this.#logger.debug({ reason: messageOf(error) }, "search for orphaned containers failed");
     }
   }
 
-  /** Stops those that have what a task needs. They are not removed, nor is any of their data. */
+  /** Stops the orphans that conflict with a request. They and their data are not removed. */
   async makeRoom(request: ContainerRequest, { signal }: Abortable): Promise<void> {
     const { monotonic } = this.#clock;
     if (this.#noneAtMs !== undefined && monotonic() - this.#noneAtMs < noneForMs) return;
@@ -62,7 +65,7 @@ export class DockerLeftovers {
       found.filter((each) => isInTheWay(each, request)).map((each) => taskOf(each)),
     );
     const stopping = found.filter((each) => tasks.has(taskOf(each)));
-    // Those of a pod have the network of its main one, which ends last.
+    // Stop a pod's main container last, because the others share its network.
     const guests = stopping.filter(isGuest);
     const others = stopping.filter((each) => !isGuest(each));
     for (const group of [guests, others]) {
@@ -70,11 +73,11 @@ export class DockerLeftovers {
     }
   }
 
-  /** Those that run. */
+  /** Lists the running orphans. */
   async find({ signal }: Abortable): Promise<readonly ContainerInfo[]> {
     const filters = { label: [containerLabels.nodeId], status: ["running", "paused"] };
     const all = await this.#engine.call(
-      "The containers of others cannot be listed",
+      "Cannot list the containers of other nodes",
       (abortSignal) => this.#engine.docker.listContainers({ filters, abortSignal }),
       { signal },
     );
@@ -106,10 +109,10 @@ export class DockerLeftovers {
     { name }: ContainerRequest,
     { signal }: Abortable,
   ): Promise<void> {
-    const what = `The container ${nameOf(container)}, which a former identity of this machine left running, cannot be stopped`;
+    const what = `Cannot stop container ${nameOf(container)}, which a former identity of this node left running`;
     this.#logger.warn(
       { container: nameOf(container), for: name },
-      "stopping a container of a former identity of this machine",
+      "stopping a container of a former identity of this node",
     );
     try {
       await this.#engine.call(
@@ -119,19 +122,21 @@ export class DockerLeftovers {
       );
     } catch (error) {
       const status = engineStatusOf(error);
-      if (status !== 304 && status !== 404) throw error; // Else it has ended by itself.
+      if (status !== 304 && status !== 404) throw error; // 304 and 404 mean that it has already stopped.
     }
   }
 }
 
-/** What is to be told of them to people. */
+/** Returns a container's name for messages. */
 export function nameOf({ Names, Id }: ContainerInfo): string {
   return Names[0]?.replace(/^\//, "") ?? Id.slice(0, 12);
 }
 
 type Labels = ContainerInfo["Labels"];
 
-/** A node may have moved between two of its containers: then each tells of another place. */
+/**
+ * Includes the data location, since a node's data directory may have moved between two containers.
+ */
 function ownerOf(labels: Labels): string {
   return JSON.stringify([labels[containerLabels.nodeId], labels[containerLabels.home]]);
 }
@@ -144,7 +149,10 @@ function isGuest({ HostConfig }: ContainerInfo): boolean {
   return HostConfig.NetworkMode.startsWith("container:");
 }
 
-/** Whether it writes where the new one will, holds its port, or does the same work. */
+/**
+ * Whether an orphan belongs to the same service as the request, or shares a mount or host port with
+ * it.
+ */
 function isInTheWay(
   { Labels, Mounts, Ports }: ContainerInfo,
   { template, labels }: ContainerRequest,

@@ -1,3 +1,5 @@
+// Inspects, stops and removes the Docker containers that this node owns.
+
 import type { Abortable, NodeId } from "../../../../../lib/index.ts";
 import { timeoutSignal } from "../../../../../lib/io/system.ts";
 import { formatSeconds } from "../../../../../lib/units.ts";
@@ -8,12 +10,12 @@ import { type DockerEngine, engineReasonOf, engineStatusOf } from "../docker-eng
 import { containerOfInspection, type InspectedContainer } from "./docker-container.ts";
 
 const killWaitMs = 30_000;
-/** Ids remembered as ours; forgetting all of them only costs one look each. */
+/** Maximum size of the ownership cache. Clearing it costs one inspection per container. */
 const maxKnownIds = 10_000;
-/** It becomes part of the path of a request, which it must not be able to leave. */
+/** Validated because it becomes part of a request path. */
 const idOrName = /^[a-zA-Z0-9][a-zA-Z0-9_.-]{0,255}$/;
 
-/** Looks at, ends and removes this node's containers, and refuses to touch any other. */
+/** Checks ownership by label, so that containers of other nodes are never touched. */
 export class OwnDockerContainers {
   readonly #engine: DockerEngine;
   readonly #owner: { readonly nodeId: NodeId; readonly clusterId: string };
@@ -30,13 +32,16 @@ export class OwnDockerContainers {
   async requireOwn(containerId: string, { signal }: Abortable): Promise<void> {
     if (this.#knownIds.has(containerId)) return;
     if ((await this.inspect(containerId, { signal })) === undefined) {
-      throw new RuntimeError("not_found", `There is no container ${containerId} on this node.`);
+      throw new RuntimeError("not_found", `Container ${containerId} not found on this node.`);
     }
     if (this.#knownIds.size >= maxKnownIds) this.#knownIds.clear();
     this.#knownIds.add(containerId);
   }
 
-  /** Sends the signal, waits, kills. Succeeds for what is gone or stands still. */
+  /**
+   * Sends the stop signal, waits for the grace period, then kills. Succeeds for a missing or
+   * stopped container.
+   */
   async stop(
     containerId: string,
     options: {
@@ -48,7 +53,7 @@ export class OwnDockerContainers {
     const { signal, graceMs } = options;
     const inspected = await this.inspect(containerId, { signal });
     if (inspected?.container.state.kind !== "running") return;
-    // Not the engine's own stop: it counts whole seconds and older ones know no signal there.
+    // The engine's stop endpoint takes only whole seconds, and in older versions no signal.
     const stopSignal = options.stopSignal ?? (inspected.stopSignal || "SIGTERM");
     if (!(await this.#kill(containerId, stopSignal, { signal }))) return;
     if (await this.#waitUntil("not-running", containerId, { signal, atMostMs: graceMs })) return;
@@ -56,11 +61,11 @@ export class OwnDockerContainers {
     if (await this.#waitUntil("not-running", containerId, { signal, atMostMs: killWaitMs })) return;
     throw new RuntimeError(
       "engine_failed",
-      `The container ${containerId} still runs ${formatSeconds(killWaitMs)} after it was killed.`,
+      `The container ${containerId} is still running ${formatSeconds(killWaitMs)} after SIGKILL.`,
     );
   }
 
-  /** Absent when it does not exist, or is not one of ours: then it must not be touched. */
+  /** Returns undefined if the container does not exist or this node does not own it. */
   async inspect(
     containerIdOrName: string,
     { signal }: Abortable,
@@ -69,7 +74,7 @@ export class OwnDockerContainers {
     try {
       const inspected = containerOfInspection(
         await this.#engine.call(
-          `The container ${containerIdOrName} cannot be looked up`,
+          `Cannot inspect container ${containerIdOrName}`,
           (abortSignal) =>
             this.#engine.docker.getContainer(containerIdOrName).inspect({ abortSignal }),
           { signal },
@@ -86,11 +91,11 @@ export class OwnDockerContainers {
     }
   }
 
-  /** False when there was nothing left to kill. */
+  /** Returns false if the container is not running. */
   async #kill(containerId: string, killSignal: string, { signal }: Abortable): Promise<boolean> {
     try {
       await this.#engine.call(
-        `The container ${containerId} cannot be sent ${killSignal}`,
+        `Cannot send ${killSignal} to container ${containerId}`,
         (abortSignal) =>
           this.#engine.docker.getContainer(containerId).kill({ signal: killSignal, abortSignal }),
         { signal },
@@ -98,12 +103,12 @@ export class OwnDockerContainers {
       return true;
     } catch (error) {
       const status = engineStatusOf(error);
-      if (status === 404 || status === 409) return false; // Gone, or not running any more.
+      if (status === 404 || status === 409) return false; // Removed, or no longer running.
       throw error;
     }
   }
 
-  /** False when the time was over first. */
+  /** Returns false on timeout. */
   async #waitUntil(
     condition: "not-running" | "removed",
     containerId: string,
@@ -112,7 +117,7 @@ export class OwnDockerContainers {
     const over = timeoutSignal(atMostMs);
     try {
       await this.#engine.call(
-        `The end of the container ${containerId} cannot be awaited`,
+        `Cannot wait for container ${containerId} to exit`,
         (abortSignal) =>
           this.#engine.docker.getContainer(containerId).wait({ condition, abortSignal }),
         { signal: AbortSignal.any([signal, over]), timeoutMs: atMostMs + killWaitMs },
@@ -126,14 +131,14 @@ export class OwnDockerContainers {
     }
   }
 
-  /** As the contract of the runtime says; whether it is ours is not looked at. */
+  /** Implements `ContainerRuntime.remove`, without checking ownership. */
   async remove(
     containerId: string,
     { isEnded = false, volumeOwner, signal }: RemoveOptions,
   ): Promise<void> {
     try {
       await this.#engine.call(
-        `The container ${containerId} cannot be removed`,
+        `Cannot remove container ${containerId}`,
         (abortSignal) => {
           const options = { force: !isEnded, v: volumeOwner === undefined, abortSignal };
           return this.#engine.docker.getContainer(containerId).remove(options);
@@ -143,7 +148,7 @@ export class OwnDockerContainers {
     } catch (error) {
       const status = engineStatusOf(error);
       if (status === 404) return;
-      // Somebody else removes it already: then only its end is left to wait for.
+      // If another removal is in progress, wait for it to finish.
       const isUnderWay = status === 409 && /in progress/i.test(engineReasonOf(error));
       if (isEnded && status === 409 && !isUnderWay) throw stillRunning(containerId);
       if (!isUnderWay) throw error;

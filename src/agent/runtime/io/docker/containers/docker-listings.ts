@@ -1,3 +1,5 @@
+// Lists this node's Docker containers, with caching.
+
 import type { ContainerInfo } from "dockerode";
 import type { Abortable, Clock } from "../../../../../lib/index.ts";
 import type { Container } from "../../../container-runtime.ts";
@@ -8,13 +10,12 @@ import { createdContainerOf } from "./docker-container.ts";
 import type { InspectionCache } from "./docker-inspections.ts";
 import type { OwnDockerContainers } from "./docker-lifecycle.ts";
 
-/** Inspections under way at a time while listing. */
 const maxParallelInspections = 8;
-/** A list holds so long while no event says otherwise; the agent looks anew less often. */
+/** Maximum age of a cached listing. Shorter than the agent's resync interval. */
 const maxListAgeMs = 20_000;
 
 type Listing = {
-  /** How much of what was heard and done it shows. */
+  /** The event sequence number and mutation count that the listing reflects. */
   readonly heard: number;
   readonly deeds: number;
   readonly askedAtMs: number;
@@ -23,7 +24,7 @@ type Listing = {
 
 type ListingParts = {
   readonly engine: DockerEngine;
-  /** That all of this node's containers have. */
+  /** The label filter that selects this node's containers. */
   readonly labels: readonly string[];
   readonly containers: OwnDockerContainers;
   readonly inspections: InspectionCache;
@@ -31,11 +32,14 @@ type ListingParts = {
   readonly clock: Clock;
 };
 
-/** Lists this node's containers, and asks the engine only where something may have changed. */
+/** Queries the engine only if something may have changed. */
 export class DockerListings {
   readonly #parts: ListingParts;
   #lastListing: Listing | undefined;
-  /** Counts what the runtime has begun and ended to do to containers: events tell of it later. */
+  /**
+   * Incremented when the runtime begins or finishes changing a container, since the events arrive
+   * later.
+   */
   #deeds = 0;
 
   constructor(parts: ListingParts) {
@@ -50,7 +54,8 @@ export class DockerListings {
     const isLatest = isHearing && last?.heard === now.heard && last.deeds === now.deeds;
     if (isLatest && now.askedAtMs - last.askedAtMs < maxListAgeMs) return last.containers;
     const listed = await this.#listAnew({ signal });
-    // The event of a start comes a moment after its answer, so during the list that follows.
+    // A start event arrives just after the start response, and so during the listing that follows
+    // it.
     if (inspections.areUpToDate(listed, { heardBefore: heard })) now.heard = inspections.heard;
     const containers = await life.judge(listed, { signal });
     this.#lastListing = { ...now, containers };
@@ -60,7 +65,7 @@ export class DockerListings {
   async #listAnew({ signal }: Abortable): Promise<readonly Container[]> {
     const { engine, labels, inspections } = this.#parts;
     const found = await engine.call(
-      "The containers cannot be listed",
+      "Cannot list containers",
       (abortSignal) =>
         engine.docker.listContainers({
           all: true,
@@ -88,13 +93,13 @@ export class DockerListings {
     if (known !== undefined) return known;
     const heardBefore = inspections.heard;
     const inspected = await containers.inspect(summary.Id, { signal });
-    if (inspected === undefined) return undefined; // Removed in between.
+    if (inspected === undefined) return undefined; // Removed since the listing.
     const container = await withProcess(inspected);
     inspections.remember(summary, container, { heardBefore });
     return container;
   }
 
-  /** Around whatever changes containers: a list from before it began, or ended, holds no longer. */
+  /** Hold this while changing containers. It invalidates the cached listing at both ends. */
   deed(): Disposable {
     this.#deeds += 1;
     return {

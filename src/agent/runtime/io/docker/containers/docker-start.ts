@@ -1,3 +1,5 @@
+// Creates, starts and restarts Docker containers.
+
 import type { Container as DockerContainer } from "dockerode";
 import { type Abortable, type Logger, messageOf } from "../../../../../lib/index.ts";
 import type { AttachDesk } from "../../../attach-desk.ts";
@@ -21,10 +23,10 @@ import { createOptionsOf, type DockerPlacement } from "./docker-create.ts";
 import type { DockerLeftovers } from "./docker-leftovers.ts";
 import type { OwnDockerContainers } from "./docker-lifecycle.ts";
 
-/** Of these another attempt with a new container would know no better. */
+/** Error codes for which recreating the container would not help. */
 const hopeless = new Set(["port_in_use", "engine_unreachable", "image_not_found"]);
 
-/** Starts containers: new ones, and again those that have ended. */
+/** Restarts an exited container if possible, and otherwise creates a new one. */
 export class DockerStarts {
   readonly leftVolumes: LeftVolumes;
   readonly #engine: DockerEngine;
@@ -34,7 +36,10 @@ export class DockerStarts {
   readonly #desk: AttachDesk;
   readonly #placement: DockerPlacement;
   readonly #logger: Logger;
-  /** By the driver that a manifest names, once a container with it has shown what is needed. */
+  /**
+   * The required log limits per requested driver, learned from the first container with that
+   * driver.
+   */
   readonly #logLimits = new Map<string | undefined, LogLimits>();
 
   constructor(of: {
@@ -57,7 +62,7 @@ export class DockerStarts {
     this.#logger = of.logger;
   }
 
-  /** As {@link ContainerRuntime.run}. */
+  /** Implements {@link ContainerRuntime.run}. */
   async run(request: ContainerRequest, options: RunOptions): Promise<string> {
     const { signal } = options;
     await refuseTooNewMounts(this.#engine, request.template.mounts, { signal });
@@ -66,7 +71,7 @@ export class DockerStarts {
     return again ?? (await this.#startNew(request, options));
   }
 
-  /** Undefined where there is nothing to be started again, or it does not start any more. */
+  /** Returns undefined if there is no container to reuse, or it can no longer start. */
   async #startAgain(
     request: ContainerRequest,
     { mayStart, signal }: RunOptions,
@@ -74,10 +79,11 @@ export class DockerStarts {
     if (request.again === undefined || request.template.startsAttached !== undefined) return;
     await mayStart?.();
     const ended = await this.#containers.inspect(request.again, { signal });
-    // A new name is written among the files that the engine deletes, and the removal fails of it.
+    // A rename writes to the directory that the engine is deleting, which would make the removal
+    // fail.
     if (ended === undefined || ended.isDoomed) return;
     const { id, state } = ended.container;
-    const what = `The container ${request.name} cannot be started again`;
+    const what = `The container ${request.name} cannot be restarted`;
     const container = this.#engine.docker.getContainer(id);
     const rename = async (name: string, from: string) => {
       if (name === from) return;
@@ -85,21 +91,22 @@ export class DockerStarts {
         signal: this.#engine.closedSignal,
       });
     };
-    // First, or a daemon that dies in between leaves one that counts a restart too few.
+    // Rename first. Otherwise a daemon crash in between would leave a running container with a
+    // stale restart count.
     await rename(request.name, ended.name);
     if (state.kind === "running") return id;
-    // Again: the permission may have lapsed during the calls above.
+    // Check again: the permission may have expired during the requests above.
     await mayStart?.();
     try {
       await this.#engine.call(what, (abortSignal) => container.start({ abortSignal }), { signal });
       return id;
     } catch (error) {
       signal.throwIfAborted();
-      if (engineStatusOf(error) === 304) return id; // It runs already.
+      if (engineStatusOf(error) === 304) return id; // Already running.
       const failure = explainRunFailure(request, error);
       if (failure instanceof RuntimeError && hopeless.has(failure.code)) throw failure;
-      // It holds to networks and containers that may have been made anew since.
-      this.#logger.warn({ containerId: id, reason: messageOf(failure) }, "started anew instead");
+      // It may refer to networks or containers that have since been recreated.
+      this.#logger.warn({ containerId: id, reason: messageOf(failure) }, "restart failed, recreating the container");
       await rename(ended.name, request.name);
       return undefined;
     }
@@ -129,8 +136,8 @@ export class DockerStarts {
   }
 
   /**
-   * The caller's abort does not reach the creation: an engine that goes on creating after
-   * the cleanup has looked would leave a container behind.
+   * Creation is not cancellable: the engine could finish it after the cleanup, and leak the
+   * container.
    */
   async #create(
     what: string,
@@ -140,11 +147,12 @@ export class DockerStarts {
     const { image, engine } = request.template;
     const keptVolumes = await this.#volumesOf(request, signal);
     const driver = engine?.logging?.driver;
-    // As of now: another start may find out while this container is made without any.
+    // Read once: a concurrent start may set the limits while this container is created without
+    // them.
     let logLimits = this.#logLimits.get(driver);
     const create = (abortSignal: AbortSignal) => {
       const how = { keptVolumes, logLimits: logLimits ?? {} };
-      // Apart, because the client would repeat the whole body in the address.
+      // Pass the body separately, or the client would also encode it in the query string.
       const _body = createOptionsOf(request, this.#placement, how);
       const options = { _query: { name: request.name }, _body, abortSignal };
       return this.#engine.docker.createContainer(options);
@@ -153,11 +161,11 @@ export class DockerStarts {
     const createOnce = () => this.#engine.call(what, create, unbounded);
     const created = await createOnce().catch(async (error: unknown) => {
       if (!isImageMissing(error) || !this.#images.forget(image)) throw error;
-      await this.#images.ensure(image, { signal }); // It was removed since it was seen.
+      await this.#images.ensure(image, { signal }); // The image was removed after it was cached as present.
       return await createOnce();
     });
     if (logLimits !== undefined) return created;
-    // Only a container tells what the engine does with logs of which nothing is said.
+    // The engine's default log settings can only be read from a container.
     const { HostConfig } = await this.#engine.call(
       what,
       (abortSignal) => created.inspect({ abortSignal }),
@@ -165,14 +173,15 @@ export class DockerStarts {
     );
     logLimits = neededLimits(HostConfig.LogConfig);
     const isNeeded = Object.keys(logLimits).length > 0;
-    // Of a limit that the manifest gives it cannot be told whether the engine has one too.
+    // A limit from the manifest hides whether the engine has a default, so that result is not
+    // cached.
     if (isNeeded || engine?.logging === undefined) this.#logLimits.set(driver, logLimits);
     if (!isNeeded) return created;
     await this.#containers.remove(created.id, unbounded);
     return await createOnce();
   }
 
-  /** Its volumes that nobody named, where they are to be found again. */
+  /** Resolves the anonymous volumes that the container inherits or passes on to a successor. */
   async #volumesOf(request: ContainerRequest, signal: AbortSignal): Promise<readonly KeptVolume[]> {
     const { template, volumeOwner, volumesFrom = [], recordedVolumes = {} } = request;
     if (volumeOwner === undefined) return [];
@@ -195,13 +204,16 @@ export class DockerStarts {
     if (busy !== undefined) {
       throw new RuntimeError(
         "invalid_request",
-        `Another container uses the volume ${busy}. Stop it first.`,
+        `Volume ${busy} is in use by another container. Stop that container first.`,
       );
     }
     return volumes.filter(({ name }) => !inUse.has(name));
   }
 
-  /** Two programs must not write to one volume that neither knows to be shared. */
+  /**
+   * Finds the volumes that running containers use. Two programs must not unknowingly write to one
+   * volume.
+   */
   async #inUse(
     { labels }: ContainerRequest,
     volumes: readonly KeptVolume[],
@@ -213,11 +225,11 @@ export class DockerStarts {
       status: ["running", "paused", "restarting"],
     };
     const users = await this.#engine.call(
-      "The users of the volumes cannot be listed",
+      "Cannot list the containers that use the volumes",
       (abortSignal) => this.#engine.docker.listContainers({ filters, abortSignal }),
       { signal },
     );
-    // Other services with `volumes_from` share on purpose.
+    // Other services with `volumes_from` share them deliberately.
     const { service, hasVolumeSources } = containerLabels;
     const rivals = users.filter(
       ({ Labels }) => !Labels?.[hasVolumeSources] || Labels[service] === labels[service],
@@ -226,17 +238,17 @@ export class DockerStarts {
   }
 
   /**
-   * By name, because no id is known when the answer to the creation was lost. A container
-   * of another task that has the name (the reason for the failure) stays.
+   * Removes the container of a failed start by name, since a lost create response leaves no id.
+   * Another task's container with that name is kept.
    */
   async #removeFailed({ name, taskId }: ContainerRequest): Promise<void> {
-    const signal = this.#engine.closedSignal; // The caller's has perhaps aborted.
+    const signal = this.#engine.closedSignal; // The caller's signal may have aborted.
     try {
       const left = await this.#containers.inspect(name, { signal });
       if (left?.container.taskId !== taskId) return;
       await this.#containers.remove(left.container.id, { signal });
     } catch {
-      // What failed already is the better thing to report; the agent lists and cleans up.
+      // Report the original error instead. The agent's next pass cleans up.
     }
   }
 }

@@ -1,3 +1,5 @@
+// The `ImageStore` for Docker.
+
 import { Readable } from "node:stream";
 import { z } from "zod";
 import type { Abortable } from "../../../../../lib/index.ts";
@@ -8,9 +10,9 @@ import { factsOf } from "../../inspection.ts";
 import { type DockerEngine, engineStatusOf } from "../docker-engine.ts";
 import { readLines } from "../streams/docker-lines.ts";
 
-/** An engine has the whole archive on its disk before it answers, in either direction. */
+/** For both save and load, the engine writes the whole archive to disk before it responds. */
 const archiveTimeoutMs = 30 * 60_000;
-/** Each costs a question, once. */
+/** Each image costs one inspection, which is cached. */
 const maxRecent = 200;
 
 const loadLineSchema = z.object({ error: z.string().optional(), stream: z.string().optional() });
@@ -20,19 +22,19 @@ export class DockerImageStore implements ImageStore {
   readonly #onGone: (name: string) => void;
   #layers = new Map<string, readonly string[]>();
 
-  /** `onGone` hears of names that the engine is found not to have. */
+  /** `onMissing` is called with each name that the engine turns out not to have. */
   constructor(engine: DockerEngine, onGone: (name: string) => void) {
     this.#engine = engine;
     this.#onGone = onGone;
   }
 
   async find(name: string, wanted: Abortable): Promise<ImageFacts | undefined> {
-    // It becomes part of the path of a request, which it must not be able to leave.
+    // Validated because it becomes part of a request path.
     if (!isImageName(name)) return undefined;
     const inspect = () => this.#engine.docker.getImage(name).inspect();
     try {
       return factsOf(
-        await this.#engine.call(`The image ${name} cannot be looked up`, inspect, wanted),
+        await this.#engine.call(`The image ${name} cannot be inspected`, inspect, wanted),
       );
     } catch (error) {
       if (engineStatusOf(error) !== 404) throw error;
@@ -43,10 +45,10 @@ export class DockerImageStore implements ImageStore {
 
   async recent(wanted: Abortable): Promise<readonly Pick<ImageFacts, "id" | "layers">[]> {
     const list = (abortSignal: AbortSignal) => this.#engine.docker.listImages({ abortSignal });
-    const all = await this.#engine.call("The images cannot be listed", list, wanted);
+    const all = await this.#engine.call("Cannot list images", list, wanted);
     const known = new Map<string, readonly string[]>();
     for (const { Id } of all.sort((a, b) => b.Created - a.Created).slice(0, maxRecent)) {
-      // One that is damaged must not keep others from coming.
+      // A corrupt image must not block the transfer of others.
       const layers =
         this.#layers.get(Id) ?? (await this.find(Id, wanted).catch(() => undefined))?.layers;
       if (layers !== undefined) known.set(Id, layers);
@@ -55,9 +57,12 @@ export class DockerImageStore implements ImageStore {
     return [...known].map(([id, layers]) => ({ id, layers }));
   }
 
-  /** Docker's own store opens only the files of layers that it lacks; containerd's wants all. */
+  /**
+   * The classic store reads only the layers that it lacks. The containerd store requires all of
+   * them.
+   */
   async reusesLayers(wanted: Abortable): Promise<boolean> {
-    const what = "The engine cannot be asked about itself";
+    const what = "Cannot get the engine's info";
     const { DriverStatus } = await this.#engine.call(
       what,
       () => this.#engine.docker.info(),
@@ -70,7 +75,7 @@ export class DockerImageStore implements ImageStore {
     const repo = repositoryOf(name);
     const tag = () =>
       this.#engine.docker.getImage(id).tag({ repo, tag: name.slice(repo.length + 1) });
-    await this.#engine.call(`The image cannot be named ${name}`, tag, wanted);
+    await this.#engine.call(`The image cannot be tagged as ${name}`, tag, wanted);
   }
 
   async remove(
@@ -90,14 +95,14 @@ export class DockerImageStore implements ImageStore {
 
   async save(id: string, { signal }: Abortable): Promise<AsyncIterable<Uint8Array>> {
     const save = () => this.#engine.docker.getImage(id).get();
-    return await this.#engine.stream("The engine does not hand out the image", save, {
+    return await this.#engine.stream("Cannot export the image from the engine", save, {
       signal,
       timeoutMs: archiveTimeoutMs,
     });
   }
 
   async load(archive: AsyncIterable<Uint8Array>, { signal }: Abortable): Promise<void> {
-    const what = "The engine does not take the image";
+    const what = "Cannot load the image into the engine";
     const broken = new AbortController();
     const body = Readable.from(archive, { objectMode: false }).on("error", (error) =>
       broken.abort(error),
@@ -110,7 +115,7 @@ export class DockerImageStore implements ImageStore {
       );
       for await (const line of readLines(answer)) {
         const { error, stream } = loadLineSchema.parse(JSON.parse(line));
-        // Containerd's store tells of a layer that it cannot unpack as if that were progress.
+        // The containerd store reports a failure to unpack a layer as progress output.
         const failure = stream?.startsWith("Error") ? stream.trim() : error;
         if (failure !== undefined) throw new RuntimeError("engine_failed", `${what}: ${failure}`);
       }

@@ -1,3 +1,5 @@
+// Pulls missing images and classifies pull errors.
+
 import { z } from "zod";
 import { type Abortable, type Clock, messageOf } from "../../../../../lib/index.ts";
 import { timeoutSignal } from "../../../../../lib/io/system.ts";
@@ -12,7 +14,7 @@ import { authOf, isRefusal } from "./docker-login.ts";
 import { PullMeter, pullLineSchema } from "./pull-meter.ts";
 
 const pullTimeoutMs = 15 * 60_000;
-/** A pull that says nothing for this long will not end well. */
+/** A pull with no progress for this long is cancelled. */
 const pullStallMs = 90_000;
 
 const imageReference = /^[a-z0-9][a-z0-9._/:@-]{0,511}$/i;
@@ -21,13 +23,13 @@ const imageSchema = z.object({
   Config: z.object({ Volumes: z.record(z.string(), z.unknown()).nullish() }).nullish(),
 });
 
-/** Somebody who removes an image expects that to be noticed, though a start would notice as well. */
+/** Short, so that a removed image is noticed even before a start fails. */
 const seenForMs = 60_000;
 const maxSeen = 1_000;
 
 type SeenImage = { readonly atMs: number; readonly volumes: readonly string[] };
 
-/** This machine's images. Those that were there just now are not asked for: ten replicas need one look. */
+/** Caches which images are present, so that ten replicas cost one inspection. */
 export class DockerImages {
   readonly #engine: DockerEngine;
   readonly #clock: Clock;
@@ -38,7 +40,7 @@ export class DockerImages {
     this.#clock = clock;
   }
 
-  /** Makes an image available, and tells where it declares volumes. */
+  /** Pulls an image if needed, and returns the volume paths that it declares. */
   async ensure(image: string, options: PullOptions): Promise<readonly string[]> {
     const seen = this.#seen.get(image);
     if (seen !== undefined && this.#clock.monotonic() - seen.atMs < seenForMs) return seen.volumes;
@@ -48,19 +50,19 @@ export class DockerImages {
     return volumes;
   }
 
-  /** Whether it was known, so that it has to be fetched again. */
+  /** Evicts an image from the cache, and returns whether it was cached. */
   forget(image: string): boolean {
     return this.#seen.delete(image);
   }
 }
 
-/** Local images first: a registry that is down must not keep present images from starting. */
+/** Prefers the local image, so that a registry outage does not prevent starts. */
 async function ensureDockerImage(
   engine: DockerEngine,
   image: string,
   { login, signal, onProgress }: PullOptions,
 ): Promise<readonly string[]> {
-  // It becomes part of the path of a request, which it must not be able to leave.
+  // Validated because it becomes part of a request path.
   if (!imageReference.test(image) || image.includes("..")) {
     throw notFound(image, "it is not a valid image reference", undefined);
   }
@@ -83,7 +85,7 @@ async function ensureDockerImage(
   } catch (error) {
     signal.throwIfAborted();
     if (stall.signal.aborted || timeout.aborted) {
-      throw notFound(image, "the registry did not deliver it in time", error, "timeout");
+      throw notFound(image, "the registry did not respond in time", error, "timeout");
     }
     if (error instanceof RuntimeError && error.code === "engine_unreachable") throw error;
     throw notFound(image, engineReasonOf(error), error);
@@ -92,14 +94,14 @@ async function ensureDockerImage(
   }
 }
 
-/** Undefined where the image is not on this machine. */
+/** Returns the image's declared volume paths, or undefined if it is not present. */
 async function volumesOfPresent(
   engine: DockerEngine,
   image: string,
   { signal }: Abortable,
 ): Promise<readonly string[] | undefined> {
   try {
-    const what = `The image ${image} cannot be looked up`;
+    const what = `The image ${image} cannot be inspected`;
     const found = await engine.call(what, () => engine.docker.getImage(image).inspect(), {
       signal,
     });
@@ -123,13 +125,13 @@ async function pull(
   const meter = new PullMeter();
   for await (const text of readLines(stream)) {
     const line = pullLineOf(text);
-    // A pull that fails on the way still has status 200: only the last line tells.
+    // A pull that fails midway still has status 200. The error is in the last line.
     if (line.error !== undefined) throw new Error(line.error);
     onProgress?.(meter.read(line));
   }
   signal.throwIfAborted();
   const volumes = await volumesOfPresent(engine, image, { signal });
-  if (volumes === undefined) throw new Error("the engine ended the pull without the image");
+  if (volumes === undefined) throw new Error("the pull finished, but the engine does not have the image");
   return volumes;
 }
 
@@ -137,11 +139,11 @@ function pullLineOf(text: string): z.infer<typeof pullLineSchema> {
   try {
     return pullLineSchema.parse(JSON.parse(text));
   } catch (error) {
-    return { error: `the engine's answer was not understood (${messageOf(error)})` };
+    return { error: `cannot parse the engine's response (${messageOf(error)})` };
   }
 }
 
-/** Classifies the engine's text about a failed pull. */
+/** Classifies the engine's error message for a failed pull. */
 function classifyPull(engineText: string): FailureDetails["imageProblem"] {
   if (isRefusal(engineText)) return "denied";
   if (/timeout|timed out/i.test(engineText)) return "timeout";
@@ -162,7 +164,7 @@ export function notFound(
   };
   const remedy =
     imageProblem === "denied"
-      ? ` If it is private, the cluster needs a login that may pull it: skein registry login ${registryOf(image)}`
+      ? ` If it is private, give the cluster credentials for its registry: skein registry login ${registryOf(image)}`
       : "";
   return new RuntimeError(
     "image_not_found",

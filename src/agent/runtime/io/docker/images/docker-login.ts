@@ -1,3 +1,5 @@
+// Passes registry credentials to the engine, and verifies them.
+
 import {
   type RegistryLogin,
   registryOf,
@@ -8,19 +10,24 @@ import { type DockerEngine, engineReasonOf } from "../docker-engine.ts";
 
 const checkTimeoutMs = 8_000;
 
-/** For a request about an image. The engine uses it for that request, and keeps nothing. */
+/** Builds the credentials for one image request. The engine does not store them. */
 export function authOf(image: string, login: RegistryLogin | undefined) {
   return login && { authconfig: { ...login, serveraddress: serverAddressOf(registryOf(image)) } };
 }
 
-/** Engines pass a registry's refusal on in its own words, and under any status. */
+/**
+ * Matches by text, because engines relay a registry's authentication errors under any HTTP status.
+ */
 export function isRefusal(reason: string): boolean {
   return /denied|unauthori[sz]ed|forbidden|credentials|authentication|incorrect username/i.test(
     reason,
   );
 }
 
-/** The engine asks, as it has the certificates and the proxy by which it would pull. */
+/**
+ * Verifies credentials through the engine, which has the certificates and proxy settings used for
+ * pulls.
+ */
 export async function checkDockerLogin(
   engine: DockerEngine,
   registry: string,
@@ -29,7 +36,7 @@ export async function checkDockerLogin(
   const auth = { ...login, serveraddress: serverAddressOf(registry) };
   try {
     await engine.call(
-      `${registry} cannot be asked`,
+      `Cannot query the registry ${registry}`,
       (abortSignal) => engine.docker.checkAuth({ ...auth, abortSignal }),
       { signal, timeoutMs: checkTimeoutMs },
     );

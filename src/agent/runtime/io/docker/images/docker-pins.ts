@@ -1,3 +1,5 @@
+// Resolves image tags to registry digests.
+
 import { z } from "zod";
 import type { Abortable } from "../../../../../lib/index.ts";
 import {
@@ -11,7 +13,7 @@ import type { DockerEngine } from "../docker-engine.ts";
 import { engineStatusOf } from "../docker-engine.ts";
 import { authOf } from "./docker-login.ts";
 
-/** A registry that does not answer must not hold up who only wants to deploy. */
+/** Short, so that an unresponsive registry does not block a deployment. */
 const registryTimeoutMs = 5_000;
 
 const localSchema = z.object({ Id: z.string(), RepoDigests: z.array(z.string()).nullish() });
@@ -21,7 +23,7 @@ const remoteSchema = z.object({
 
 type PinOptions = PullOptions & { readonly isFresh?: boolean };
 
-/** The image by a digest that a registry has served. A copy that is present decides. */
+/** Pins an image to a digest that a registry has served. A local copy takes precedence. */
 export async function pinDockerImage(
   engine: DockerEngine,
   image: string,
@@ -33,10 +35,10 @@ export async function pinDockerImage(
   try {
     const inspect = () => engine.docker.getImage(image).inspect();
     const { Id, RepoDigests } = localSchema.parse(
-      await engine.call(`The image ${image} cannot be looked up`, inspect, options),
+      await engine.call(`The image ${image} cannot be inspected`, inspect, options),
     );
     const pinned = digestAmong(image, RepoDigests ?? []);
-    // In containerd's store every image has its id for a digest, also one that was built here.
+    // The containerd store lists every image's id as a digest, even for local builds, so verify it.
     return pinned?.endsWith(`@${Id}`) ? await askRegistry(engine, pinned, options) : pinned;
   } catch (error) {
     options.signal.throwIfAborted();
@@ -68,13 +70,13 @@ async function askRegistry(
 const imageSchema = z.object({ Id: z.string() });
 const containerSchema = z.object({ Image: z.string() });
 
-/** Compares by the engine's ids: a tag that is built or pulled anew gets another one. */
+/** Compares image ids, which change when a tag is rebuilt or pulled again. */
 export async function isMadeOfImage(
   engine: DockerEngine,
   { containerId, image }: { readonly containerId: string; readonly image: string },
   { signal }: Abortable,
 ): Promise<boolean> {
-  const what = `The image of the container ${containerId} cannot be looked up`;
+  const what = `Cannot inspect the image of container ${containerId}`;
   try {
     const [found, container] = await Promise.all([
       engine.call(what, () => engine.docker.getImage(image).inspect(), { signal }),
@@ -87,7 +89,7 @@ export async function isMadeOfImage(
   }
 }
 
-/** Of `example/web@sha256:…` texts, the one of the image's own repository. */
+/** Pins the image to the `REPOSITORY@DIGEST` entry that matches its repository. */
 export function digestAmong(image: string, digests: readonly string[]): string | undefined {
   const repository = shortRepository(image);
   for (const each of digests) {
@@ -98,7 +100,7 @@ export function digestAmong(image: string, digests: readonly string[]): string |
   return undefined;
 }
 
-/** Without the tag, and without what engines leave out of the names of the central registry. */
+/** Strips the tag and the implicit Docker Hub prefixes. */
 function shortRepository(image: string): string {
   return repositoryOf(image)
     .replace(/^(?:docker\.io|index\.docker\.io)\//, "")

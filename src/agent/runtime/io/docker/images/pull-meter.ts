@@ -12,7 +12,10 @@ export const pullLineSchema = z.object({
 
 type Layer = { readonly bytes: number; readonly size: number; readonly isThere: boolean };
 
-/** Adds up what an engine says of each layer. It names the size of one only once that is on its way. */
+/**
+ * Sums the per-layer progress of an image pull. A layer's size is known only once its download
+ * starts.
+ */
 export class PullMeter {
   readonly #layers = new Map<string, Layer>();
 

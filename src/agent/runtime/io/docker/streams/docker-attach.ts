@@ -1,3 +1,5 @@
+// Attaches clients to the main process of a Docker container.
+
 import type { Abortable } from "../../../../../lib/index.ts";
 import { timeoutSignal } from "../../../../../lib/io/system.ts";
 import { formatSeconds } from "../../../../../lib/units.ts";
@@ -8,18 +10,18 @@ import { RuntimeError } from "../../../errors.ts";
 import { type DockerEngine, engineStatusOf } from "../docker-engine.ts";
 import { DockerConsole, type DockerProcess } from "./docker-console.ts";
 
-/** How long a container that starts only with its client waits for it. */
+/** How long a `startsAttached` container waits for its client. */
 const clientWaitMs = 30_000;
-/** From the end of a container's streams to the engine's word that it has ended. */
+/** How long to wait for the exit status after the streams have closed. */
 const endWaitMs = 5_000;
 
-/** Joins with a container's own process; it need not run yet. */
+/** Attaches to a container's main process, which need not be running yet. */
 export async function attachToDocker(
   engine: DockerEngine,
   containerId: string,
   { tty, signal }: { readonly tty: boolean; readonly signal: AbortSignal },
 ): Promise<ContainerConsole> {
-  const what = "The container cannot be attached to";
+  const what = "Cannot attach to the container";
   const stream = await engine.duplex(
     what,
     (abortSignal) =>
@@ -32,7 +34,7 @@ export async function attachToDocker(
   return new DockerConsole(stream, { tty, process: new MainProcess(engine, containerId), signal });
 }
 
-/** Starts a created container together with the client that it is for. */
+/** Waits for the container's client, attaches it, then starts the container. */
 export async function startWithClient(
   engine: DockerEngine,
   {
@@ -51,7 +53,7 @@ export async function startWithClient(
   const client = await desk.clientOf(request.taskId, { signal: waited });
   signal.throwIfAborted();
   if (client === undefined) {
-    const message = `The container ${request.name} starts only with somebody attached to it, and nobody came within ${formatSeconds(clientWaitMs)}.`;
+    const message = `The container ${request.name} needs an attached client to start, and none attached within ${formatSeconds(clientWaitMs)}.`;
     throw new RuntimeError("invalid_request", message);
   }
   await startFor(client, engine, { id, request }, start);
@@ -66,7 +68,7 @@ async function startFor(
   const tty = request.template.engine?.tty ?? false;
   let console: ContainerConsole | undefined;
   try {
-    // Before the start, so that nothing that it prints is missed.
+    // Attach before starting, so that no output is missed.
     console = await attachToDocker(engine, id, { tty, signal: client.signal });
     await start();
   } catch (error) {
@@ -88,7 +90,7 @@ class MainProcess implements DockerProcess {
 
   async resize({ columns, rows }: TerminalSize): Promise<void> {
     await this.#engine.call(
-      "The terminal cannot be given another size",
+      "Cannot resize the terminal",
       (abortSignal) =>
         this.#engine.docker
           .getContainer(this.#containerId)
@@ -100,13 +102,13 @@ class MainProcess implements DockerProcess {
   async signal(name: string): Promise<void> {
     await this.#engine
       .call(
-        "The container cannot be sent a signal",
+        "Cannot signal the container",
         (abortSignal) =>
           this.#engine.docker.getContainer(this.#containerId).kill({ signal: name, abortSignal }),
         { signal: this.#engine.closedSignal },
       )
       .catch((error: unknown) => {
-        // It has ended in this moment.
+        // An HTTP error means that it has just exited.
         if (engineStatusOf(error) === undefined) throw error;
       });
   }
@@ -115,20 +117,20 @@ class MainProcess implements DockerProcess {
     const over = timeoutSignal(endWaitMs);
     try {
       const { StatusCode } = await this.#engine.call(
-        "The end of the container cannot be awaited",
+        "Cannot wait for the container to exit",
         (abortSignal) => this.#engine.docker.getContainer(this.#containerId).wait({ abortSignal }),
         { signal: AbortSignal.any([signal, over]) },
       );
       return { kind: "exited", exitCode: StatusCode };
     } catch (error) {
       signal.throwIfAborted();
-      // The keys ctrl-p ctrl-q end the streams, and nothing else.
+      // The detach keys, ctrl-p ctrl-q, close the streams without stopping the container.
       if (over.aborted) return { kind: "detached" };
       throw error;
     }
   }
 
   async abandon(): Promise<void> {
-    // As with `docker run`: the engine ends its input, and it goes on or not.
+    // As with `docker run`, the engine closes stdin and the process decides whether to exit.
   }
 }

@@ -1,3 +1,5 @@
+// Interactive exec sessions in Docker containers.
+
 import type { Duplex } from "node:stream";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Exec } from "dockerode";
@@ -15,21 +17,21 @@ import type { DockerEngine } from "../docker-engine.ts";
 import { signalExec } from "./docker-exec.ts";
 import { readFrames } from "./docker-logs.ts";
 
-/** The engine knows no size of a command that it has not quite started yet. */
+/** Resizing fails until the engine has fully started the command. */
 const resizeAttempts = 10;
 const resizePauseMs = 50;
-/** From the end of the streams to the engine's word that the command has ended. */
+/** The backoff for polling the exit status after the streams have closed. */
 const endPollFirstMs = 10;
 const endPollMaxMs = 1_000;
-/** What a command whose client has gone gets to end by itself. */
+/** The grace period of a command whose client has disconnected. */
 const killAfterMs = 2_000;
 /**
- * The engine leaves a terminal at the keys ctrl-p ctrl-q unless it is given others, and holds
- * the first of them back. A command that is left runs on unseen, so these are keys that nobody presses.
+ * An unlikely key sequence that disables detaching. With the default, ctrl-p ctrl-q, the engine
+ * holds back ctrl-p, and a detached command would keep running unseen.
  */
 const neverDetach = "ctrl-^,ctrl-@,ctrl-^,ctrl-@,ctrl-^";
 
-/** Runs a command in a container, with its streams. */
+/** Starts a command in a container and returns its session. */
 export async function openDockerExec(
   engine: DockerEngine,
   containerId: string,
@@ -65,12 +67,12 @@ export async function openDockerExec(
   return new DockerConsole(stream, { tty, process, signal });
 }
 
-/** What a console's process is to the engine. */
+/** The engine operations on a session's process. */
 export interface DockerProcess {
   resize(size: TerminalSize): Promise<void>;
   outcome(options: Abortable): Promise<ConsoleOutcome>;
   signal?(name: string): Promise<void>;
-  /** The client has gone before the process ended. */
+  /** Called when the client disconnects before the process has exited. */
   abandon(): Promise<void>;
 }
 
@@ -89,7 +91,7 @@ class ExecProcess implements DockerProcess {
 
   async resize({ columns, rows }: TerminalSize): Promise<void> {
     await this.#engine.call(
-      "The terminal cannot be given another size",
+      "Cannot resize the terminal",
       (abortSignal) => this.#exec.resize({ w: columns, h: rows, abortSignal }),
       { signal: this.#engine.closedSignal },
     );
@@ -98,7 +100,7 @@ class ExecProcess implements DockerProcess {
   async outcome({ signal }: Abortable): Promise<ConsoleOutcome> {
     for (let retry = 0; ; retry += 1) {
       const { Running, ExitCode } = await this.#engine.call(
-        "The command cannot be looked up",
+        "Cannot inspect the exec session",
         (abortSignal) => this.#exec.inspect({ abortSignal }),
         { signal },
       );
@@ -111,7 +113,7 @@ class ExecProcess implements DockerProcess {
   async abandon(): Promise<void> {
     const send = (signal: NodeJS.Signals) =>
       signalExec(this.#engine, this.#containerId, this.#exec, signal);
-    // As when a terminal is closed, or a service is asked to stop.
+    // The signals that a closing terminal or a service manager would send.
     if (!(await send(this.#tty ? "SIGHUP" : "SIGTERM"))) return;
     await sleep(killAfterMs, undefined, { signal: this.#engine.closedSignal }).catch(
       () => undefined,
@@ -120,14 +122,14 @@ class ExecProcess implements DockerProcess {
   }
 }
 
-/** A process's streams on a connection that the engine has given up to us. */
+/** A session over a hijacked engine connection. */
 export class DockerConsole implements ContainerConsole {
   readonly #stream: Duplex;
   readonly #tty: boolean;
   readonly #process: DockerProcess;
   readonly #signal: AbortSignal;
   #hasEnded = false;
-  /** Sizes take another way to the engine than keys, which must not overtake them. */
+  /** A resize is a separate request, and later input must not overtake it. */
   #resized: Promise<void> | undefined;
 
   constructor(
@@ -155,7 +157,7 @@ export class DockerConsole implements ContainerConsole {
       }
     } catch (error) {
       this.#signal.throwIfAborted();
-      const message = "The container engine broke off the streams of the command.";
+      const message = "The container engine closed the session unexpectedly.";
       throw new RuntimeError("engine_unreachable", message, { cause: error });
     }
     this.#signal.throwIfAborted();
@@ -191,7 +193,7 @@ export class DockerConsole implements ContainerConsole {
         await this.#process.resize(size);
         return;
       } catch {
-        // Not started yet, or ended already: neither is worth an error.
+        // The process has not started yet or has already exited. Neither is an error.
         await sleep(resizePauseMs);
       }
     }

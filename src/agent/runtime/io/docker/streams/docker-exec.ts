@@ -9,8 +9,8 @@ import { readFrames } from "./docker-logs.ts";
 const maxExecOutputBytes = 4 * 1024;
 
 /**
- * Runs a command in a container; whatever it prints beyond the limit is read and dropped. When it
- * is given up, the engine says whether the command or the engine itself has taken too long.
+ * Runs a health check command in a container, discarding output beyond the limit. After an abort,
+ * it inspects the exec to tell a slow command from a slow engine.
  */
 export async function execInDocker(
   engine: DockerEngine,
@@ -58,21 +58,20 @@ export async function execInDocker(
     const { Running } = await engine.call(what, inspect, { signal: engine.closedSignal });
     if (!Running) throw tooSlow(what, error);
     await signalExec(engine, containerId, exec, "SIGKILL");
-    throw signal.reason; // Rather than what the abort did to the stream.
+    throw signal.reason; // Hide the stream error that the abort caused.
   }
 }
 
-/** The command has not begun, or has ended without the engine's telling so. */
+/** The error for a command that has not started, or whose exit the engine has not reported. */
 function tooSlow(what: string, cause: unknown): RuntimeError {
-  const message = `${what}: the container engine did not answer in time.`;
+  const message = `${what}: the container engine did not respond in time.`;
   return new RuntimeError("engine_unreachable", message, { cause });
 }
 
 /**
- * Signals a command with its children; false when nothing runs there any more, or nothing can
- * be done. The engine cannot end an exec, so the process is signalled from outside, and only
- * when its control group proves that it belongs to the container: under another process
- * namespace the number would mean somebody else.
+ * Signals an exec process and its group. Returns false if it has exited or cannot be signalled. The
+ * engine has no API for this, so the signal is sent directly, and only if the process's cgroup
+ * belongs to the container: in another PID namespace the number is a different process.
  */
 export async function signalExec(
   engine: DockerEngine,
@@ -83,7 +82,7 @@ export async function signalExec(
   try {
     const signal = engine.closedSignal;
     const { Running, Pid } = await engine.call(
-      "The command cannot be looked up",
+      "Cannot inspect the exec session",
       (abortSignal) => exec.inspect({ abortSignal }),
       { signal },
     );
@@ -93,14 +92,14 @@ export async function signalExec(
     process.kill((await leadsItsGroup(Pid)) ? -Pid : Pid, name);
     return true;
   } catch {
-    // It has ended by itself, or we may not: either way nothing else can be done.
+    // It has exited, or permission was denied.
     return false;
   }
 }
 
 async function leadsItsGroup(processId: number): Promise<boolean> {
   const status = await readFile(`/proc/${processId}/stat`, "utf8");
-  // After the name, which is in brackets and may hold anything: state, parent, group.
+  // The name is in parentheses and can contain anything. State, parent and group follow it.
   const group = status.slice(status.lastIndexOf(")") + 2).split(" ")[2];
   return group === String(processId);
 }

@@ -1,9 +1,10 @@
-/** Longer lines are not of the engine's event or progress streams. */
+// Splits the engine's event and progress streams into lines.
+
 const maxLineBytes = 1024 * 1024;
 
 /**
- * The lines of a stream. Unlike `node:readline`, whose iteration waits for ever when its
- * stream is destroyed, this fails or ends as the stream does.
+ * Yields a stream's lines, and ends or fails with it. `node:readline` would hang when the stream is
+ * destroyed.
  */
 export async function* readLines(chunks: AsyncIterable<Buffer>): AsyncGenerator<string> {
   let pending: Buffer = Buffer.alloc(0);
@@ -14,7 +15,7 @@ export async function* readLines(chunks: AsyncIterable<Buffer>): AsyncGenerator<
       pending = pending.subarray(end + 1);
       if (line !== "") yield line;
     }
-    if (pending.length > maxLineBytes) throw new Error("The engine sent a line without an end.");
+    if (pending.length > maxLineBytes) throw new Error("The engine sent a line longer than 1 MiB.");
   }
   const rest = pending.toString("utf8").trim();
   if (rest !== "") yield rest;

@@ -1,6 +1,8 @@
+// Adds log rotation to containers whose logs would otherwise grow without limit.
+
 import type { EngineOptions } from "../../../../../model/spec/index.ts";
 
-/** The engine's usual driver; it keeps a container's whole output unless it is told otherwise. */
+/** Docker's default driver, which does not rotate unless configured to. */
 const fileDriver = "json-file";
 
 export type LogLimits = Readonly<Record<string, string>>;
@@ -8,8 +10,8 @@ export type LogLimits = Readonly<Record<string, string>>;
 const usualLimits: LogLimits = { "max-size": "10m", "max-file": "3" };
 
 /**
- * The limits that containers need, by how the engine has set up one that was asked for without any:
- * another driver has its own, and an engine may have been told some.
+ * Returns the limits to add, given the log configuration of a container created without any. Other
+ * drivers and the engine's configuration may already set limits.
  */
 export function neededLimits(
   logConfig:
@@ -20,7 +22,7 @@ export function neededLimits(
   return isEndless ? usualLimits : {};
 }
 
-/** What a manifest says of the log counts for more. */
+/** Merges the limits with the manifest's logging options, which take precedence. */
 export function withLogLimits(logging: EngineOptions["logging"], limits: LogLimits) {
   const { driver = "", options = {} } = logging ?? {};
   if (Object.keys(limits).length === 0 || (driver !== "" && driver !== fileDriver)) return {};

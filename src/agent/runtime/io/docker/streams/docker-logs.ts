@@ -1,12 +1,14 @@
+// Reads container logs: demultiplexes Docker's stream and reassembles lines.
+
 import type { Readable } from "node:stream";
 import { StringDecoder } from "node:string_decoder";
 import { type FrameFormat, FrameReader } from "../../../../../lib/frames.ts";
 import type { LogLine, LogOptions } from "../../../container-runtime.ts";
 import type { DockerEngine } from "../docker-engine.ts";
 
-/** The engine cuts a line into pieces of this size. */
+/** The engine splits long lines into fragments of this size. */
 const pieceBytes = 16 * 1024;
-/** A line longer than this arrives as several. */
+/** Longer lines are emitted in several parts. */
 const maxLineBytes = 256 * 1024;
 const format: FrameFormat = {
   lengthOffset: 4,
@@ -14,11 +16,13 @@ const format: FrameFormat = {
   limit: {
     // A larger length means that the reader has lost the frame boundaries.
     maxBytes: 4 * 2 ** 20,
-    error: (length) => new Error(`The engine announced ${length} bytes of log.`),
+    error: (length) => new Error(`The engine sent an oversized log frame (${length} bytes).`),
   },
 };
 
-/** Opened by hand, because the client would collect a log that is not followed in memory. */
+/**
+ * Sends the request directly, because the client library buffers a whole log unless it is followed.
+ */
 export async function openLogStream(
   engine: DockerEngine,
   containerId: string,
@@ -32,7 +36,7 @@ export async function openLogStream(
     options: { follow, stdout: true, stderr: true, timestamps: true, tail },
   };
   return await engine.stream(
-    `The logs of the container ${containerId} cannot be read`,
+    `Cannot read the logs of container ${containerId}`,
     (abortSignal) =>
       new Promise((resolve, reject) => {
         engine.docker.modem.dial({ ...request, abortSignal }, (error, result) => {
@@ -47,9 +51,9 @@ export async function openLogStream(
 export type LogFrame = { readonly stream: LogLine["stream"]; readonly payload: Buffer };
 
 /**
- * Takes apart the engine's multiplexed stream: each frame has a header of eight bytes, the
- * first being the stream and the last four the length. A container with a terminal has no
- * frames: its log starts with the digits of a timestamp, where a frame would name its stream.
+ * Demultiplexes the engine's stream. Each frame has an eight-byte header: the first byte is the
+ * stream and the last four are the length. A TTY log has no frames, and is recognized by the
+ * timestamp digits that it starts with.
  */
 export async function* readFrames(chunks: AsyncIterable<Buffer>): AsyncGenerator<LogFrame> {
   const reader = new FrameReader(format);
@@ -70,7 +74,10 @@ export async function* readFrames(chunks: AsyncIterable<Buffer>): AsyncGenerator
   if (pending.length > 0) yield { stream: "stdout", payload: pending };
 }
 
-/** The lines with their ends; a line without an end stays, unless it is too long to wait for. */
+/**
+ * Splits off complete lines with their line endings. A partial line is left over, unless it is too
+ * long.
+ */
 function takeLines(bytes: Buffer): { readonly lines: readonly Buffer[]; readonly rest: Buffer } {
   const lines: Buffer[] = [];
   let start = 0;
@@ -88,8 +95,8 @@ function takeLines(bytes: Buffer): { readonly lines: readonly Buffer[]; readonly
 type Line = { readonly timeMs: number; readonly text: string };
 
 /**
- * Puts lines together. Every frame starts with a timestamp, also those that carry on a
- * line which the engine had to cut; and it cuts by bytes, also through a character.
+ * Reassembles lines from frames. Every frame starts with a timestamp, even a continuation, and a
+ * split can fall inside a character.
  */
 export async function* readLogLines(frames: AsyncIterable<LogFrame>): AsyncGenerator<LogLine> {
   const open = new Map<LogLine["stream"], Line>();
@@ -97,7 +104,7 @@ export async function* readLogLines(frames: AsyncIterable<LogFrame>): AsyncGener
   for await (const { stream, payload } of frames) {
     const { timeMs, bytes } = splitTimestamp(payload);
     const before = open.get(stream);
-    // The driver `local` of older engines leaves the end of the line out of its last piece.
+    // In older engines, the `local` driver omits the newline from a line's last fragment.
     const isLast = bytes.at(-1) === 10 || (before !== undefined && bytes.length < pieceBytes);
     const text = joined(before?.text ?? "", decoders[stream][isLast ? "end" : "write"](bytes));
     const line = { timeMs: before?.timeMs ?? timeMs, text };
@@ -112,7 +119,10 @@ export async function* readLogLines(frames: AsyncIterable<LogFrame>): AsyncGener
     yield { stream, timeMs, text: text + decoders[stream].end() };
 }
 
-/** `json-file` stores a U+FFFD for each byte of a character that it cuts: they stand for one. */
+/**
+ * Joins two fragments. `json-file` stores one U+FFFD per byte of a split character, so these are
+ * collapsed.
+ */
 function joined(start: string, rest: string): string {
   if (!start.endsWith("\ufffd") || !rest.startsWith("\ufffd")) return start + rest;
   return start.replace(/\ufffd{1,3}$/, "") + rest.replace(/^\ufffd{1,3}/, "\ufffd");

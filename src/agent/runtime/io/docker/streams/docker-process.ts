@@ -3,8 +3,8 @@ import type { Container } from "../../../container-runtime.ts";
 import type { InspectedContainer } from "../containers/docker-container.ts";
 
 /**
- * The container with its process, if the engine's number means the same here: to a daemon that is
- * in a container itself, or whose engine is in a virtual machine, it is another process or none.
+ * Adds the container's pid if its cgroup confirms it. The engine's pid is meaningless to a daemon
+ * in a container, or if the engine runs in a VM.
  */
 export async function withProcess({
   container,

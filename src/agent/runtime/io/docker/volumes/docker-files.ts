@@ -1,3 +1,5 @@
+// Copies files into and out of containers through Docker's archive API.
+
 import type { IncomingMessage } from "node:http";
 import { posix } from "node:path";
 import { Readable } from "node:stream";
@@ -11,7 +13,7 @@ import type { OwnDockerContainers } from "../containers/docker-lifecycle.ts";
 import { type DockerEngine, engineStatusOf } from "../docker-engine.ts";
 import { emptyArchive, whole } from "./tar-entries.ts";
 
-/** An engine locks a container while it copies: nobody can check or stop it meanwhile. */
+/** The engine locks a container during a copy, which blocks its health checks and its stop. */
 const maxStandstillMs = 60_000;
 
 const statSchema = z.object({ mode: z.number(), linkTarget: z.string().default("") });
@@ -20,7 +22,7 @@ const mountsSchema = z.object({
   HostConfig: z.object({ Tmpfs: z.record(z.string(), z.string()).nullish() }),
 });
 const ofTheKernel = ["/dev", "/proc", "/sys"];
-/** Of Go's `FileMode`: directory, link, and device, pipe, socket or irregular. */
+/** Bits of Go's `FileMode`. `other` covers devices, pipes, sockets and irregular files. */
 const modeBits = { folder: 2 ** 31, link: 2 ** 27, other: 2 ** 26 + 2 ** 25 + 2 ** 24 + 2 ** 19 };
 
 export class DockerFiles implements ContainerFiles {
@@ -34,11 +36,11 @@ export class DockerFiles implements ContainerFiles {
 
   async stat(containerId: string, path: string, wanted: Abortable): Promise<PathFacts | undefined> {
     const container = await this.#own(containerId, path, wanted);
-    const what = `${path} cannot be looked at`;
+    const what = `Cannot stat ${path}`;
     const ask = (method: "infoArchive" | "getArchive") =>
       this.#engine.stream(what, (abortSignal) => container[method]({ path, abortSignal }), wanted);
     try {
-      // The answer to the first has no body, in which the engine could say why it fails.
+      // The HEAD response has no body to explain an error, so repeat the request as a GET.
       const answer = await ask("infoArchive").catch((error: unknown) =>
         [undefined, 404].includes(engineStatusOf(error))
           ? Promise.reject(error)
@@ -54,7 +56,7 @@ export class DockerFiles implements ContainerFiles {
 
   async *read(containerId: string, path: string, wanted: Abortable): AsyncGenerator<Uint8Array> {
     const container = await this.#own(containerId, path, wanted);
-    const what = `${path} cannot be read`;
+    const what = `Cannot read ${path}`;
     using moving = watchMovement(wanted);
     const stream = await this.#engine.stream(
       what,
@@ -65,7 +67,7 @@ export class DockerFiles implements ContainerFiles {
       yield* whole(moving.through(stream));
     } catch (cause) {
       moving.signal.throwIfAborted();
-      throw new RuntimeError("engine_failed", `${what}: the engine broke off.`, { cause });
+      throw new RuntimeError("engine_failed", `${what}: the engine ended the transfer early.`, { cause });
     } finally {
       stream.destroy();
     }
@@ -80,12 +82,13 @@ export class DockerFiles implements ContainerFiles {
     using moving = watchMovement({ signal });
     const put = (body: Buffer | Readable) =>
       this.#engine.call(
-        `${path} cannot be written to`,
+        `Cannot write to ${path}`,
         (abortSignal) =>
           container.putArchive(body, { path, noOverwriteDirNonDir: true, abortSignal }),
         { signal: moving.signal, timeoutMs: longestTimerMs },
       );
-    // An engine that refuses hangs up, and who is still sending then does not hear why.
+    // Try an empty archive first. On rejection the engine disconnects, and a client still sending
+    // loses the error.
     await put(emptyArchive());
     const input = Readable.from(moving.through(archive), { objectMode: false });
     try {
@@ -99,18 +102,21 @@ export class DockerFiles implements ContainerFiles {
     await this.#containers.requireOwn(containerId, wanted);
     const container = this.#engine.docker.getContainer(containerId);
     const inspected = await this.#engine.call(
-      `${path} cannot be looked at`,
+      `Cannot stat ${path}`,
       (abortSignal) => container.inspect({ abortSignal }),
       wanted,
     );
     const mount = unseenMountOf(path, inspected);
     if (mount === undefined) return container;
-    const message = `${mount} is in the container's memory, where the engine cannot copy. Choose another folder, or pipe the file through a command in the container.`;
+    const message = `${mount} is an in-memory filesystem, which the engine cannot copy from or to. Choose another directory, or pipe the file through a command in the container.`;
     throw new RuntimeError("invalid_request", message);
   }
 }
 
-/** The engine would read and write what lies beneath such a mount, and call that a success. */
+/**
+ * Finds an in-memory mount that contains the path. The engine would silently use the files hidden
+ * beneath it.
+ */
 function unseenMountOf(path: string, inspected: unknown): string | undefined {
   const { Mounts, HostConfig } = mountsSchema.parse(inspected);
   const isSeen = new Map([
@@ -132,10 +138,10 @@ function factsOf(header: string): PathFacts {
   return kind === "link" ? { kind, target: linkTarget } : { kind };
 }
 
-/** Its signal also aborts when nothing has gone `through` it for too long. */
+/** Returns a signal that also aborts when no data has passed `through` for too long. */
 function watchMovement({ signal }: Abortable) {
   const still = new AbortController();
-  const message = `The copy stood still for ${formatSeconds(maxStandstillMs)} and was given up: it holds up the container's health checks.`;
+  const message = `The copy made no progress for ${formatSeconds(maxStandstillMs)} and was cancelled, because it blocks the container's health checks.`;
   const timer = setTimeout(
     () => still.abort(new RuntimeError("invalid_request", message)),
     maxStandstillMs,

@@ -1,3 +1,5 @@
+// Creates the short-lived helper containers through which the daemon accesses volumes.
+
 import { randomUUID } from "node:crypto";
 import { Readable } from "node:stream";
 import { text } from "node:stream/consumers";
@@ -7,7 +9,10 @@ import { type DockerEngine, engineStatusOf } from "../docker-engine.ts";
 import { isImageMissing } from "../docker-failures.ts";
 import { emptyArchive } from "./tar-entries.ts";
 
-/** Its value is the node. Without the labels of a task, so that no agent takes it for one. */
+/**
+ * Marks a helper container, with its node's id as the value. Helpers have no task labels, so agents
+ * ignore them.
+ */
 export const hatchLabel = "skein.hatch";
 const idLabel = "skein.hatch-id";
 export const emptyImage = { repo: "skein-empty", tag: "1" };
@@ -15,14 +20,13 @@ export const emptyImage = { repo: "skein-empty", tag: "1" };
 type Hatch = AsyncDisposable & { readonly container: Container };
 
 /**
- * An engine gives access to the files of a volume only by way of a container. A hatch is one that
- * never starts, of an image without files that is made on the spot: so no registry is needed, nor
- * that the daemon sees the engine's disk.
+ * The engine exposes a volume's files only through a container. A helper is never started and uses
+ * an empty, locally created image, so it needs neither a registry nor access to the engine's disk.
  */
 export class DockerHatches {
   readonly #engine: DockerEngine;
   readonly #nodeId: NodeId;
-  /** The ids of the hatches in use, from before their creation until after their removal. */
+  /** The ids of the helpers in use, from before their creation until after their removal. */
   readonly #open = new Set<string>();
   #mayHaveOrphans = true;
   #sweeping: Promise<void> | undefined;
@@ -32,7 +36,9 @@ export class DockerHatches {
     this.#nodeId = nodeId;
   }
 
-  /** Takes no signal: an engine that goes on creating after an abort would leave one behind. */
+  /**
+   * Not cancellable: the engine could finish creating the container after an abort, and leak it.
+   */
   async open(what: string, mounts: Pick<HostConfig, "Mounts" | "Binds">): Promise<Hatch> {
     if (this.#mayHaveOrphans) await this.sweep();
     const id = randomUUID();
@@ -70,7 +76,10 @@ export class DockerHatches {
     });
   }
 
-  /** Removes those left by a killed daemon or an engine restart: they keep volumes from being removed. */
+  /**
+   * Removes helpers left by a daemon crash or an engine restart, which block the removal of
+   * volumes.
+   */
   async sweep(): Promise<void> {
     this.#sweeping ??= this.#removeOrphans().finally(() => {
       this.#sweeping = undefined;
@@ -80,7 +89,7 @@ export class DockerHatches {
 
   async #removeOrphans(): Promise<void> {
     const filters = { label: [`${hatchLabel}=${this.#nodeId}`] };
-    const left = await this.#call("The containers cannot be listed", (abortSignal) =>
+    const left = await this.#call("Cannot list containers", (abortSignal) =>
       this.#engine.docker.listContainers({ all: true, filters, abortSignal }),
     );
     this.#mayHaveOrphans = false;
@@ -90,7 +99,7 @@ export class DockerHatches {
 
   /** After a failure, the next sweep tries again. */
   async #remove(id: string): Promise<void> {
-    await this.#call(`The container ${id} cannot be removed`, () =>
+    await this.#call(`Cannot remove container ${id}`, () =>
       this.#engine.docker.getContainer(id).remove({ force: true }),
     ).catch((error: unknown) => {
       this.#mayHaveOrphans ||= engineStatusOf(error) !== 404;

@@ -1,3 +1,5 @@
+// Translates mount specs into Docker's mount settings, and checks that the engine supports them.
+
 import type { HostConfig, MountSettings } from "dockerode";
 import type { Abortable } from "../../../../../lib/index.ts";
 import { type MountSpec, tmpfsOptionsOf } from "../../../../../model/spec/index.ts";
@@ -5,7 +7,7 @@ import { RuntimeError } from "../../../errors.ts";
 import type { DockerEngine } from "../docker-engine.ts";
 import type { KeptVolume } from "./docker-volumes.ts";
 
-/** What only newer engines do, the newest first, with the minor version of their API. */
+/** Mount features that need a recent engine, newest first. `api` is the minor API version. */
 const novelties: readonly {
   readonly what: string;
   readonly docker: number;
@@ -28,7 +30,10 @@ const recursions = {
   readonly: { ReadOnlyForceRecursive: true },
 };
 
-/** An engine passes over fields that it does not know: it would mount a whole volume for a part. */
+/**
+ * Rejects features that the engine is too old for. It ignores unknown fields, and would mount a
+ * whole volume instead of a subpath.
+ */
 export async function refuseTooNewMounts(
   engine: DockerEngine,
   mounts: readonly MountSpec[],
@@ -36,17 +41,20 @@ export async function refuseTooNewMounts(
 ): Promise<void> {
   const needed = novelties.find(({ isIn }) => mounts.some(isIn));
   if (needed === undefined) return;
-  const what = "The engine cannot be asked for its version";
+  const what = "Cannot get the engine's version";
   const { ApiVersion, Version } = await engine.call(what, () => engine.docker.version(), wanted);
   if (ApiVersion.localeCompare(`1.${needed.api}`, "en", { numeric: true }) >= 0) return;
   throw new RuntimeError(
     "invalid_request",
-    `The mount at ${mounts.find(needed.isIn)?.target} has \`${needed.what}\`, which needs Docker ${needed.docker} (API 1.${needed.api}); this machine has ${Version} (API ${ApiVersion}). Upgrade its engine.`,
+    `The mount at ${mounts.find(needed.isIn)?.target} uses \`${needed.what}\`, which needs Docker ${needed.docker} (API 1.${needed.api}); this node has ${Version} (API ${ApiVersion}). Upgrade its engine.`,
     { details: { isNodeSpecific: true } },
   );
 }
 
-/** The manifest's mounts, and the volumes that nobody named by the names that they have here. */
+/**
+ * Builds the settings for the manifest's mounts and for anonymous volumes, under their generated
+ * names.
+ */
 export function mountSettings(
   mounts: readonly MountSpec[],
   kept: readonly KeptVolume[],
@@ -65,7 +73,10 @@ export function mountSettings(
   return [...own, ...declared];
 }
 
-/** The mounts in memory that {@link mountSettings} has no words for, such as an owner. */
+/**
+ * Builds the tmpfs mounts whose options, such as an owner, {@link buildMountSettings} cannot
+ * express.
+ */
 export function tmpfsSettings(mounts: readonly MountSpec[]): Pick<HostConfig, "Tmpfs"> {
   const entries = mounts
     .filter(({ tmpfsOptions }) => tmpfsOptions !== undefined)
@@ -96,7 +107,10 @@ function settingsOf(mount: MountSpec, kept: KeptVolume | undefined): MountSettin
   };
 }
 
-/** Without what is not set; undefined where nothing is, as engines refuse options of another type. */
+/**
+ * Omits unset keys, and returns undefined if none is left: engines reject options meant for another
+ * mount type.
+ */
 function said(values: object): object | undefined {
   const entries = Object.entries(values).filter(([, value]) => value !== undefined);
   return entries.length === 0 ? undefined : Object.fromEntries(entries);

@@ -1,3 +1,5 @@
+// The `VolumeStore` for Docker and Podman.
+
 import { execFile } from "node:child_process";
 import { existsSync } from "node:fs";
 import { Readable } from "node:stream";
@@ -24,9 +26,9 @@ import { HostPaths } from "./host-paths.ts";
 import { inDockerLayout, isPodman, openPodmanExport, restoreRootOwner } from "./podman-archives.ts";
 import { movedInto, type TarEntry } from "./tar-entries.ts";
 
-/** Where a hatch has the volume. */
+/** The directory at which a helper container mounts the volume. */
 const folder = "volume";
-/** Millions of files take their time. */
+/** Deleting millions of files is slow. */
 const removalTimeoutMs = 30 * 60_000;
 const countTimeoutMs = 10_000;
 
@@ -60,7 +62,7 @@ export class DockerVolumeStore implements VolumeStore {
 
   async list(wanted: Abortable): Promise<readonly Volume[]> {
     const { Volumes } = await this.#engine.call(
-      "The volumes cannot be listed",
+      "Cannot list volumes",
       (abortSignal) => this.#engine.docker.listVolumes({ abortSignal }),
       wanted,
     );
@@ -69,7 +71,7 @@ export class DockerVolumeStore implements VolumeStore {
 
   async find(name: string, wanted: Abortable): Promise<Volume | undefined> {
     try {
-      const what = `The volume ${name} cannot be looked up`;
+      const what = `Cannot inspect volume ${name}`;
       return volumeOf(await this.#engine.call(what, () => this.#named(name).inspect(), wanted));
     } catch (error) {
       if (engineStatusOf(error) === 404) return undefined;
@@ -79,7 +81,7 @@ export class DockerVolumeStore implements VolumeStore {
 
   async users(wanted: Abortable): Promise<readonly VolumeUser[]> {
     const containers = await this.#engine.call(
-      "The users of the volumes cannot be listed",
+      "Cannot list the containers that use volumes",
       (abortSignal) => this.#engine.docker.listContainers({ all: true, abortSignal }),
       wanted,
     );
@@ -99,9 +101,10 @@ export class DockerVolumeStore implements VolumeStore {
 
   async size(name: string, { signal }: Abortable): Promise<number | undefined> {
     const how = { signal, timeoutMs: countTimeoutMs };
-    // It counts all that it has, and older engines for one caller at a time.
+    // The engine measures everything that it stores, and older versions allow only one such request
+    // at a time.
     const usage = await this.#engine
-      .call("The volumes cannot be measured", () => this.#engine.docker.df(), how)
+      .call("Cannot measure volumes", () => this.#engine.docker.df(), how)
       .catch(() => signal.throwIfAborted());
     const found = usageSchema.safeParse(usage).data?.Volumes.find(({ Name }) => Name === name);
     return found === undefined || found.UsageData.Size < 0 ? undefined : found.UsageData.Size;
@@ -116,9 +119,10 @@ export class DockerVolumeStore implements VolumeStore {
     const _body = { Name: name, Driver: driver, DriverOpts: options, Labels };
     await this.#engine
       .call(
-        `The volume ${name} cannot be made`,
+        `Cannot create volume ${name}`,
         (abortSignal) => {
-          // Apart, because the client would repeat the options in the address.
+          // Pass the body separately, or the client would also encode the driver options in the
+          // query string.
           const request = { _query: {}, _body, abortSignal };
           return this.#engine.docker.createVolume(request);
         },
@@ -126,7 +130,7 @@ export class DockerVolumeStore implements VolumeStore {
       )
       .catch((error: unknown) => {
         if (engineStatusOf(error) !== 404) return failDiscreetly(error, options);
-        const summary = `This machine's engine has no driver ${driver} for the volume ${name}`;
+        const summary = `This node's engine has no driver ${driver} for the volume ${name}`;
         const remedy = "Install it with `docker plugin install`";
         throw new RuntimeError("invalid_request", `${summary}. ${remedy}.`, {
           details: { summary, remedy, isNodeSpecific: true },
@@ -152,7 +156,7 @@ export class DockerVolumeStore implements VolumeStore {
       [],
     );
     try {
-      await using _hatch = await this.#hatches.open(`${source} cannot be looked for`, { Mounts });
+      await using _hatch = await this.#hatches.open(`Cannot check whether ${source} exists`, { Mounts });
       return true;
     } catch (error) {
       if (/path does not exist|no such file/.test(engineReasonOf(error))) return false;
@@ -161,8 +165,8 @@ export class DockerVolumeStore implements VolumeStore {
   }
 
   async makePath(path: string, wanted: Abortable): Promise<void> {
-    const what = `The directory ${path} cannot be made`;
-    // A bind mount in this older form gets its source when it is first looked into.
+    const what = `Cannot create directory ${path}`;
+    // With the legacy `Binds` syntax, the engine creates a missing source on first access.
     await using hatch = await this.#hatches.open(what, { Binds: [`${path}:/${folder}`] });
     const look = (abortSignal: AbortSignal) =>
       hatch.container.getArchive({ path: `/${folder}`, abortSignal });
@@ -172,7 +176,7 @@ export class DockerVolumeStore implements VolumeStore {
   async remove(name: string, { signal }: Abortable): Promise<void> {
     await this.#hatches.sweep();
     try {
-      const what = `The volume ${name} cannot be removed`;
+      const what = `Cannot remove volume ${name}`;
       const how = { signal, timeoutMs: removalTimeoutMs };
       await this.#engine.call(what, () => this.#named(name).remove(), how);
     } catch (error) {
@@ -184,7 +188,7 @@ export class DockerVolumeStore implements VolumeStore {
     name: string,
     { path, signal }: Abortable & { readonly path?: string },
   ): AsyncGenerator<Uint8Array> {
-    const what = `The volume ${name} cannot be read`;
+    const what = `Cannot read volume ${name}`;
     await using hatch = await this.#open(what, name, { signal });
     const isNative = path === undefined && (await this.#isPodman({ signal }));
     const native = isNative
@@ -206,17 +210,17 @@ export class DockerVolumeStore implements VolumeStore {
       yield* native ? inDockerLayout(stream, hatch.mountpoint) : stream;
     } catch (cause) {
       signal.throwIfAborted();
-      throw new RuntimeError("engine_unreachable", `${what}: the engine broke off.`, { cause });
+      throw new RuntimeError("engine_unreachable", `${what}: the engine ended the transfer early.`, { cause });
     } finally {
       stream.destroy();
     }
   }
 
   async write(name: string, archive: AsyncIterable<Uint8Array>, wanted: Abortable): Promise<void> {
-    const what = `The volume ${name} cannot be written to`;
+    const what = `Cannot write to volume ${name}`;
     await using hatch = await this.#open(what, name, wanted);
-    // Docker ignores the entry of the directory that it unpacks into, and refuses symbolic links
-    // that point out of it, so it unpacks from above. From there Podman does not reach the volume.
+    // Docker ignores the entry for the target directory and rejects symlinks that point outside it,
+    // so extract from its parent. Podman cannot reach the volume from there.
     const onPodman = await this.#isPodman(wanted);
     const [path, prefix] = onPodman ? [`/${folder}`, "."] : ["/", folder];
     let root: TarEntry | undefined;
@@ -247,7 +251,7 @@ export class DockerVolumeStore implements VolumeStore {
   }
 
   async #open(what: string, source: string, wanted: Abortable) {
-    const { options, mountpoint } = await this.#require(source, wanted); // Or the engine would make it.
+    const { options, mountpoint } = await this.#require(source, wanted); // Otherwise the engine would create it.
     const mount = { source, target: `/${folder}`, readOnly: false, noCopy: true };
     const Mounts = mountSettings([{ kind: "volume", ...mount }], []);
     return { ...(await this.#hatches.open(what, { Mounts })), options, mountpoint };
@@ -256,24 +260,30 @@ export class DockerVolumeStore implements VolumeStore {
   async #require(name: string, wanted: Abortable): Promise<Volume> {
     const volume = await this.find(name, wanted);
     if (volume !== undefined) return volume;
-    throw new RuntimeError("not_found", `There is no volume ${name} on this machine.`);
+    throw new RuntimeError("not_found", `Volume ${name} not found on this node.`);
   }
 
-  /** The name becomes part of the path of a request, which it must not be able to leave. */
+  /** Validates the name, because it becomes part of a request path. */
   #named(name: string) {
     if (name !== "" && !name.split("/").some((part) => /^\.\.?$/.test(part))) {
       return this.#engine.docker.getVolume(encodeURIComponent(name));
     }
-    throw new RuntimeError("invalid_request", `"${name}" is not the name of a volume.`);
+    throw new RuntimeError("invalid_request", `"${name}" is not a valid volume name.`);
   }
 }
 
-/** The engine leaves that to the kernel's own time. Who cannot see its disk flushes all. */
+/**
+ * The engine does not sync its writes. If its filesystem is not visible, this syncs all
+ * filesystems.
+ */
 async function flush(mountpoint: string, { signal }: Abortable): Promise<void> {
   await promisify(execFile)("sync", existsSync(mountpoint) ? ["-f", mountpoint] : [], { signal });
 }
 
-/** Engines repeat the options of a volume that they cannot make or mount. */
+/**
+ * Rethrows without passwords: engines echo the options of a volume that they cannot create or
+ * mount.
+ */
 function failDiscreetly(error: unknown, options: Volume["options"]): never {
   if (!(error instanceof RuntimeError)) throw error;
   throw new RuntimeError(error.code, withoutPasswords(error.message, options));

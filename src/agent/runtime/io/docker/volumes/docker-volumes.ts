@@ -11,8 +11,8 @@ import { anonymousLabel } from "../../../volume-store.ts";
 import type { ContainerMount } from "../containers/docker-container.ts";
 
 /**
- * A volume that nobody named: its image declares it, or the manifest says only where it is. It gets
- * a name from its owner, by which the next container of the same owner finds it again.
+ * An anonymous volume, declared by the image or by a mount without a source. Its name is derived
+ * from its owner, so that the owner's next container inherits it.
  */
 export type KeptVolume = {
   readonly target: string;
@@ -20,13 +20,13 @@ export type KeptVolume = {
   readonly labels: Readonly<Record<string, string>>;
 };
 
-/** Where a container has volumes that nobody named. */
+/** Lists the mount targets of a container's anonymous volumes. */
 export function unnamedTargets(
   mounts: readonly MountSpec[],
   others: {
-    /** By the image. */
+    /** The volume paths that the image declares. */
     readonly declared: readonly string[];
-    /** What it has from other containers. */
+    /** The targets inherited through `volumes_from`. */
     readonly taken: readonly string[];
   },
 ): readonly string[] {
@@ -41,7 +41,7 @@ export function keptVolumeOf(
   target: string,
   { nodeId, clusterId }: { readonly nodeId: NodeId; readonly clusterId: string },
 ): KeptVolume {
-  // Daemons that share an engine must not share these.
+  // Daemons that share an engine must get different names.
   const whose = JSON.stringify([clusterId, nodeId, volumeOwner, plainPath(target)]);
   const digest = createHash("sha256").update(whose).digest("hex").slice(0, 12);
   const words = `${volumeOwner}${plainPath(target)}`.replace(/[^a-zA-Z0-9]+/g, "-").slice(0, 100);
@@ -61,8 +61,9 @@ export function keptVolumeOf(
 const leftSchema = z.record(z.string(), z.string());
 
 /**
- * Volumes to which an engine gave a name, from before there were kept ones. Once their container is
- * removed nothing else tells whose they are, and the next one may be another daemon's to start.
+ * Records the owners of engine-named anonymous volumes, which predate derived names. Once their
+ * container is removed nothing else identifies the owner, and the daemon may restart before the
+ * successor starts.
  */
 export class LeftVolumes {
   readonly #file: string | undefined;
@@ -70,7 +71,7 @@ export class LeftVolumes {
   readonly #names: Promise<Map<string, string>>;
   #written: Promise<void> = Promise.resolve();
 
-  /** Without a `file` they are known for as long as this object lives. */
+  /** Without a `file`, the records are kept only in memory. */
   constructor(file: string | undefined, logger: Logger) {
     this.#file = file;
     this.#logger = logger;
@@ -98,7 +99,7 @@ export class LeftVolumes {
       return new Map(Object.entries(names));
     } catch (error) {
       if (codeOf(error) !== "ENOENT") {
-        this.#logger.warn({ reason: messageOf(error) }, "the owners of volumes cannot be read");
+        this.#logger.warn({ reason: messageOf(error) }, "cannot read the owners of anonymous volumes");
       }
       return new Map();
     }
@@ -109,8 +110,8 @@ export class LeftVolumes {
     try {
       await writeFileAtomic(this.#file, JSON.stringify(Object.fromEntries(names)));
     } catch (error) {
-      // A full disk must not keep containers from being removed.
-      this.#logger.warn({ reason: messageOf(error) }, "the owners of volumes cannot be noted");
+      // A full disk must not prevent the removal of containers.
+      this.#logger.warn({ reason: messageOf(error) }, "cannot save the owners of anonymous volumes");
     }
   }
 }

@@ -12,8 +12,8 @@ const maxCached = 1_000;
 type EngineLookup = (path: string, options: Abortable) => Promise<boolean>;
 
 /**
- * Probes paths of the engine's host. A daemon in a container has to ask the engine, which costs a
- * container and only tells whether the path exists.
+ * Probes paths on the engine's host. A containerized daemon has to ask the engine, which costs a
+ * helper container and only reveals whether the path exists.
  */
 export class HostPaths {
   readonly #engineHas: EngineLookup;
@@ -39,7 +39,7 @@ export class HostPaths {
     return answer.exists ? {} : undefined;
   }
 
-  /** Undefined if the test cannot be made, as on a full disk. */
+  /** Returns undefined if the test cannot run, as on a full disk. */
   async #sharesFileSystem(options: Abortable): Promise<boolean | undefined> {
     const marker = await mkdtemp(join(tmpdir(), "skein-")).catch(() => undefined);
     if (marker === undefined) return undefined;

@@ -1,6 +1,6 @@
 /**
- * Podman's Docker-compatible archive API reports every file as root's, and drops the owner of a
- * volume's root directory. These functions make up for both.
+ * Workarounds for Podman's Docker-compatible archive API, which reports every file as owned by root
+ * and drops the owner of a volume's root directory.
  */
 import { chown, stat } from "node:fs/promises";
 import type { Readable } from "node:stream";
@@ -10,14 +10,16 @@ import { movedInto, ownerOf, rootEntry, type TarEntry } from "./tar-entries.ts";
 
 export async function isPodman(engine: DockerEngine, options: Abortable): Promise<boolean> {
   const { Components } = await engine.call(
-    "The engine's version cannot be read",
+    "Cannot get the engine's version",
     () => engine.docker.version(),
     options,
   );
   return Components?.some(({ Name }) => Name.startsWith("Podman")) ?? false;
 }
 
-/** Podman's native export, which keeps owners. Undefined in versions that do not have it. */
+/**
+ * Opens Podman's native export, which preserves owners. Returns undefined in versions without it.
+ */
 export async function openPodmanExport(
   engine: DockerEngine,
   volume: string,
@@ -36,14 +38,14 @@ export async function openPodmanExport(
       );
     });
   try {
-    return await engine.stream(`The volume ${volume} cannot be read`, open, options);
+    return await engine.stream(`Cannot read volume ${volume}`, open, options);
   } catch (error) {
     if (engineStatusOf(error) === 404) return undefined;
     throw error;
   }
 }
 
-/** An export as Docker would write it: `./`, `./a`, `./a/b`. */
+/** Converts an export to Docker's layout: `./`, `./a`, `./a/b`. */
 export async function* inDockerLayout(
   archive: AsyncIterable<Uint8Array>,
   mountpoint: string,

@@ -1,28 +1,33 @@
+// A streaming tar reader and rewriter that preserves headers byte for byte.
+
 import { createHash } from "node:crypto";
 import { RuntimeError } from "../../../errors.ts";
 
 const blockBytes = 512;
-/** Of long names and attributes; engines take no more either. */
+/** The maximum size of long names and attributes. Engines have the same limit. */
 const maxExtensionBytes = 1 << 20;
 
 /**
- * One file of an archive. Its header stays as it came and its names are bytes, written as Latin-1:
- * `tar-stream` would change names that are not UTF-8, and user ids above 262143.
+ * An archive entry with its raw header. Names are bytes, represented as Latin-1. `tar-stream` would
+ * corrupt non-UTF-8 names and user ids above 262143.
  */
 export type TarEntry = {
   readonly header: Buffer;
-  /** The flag of ustar: `0` a file, `1` a hard link, `2` a symbolic one, `5` a directory. */
+  /** The ustar type flag: `0` file, `1` hard link, `2` symlink, `5` directory. */
   readonly type: string;
   readonly path: string;
   readonly link: string;
   readonly size: number;
-  /** Of pax. */
+  /** The pax extended header records. */
   readonly records: ReadonlyMap<string, string>;
-  /** Can be read until the next entry is asked for. */
+  /** Readable until the next entry is requested. */
   readonly body: AsyncIterable<Uint8Array>;
 };
 
-/** Reads ustar, pax and GNU archives. @throws RuntimeError where one is damaged, or has no end. */
+/**
+ * Reads ustar, pax and GNU archives.
+ * @throws RuntimeError if the archive is corrupt or truncated.
+ */
 export async function* tarEntries(archive: AsyncIterable<Uint8Array>): AsyncGenerator<TarEntry> {
   await using input = new Input(archive);
   let records = new Map<string, string>();
@@ -31,7 +36,7 @@ export async function* tarEntries(archive: AsyncIterable<Uint8Array>): AsyncGene
     const size = "123456".includes(type) ? 0 : sizeOf(header, "xgLK".includes(type) ? [] : records);
     const end = input.offset + size;
     if ("xgLK".includes(type)) {
-      if (size > maxExtensionBytes) throw badArchive("has a name or attribute of over 1 MiB");
+      if (size > maxExtensionBytes) throw badArchive("has a name or attribute larger than 1 MiB");
       for (const record of recordsOf(type, await input.take(size))) records.set(...record);
     } else {
       const path = records.get("path") ?? pathOf(header);
@@ -44,7 +49,7 @@ export async function* tarEntries(archive: AsyncIterable<Uint8Array>): AsyncGene
   await input.drain();
 }
 
-/** The same archive with all that it holds in `folder`. */
+/** Rewrites an archive so that all its entries are under `prefix`. */
 export async function* movedInto(
   folder: string,
   archive: AsyncIterable<Uint8Array>,
@@ -62,7 +67,10 @@ export async function* movedInto(
   yield emptyArchive();
 }
 
-/** The same bytes, or an error: an engine that fails to read a file just ends its archive. */
+/**
+ * Passes an archive through, and throws if it is truncated. An engine that cannot read a file
+ * silently ends its archive.
+ */
 export async function* whole(
   archive: AsyncIterable<Uint8Array>,
   readBody = (entry: TarEntry) => entry.body,
@@ -81,7 +89,7 @@ export async function* whole(
   yield* read;
 }
 
-/** Of names, kinds, links, modes, owners and bytes. Not of times, which file systems round. */
+/** Hashes names, types, links, modes, owners and contents. Omits times, which filesystems round. */
 export async function fingerprintOf(archive: AsyncIterable<Uint8Array>): Promise<string> {
   const hash = createHash("sha256");
   for await (const { header, type, path, link, size, records, body } of tarEntries(archive)) {
@@ -97,7 +105,7 @@ export function emptyArchive(): Buffer {
   return Buffer.alloc(2 * blockBytes);
 }
 
-/** `a/b` for `./a//b/`, and the empty string for the root. */
+/** Returns `a/b` for `./a//b/`, and an empty string for the root. */
 export function plainPathOf(path: string): string {
   return path
     .split("/")
@@ -112,7 +120,7 @@ export function ownerOf({ header, records }: TarEntry) {
   };
 }
 
-/** The entry `./`, encoded as engines do, so that fingerprints are equal. */
+/** Encodes the entry `./` exactly as engines do, so that fingerprints match. */
 export function rootEntry(
   stats: Readonly<Record<"mode" | "uid" | "gid" | "mtimeMs", number>>,
 ): Buffer {
@@ -140,11 +148,11 @@ export function rootEntry(
 function refuseUnfit({ type, path, link, records }: TarEntry): void {
   const shown = () => JSON.stringify(Buffer.from(path, "latin1").toString());
   if ([path, type === "1" ? link : ""].some((each) => each.split("/").includes(".."))) {
-    throw badArchive(`has ${shown()}, which leads out of the volume`);
+    throw badArchive(`contains ${shown()}, which points outside the volume`);
   }
   if (!"0123456".includes(type) || records.keys().some((key) => key.startsWith("GNU.sparse."))) {
     throw badArchive(
-      `has ${shown()} in a form that engines do not read: make it without --sparse or --incremental`,
+      `contains ${shown()} in a format that engines cannot read: create it without --sparse or --incremental`,
     );
   }
 }
@@ -162,7 +170,7 @@ class Input implements AsyncDisposable {
     while (this.offset < end) {
       if (this.#rest.length === 0) {
         const next = await this.#chunks.next();
-        if (next.done) throw badArchive(`breaks off after ${this.offset} bytes`);
+        if (next.done) throw badArchive(`is truncated after ${this.offset} bytes`);
         this.#rest = next.value;
       }
       const part = this.#rest.subarray(0, end - this.offset);
@@ -176,16 +184,16 @@ class Input implements AsyncDisposable {
     return Buffer.concat(await Array.fromAsync(this.upTo(this.offset + count)));
   }
 
-  /** Undefined at the block of zeros that ends an archive. */
+  /** Returns undefined at the zero block that ends an archive. */
   async header(): Promise<Buffer | undefined> {
     const at = this.offset;
     const header = await this.take(blockBytes);
     if (header.every((byte) => byte === 0)) return undefined;
     if (Number.parseInt(textAt(header, 148, 8), 8) === checksumOf(header)) return header;
-    throw badArchive(at === 0 ? "is no tar file" : `is damaged at byte ${at}`);
+    throw badArchive(at === 0 ? "is not a tar file" : `is corrupt at byte ${at}`);
   }
 
-  /** A source that checks what it gives, as gzip does, says so at its very end. */
+  /** Reads to the end, where a source such as gzip reports checksum errors. */
   async drain(): Promise<void> {
     while (!(await this.#chunks.next()).done);
   }
@@ -197,11 +205,11 @@ class Input implements AsyncDisposable {
 
 function sizeOf(header: Buffer, records: Iterable<readonly [string, string]>): number {
   const size = Number(new Map(records).get("size") ?? numberAt(header, 124, 12));
-  if (!Number.isSafeInteger(size) || size < 0) throw badArchive("has a file without a size");
+  if (!Number.isSafeInteger(size) || size < 0) throw badArchive("has an entry with an invalid size");
   return size;
 }
 
-/** GNU writes what does not fit in octal as a binary number. */
+/** GNU tar uses binary for numbers that do not fit in octal. */
 function numberAt(header: Buffer, start: number, length: number): number {
   return header[start] === 0x80
     ? header.readUIntBE(start + length - 6, 6)
@@ -218,7 +226,7 @@ function* recordsOf(type: string, body: Buffer): Generator<readonly [string, str
   if (type === "K") yield ["linkpath", textAt(body, 0, body.length)];
   for (let rest = type === "x" ? body.toString("latin1") : ""; rest !== ""; ) {
     const [start = "", length = "0", key = ""] = /^(\d+) ([^=]+)=/.exec(rest) ?? [];
-    if (Number(length) <= start.length) throw badArchive("has a damaged name or attribute");
+    if (Number(length) <= start.length) throw badArchive("has a corrupt name or attribute");
     yield [key, rest.slice(start.length, Number(length) - 1)];
     rest = rest.slice(Number(length));
   }
@@ -227,7 +235,7 @@ function* recordsOf(type: string, body: Buffer): Generator<readonly [string, str
 function extensionOf(records: ReadonlyMap<string, string>): Buffer {
   const lines = [...records].map(([key, value]) => {
     const line = ` ${key}=${value}\n`;
-    // The length counts its own digits.
+    // The length includes its own digits.
     return `${line.length + String(line.length + String(line.length).length).length}${line}`;
   });
   const text = lines.join("");
@@ -241,7 +249,7 @@ function extensionOf(records: ReadonlyMap<string, string>): Buffer {
   return blocks;
 }
 
-/** Its own field counts as spaces. */
+/** The checksum field itself counts as spaces. */
 function checksumOf(header: Buffer): number {
   const block = header.subarray(0, blockBytes);
   return block.reduce((sum, byte, at) => sum + (at >= 148 && at < 156 ? 0x20 : byte), 0);
