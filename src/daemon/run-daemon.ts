@@ -1,3 +1,5 @@
+// Runs the daemon process: logging, signal handling, shutdown and relaunch after an upgrade.
+
 import { flushCompileCache } from "node:module";
 import { become } from "../features/upgrade/io/launch.ts";
 import { rootOf } from "../features/upgrade/io/launch-daemon.ts";
@@ -11,7 +13,7 @@ import { makeLogger, OwnLog } from "../node/log-output.ts";
 import type { Settings } from "../node/settings.ts";
 import { startDaemon } from "./start-daemon.ts";
 
-/** Stopping must not hang a machine's shutdown: past this the process just ends. */
+/** The process exits after this time, so that it never blocks a host's shutdown. */
 const stopTimeoutMs = 4_500;
 
 export type Launched = Pick<DaemonOptions, "version" | "mainPath" | "trial">;
@@ -30,13 +32,13 @@ export async function runDaemon(settings: Settings, launched: Launched): Promise
   const stopping = new AbortController();
   let signalled: NodeJS.Signals | undefined;
   const stop = (signal: NodeJS.Signals) => {
-    // A second signal means that the person does not want to wait.
+    // A second signal forces an immediate exit.
     if (signalled !== undefined) process.exit(1);
     signalled = signal;
     stopping.abort(new Error(`stopped by ${signal}`));
     setTimeout(() => process.exit(0), stopTimeoutMs).unref();
   };
-  // Who stops the daemon meanwhile has the last word.
+  // A stop signal takes precedence over the relaunch.
   const launchUnlessSignalled = () => {
     if (!stopping.signal.aborted || signalled !== undefined) return;
     become(
@@ -50,7 +52,7 @@ export async function runDaemon(settings: Settings, launched: Launched): Promise
   };
   process.on("SIGTERM", stop);
   process.on("SIGINT", stop);
-  // In a terminal SIGHUP says that the terminal is gone.
+  // With a terminal, SIGHUP means that it was closed.
   const hasTerminal = process.stdin.isTTY === true;
   if (hasTerminal) process.on("SIGHUP", stop);
   outliveHabitualSignals(logger, hasTerminal ? ["SIGUSR2"] : ["SIGUSR2", "SIGHUP"]);
@@ -70,7 +72,7 @@ export async function runDaemon(settings: Settings, launched: Launched): Promise
       signal: stopping.signal,
     });
     hasStarted = true;
-    // Else compiled code is kept only by a process that ends in good order.
+    // Otherwise the compile cache is written only on a clean exit.
     flushCompileCache();
     using running = new DisposableStack();
     const { signal } = running.adopt(new AbortController(), (each) => each.abort());
@@ -81,9 +83,9 @@ export async function runDaemon(settings: Settings, launched: Launched): Promise
     return 0;
   } catch (error) {
     if (stopping.signal.aborted) return 0;
-    // Whoever starts it reads the plain message; a supervisor reads the log.
+    // A startup error is printed for the user. A later one also belongs in the log.
     if (hasStarted) {
-      logger.error({ code: codeOf(error), error: messageOf(error) }, "the daemon ends");
+      logger.error({ code: codeOf(error), error: messageOf(error) }, "daemon exiting after a fatal error");
     }
     throw hasStarted ? error : inWords(error, settings);
   } finally {
@@ -91,7 +93,10 @@ export async function runDaemon(settings: Settings, launched: Launched): Promise
   }
 }
 
-/** A full or read-only disk may name no file: then at least where the daemon keeps its own. */
+/**
+ * Adds the data directory to filesystem errors, since those of a full or read-only disk may have no
+ * path.
+ */
 function inWords(error: unknown, { dataDirectory }: Settings): unknown {
   const isOfFiles = error instanceof Error && messageOf(error) !== error.message;
   if (!isOfFiles) return error;

@@ -1,3 +1,5 @@
+// Starts the daemon's components in dependency order, and stops them in reverse.
+
 import { openAudit } from "../features/audit/io/start-audit.ts";
 import { startEvents } from "../features/events/io/start-events.ts";
 import { resignLeadership } from "../node/consensus/leadership.ts";
@@ -10,14 +12,14 @@ import { startFeatures } from "./start-features.ts";
 import { startNode } from "./start-node.ts";
 
 export type Daemon = AsyncDisposable & {
-  /** Hands leadership over and stops. Containers run on; the proxy too, unless told otherwise. */
+  /**
+   * Transfers leadership and stops. Containers keep running, and with `keepProxy` so does the
+   * proxy.
+   */
   stop(options: { readonly keepProxy: boolean }): Promise<void>;
 };
 
-/**
- * Starts the daemon's parts in the order in which they need each other. Whatever has been
- * started is stopped in the exact reverse, also when a later part fails to start.
- */
+/** If a component fails to start, those already started are stopped. */
 export async function startDaemon(options: DaemonOptions): Promise<Daemon> {
   await using onFailure = new AsyncDisposableStack();
   const resources = onFailure.use(new AsyncDisposableStack());

@@ -12,7 +12,7 @@ import { serviceSpec, template } from "../builders.ts";
 import { pieceOf } from "../transport/blobs/members.ts";
 import { virtualCluster } from "./nodes.ts";
 
-/** Asks the disk, since asking the store would count as a use. */
+/** Reads the disk directly, since a lookup in the store would count as a use. */
 const fileOf = ({ paths }: NodeContext, blob: string) =>
   join(paths.content, pieceOf(Buffer.from(blob)).digest.slice("sha256:".length));
 const blobsOf = (namespace: string) =>
@@ -21,7 +21,7 @@ const blobsOf = (namespace: string) =>
   );
 const all = ["shop", "blog"].flatMap(blobsOf);
 
-/** Two voters, and two namespaces with two revisions each, all with blobs of their own. */
+/** Sets up two voters and two namespaces. Each namespace has two revisions with distinct blobs. */
 async function deployed(t: Test) {
   const cluster = virtualCluster(t, "a", "b");
   const [a, b] = [await cluster.open("a"), await cluster.open("b")];
@@ -61,14 +61,14 @@ async function deployed(t: Test) {
 }
 
 t.test(
-  "a sweep with the features' own roots keeps all that runs or can be rolled back to",
+  "garbage collection keeps the blobs of current and past revisions",
   async (t) => {
     const { a, b, put, submit, until, clock, status } = await deployed(t);
     await put("never used");
     status.set({ ...status.get(), hasQuorum: false });
     await submit({ kind: "remove_services", services: [serviceKey("blog", "web")] });
     await clock.advance(2 * unusedForMs);
-    t.ok(a.content.has(pieceOf(Buffer.from("never used")).digest), "nothing goes without a quorum");
+    t.ok(a.content.has(pieceOf(Buffer.from("never used")).digest), "nothing is deleted without a quorum");
     status.set({ ...status.get(), hasQuorum: true });
     for (const node of [a, b]) {
       await until(() =>
@@ -80,7 +80,7 @@ t.test(
   },
 );
 
-t.test("deleted blobs are fetched again, and named once no node has them", async (t) => {
+t.test("deleted blobs are fetched again, and raise a warning once no node has them", async (t) => {
   const { a, b, put, until, state } = await deployed(t);
   const warnings = () => blobWarnings(state.get(), a.content.lost);
   rmSync(a.paths.content, { recursive: true });

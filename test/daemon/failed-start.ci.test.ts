@@ -43,10 +43,10 @@ function start(data: string) {
 }
 
 t.test(
-  "a first start that fails takes its proxy along, and the next founds the cluster",
+  "a failed first start stops its proxy, and the next start creates the cluster",
   async (t) => {
     const directory = shortDirectory(t);
-    // A socket of the daemon's own is a folder with something in it: that is found after the proxy.
+    // A non-empty directory at a socket's path makes the start fail after the proxy is up.
     const data = join(directory, "n1");
     const obstacle = join(data, "detour.sock");
     mkdirSync(join(obstacle, "full"), { recursive: true });

@@ -39,7 +39,7 @@ t.test("deleted keys are restored; a deleted socket or Raft log raises a warning
 });
 
 t.test(
-  "a part of the engine's network raises a warning from its loss until it is back",
+  "a lost part of the engine's network raises a warning until it is restored",
   async (t) => {
     const { open, clock, observations } = virtualCluster(t, "a");
     const present = { bridge: true, "IP forwarding": false, "masquerade rule": true };
@@ -47,7 +47,7 @@ t.test(
     const tasks = [taskStatus({ network: { address: "172.17.0.2", tcp: [], udp: [] } })];
     observations.set({ ...observations.get(), reports: new Map([reportOf("a", { tasks })]) });
     await clock.advance(70_000);
-    t.strictSame(warnings(), [], "what never existed is not missed");
+    t.strictSame(warnings(), [], "a part that never existed raises none");
     present["masquerade rule"] = false;
     await clock.advance(70_000);
     matchWhole(t, warnings(), [{ reason: "engine_network_broken", message: /masquerade rule/ }]);

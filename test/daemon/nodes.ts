@@ -76,7 +76,9 @@ export function virtualCluster(t: Test, ...names: readonly string[]) {
     return { ...context, content: await startContent(context) };
   }
 
-  /** Passes virtual time, while real disk operations complete. The test's timeout is the limit. */
+  /**
+   * Advances virtual time while real disk operations complete. Limited only by the test's timeout.
+   */
   async function until(condition: () => boolean): Promise<void> {
     while (!condition() && !resources.disposed) await clock.advance(1_000);
   }
