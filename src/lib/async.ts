@@ -85,7 +85,7 @@ class TimeoutError extends Error {
   override readonly name = "TimeoutError";
 
   constructor(timeoutMs: number) {
-    super(`It took longer than ${formatSeconds(timeoutMs)}.`);
+    super(`Timed out after ${formatSeconds(timeoutMs)}.`);
   }
 }
 

@@ -1,18 +1,19 @@
+// Cells are observable values. Modules use them to share state, instead of event emitters.
+
 import type { Abortable } from "./async.ts";
 
-/** A current value that tells when it changes. What readers of a {@link Cell} see. */
+/** The read-only view of a {@link Cell}. */
 export interface ReadableCell<T> {
   get(): T;
   /**
-   * Calls `listener` after every change, never with the value: read it with `get()`,
-   * so that a slow reader skips values and cannot miss the last one. Returns the undo.
+   * Calls `listener` after every change, and returns a function that unsubscribes. The listener
+   * reads the value with `get()`, so a slow reader skips values but never misses the latest.
    */
   subscribe(listener: () => void): () => void;
 }
 
 /**
- * The current value of something. Level-triggered: it carries what is, not what happened.
- * Setting the identical value tells nobody.
+ * Holds a current value, not a stream of events. Setting the identical value notifies no listener.
  */
 export class Cell<T> implements ReadableCell<T> {
   #value: T;
@@ -40,7 +41,7 @@ export class Cell<T> implements ReadableCell<T> {
   }
 }
 
-/** Resolves with the first value for which `test` holds, the present one included. */
+/** Resolves with the first value that passes `test`, including the current one. */
 export function whenCell<T>(
   cell: ReadableCell<T>,
   test: (value: T) => boolean,

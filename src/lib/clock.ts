@@ -1,18 +1,21 @@
-/** Time as the core sees it. The real one is made in `daemon/`, a virtual one by tests and `sim/`. */
+/**
+ * The injected source of time: the system clock in production, and a virtual one in tests and
+ * `sim/`.
+ */
 export interface Clock {
-  /** Milliseconds since 1970 (wall clock): for what people read. May jump. */
+  /** Wall-clock time in Unix milliseconds, for timestamps. It can jump. */
   now(): number;
-  /** Milliseconds of a clock that never goes back: for measuring and timeouts. */
+  /** Monotonic time in milliseconds, for durations and timeouts. */
   monotonic(): number;
-  /** Resolves after `ms`; rejects with the signal's reason when it aborts first. */
+  /** Resolves after `ms`, or rejects with the signal's reason if that aborts first. */
   sleep(ms: number, options: SleepOptions): Promise<void>;
 }
 
 export type SleepOptions = {
   readonly signal: AbortSignal;
   /**
-   * It may take so much less or more, to end together with something else. What an idle machine
-   * pays for is being woken, not what is done then.
+   * How much earlier or later the sleep may end, so that timers can be coalesced. Wakeups are the
+   * main cost of an idle node.
    */
   readonly slackMs?: number;
 };

@@ -1,8 +1,8 @@
 import type { Clock, ReadableCell } from "./index.ts";
 
 /**
- * Calls `action` soon after any of the cells changes: at most once per `delayMs`, and
- * always once more after the last change. Returns the undo.
+ * Calls `action` after any of the cells changes: at most once per `delayMs`, and always after the
+ * last change. Returns a function that unsubscribes.
  */
 export function onChange(
   cells: readonly ReadableCell<unknown>[],
@@ -18,7 +18,7 @@ export function onChange(
       isScheduled = false;
       action();
     };
-    // Rejects only by the undo.
+    // Rejects only on unsubscribe.
     clock.sleep(delayMs, { signal: stopping.signal }).then(act, () => undefined);
   };
   const stops = cells.map((cell) => cell.subscribe(schedule));

@@ -1,3 +1,5 @@
+// The shared reconcile loop: level-triggered, with periodic resync and retry backoff.
+
 import { type Abortable, backoffMs, onAbort } from "./async.ts";
 import type { Watchable } from "./cell.ts";
 import type { Clock } from "./clock.ts";

@@ -1,6 +1,6 @@
 /**
- * The base of every failure that Skein throws: a closed union of codes per folder,
- * a sentence for the user, and the cause. Code decides by `code`, never by text.
+ * The base class of Skein's errors, with a code, a message for the user and a cause. Each folder
+ * defines a closed union of codes. Callers branch on `code`, never on the message.
  */
 export class CodedError<
   Code extends string,
@@ -28,42 +28,48 @@ export class CodedError<
   }
 }
 
-/** Fails a broken invariant. It stays on in production: the process ends and restarts from disk. */
+/**
+ * Throws if an invariant is violated. Enabled in production, where the process exits and recovers
+ * from disk.
+ */
 export function assert(condition: unknown, whatMustHold: string): asserts condition {
-  if (!condition) throw new Error(`Invariant broken: ${whatMustHold}`);
+  if (!condition) throw new Error(`Invariant violated: ${whatMustHold}`);
 }
 
-/** Keeps a `switch` over a union complete: a missing case does not compile. */
+/** Makes a `switch` over a union exhaustive: a missing case does not compile. */
 export function assertNever(value: never): never {
-  throw new Error(`Invariant broken: unexpected variant ${JSON.stringify(value)}`);
+  throw new Error(`Invariant violated: unexpected variant ${JSON.stringify(value)}`);
 }
 
-/** The text of anything that was thrown: of the operating system's failures in words. */
+/** Returns the message of any thrown value. Filesystem errors get an explanation. */
 export function messageOf(error: unknown): string {
   if (!(error instanceof Error)) return String(error);
   return wordsOf(error) ?? error.message;
 }
 
-/** What the file system's errors mean to who reads them, and what to do. */
+/** Explanations and remedies for filesystem error codes. */
 const fileProblems: Readonly<Record<string, string>> = {
-  EACCES: "permission is denied (run it as the user who owns the file)",
-  EDQUOT: "the disk quota is used up (free some space)",
-  EEXIST: "something of that name is there already",
-  EIO: "the disk reports an input/output error (look at the disk)",
+  EACCES: "permission denied (run it as the user who owns the file)",
+  EDQUOT: "the disk quota is exceeded (free some space)",
+  EEXIST: "it already exists",
+  EIO: "the disk reports an I/O error (check the disk)",
   EISDIR: "it is a directory",
-  ELOOP: "its symbolic links go round in circles",
+  ELOOP: "too many levels of symbolic links",
   EMFILE: "too many files are open (raise the limit, ulimit -n)",
   ENOENT: "it does not exist",
   ENOSPC: "the disk is full (free some space)",
-  ENOTDIR: "a part of its path is no directory",
-  EPERM: "the system does not permit it",
-  EROFS: "the file system is read-only (mount it for writing)",
+  ENOTDIR: "a component of its path is not a directory",
+  EPERM: "the operation is not permitted",
+  EROFS: "the filesystem is read-only (remount it read-write)",
 };
 
-/** `ENOSPC: no space left on device, write` says too little; undefined for all other errors. */
+/**
+ * Explains an error such as `ENOSPC: no space left on device, write`. Returns undefined for other
+ * errors.
+ */
 function wordsOf(error: Error): string | undefined {
   if (!("syscall" in error) || typeof error.syscall !== "string") return undefined;
-  // Of sockets, whose own text names the address.
+  // Keep socket errors, whose messages include the address.
   if (["connect", "bind", "listen"].includes(error.syscall)) return undefined;
   const code = codeOf(error) ?? "";
   const problem = fileProblems[code];
@@ -72,7 +78,7 @@ function wordsOf(error: Error): string | undefined {
   return `${path}${problem} [${code}, ${error.syscall}]`;
 }
 
-/** The `code` of anything that was thrown, where it has one (`ENOENT`, `not_found`, …). */
+/** Returns the `code` of any thrown value, such as `ENOENT` or `not_found`. */
 export function codeOf(error: unknown): string | undefined {
   if (typeof error !== "object" || error === null || !("code" in error)) return undefined;
   return typeof error.code === "string" ? error.code : undefined;

@@ -1,15 +1,14 @@
 /**
- * Branded identifiers: strings that cannot be exchanged for each other.
- * The casts here are the only ones; everything else receives ids ready-made.
+ * Branded identifier types, which the compiler keeps apart. This module has the only casts to them.
  */
 
 declare const brand: unique symbol;
 type Brand<Name extends string> = string & { readonly [brand]: Name };
 
-/** A machine's identity: the libp2p peer id of its Ed25519 key, e.g. `12D3KooW…`. */
+/** A node's identity: the libp2p peer id of its Ed25519 key, such as `12D3KooW…`. */
 export type NodeId = Brand<"NodeId">;
 
-/** One copy of one revision of a service on one node. Lower-case base32, 12 characters. */
+/** Identifies one replica of one revision on one node: 12 characters of lower-case base32. */
 export type TaskId = Brand<"TaskId">;
 
 /** `namespace/name` of a service; unique in the cluster. */
@@ -27,7 +26,6 @@ export function serviceKey(namespace: string, name: string): ServiceKey {
   return `${namespace}/${name}` as ServiceKey;
 }
 
-/** The two halves of a service key. */
 export function splitServiceKey(key: ServiceKey): {
   readonly namespace: string;
   readonly name: string;

@@ -1,6 +1,6 @@
 /**
- * The few things that every folder speaks: ids, errors, time, cancellation, randomness, cells,
- * controllers, the logger and counted nouns. The list is closed; see ARCHITECTURE.md.
+ * The primitives that every layer uses: ids, errors, time, cancellation, randomness, cells,
+ * controllers, logging and pluralization. The list is closed; see ARCHITECTURE.md.
  */
 export {
   type Abortable,

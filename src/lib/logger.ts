@@ -1,11 +1,13 @@
+// The structured logger interface.
+
 type Fields = Readonly<Record<string, unknown>>;
 
-/** From the one that says most. */
+/** From most to least verbose. */
 export const logLevels = ["debug", "info", "warn", "error"] as const;
 
 export type LogLevel = (typeof logLevels)[number];
 
-/** Events with fields; the message is lower-case and never interpolated. pino fits. */
+/** Messages are lower-case constants, and variable data goes in `fields`. Compatible with pino. */
 export interface Logger {
   debug(fields: Fields, message: string): void;
   info(fields: Fields, message: string): void;
@@ -14,7 +16,7 @@ export interface Logger {
   child(fields: Record<string, unknown>): Logger;
 }
 
-/** A logger that says nothing, for tests and the simulator. */
+/** Discards everything. For tests and the simulator. */
 export const silentLogger: Logger = {
   debug: () => undefined,
   info: () => undefined,

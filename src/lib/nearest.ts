@@ -1,18 +1,18 @@
 const maxSlips = 5;
 
-/** The hint for a word that is none of those that may stand there. */
+/** Returns a "did you mean" hint for an unknown word, if a candidate is close to it. */
 export function didYouMean(word: string, candidates: Iterable<string>): string | undefined {
   const meant = nearest(word, candidates);
   return meant === undefined ? undefined : `did you mean \`${meant}\`?`;
 }
 
 /**
- * The candidate that was probably meant, or `undefined` when none is close: about one slip
- * (a wrong, missing, extra or swapped letter) in three letters is forgiven, and five in all.
+ * Returns the closest candidate within one edit per three letters, and at most five edits. An edit
+ * is a wrong, missing, extra or transposed letter.
  */
 export function nearest(word: string, candidates: Iterable<string>): string | undefined {
   const wanted = normalise(word);
-  // Longer words than any key cannot be a slip, and comparing them would only cost time.
+  // A word longer than any key is not a typo, and is slow to compare.
   if (wanted.length > 64) return undefined;
   let best: { readonly candidate: string; readonly distance: number } | undefined;
   for (const candidate of candidates) {
@@ -25,7 +25,7 @@ export function nearest(word: string, candidates: Iterable<string>): string | un
   return best?.candidate;
 }
 
-/** `restartPolicy`, `restart-policy` and `restart_policy` are the same word to a person. */
+/** Treats `restartPolicy`, `restart-policy` and `restart_policy` as the same word. */
 function normalise(word: string): string {
   if (!/[A-Z-]/.test(word)) return word;
   return word
@@ -35,8 +35,8 @@ function normalise(word: string): string {
 }
 
 /**
- * Damerau-Levenshtein distance in which no letter is touched twice (optimal string alignment).
- * Infinite where it is more than `atMost`, which is found out sooner.
+ * Computes the optimal string alignment variant of the Damerau-Levenshtein distance. May return
+ * infinity early if the distance exceeds `limit`.
  */
 export function slips(left: string, right: string, atMost: number): number {
   if (Math.abs(left.length - right.length) > atMost) return Number.POSITIVE_INFINITY;
@@ -57,7 +57,7 @@ export function slips(left: string, right: string, atMost: number): number {
       current[column] = distance;
       least = Math.min(least, distance);
     }
-    // No row is cheaper than the one before it.
+    // A row's minimum never decreases.
     if (least > atMost) return Number.POSITIVE_INFINITY;
     beforePrevious = previous;
     previous = current;

@@ -1,4 +1,4 @@
-/** Bytes of any length in portions that fit into memory: of `size` or a little more, but the last. */
+/** Regroups a byte stream into buffers of at least `size` bytes. The last may be smaller. */
 export async function* portions(
   bytes: AsyncIterable<Uint8Array>,
   size: number,
@@ -15,12 +15,12 @@ export async function* portions(
   if (length > 0) yield Buffer.concat(chunks);
 }
 
-/** Has the next one made while this one is used. */
+/** Requests the next item while the consumer processes the current one. */
 export async function* oneAhead<Item>(items: AsyncGenerator<Item>): AsyncGenerator<Item> {
   try {
     for (let current = await items.next(); !current.done; ) {
       const next = items.next();
-      next.catch(() => undefined); // It is thrown in its turn.
+      next.catch(() => undefined); // The error is thrown when `next` is awaited.
       yield current.value;
       current = await next;
     }

@@ -1,4 +1,6 @@
-/** Randomness as the core sees it: seeded in tests and `sim/`, real entropy in the daemon. */
+/**
+ * The injected source of randomness: seeded in tests and `sim/`, and real entropy in the daemon.
+ */
 export interface Random {
   /** Uniform in [0, 1). */
   next(): number;
@@ -18,7 +20,7 @@ export function randomName(random: Random, length: number): string {
   return name;
 }
 
-/** Small seeded generator (mulberry32, public domain algorithm): one seed, one sequence. */
+/** Returns a deterministic generator (mulberry32, public domain). */
 export function seededRandom(seed: number): Random {
   let state = seed >>> 0;
   return {

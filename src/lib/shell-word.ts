@@ -1,9 +1,9 @@
-/** Any text as one word of `sh`. */
+/** Quotes any text as a single `sh` argument. */
 export function shellWord(text: string): string {
   return `'${text.replaceAll("'", "'\\''")}'`;
 }
 
-/** The same for people to read: in quotes only where it needs them. */
+/** Quotes an argument only if it needs it, for commands that are shown to users. */
 export function quoted(word: string): string {
   return /^[\w@%+=:,./-]+$/.test(word) ? word : shellWord(word);
 }

@@ -1,28 +1,28 @@
 import type { Abortable } from "./async.ts";
 
-/** At most `limit` holders at a time; the others wait in order. */
+/** A FIFO counting semaphore with cancellable waits. */
 export class Slots {
   #free: number;
-  /** How each is told that a place is now its own. */
+  /** The callbacks that grant a permit to each waiter. */
   readonly #waiting = new Set<() => void>();
 
   constructor(limit: number) {
     this.#free = limit;
   }
 
-  /** Resolves once a place is free; disposing what it resolves with gives the place back. */
+  /** Waits for a permit. Disposing the result releases it. */
   async take({ signal }: Abortable): Promise<Disposable> {
     signal.throwIfAborted();
     if (this.#free > 0) this.#free -= 1;
     else await this.#turn(signal);
     const place = this.#place();
     if (!signal.aborted) return place;
-    // Given up after the place was handed over, and before it could be used.
+    // Aborted after the permit was granted, but before it was returned.
     place[Symbol.dispose]();
     throw signal.reason;
   }
 
-  /** Rejects only while nobody has handed it a place: each place has exactly one owner. */
+  /** Rejects only if no permit has been granted, so that each permit has exactly one owner. */
   #turn(signal: AbortSignal): Promise<void> {
     const { promise, resolve, reject } = Promise.withResolvers<void>();
     const giveUp = () => {

@@ -1,11 +1,11 @@
 // biome-ignore-all lint/style/noRestrictedGlobals: formats the given times and reads no clock
 
-/** RFC 3339 in UTC. */
+/** Formats a timestamp as RFC 3339 in UTC. */
 export function timeText(ms: number): string {
   return new Date(ms).toISOString();
 }
 
-/** `14:05:07` in the reader's time zone, with the date where it is not of the last hours. */
+/** Formats a local time as `14:05:07`, with the date if it is 12 hours or more from now. */
 export function clockText(time: string | number, nowMs: number): string {
   const at = new Date(time);
   const two = (value: number) => String(value).padStart(2, "0");

@@ -17,7 +17,10 @@ const unitMs = {
 export const durationPattern: string = `^(?:0|(?:[0-9]+(?:\\.[0-9]+)?(?:${Object.keys(unitMs).join("|")}))+)$`;
 const duration = new RegExp(durationPattern);
 
-/** `1h30m`, `1.5h`, `7d` or `0` in milliseconds, rounded up so that a short wait stays a wait. */
+/**
+ * Parses `1h30m`, `1.5h`, `7d` or `0` into milliseconds. Rounds up, so that a short duration does
+ * not become zero.
+ */
 export function parseDuration(text: string): number | undefined {
   if (!duration.test(text)) return undefined;
   let total = 0;
@@ -32,7 +35,9 @@ export function invalidDuration(place: string, text: string): string {
   return `${place}: "${text}" is not a duration. Write numbers with ms, s, m, h, d or w, such as 90s or 1h30m`;
 }
 
-/** `256M`, `256mb`, `1.5 GiB` or `1024` in bytes. Units are powers of 1024, as in Docker. */
+/**
+ * Parses `256M`, `256mb`, `1.5 GiB` or `1024` into bytes. Units are powers of 1024, as in Docker.
+ */
 export function parseBytes(text: string): number | undefined {
   const match = /^(\d+(?:\.\d+)?) ?(?:([kmgtp])i?)?b?$/i.exec(text);
   if (match === null) return undefined;

@@ -1,8 +1,7 @@
 import type { Clock, SleepOptions } from "./clock.ts";
 
 /**
- * A remembered nudge: "something changed". Any number of wake-ups before a `wait`
- * count as one, and one that comes before the wait is not lost.
+ * A latched change notification. Wakeups before a `wait` are not lost, and several count as one.
  */
 export class Wakeup {
   #isPending = false;
@@ -18,8 +17,8 @@ export class Wakeup {
   }
 
   /**
-   * Resolves at the next wake-up. For a single waiter that is woken often: without a timer or a
-   * signal, which cost more than the wait; whoever ends it wakes it.
+   * Resolves at the next wakeup. Has no timer or signal, which makes it cheap for a single,
+   * frequently woken waiter. Call `wake` to cancel it.
    */
   next(): Promise<void> {
     if (this.#isPending) return Promise.resolve();
@@ -28,7 +27,7 @@ export class Wakeup {
     return promise;
   }
 
-  /** Resolves at the next wake-up, or after `atMostMs`, or when `signal` aborts. Never rejects. */
+  /** Resolves at the next wakeup, after `atMostMs`, or when `signal` aborts. Never rejects. */
   async wait(
     clock: Clock,
     { atMostMs, signal, slackMs = 0 }: SleepOptions & { readonly atMostMs: number },
@@ -47,5 +46,5 @@ export class Wakeup {
   }
 }
 
-/** One for all: an abort without a reason makes an error with a stack, and waits end often. */
-const woken = new Error("The wait is over.");
+/** Shared, because an abort without a reason captures a stack trace each time. */
+const woken = new Error("The wait has ended.");

@@ -8,7 +8,7 @@ import { outcomeOf, patiently } from "../raft/builders.ts";
 const limit = { timeoutMs: 100, reason: new Error("late") };
 const hang = (signal: AbortSignal) => raceAbort(new Promise(() => undefined), signal);
 
-t.test("work is given up at its deadline, or with its caller", async (t) => {
+t.test("withTimeout aborts work at the deadline, or with the caller's signal", async (t) => {
   const [clock, caller] = [new VirtualClock(), new AbortController()];
   const late = outcomeOf(withTimeout(clock, { ...limit, ...patiently }, hang));
   const withdrawn = outcomeOf(withTimeout(clock, { ...limit, signal: caller.signal }, hang));
@@ -19,7 +19,7 @@ t.test("work is given up at its deadline, or with its caller", async (t) => {
   t.equal(await late(), "late");
 });
 
-t.test("work that is done leaves neither a timer nor a listener", async (t) => {
+t.test("finished work leaves no timer or listener", async (t) => {
   const clock = new VirtualClock();
   const signal = await withTimeout(clock, { ...limit, ...patiently }, (signal) =>
     raceAbort(Promise.resolve(signal), signal),
@@ -28,12 +28,12 @@ t.test("work that is done leaves neither a timer nor a listener", async (t) => {
   t.strictSame([signal.aborted, getEventListeners(signal, "abort")], [false, []]);
 });
 
-t.test("who has given up before does not hear what came of the work", async (t) => {
+t.test("raceAbort with an aborted signal ignores the work's failure", async (t) => {
   const signal = AbortSignal.abort(new Error("withdrawn"));
   t.equal(await outcomeOf(raceAbort(Promise.reject(new Error("failed")), signal))(), "withdrawn");
 });
 
-t.test("a deadline ends at its time, and says how long it was", async (t) => {
+t.test("a deadline aborts on time, with its duration in the message", async (t) => {
   const clock = new VirtualClock();
   using bounded = deadline(clock, { timeoutMs: 100, signal: new AbortController().signal });
   await clock.advance(99);
@@ -42,7 +42,7 @@ t.test("a deadline ends at its time, and says how long it was", async (t) => {
   t.equal(bounded.signal.reason.message, "It took longer than 0.1 s.");
 });
 
-t.test("a deadline ends with its signal, also with one that had ended before", async (t) => {
+t.test("a deadline aborts with its parent signal, even one that is already aborted", async (t) => {
   const stopping = new AbortController();
   const [clock, options] = [new VirtualClock(), { timeoutMs: 100, signal: stopping.signal }];
   using before = deadline(clock, options);
@@ -51,7 +51,7 @@ t.test("a deadline ends with its signal, also with one that had ended before", a
   t.strictSame([before.signal.reason, after.signal.reason], ["stopped", "stopped"]);
 });
 
-t.test("a deadline that was disposed of follows neither its clock nor its signal", async (t) => {
+t.test("a disposed deadline never aborts", async (t) => {
   const [clock, stopping] = [new VirtualClock(), new AbortController()];
   const bounded = deadline(clock, { timeoutMs: 100, signal: stopping.signal });
   bounded[Symbol.dispose]();
@@ -68,7 +68,7 @@ t.test("finished work leaves no listener on a long-lived signal", async (t) => {
   t.strictSame(getEventListeners(signal, "abort"), []);
 });
 
-t.test("isTimeout tells expiry from cancellation", async (t) => {
+t.test("isTimeout distinguishes expiry from cancellation", async (t) => {
   const clock = new VirtualClock();
   using expired = deadline(clock, { timeoutMs: 1, ...patiently });
   await clock.advance(1);

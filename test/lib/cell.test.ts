@@ -2,7 +2,7 @@ import t from "tap";
 import { Cell, whenCell } from "../../src/lib/index.ts";
 
 t.test("Cell", async (t) => {
-  t.test("tells its subscribers of a change, and not of the same value again", async (t) => {
+  t.test("notifies subscribers of a change, but not of an identical value", async (t) => {
     const cell = new Cell(1);
     let told = 0;
     cell.subscribe(() => {
@@ -13,7 +13,7 @@ t.test("Cell", async (t) => {
     t.equal(told, 1);
   });
 
-  t.test("whenCell resolves with the first value that fits", async (t) => {
+  t.test("whenCell resolves with the first matching value", async (t) => {
     const cell = new Cell(1);
     const waiting = whenCell(cell, (value) => value > 2, {
       signal: t.context.signal ?? new AbortController().signal,

@@ -1,7 +1,7 @@
 import t from "tap";
 import { counted } from "../../src/lib/index.ts";
 
-t.test("one of a thing is no plural", async (t) => {
+t.test("pluralize uses the singular only for exactly one", async (t) => {
   const amounts = [0, 0.5, 1, 2].map((count) => counted(count, "CPU"));
   t.strictSame(amounts, ["0 CPUs", "0.5 CPUs", "1 CPU", "2 CPUs"]);
 });

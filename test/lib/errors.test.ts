@@ -3,7 +3,7 @@ import { join } from "node:path";
 import t from "tap";
 import { CodedError, messageOf } from "../../src/lib/index.ts";
 
-t.test("a failure of the file system is told in words, with the path and the code", async (t) => {
+t.test("messageOf explains a filesystem error, with its path and code", async (t) => {
   const directory = t.testdir({ file: "" });
   const of = (act: () => unknown): string => {
     try {
@@ -37,7 +37,7 @@ t.test("a failure of the file system is told in words, with the path and the cod
   );
 });
 
-t.test("every other error has its own text", async (t) => {
+t.test("messageOf keeps the message of any other error", async (t) => {
   t.equal(messageOf(new CodedError("full", "It is full.")), "It is full.");
   t.equal(messageOf(Object.assign(new Error("no"), { code: "ENOSPC" })), "no");
   const refused = Object.assign(new Error("connect ECONNREFUSED"), { code: "ECONNREFUSED" });

@@ -9,7 +9,7 @@ function framed(bytes: Uint8Array): Uint8Array {
   return Buffer.concat([header, bytes]);
 }
 
-t.test("frames come out the same however the octets are cut", async (t) => {
+t.test("frames are the same however the stream is chunked", async (t) => {
   const random = seededRandom(7);
   for (let round = 0; round < 200; round += 1) {
     const frames = Array.from({ length: randomBelow(random, 6) }, (_, index) =>
@@ -35,7 +35,7 @@ t.test("frames come out the same however the octets are cut", async (t) => {
   }
 });
 
-t.test("a frame that is announced too large is refused before it comes", async (t) => {
+t.test("an oversized frame is rejected at its header", async (t) => {
   const header = Buffer.alloc(4);
   for (const length of [4 * 2 ** 20 + 1, 2 ** 32 - 1]) {
     header.writeUInt32BE(length);

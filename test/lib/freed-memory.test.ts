@@ -8,8 +8,8 @@ const program = `
   const over = new AbortController();
   let before;
   const steps = [
-    () => void (globalThis.pieces = Array.from({ length: 2_000 }, () => Buffer.alloc(2 ** 15, 1))),
-    () => void (pieces = pieces.filter((_, at) => at % 100 === 99)),
+    () => void (globalThis.buffers = Array.from({ length: 2_000 }, () => Buffer.alloc(2 ** 15, 1))),
+    () => void (buffers = buffers.filter((_, at) => at % 100 === 99)),
     () => void (before = process.memoryUsage.rss()),
     () => over.abort(),
   ];
@@ -21,7 +21,7 @@ const program = `
   console.log((before - process.memoryUsage.rss()) / 2 ** 20);
 `;
 
-t.test("what was freed between pieces that live on goes back to the kernel", async (t) => {
+t.test("memory freed between live buffers is returned to the kernel", async (t) => {
   const flags = ["--expose-gc", "--no-concurrent-array-buffer-sweeping", "--no-warnings"];
   const mib = Number(
     execFileSync(process.execPath, [...flags, "--input-type=module", "-e", program]),

@@ -5,8 +5,8 @@ import { ToolShell } from "../../src/lib/io/tool-shell.ts";
 
 const starter = async () => Number(await runTool("sh", ["-c", "echo $PPID"]));
 
-t.test("a kept shell starts one tool after the other, also after a failure", async (t) => {
-  t.not(await starter(), await starter(), "none is kept unasked");
+t.test("a pooled shell is reused, even after a tool fails", async (t) => {
+  t.not(await starter(), await starter(), "shells are not pooled by default");
   using _shells = keepToolShells();
   const first = await starter();
   t.not(first, process.pid);
@@ -19,16 +19,16 @@ t.test("a kept shell starts one tool after the other, also after a failure", asy
   await t.rejects(runTool("no-such-tool", []), { message: "no-such-tool is not installed" });
   t.equal(await runTool("cat", []), "", "a tool does not read the next command");
   process.kill(first, "SIGTERM");
-  t.equal(await starter(), first, "it outlives the signal that stops a service");
+  t.equal(await starter(), first, "it survives SIGTERM");
 });
 
-t.test("arguments and input stay text", async (t) => {
+t.test("arguments and input are not interpreted by the shell", async (t) => {
   using _shells = keepToolShells();
   const odd = `it's "$(id)" \`id\` \\n %s; *\n\tü€ '`;
   t.equal(await runTool("printf", ["%s|", odd, ""]), `${odd}||`);
   const inputs = [1, 2, 3, 10_000].map((count) => odd.repeat(count));
   const read = await Promise.all(inputs.map((input) => runTool("cat", ["/dev/stdin"], input)));
-  t.strictSame(read, inputs, "also of tools that run at once");
+  t.strictSame(read, inputs, "also for concurrent tools");
 });
 
 t.test("a shell that was killed is replaced", async (t) => {
@@ -38,7 +38,7 @@ t.test("a shell that was killed is replaced", async (t) => {
   t.not(await starter(), first);
 });
 
-t.test("a command that does not end is ended", async (t) => {
+t.test("a command is killed when it exceeds the time or output limit", async (t) => {
   for (const [command, timeoutMs, message] of [
     ["sleep 600", 50, "it took more than 0.05 s"],
     ["yes", 60_000, "it printed too much"],
@@ -49,7 +49,7 @@ t.test("a command that does not end is ended", async (t) => {
   }
 });
 
-t.test("a process waits for its tool, and not for a shell that it keeps", async (t) => {
+t.test("a running tool keeps the process alive, and an idle shell does not", async (t) => {
   const script = `
     import { keepToolShells, runTool } from "${import.meta.resolve("../../src/lib/io/run-tool.ts")}";
     keepToolShells();

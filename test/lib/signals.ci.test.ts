@@ -5,10 +5,10 @@ import t from "tap";
 import { DemoNode } from "../../scripts/demo/cluster.ts";
 import { shortDirectory } from "../e2e/directory.ts";
 
-/** Those that a log tells of: Node leaves SIGUSR1 without any effect. */
+/** The signals that are logged. SIGUSR1 has no effect at all. */
 const habitual = ["SIGHUP", "SIGUSR2"] as const;
 
-/** The lines of a log that tell of signals, once there are as many as were sent. */
+/** Waits until all the signals appear in the log, and returns their names. */
 async function answeredIn(file: string): Promise<readonly string[]> {
   for (;;) {
     const lines = existsSync(file) ? readFileSync(file, "utf8").trimEnd().split("\n") : [];
@@ -19,7 +19,7 @@ async function answeredIn(file: string): Promise<readonly string[]> {
 }
 
 t.test(
-  "a daemon and its proxy outlive signals sent out of habit, without a debugger",
+  "the daemon and proxy survive reload signals, and open no debugger",
   async (t) => {
     const directory = shortDirectory(t);
     const node = new DemoNode({ name: "n1", address: "127.0.99.3", directory, runtime: "process" });

@@ -3,24 +3,27 @@ import { Slots } from "../../src/lib/slots.ts";
 
 const { signal } = new AbortController();
 
-/** Lets all promises settle that can. */
+/** Lets pending promises settle. */
 async function turn(): Promise<void> {
   await new Promise((resolve) => setImmediate(resolve));
 }
 
-/** One place, taken; two wait for it, and the first of them gives up as it becomes free. */
+/**
+ * Two waiters queue for one permit, and the first cancels as it is released. Returns the second's
+ * state.
+ */
 async function whoGetsIt(inOneTurn: (free: () => void, giveUp: () => void) => void) {
   const slots = new Slots(1);
   const held = await slots.take({ signal });
   const gone = new AbortController();
   const first = slots.take({ signal: gone.signal }).then(
     () => "first",
-    () => "gave up",
+    () => "cancelled",
   );
-  let second = "waits for ever";
+  let second = "waiting";
   slots.take({ signal }).then(
     () => {
-      second = "has it";
+      second = "acquired";
     },
     () => undefined,
   );
@@ -34,20 +37,20 @@ async function whoGetsIt(inOneTurn: (free: () => void, giveUp: () => void) => vo
   return second;
 }
 
-t.test("a place that becomes free as somebody gives up goes to the next", async (t) => {
+t.test("a permit released while a waiter cancels goes to the next waiter", async (t) => {
   const early = await whoGetsIt((free, giveUp) => {
     free();
     giveUp();
   });
-  t.equal(early, "has it", "free, then given up");
+  t.equal(early, "acquired", "released, then cancelled");
   const late = await whoGetsIt((free, giveUp) => {
     queueMicrotask(free);
     giveUp();
   });
-  t.equal(late, "has it", "given up, then free in the same turn");
+  t.equal(late, "acquired", "cancelled, then released in the same turn");
 });
 
-t.test("places go to those who wait in their order, and none is given twice", async (t) => {
+t.test("permits are granted in FIFO order, and never twice", async (t) => {
   const slots = new Slots(2);
   const held: Disposable[] = [];
   const order: number[] = [];
@@ -66,6 +69,6 @@ t.test("places go to those who wait in their order, and none is given twice", as
   first?.[Symbol.dispose]();
   first?.[Symbol.dispose]();
   await turn();
-  t.strictSame(order, [1, 2, 3], "a place that is given back twice is one place");
+  t.strictSame(order, [1, 2, 3], "a double release frees one permit");
   await t.rejects(slots.take({ signal: AbortSignal.abort(new Error("gone")) }), /gone/);
 });

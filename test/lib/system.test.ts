@@ -10,18 +10,18 @@ import {
 const hourMs = 3_600_000;
 const { signal } = new AbortController();
 
-t.test("a sleep with slack ends together with what else wakes the process", async (t) => {
+t.test("a sleep with slack ends when something else wakes the process", async (t) => {
   const begunMs = clock.monotonic();
   const flexible = clock.sleep(hourMs, { slackMs: hourMs, signal });
   await clock.sleep(1, { signal });
   await flexible;
   const again = clock.sleep(hourMs, { slackMs: hourMs, signal });
-  useWakeUp(); // A message has come.
+  useWakeUp(); // As when a message arrives.
   await again;
   t.ok(clock.monotonic() - begunMs < hourMs);
 });
 
-t.test("but no earlier than its slack allows, and never one without slack", async (t) => {
+t.test("a sleep never ends earlier than its slack allows", async (t) => {
   const ending = new AbortController();
   const ended: string[] = [];
   const sleeping = [hourMs / 2, 0].map((slackMs) =>
@@ -38,7 +38,7 @@ t.test("but no earlier than its slack allows, and never one without slack", asyn
   t.strictSame(ended, ["stopped", "stopped"]);
 });
 
-t.test("a wait may be longer than Node's timers can be", async (t) => {
+t.test("a wait can exceed the limit of Node's timers", async (t) => {
   mock.timers.enable({ apis: ["setTimeout"] });
   t.teardown(() => mock.timers.reset());
   const yearMs = 365 * 24 * hourMs;
@@ -58,12 +58,12 @@ t.test("a wait may be longer than Node's timers can be", async (t) => {
   t.equal(timeout.reason.name, "TimeoutError");
 });
 
-t.test("a long wait ends at its abort, and leaves no timer", async (t) => {
+t.test("a long wait can be aborted, and leaves no timer", async (t) => {
   mock.timers.enable({ apis: ["setTimeout"] });
   t.teardown(() => mock.timers.reset());
   const ending = new AbortController();
   const sleeping = clock.sleep(3 * longestTimerMs, { signal: ending.signal });
-  mock.timers.tick(longestTimerMs); // The second piece is under way.
+  mock.timers.tick(longestTimerMs); // The second chained timer is now running.
   ending.abort(new Error("stopped"));
   await t.rejects(sleeping, { message: "stopped" });
 });

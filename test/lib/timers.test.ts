@@ -4,17 +4,17 @@ import { join } from "node:path";
 import t from "tap";
 import ts from "typescript";
 
-/** The only ones that know how to wait for longer than Node's timers can. */
+/** The only module that can wait longer than Node's timers allow. */
 const clocks = "src/lib/io/system.ts";
-/** A longer wait ends after a millisecond. */
+/** Node fires a longer timer after one millisecond. */
 const longestMs = 2 ** 31 - 1;
 
-t.test("every timer of Node has a fixed length, all others are the clock's", async (t) => {
+t.test("every direct use of a Node timer has a bounded delay", async (t) => {
   const root = join(import.meta.dirname, "../..");
   const files: ts.SourceFile[] = [];
   for await (const path of glob("src/**/*.ts", { cwd: root })) {
     const text = readFileSync(join(root, path), "utf8");
-    // To parse is slow; the others have neither a timer nor a length for one.
+    // Parsing is slow, so skip files without timers or exported durations.
     if (!/timeout|setInterval|timers\/promises|export const \w+Ms\b/i.test(text)) continue;
     files.push(ts.createSourceFile(path, text, ts.ScriptTarget.Latest, true));
   }
@@ -57,7 +57,7 @@ function timersIn(file: ts.SourceFile): readonly Timer[] {
   return found;
 }
 
-/** What the file calls the functions of `node:timers/promises` that wait. */
+/** Returns the local names of the timers imported from `node:timers/promises`. */
 function promisedTimersOf(file: ts.SourceFile): ReadonlySet<string> {
   const names = new Set<string>();
   for (const statement of file.statements) {
@@ -85,7 +85,7 @@ function constantsOf(file: ts.SourceFile): ReadonlyMap<string, ts.Expression> {
   );
 }
 
-/** The value at the most, where the file itself tells. */
+/** Returns a static upper bound for an expression, if there is one. */
 function boundOf(
   expression: ts.Expression,
   constants: ReadonlyMap<string, ts.Expression>,

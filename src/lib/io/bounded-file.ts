@@ -1,12 +1,14 @@
+// Reads user-supplied files with a size limit.
+
 import { closeSync, fstatSync, openSync, readSync } from "node:fs";
 import { formatBytes } from "../units.ts";
 
-/** For tokens and settings. */
+/** Enough for tokens and settings. */
 const maxSmallFileBytes = 2 ** 20;
 
 /**
- * Reads a file that a user named, by path or descriptor. It may be huge, or a device without an end.
- * @throws Error as soon as it is known to hold more than `maxBytes`.
+ * Reads a file by path or descriptor. It may be huge, or an endless device.
+ * @throws Error as soon as it is known to exceed `maxBytes`.
  */
 export function readFileBounded(file: string | number, maxBytes = maxSmallFileBytes): Buffer {
   const descriptor = typeof file === "number" ? file : openSync(file, "r");

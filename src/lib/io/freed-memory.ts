@@ -3,8 +3,8 @@ import type { Clock } from "../index.ts";
 const everyMs = 20_000;
 
 /**
- * Hands what this process has freed back to the kernel, until `signal` aborts. By itself glibc
- * returns only the top of its heap, so a daemon would stay as large as in its busiest moment.
+ * Periodically returns freed memory to the kernel, until `signal` aborts. On its own glibc releases
+ * only the top of its heap, so the daemon would stay at its peak size.
  */
 export async function returnFreedMemory(clock: Clock, signal: AbortSignal): Promise<void> {
   const pause = () =>
@@ -23,7 +23,7 @@ function findTrim(): ((keptBytes: bigint) => unknown) | undefined {
       .dlopen("libc.so.6")
       .lib.getFunction("malloc_trim", { arguments: ["uint64"], return: "int32" });
   } catch {
-    // Another C library, or a Node without this experimental module: the memory stays.
+    // Not glibc, or a Node without this experimental module.
     return undefined;
   }
 }

@@ -1,5 +1,5 @@
 /**
- * Node's HTTP modules. Imported by name, `node:http` would load all of the built-in `fetch` and
- * WebSocket with it, which nothing here uses: a twentieth of a second of every start.
+ * `node:http`, loaded without an import. Importing it also loads the unused built-in `fetch` and
+ * WebSocket, which adds 50 ms to every start.
  */
 export const http = process.getBuiltinModule("node:http");

@@ -1,3 +1,5 @@
+// Finds a process's listening sockets and lets a successor inherit them, for hot restarts.
+
 import { closeSync } from "node:fs";
 import { readdir, readFile, readlink } from "node:fs/promises";
 import { isIP, SocketAddress } from "node:net";
@@ -9,10 +11,13 @@ export type Place = {
 };
 export type Listening = Place & { readonly fd: number };
 
-/** As the kernel's tables call a socket that has no other end. */
+/** The states of listening sockets in the kernel's tables. */
 const openStates = { tcp: "0A", udp: "07" } as const;
 
-/** Where a process listens; of sockets that share a place, one. Node does not tell descriptors. */
+/**
+ * Lists a process's listening sockets, one per address. Reads /proc, because Node does not expose
+ * descriptors.
+ */
 export async function listeningSockets(pid: number): Promise<readonly Listening[]> {
   const places = new Map<string, Place>();
   for (const table of ["tcp", "tcp6", "udp", "udp6"]) {
@@ -48,10 +53,10 @@ function keyOf({ protocol, host, port }: Place): string {
   return `${protocol} ${address} ${port}`;
 }
 
-/** Descriptors belong to the process, and so does this. */
+/** Module state, because descriptors belong to the whole process. */
 const bequeathed = new Map<string, number>();
 
-/** Offers sockets that this process was started with; disposing closes those that nobody took. */
+/** Registers the sockets that this process inherited. Disposal closes those that were not taken. */
 export function offerSockets(sockets: readonly Listening[]): Disposable {
   for (const socket of sockets) bequeathed.set(keyOf(socket), socket.fd);
   return {
@@ -66,7 +71,10 @@ export function areSocketsOffered(): boolean {
   return bequeathed.size > 0;
 }
 
-/** What to listen at instead of binding that place; once. */
+/**
+ * Returns the inherited socket for an address, to use instead of binding it. Each is returned only
+ * once.
+ */
 export function takeSocket(place: Place): { readonly fd: number } | undefined {
   if (!areSocketsOffered()) return undefined;
   const fd = bequeathed.get(keyOf(place));

@@ -1,8 +1,8 @@
 import { writeSync } from "node:fs";
 
 /**
- * Where log lines go. A line that cannot be written, on a full disk say, is dropped: a
- * process must not wait for its log, nor end with it.
+ * A log destination that drops the lines it cannot write, as on a full disk. Logging must never
+ * block or crash the process.
  */
 export function logDestination(descriptor: number): { write(line: string): void } {
   return {
@@ -10,7 +10,7 @@ export function logDestination(descriptor: number): { write(line: string): void 
       try {
         writeSync(descriptor, line);
       } catch {
-        // There is nobody left to tell.
+        // There is nowhere to report this.
       }
     },
   };

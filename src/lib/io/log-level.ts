@@ -1,7 +1,12 @@
+// Changes a process's log level at runtime.
+
 import { type Logger, type LogLevel, logLevels } from "../logger.ts";
 import { longestTimerMs } from "./system.ts";
 
-/** Null: the usual one again. With `forMs`, that comes back by itself. */
+/**
+ * A null level restores the configured one. With `forMs`, that happens automatically after that
+ * time.
+ */
 export type LevelChange = { readonly level: LogLevel | null; readonly forMs?: number | undefined };
 
 export type LevelInForce = {
@@ -11,7 +16,7 @@ export type LevelInForce = {
   readonly untilMs?: number | undefined;
 };
 
-/** How much a process logs, changeable while it runs. The children of a pino keep their levels. */
+/** Filters in front of pino, whose child loggers keep their level when the parent's changes. */
 export class LevelSwitch {
   #inForce: LevelInForce;
   #timer: NodeJS.Timeout | undefined;
@@ -36,7 +41,7 @@ export class LevelSwitch {
     ).unref();
   }
 
-  /** Lets through to a logger that takes everything what the level of the moment allows. */
+  /** Wraps an unfiltered logger so that it honours the current level. */
   gate(logger: Logger): Logger {
     const at =
       (level: LogLevel): Logger["info"] =>

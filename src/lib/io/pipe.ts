@@ -2,16 +2,16 @@ import { constants, openSync, statSync } from "node:fs";
 import { Socket } from "node:net";
 import { addAbortSignal, type Readable } from "node:stream";
 
-/** What a name on the command line stands for, where that is a pipe: `-`, `<(…)`, a FIFO. */
+/** Opens a command-line argument as a stream if it names a pipe: `-`, `<(…)` or a FIFO. */
 export function openPipe(path: string, name: string): Readable | undefined {
   if (name === "-" || path === "/dev/stdin") return process.stdin;
   if (!statSync(path, { throwIfNoEntry: false })?.isFIFO()) return undefined;
-  // To open it may take as long as to read it, and nothing ends a blocked call.
+  // Opening a FIFO can block, and a blocked call cannot be cancelled.
   const fd = openSync(path, constants.O_RDONLY | constants.O_NONBLOCK);
   return new Socket({ fd, readable: true, writable: false });
 }
 
-/** All of it, or little more than `maxBytes` of what is longer. Rejects when the signal aborts. */
+/** Reads to the end, or until `maxBytes` is exceeded. Rejects when the signal aborts. */
 export async function readPipe(
   stream: Readable,
   { signal, maxBytes }: { readonly signal: AbortSignal; readonly maxBytes: number },

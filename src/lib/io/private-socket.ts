@@ -2,14 +2,14 @@ import { chmodSync } from "node:fs";
 import type { Server } from "node:net";
 
 /**
- * Makes the unix socket on which a server listens, for this user and root only. Whoever can
- * connect may give orders, so that is so from the first moment, whatever the umask says.
+ * Listens on a Unix socket that only this user and root can access. Connecting grants control, so
+ * the socket is private from its creation, regardless of umask.
  */
 export async function listenPrivately(server: Server, path: string): Promise<void> {
   const { promise, resolve, reject } = Promise.withResolvers<void>();
   server.once("error", reject);
-  // Node makes the socket before this call returns. What other threads make meanwhile may be
-  // private as well, but has to keep its owner's right to enter directories.
+  // Node creates the socket synchronously. The mask also applies to other threads, so it must leave
+  // the owner's execute bit for their directories.
   const previousMask = process.umask(0o077);
   try {
     server.listen(path, resolve);

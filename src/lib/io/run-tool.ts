@@ -1,19 +1,24 @@
+// Runs system tools such as nft and iptables through a pool of shells.
+
 import { CodedError } from "../errors.ts";
 import { messageOf, shellWord } from "../index.ts";
 import { ToolShell } from "./tool-shell.ts";
 
 const timeoutMs = 10_000;
-/** One for the machine's rules, one for those within containers. */
+/** One for the host's firewall rules, and one for those inside containers. */
 const idleShellsMax = 2;
-/** No tool ends with it, unlike the usual 127: that may be of a program which the tool runs. */
+/**
+ * The exit status for a missing tool. The usual 127 could also come from a program that the tool
+ * runs.
+ */
 const missingStatus = 199;
 
-/** Children belong to the process, and so does this. Undefined while none are kept. */
+/** The process-wide pool. Undefined while pooling is off. */
 let idleShells: ToolShell[] | undefined;
 
 /**
- * Node stands still from a fork until the new program is loaded, for as long as kernel and disk take.
- * So a process that carries traffic keeps the shells that start its tools, until this is disposed.
+ * Keeps shells for reuse until disposed. Spawning blocks Node's event loop from fork to exec, which
+ * a process that carries traffic cannot afford.
  */
 export function keepToolShells(): Disposable {
   idleShells ??= [];
@@ -25,7 +30,7 @@ export function keepToolShells(): Disposable {
   };
 }
 
-/** Runs one of the machine's tools for networks. Rejects with a part of a sentence that says why. */
+/** Runs a tool and returns its stdout. Error messages are sentence fragments. */
 export async function runTool(tool: string, args: readonly string[], input = ""): Promise<string> {
   const call = [tool, ...args].map(shellWord).join(" ");
   const fed = input === "" ? `${call} </dev/null` : `printf %s ${shellWord(input)} | ${call}`;
@@ -51,7 +56,7 @@ async function inShell(command: string) {
   }
 }
 
-/** In which those tools are found, and speak English. */
+/** An environment with the sbin directories on PATH and untranslated messages. */
 export function toolEnvironment(): NodeJS.ProcessEnv {
   return { PATH: `${process.env["PATH"] ?? "/usr/bin:/bin"}:/usr/sbin:/sbin`, LC_ALL: "C" };
 }

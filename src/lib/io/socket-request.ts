@@ -8,7 +8,10 @@ type SocketRequest = Abortable & {
   readonly body?: string;
 };
 
-/** One HTTP request over a unix socket. Resolves with the body; rejects for a status from 300 on. */
+/**
+ * Sends an HTTP request over a Unix socket and returns the body. Rejects for a status of 300 or
+ * more.
+ */
 export function requestOverSocket(
   socketPath: string,
   { body, ...request }: SocketRequest,

@@ -1,13 +1,14 @@
+// Spawns the processes that must outlive the daemon.
+
 import { type ChildProcess, spawn } from "node:child_process";
 import { closeSync, fstatSync, ftruncateSync, openSync } from "node:fs";
 
-/** A log that has grown beyond this is begun anew with the next process. */
+/** A larger log is truncated when the next process starts. */
 const logMaxBytes = 16 * 1024 * 1024;
 
 /**
- * Starts a process in a session of its own, so that neither the daemon's end nor a
- * signal to its terminal reaches it. What it prints is appended to the log file. The caller has to
- * close its IPC channel.
+ * Starts a process in a new session, unaffected by the daemon's exit or its terminal's signals. Its
+ * output is appended to the log file. The caller must close the IPC channel.
  */
 export async function spawnDetached(
   command: readonly string[],
@@ -21,7 +22,7 @@ export async function spawnDetached(
     const child = spawn(program, args, {
       detached: true,
       stdio: ["ignore", log, log, "ipc"],
-      // Its threads would wait for each other at the daemon's one arena.
+      // The daemon limits malloc to one arena, on which the child's threads would contend.
       env: { ...process.env, MALLOC_ARENA_MAX: undefined },
     });
     const { promise, resolve, reject } = Promise.withResolvers<void>();

@@ -1,14 +1,15 @@
+// The real clock and random source, with timer coalescing and arbitrarily long timeouts.
+
 import { randomBytes } from "node:crypto";
 import type { Clock, Random } from "../index.ts";
 
-/** Node's timers end after a millisecond when they are set for longer: 24.8 days. */
+/** 24.8 days. Node fires a longer timer after one millisecond. */
 export const longestTimerMs = 2 ** 31 - 1;
 
-/** The machine's clock. */
 export const systemClock: Clock = {
   now: () => Date.now(),
   monotonic: () => performance.now(),
-  // Cheaper than the promise of node:timers, which makes an error with a stack for each abort.
+  // Cheaper than `node:timers/promises`, which captures a stack trace on every abort.
   sleep: (ms, { signal, slackMs = 0 }) => {
     if (signal.aborted) return Promise.reject(signal.reason);
     const { promise, resolve, reject } = Promise.withResolvers<void>();
@@ -51,24 +52,24 @@ export function timeoutSignal(ms: number, parent?: AbortSignal): AbortSignal {
   return over.signal;
 }
 
-/** Calls `done` once, with as many timers as the time takes; `hold` is given each of them. */
+/** Calls `done` after any delay by chaining timers. `onTimer` receives each of them. */
 function after(ms: number, done: () => void, hold: (timer: NodeJS.Timeout) => void): void {
   const restMs = ms - longestTimerMs;
   const next = restMs > 0 ? () => after(restMs, done, hold) : done;
   hold(setTimeout(next, Math.min(ms, longestTimerMs)));
 }
 
-/** Sleeps with slack. */
+/** The pending sleeps that have slack. */
 const flexible = new Set<{ readonly fromMs: number; readonly end: () => void }>();
 
-/** Something has woken this process: ends all sleeps whose slack allows it. */
+/** Ends all sleeps that are within their slack. Call it when the process is awake anyway. */
 export function useWakeUp(): void {
   if (flexible.size === 0) return;
   const now = performance.now();
   for (const { fromMs, end } of flexible) if (fromMs <= now) end();
 }
 
-/** The machine's entropy (48 bits a draw). */
+/** System entropy, 48 bits per draw. */
 export const systemRandom: Random = {
   next: () => randomBytes(6).readUIntBE(0, 6) / 2 ** 48,
 };

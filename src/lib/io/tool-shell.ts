@@ -9,22 +9,26 @@ const outputMaxLength = 16 << 20;
 
 type Outcome = { readonly status: number; readonly stdout: string; readonly stderr: string };
 
-/** A shell that runs one command after the other. It ends with this process, and never keeps it. */
+/**
+ * A reusable shell that runs commands sequentially. It exits with this process and never keeps it
+ * alive.
+ */
 export class ToolShell implements Disposable {
   readonly #child;
   readonly #ended = new AbortController();
 
   constructor(env: NodeJS.ProcessEnv) {
-    // In a group of its own, so that what it has started can be ended with it.
+    // A new process group, so that its children can be killed with it.
     const child = spawn("/bin/sh", { env, detached: true });
     this.#child = child;
     child.on("error", (error) => this.#ended.abort(error));
-    child.on("exit", () => this.#ended.abort(new Error("its shell has ended")));
+    child.on("exit", () => this.#ended.abort(new Error("its shell has exited")));
     child.unref();
     for (const stream of child.stdio ?? []) {
       if (stream instanceof Socket) stream.on("error", () => undefined).unref();
     }
-    // A service is stopped by a signal to all its processes, and has its rules to take back then.
+    // A service manager signals all processes at once, and the shell is still needed to remove
+    // firewall rules.
     child.stdin?.write("trap : HUP INT TERM\n");
   }
 
@@ -32,11 +36,11 @@ export class ToolShell implements Disposable {
     return !this.#ended.signal.aborted;
   }
 
-  /** The command must not read the shell's input. Rejects when the shell has ended, or had to. */
+  /** The command must not read the shell's stdin. Rejects if the shell exits or is killed. */
   async run(command: string, timeoutMs: number): Promise<Outcome> {
     const { stdin, stdout, stderr } = this.#child;
     using _deadline = setTimeout(
-      () => this.#kill(`it took more than ${formatSeconds(timeoutMs)}`),
+      () => this.#kill(`it timed out after ${formatSeconds(timeoutMs)}`),
       timeoutMs,
     );
     const mark = randomUUID();
@@ -49,7 +53,10 @@ export class ToolShell implements Disposable {
     this.#child.stdin?.end();
   }
 
-  /** There is no stream where the process had no descriptors left; the reason follows. */
+  /**
+   * `stream` is undefined if the process ran out of descriptors. The spawn error then rejects the
+   * read.
+   */
   async #until(stream: Readable | undefined, mark: string): Promise<string> {
     const { signal } = this.#ended;
     signal.throwIfAborted();
@@ -60,7 +67,7 @@ export class ToolShell implements Disposable {
       text += chunk;
       tail = (tail + chunk).slice(-mark.length);
       if (tail === mark) resolve(text.slice(0, -mark.length));
-      else if (text.length > outputMaxLength) this.#kill("it printed too much");
+      else if (text.length > outputMaxLength) this.#kill("its output is too large");
     };
     stream?.setEncoding("utf8").on("data", onData);
     return await promise.finally(() => stream?.off("data", onData));

@@ -1,6 +1,6 @@
 import { longestTimerMs } from "./system.ts";
 
-/** The stream's values, and `undefined` whenever `everyMs` pass without one. */
+/** Yields a stream's values, and `undefined` whenever it has been idle for `everyMs`. */
 export async function* withTicks<T>(
   stream: AsyncIterable<T>,
   { everyMs, end }: { readonly everyMs: number; readonly end: () => void },
@@ -26,7 +26,7 @@ export async function* withTicks<T>(
       }
     }
   } finally {
-    // A stream that waits for its next value can only be ended from outside.
+    // `return` would wait behind the pending `next`, so the caller must end the stream.
     end();
     await next.catch(() => undefined);
     await iterator.return?.();

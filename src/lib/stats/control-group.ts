@@ -1,40 +1,42 @@
-/** The processes of one container. */
+// Reads a container's CPU, memory and OOM counters from cgroup v1 or v2.
+
+/** A source of resource usage for one container's processes. */
 export interface Consumer {
-  /** What they have used since its start; undefined once it has ended. */
+  /** Returns the usage since the container started, or undefined once it has exited. */
   consumption(): Consumption | undefined;
 }
 
 type Consumption = {
-  /** For how long they have run, summed over the CPUs. */
+  /** CPU time, summed over all CPUs. */
   readonly cpuMs: number;
   readonly throttledMs: number | undefined;
-  /** Now, without the cache of files that the kernel would drop first: as `docker stats` has it. */
+  /** The current working set, without inactive file cache, as in `docker stats`. */
   readonly memoryBytes: number | undefined;
 };
 
-/** The kernel's counters of one container since its start; undefined once it has ended. */
+/** A container's cgroup counters since its start. They are undefined once it has exited. */
 export interface ControlGroup extends Consumer {
-  /** Processes that were killed for lack of memory. */
+  /** The number of OOM-killed processes. */
   oomKills(): number | undefined;
-  /** For how long it had work and was not let run, summed over the CPUs. */
+  /** The time for which it was throttled, summed over all CPUs. */
   throttledMs(): number | undefined;
 }
 
-/** What the kernel of this machine counts. */
+/** The host kernel's counters. */
 export interface KernelCounters {
   groupOf(container: { readonly id: string; readonly pid: number }): ControlGroup | undefined;
-  /** In all groups together, also in those that are gone. */
+  /** The host-wide total, including removed cgroups. */
   oomKills(): number;
 }
 
-/** The text of a file; undefined where it cannot be read. */
+/** Returns a file's text, or undefined if it cannot be read. */
 export type Read = (path: string) => string | undefined;
 
 const root = "/sys/fs/cgroup";
 
 /**
- * That of a container, by one of its processes; of cgroup v1 and v2. Undefined where the process
- * is in no group of the container's own: the counters of any other would be of strangers too.
+ * Finds a container's cgroup through one of its processes. Returns undefined if it has no cgroup of
+ * its own, since any other would also count unrelated processes.
  */
 export function controlGroupOf(
   { id, pid }: { readonly id: string; readonly pid: number },
@@ -50,7 +52,7 @@ export function controlGroupOf(
       return value ? Number(value) / unit : undefined;
     };
   };
-  // A machine may have both versions: a controller is of the second unless the first has it.
+  // A hybrid host has both versions. A controller is in v2 unless v1 has it.
   const throttledMs = folders.has("cpu")
     ? counter("cpu", "cpu.stat", "throttled_time", 1e6)
     : counter("", "cpu.stat", "throttled_usec", 1e3);
@@ -72,7 +74,7 @@ export function controlGroupOf(
     consumption: () => {
       const [cpuMs, charged] = [usedMs(), chargedBytes()];
       if (cpuMs === undefined) return undefined;
-      // Of a container that has neither run nor been charged, the longer files are not worth reading.
+      // Skip the larger files if CPU time and charged memory are unchanged.
       if (cpuMs === last?.cpuMs && charged === last.charged) return last;
       const memoryBytes = charged && Math.max(0, charged - (idleBytes() ?? 0));
       last = { cpuMs, throttledMs: throttledMs(), memoryBytes, charged };
@@ -81,12 +83,15 @@ export function controlGroupOf(
   };
 }
 
-/** By controller, from lines such as `4:cpu,cpuacct:/docker/ID`; version 2 names none. */
+/**
+ * Maps controllers to directories, from lines such as `4:cpu,cpuacct:/docker/ID`. The key for v2 is
+ * empty.
+ */
 function foldersOf(memberships: string, containerId: string): ReadonlyMap<string, string> {
   const folders = new Map<string, string>();
   for (const [, controllers = "", path = ""] of memberships.matchAll(/^\d+:([^:]*):\/(.*)$/gm)) {
     const steps = path.split("/");
-    // An init system in the container moves itself further down; the limits stay above.
+    // An init system in the container moves to a child cgroup, but the limits stay on the parent.
     const depth = steps.findIndex((step) => step.includes(containerId));
     if (depth < 0) continue;
     for (const controller of controllers.split(",")) {

@@ -1,53 +1,55 @@
+// Stores the last hour of a node's metrics in a bounded amount of memory.
+
 import type { ServiceKey } from "../index.ts";
 import { type Traffic, trafficWidth } from "./tally.ts";
 import { sumOfTraffic } from "./traffic.ts";
 import { sumOfUsage, type Usage, usageWidth } from "./usage.ts";
 
 export const stepMs = 10_000;
-/** An hour. */
+/** One hour. */
 export const historySteps = 360;
-/** Where an hour would take more, the oldest steps go. */
+/** Above this size, the oldest steps are dropped early. */
 export const historyMaxBytes: number = 8 * 1024 * 1024;
 
-/** What V8 takes for a step's own objects, for a place in a list, and for a subject with its name. */
+/** V8's memory overhead for a step's objects, a list element, and a series key with its name. */
 const overheadBytes = { step: 700, place: 8, subject: 150 };
 
-/** A task as `web.2`, whichever is in that place; or a route that leads to the service. */
+/** Identifies a time series: a slot such as `web.2`, or a route to the service. */
 export type Subject = { readonly service: ServiceKey; readonly name: string };
 
 export type Entry<Row> = Subject & { readonly row: Row };
 
-/** What a machine has measured in one step. */
+/** A node's measurements for one step. */
 export type Sample = {
   readonly machine: Usage;
   readonly tasks: readonly Entry<Usage>[];
-  /** Rates of those that had requests. Undefined where the proxy did not tell. */
+  /** The rates of the routes that had requests. Undefined if the proxy did not respond. */
   readonly routes: readonly Entry<Traffic>[] | undefined;
 };
 
 export type Selection = {
-  /** The machine's own usage, in place of that of tasks. */
+  /** Selects the node's usage instead of that of tasks. */
   readonly isMachine?: boolean | undefined;
   readonly task?: ((task: Subject) => boolean) | undefined;
   readonly route?: ((route: Subject) => boolean) | undefined;
 };
 
-/** Of what was selected, in one step. Undefined: not known. */
+/** The aggregate of a selection in one step. Undefined means unknown. */
 export type Point = { readonly usage: Usage | undefined; readonly traffic: Traffic | undefined };
 
 type Step = {
   readonly number: number;
   readonly tasks: readonly Subject[];
   readonly routes: readonly Subject[] | undefined;
-  /** The row of the machine, then one for each task, then one for each route. */
+  /** The node's row, then one row per task, then one per route. */
   readonly values: Float32Array;
-  /** With the lists and subjects that no later step has. */
+  /** Includes the lists and keys that no later step shares. */
   bytes: number;
 };
 
 /**
- * The last hour of one machine. It is kept by step, not by task: only what ran or was asked for
- * takes room, and what a task has used stays when the task has gone.
+ * Stored by step rather than by task, so only active series use memory and a task's history
+ * outlives it.
  */
 export class History {
   readonly #maxBytes: number;
@@ -63,7 +65,7 @@ export class History {
     return this.#bytes;
   }
 
-  /** When the last sample was taken; monotonic, ms. */
+  /** The monotonic time of the last sample. */
   get newestAtMs(): number {
     return this.#newestAtMs;
   }
@@ -87,7 +89,7 @@ export class History {
       values,
       bytes: overheadBytes.step + values.byteLength + ofTasks.bytes + (ofRoutes?.bytes ?? 0),
     };
-    // What is shared lives as long as the later of the two.
+    // Charge shared data to the later step, which keeps it alive.
     const sharedBytes = ofTasks.sharedBytes + (ofRoutes?.sharedBytes ?? 0);
     if (last !== undefined) last.bytes -= sharedBytes;
     this.#bytes += step.bytes - sharedBytes;
@@ -100,7 +102,7 @@ export class History {
     }
   }
 
-  /** A point for each step, the newest last. */
+  /** Returns one point per step, oldest first. */
   select(selection: Selection): readonly Point[] {
     const points: Point[] = [];
     const first = this.#steps[0]?.number ?? 0;
@@ -132,7 +134,7 @@ function pointOf({ tasks, routes, values }: Step, { isMachine, task, route }: Se
   };
 }
 
-/** The subjects of these entries, made of those of the step before where they are the same. */
+/** Returns the series keys of `entries`, reusing the previous step's objects where possible. */
 function sharing(entries: readonly Subject[], before: readonly Subject[]) {
   const keyOf = ({ service, name }: Subject) => `${service} ${name}`;
   const known = new Map(before.map((subject) => [keyOf(subject), subject]));

@@ -1,6 +1,6 @@
 /**
- * What tasks use, what their limits do to them, and what is asked of services; and the last hour of
- * that. `io/`: the kernel's control groups and /proc.
+ * Metrics primitives: resource usage, OOM kills, CPU throttling, request histograms and one hour of
+ * history. `io/` reads cgroups and /proc.
  */
 export type { ControlGroup, KernelCounters } from "./control-group.ts";
 export {

@@ -1,15 +1,14 @@
 /**
- * How many processes of a container were killed for lack of memory since its start. Of the three
- * who know, none is enough:
- * - the control group counts exactly, but is gone the moment the container ends;
- * - the engine's alarms come up to three times for one kill, and not while nobody listens;
- * - its inspection says only whether there was any, however long before the end.
+ * Counts a container's OOM kills by combining three incomplete sources:
+ * - The cgroup counter is exact, but disappears when the container exits.
+ * - Engine events arrive up to three times per kill, and are lost while disconnected.
+ * - An inspection only shows whether there was a kill at any time.
  */
 export class KillCount {
   #told: number;
   #kills: number;
   #isAlarmed = false;
-  /** No alarm can be of a further kill: one has ended the container. */
+  /** Set once a kill has terminated the container. Later events are duplicates. */
   #isClosed = false;
 
   constructor(told: number) {
@@ -21,7 +20,7 @@ export class KillCount {
     return this.#told;
   }
 
-  /** Whether there is something to {@link settle}. */
+  /** Whether there is anything to {@link settle}. */
   get isOpen(): boolean {
     return this.#isAlarmed || this.#kills > this.#told;
   }
@@ -30,14 +29,14 @@ export class KillCount {
     this.#isAlarmed = !this.#isClosed;
   }
 
-  /** The control group, or the inspection, knows of so many. */
+  /** Raises the count to a value from the cgroup or an inspection. */
   atLeast(kills = 0): void {
     this.#kills = Math.max(this.#kills, kills);
   }
 
   /**
-   * How many are new, once the alarms of one kill have all come. Where the control group still
-   * has its `counter`, that is the truth; else they stand for one kill.
+   * Returns the number of new kills. Call it after all events of a kill have arrived. The cgroup's
+   * `counter` is authoritative; without it, the events count as one kill.
    */
   settle(counter: number | undefined, { hasEnded }: { readonly hasEnded: boolean }): number {
     this.atLeast(counter ?? this.#told + Number(this.#isAlarmed));

@@ -1,13 +1,15 @@
+// Reads the usage of process trees and network interfaces from /proc.
+
 import type { Consumer, Read } from "./control-group.ts";
 
-/** What /proc counts time in, on every architecture that Node runs on. */
+/** USER_HZ is 100 on every architecture that Node supports. */
 const msPerTick = 10;
-/** Of a task that forks without end, no more are looked at. */
+/** Bounds the cost of measuring a task that keeps forking. */
 const maxProcesses = 1_000;
 
 export type Transferred = { readonly receivedBytes: number; readonly sentBytes: number };
 
-/** A process and all that descend from it: what a task without a control group of its own is. */
+/** Measures a process and its descendants, for a task without its own cgroup. */
 export function familyOf(
   first: number,
   { read, list }: { readonly read: Read; readonly list: (folder: string) => readonly string[] },
@@ -20,7 +22,8 @@ export function familyOf(
       for (const pid of family.values().take(maxProcesses)) {
         const stat = read(`/proc/${pid}/stat`);
         if (stat === undefined) continue;
-        // After the name, which may contain anything: its own times, and those of ended children.
+        // The name can contain anything. After it are the times of the process and of its reaped
+        // children.
         const ticks = stat
           .slice(stat.lastIndexOf(")") + 2)
           .split(" ", 15)
@@ -38,12 +41,12 @@ export function familyOf(
   };
 }
 
-/** Over all interfaces of a container's network but its loopback. */
+/** Sums a container's traffic over all interfaces except loopback. */
 export function transferredBy(pid: number, read: Read): Transferred | undefined {
   return sumOfInterfaces(read(`/proc/${pid}/net/dev`), /^(?!lo$)/);
 }
 
-/** Over its cards alone: what bridges, bonds, VLANs and tunnels carry would count twice. */
+/** Sums only physical interfaces. Bridges, bonds, VLANs and tunnels would count traffic twice. */
 export function transferredByMachine(read: Read): Transferred | undefined {
   return sumOfInterfaces(read("/proc/self/net/dev"), /^(?:en|eth|wl|ww|ib)[^.]*$/);
 }

@@ -1,14 +1,16 @@
-/** Times as small integers, which V8 holds and passes in place: a fraction is an object of its own. */
+/**
+ * Represents times as small integers, which V8 stores unboxed. A fraction would be heap-allocated.
+ */
 
 export const ticksPerMs = 64;
 const mask = 2 ** 30 - 1;
 
-/** A moment, to within 16 µs. */
+/** Converts a time to ticks of about 16 µs. */
 export function tickAt(nowMs: number): number {
   return (nowMs * ticksPerMs) & mask;
 }
 
-/** Right for spans of up to four and a half hours. */
+/** Correct for spans of up to four and a half hours. */
 export function ticksBetween(first: number, last: number): number {
   return (last - first) & mask;
 }

@@ -1,8 +1,10 @@
+// Counts a route's requests by status class and latency.
+
 import { ticksPerMs } from "./stopwatch.ts";
 
 /**
- * The upper ends of the histogram's buckets; one more takes the rest. They are the same on every
- * machine, so that histograms are merged by adding them. Other ends need other protocols.
+ * The upper bounds of the buckets, followed by an overflow bucket. All nodes use the same bounds,
+ * so histograms merge by addition. Changing them requires new protocol versions.
  */
 export const latencyBoundsMs: readonly number[] = [
   0.25, 0.5, 1, 1.6, 2.5, 3.5, 5, 7, 10, 16, 25, 35, 50, 70, 100, 160, 250, 350, 500, 700, 1_000,
@@ -10,24 +12,24 @@ export const latencyBoundsMs: readonly number[] = [
 ];
 const bounds = Int32Array.from(latencyBoundsMs, (ms) => ms * ticksPerMs);
 
-/** Where a row of traffic has what. The answers of 1xx to 5xx come first. */
+/** Offsets in a traffic row, which starts with the counts of 1xx to 5xx responses. */
 export const trafficAt = { serverErrors: 4, broken: 5, waitedMs: 6, buckets: 7 } as const;
 export const trafficWidth: number = trafficAt.buckets + bounds.length + 1;
 
-/** Counts of requests, or the same for each second. Zeros at the end may be left out. */
+/** Request counts or per-second rates. Trailing zeros may be omitted. */
 export type Traffic = ArrayLike<number>;
 
-/** Counts the requests of one route, without making any object. */
+/** Recording a request allocates nothing. */
 export class Tally {
   readonly #counts = new Float64Array(trafficWidth);
   #isEmpty = true;
 
-  /** One that no replica was asked for, and whose time says nothing. */
+  /** Records a request that reached no replica, without its latency. */
   count(status: number): void {
     this.#add(Math.min(((status / 100) | 0) - 1, trafficAt.serverErrors), 1);
   }
 
-  /** One whose answer began after so many ticks. */
+  /** Records a request whose response began after `ticks`. */
   time(status: number, ticks: number): void {
     let bucket = 0;
     while (bucket < bounds.length && ticks > (bounds[bucket] ?? 0)) bucket += 1;
@@ -36,12 +38,12 @@ export class Tally {
     this.#add(trafficAt.buckets + bucket, 1);
   }
 
-  /** An answer that was counted as a good one did not come to its end. */
+  /** Records that a response already counted as successful was cut short. */
   brokeOff(): void {
     this.#add(trafficAt.broken, 1);
   }
 
-  /** What was counted since the call before; undefined when nothing was. */
+  /** Returns the counts and resets them. Returns undefined if there were no requests. */
   take(): readonly number[] | undefined {
     if (this.#isEmpty) return undefined;
     const counts = [...this.#counts];

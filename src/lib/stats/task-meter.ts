@@ -1,15 +1,17 @@
+// Accumulates the CPU, memory and network usage of this node's tasks.
+
 import type { TaskId } from "../index.ts";
 import type { Consumer, KernelCounters } from "./control-group.ts";
 import type { Transferred } from "./processes.ts";
 import type { Totals } from "./usage.ts";
 
-/** What is needed of a runtime's container. */
+/** The fields of a runtime's container that the meter needs. */
 type Measured = {
   readonly id: string;
   readonly taskId: TaskId;
   readonly pid?: number;
   readonly state: { readonly kind: string; readonly startedAtMs?: number };
-  /** With an address where it has a network of its own. */
+  /** Has an address if the container has its own network namespace. */
   readonly network?: { readonly address?: string };
 };
 
@@ -18,28 +20,31 @@ export type TaskCounters = Pick<KernelCounters, "groupOf"> & {
   transferredBy(pid: number): Transferred | undefined;
 };
 
-/** Of all containers of a task together. They grow for as long as one of these runs. */
+/** Totals over a task's containers. They accumulate as long as any of them runs. */
 export type TaskTotals = Totals & {
-  /** Since when they count; wall clock, ms. */
+  /** The wall-clock time at which counting began. */
   readonly sinceMs: number;
 };
 
 type Life = {
   readonly consumer: Consumer;
   last?: Totals;
-  /** How often its network need not be read, as long as it does not run. */
+  /** The number of network reads that may still be skipped while it uses no CPU. */
   rests?: number;
 };
 type Counted = { readonly totals: TaskTotals; readonly lives: ReadonlyMap<string, Life> };
 
-/** The kernel may also pass packets for a container that never runs, as for a router. */
+/**
+ * Limited, because the kernel can forward packets for a container that uses no CPU, such as a
+ * router.
+ */
 const maxRests = 5;
 
 const counterNames = ["cpuMs", "throttledMs", "receivedBytes", "sentBytes"] as const;
 
 /**
- * Reads what the tasks of this machine use from the kernel's files; no engine is asked. Each of its
- * readers keeps the totals that it saw last, so none takes anything from another.
+ * Reads kernel files and never calls the engine. Totals are cumulative, so readers do not affect
+ * each other.
  */
 export class TaskMeter {
   readonly #containers: () => readonly Measured[];
@@ -51,7 +56,7 @@ export class TaskMeter {
     this.#counters = counters;
   }
 
-  /** Without those whose processes this daemon cannot see. */
+  /** Omits tasks whose processes are not visible to the daemon. */
   read(isWanted: (task: TaskId) => boolean = () => true): ReadonlyMap<TaskId, TaskTotals> {
     const running = Map.groupBy(
       this.#containers().filter(({ state }) => state.kind === "running"),
@@ -86,12 +91,12 @@ export class TaskMeter {
       const life = before?.lives.get(key) ?? { consumer: this.#consumerOf(id, pid) };
       lives.set(key, life);
       const networkOf = network?.address === undefined ? undefined : pid;
-      // The others of a pod use its network too.
+      // The other containers of a pod use its network too.
       const now = this.#totalsOf(life, networkOf, containers.length === 1);
       if (now === undefined) continue;
       for (const name of counterNames) {
         const [was = 0, is] = [life.last?.[name], now[name]];
-        // A process that leaves its family takes its time along.
+        // A process that leaves the tree takes its CPU time with it.
         if (is !== undefined) sums[name] = (sums[name] ?? 0) + Math.max(0, is - was);
       }
       if (now.memoryBytes !== undefined)
@@ -116,7 +121,7 @@ export class TaskMeter {
     }
     const { receivedBytes, sentBytes } =
       (networkOf === undefined ? undefined : this.#counters.transferredBy(networkOf)) ?? last ?? {};
-    // What it receives tells nothing: broadcasts reach all on a bridge.
+    // Received bytes do not indicate activity, since broadcasts reach every container on a bridge.
     life.rests = isAlone && sentBytes === last?.sentBytes ? maxRests : 0;
     return { ...own, receivedBytes, sentBytes };
   }

@@ -1,26 +1,28 @@
+// Computes a container's CPU throttling percentage over a sliding window.
+
 const windowMs = 30_000;
-/** The kernel counts at the end of each period of 100 ms: a shorter span says little. */
+/** The kernel updates the counter once per 100 ms period, so shorter spans are too noisy. */
 const leastSpanMs = 1_000;
-/** Each change is a message to every node. Of the figure itself, less than this is none; */
+/** Every change is gossiped to all nodes, so smaller relative changes are ignored. */
 const noticeableShare = 0.05;
-/** and one of fewer points than this waits until the figure has stood for a window. */
+/** A change of at most this many percentage points waits until the value is one window old. */
 const urgentPoints = 20;
 
 type Sample = { readonly atMs: number; readonly throttledMs: number };
 
-/** For how much of the last half minute a container was held back by its CPU limit. */
+/** Tracks the share of the last 30 s in which a container was throttled. */
 export class Throttling {
   #samples: readonly Sample[] = [];
   #percent = 0;
-  /** Up to when the figure is held. One that is of less than a window is not. */
+  /** Small changes are suppressed until this time. Not set before the first full window. */
   #heldUntilMs = Number.NEGATIVE_INFINITY;
 
-  /** A whole number up to 100, which changes seldom. */
+  /** An integer from 0 to 100, damped so that it rarely changes. */
   get percent(): number {
     return this.#percent;
   }
 
-  /** Takes a reading of the counter, at a monotonic time. */
+  /** Adds a counter reading with its monotonic time. */
   add(sample: Sample): void {
     const { atMs, throttledMs } = sample;
     const last = this.#samples.at(-1);

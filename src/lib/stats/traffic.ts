@@ -1,3 +1,5 @@
+// Merges request histograms, and derives rates and latency percentiles from them.
+
 import { latencyBoundsMs, type Traffic, trafficAt, trafficWidth } from "./tally.ts";
 
 export function sumOfTraffic(rows: Iterable<Traffic>): Float64Array {
@@ -8,7 +10,7 @@ export function sumOfTraffic(rows: Iterable<Traffic>): Float64Array {
   return sum;
 }
 
-/** What people read of a row of rates. Of no requests there are no times. */
+/** Summarizes a row of rates. The percentiles are null if there were no requests. */
 export function trafficFigures(rates: Traffic | undefined) {
   const sum = (from: number, to: number) => (rates ? sumOf(rates, from, to) : null);
   const percentile = (share: number) => (rates ? percentileMs(rates, share) : null);
@@ -21,7 +23,7 @@ export function trafficFigures(rates: Traffic | undefined) {
   };
 }
 
-/** As if the requests of each bucket were spread evenly over it. The last one has no end. */
+/** Interpolates linearly within a bucket. The overflow bucket yields its lower bound. */
 function percentileMs(row: Traffic, share: number): number | null {
   let left = share * sumOf(row, trafficAt.buckets, trafficWidth - 1);
   if (left === 0) return null;

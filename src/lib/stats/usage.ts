@@ -1,14 +1,16 @@
-/** What is counted of a task or a machine since it began. Undefined: it cannot be known. */
+// Converts cumulative resource counters to usage rates, and aggregates them.
+
+/** The cumulative counters of a task or a node. Undefined means unavailable. */
 export type Totals = {
   readonly cpuMs: number | undefined;
   readonly throttledMs: number | undefined;
   readonly receivedBytes: number | undefined;
   readonly sentBytes: number | undefined;
-  /** At the moment. */
+  /** The current value, not a total. */
   readonly memoryBytes: number | undefined;
 };
 
-/** What a row of usage holds, in this order. */
+/** The columns of a usage row. */
 const usageNames = [
   "cpuMillis",
   "memoryBytes",
@@ -20,7 +22,7 @@ const throttledAt = usageNames.indexOf("throttledPercent");
 
 export const usageWidth: number = usageNames.length;
 
-/** NaN is what is not known. */
+/** A usage row. NaN means unknown. */
 export type Usage = ArrayLike<number>;
 
 export function usageOf(
@@ -29,13 +31,13 @@ export function usageOf(
   return usageNames.map((name) => figures[name] ?? Number.NaN);
 }
 
-/** A counter that has fallen began anew. */
+/** Returns a counter's increase. A decrease means that it was reset. */
 export function growthOf(before: number | undefined, now: number | undefined): number {
   if (before === undefined || now === undefined) return Number.NaN;
   return now >= before ? now - before : now;
 }
 
-/** Without an earlier reading only the memory is known. */
+/** Computes the rates between two readings. Without an earlier one, only memory is known. */
 export function usageBetween(before: Totals | undefined, now: Totals, spanMs: number): Usage {
   const perSecond = (name: keyof Totals) => (growthOf(before?.[name], now[name]) * 1_000) / spanMs;
   return usageOf({
@@ -47,7 +49,7 @@ export function usageBetween(before: Totals | undefined, now: Totals, spanMs: nu
   });
 }
 
-/** Of several tasks: what is known of them together, and the throttling of the one that has most. */
+/** Sums the known values of several rows, except throttling, of which it takes the maximum. */
 export function sumOfUsage(rows: readonly Usage[]): Usage {
   return usageNames.map((_, at) => {
     const known = rows.map((row) => row[at] ?? Number.NaN).filter((each) => !Number.isNaN(each));

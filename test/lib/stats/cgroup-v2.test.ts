@@ -11,8 +11,8 @@ import { template } from "../../builders.ts";
 import { matchWhole } from "../../match-whole.ts";
 
 /**
- * Replays what Debian 13's kernel and Docker said in QEMU. cgroup-v2/record.sh made the recordings,
- * guest.sh has what the containers did, and the first line of each has the versions and mounts.
+ * Replays recordings of Debian 13's kernel and Docker in QEMU. cgroup-v2/record.sh made them,
+ * guest.sh has the workloads, and the first line of each has the versions and mounts.
  */
 
 type Files = Readonly<Record<string, string>>;
@@ -28,23 +28,23 @@ async function replay(lines: readonly Line[]) {
   using limits = new LimitWatch({
     counters: {
       oomKills: () => 0,
-      groupOf: (of) => controlGroupOf(of, (path) => seen.files[path]),
+      groupOf: (target) => controlGroupOf(target, (path) => seen.files[path]),
     },
     templateOf: () => template({ limits: { memoryBytes: 16 * 2 ** 20, cpuMillis: 250 } }),
     ...{ notes: new Map(), clock, onChange: () => undefined },
     onIncident: ({ message }) => told.push(message),
   });
   for (const [index, line] of lines.entries()) {
-    // The files were read at the looks only. An event is of a change that the next one shows.
+    // Files were recorded only with inspections, so an event uses those of the next one.
     seen.files = lines.slice(index).find((each) => "files" in each)?.files ?? {};
     if ("event" in line) {
       const { alarm } = readEvent(JSON.stringify(line.event));
       if (alarm !== undefined) limits.alarm(alarm);
     } else {
       const { container, enginePid: pid } = containerOfInspection(line.inspection) ?? {};
-      assert(container, "it has the label of a task");
+      assert(container, "the container has a task label");
       const state = limits.watch([{ ...container, ...(pid && { pid }) }])[0]?.state;
-      // A failed check has the throttling measured at once.
+      // A failed check triggers an immediate throttling measurement.
       limits.explain(container.id, health("unhealthy", { message: "Late." }));
       if (state?.kind === "exited") seen.isOomKilled = state.isOomKilled;
       else seen.percent = limits.throttledPercentOf(container.id);
@@ -63,13 +63,13 @@ for (const driver of ["systemd", "cgroupfs"]) {
   const of = (name: string) =>
     lines.filter((each) => each.name === name).sort((a, b) => a.atMs - b.atMs);
 
-  t.test(`${driver}: a container that is killed for memory is one event`, async (t) => {
+  t.test(`${driver}: an OOM-killed container causes one incident`, async (t) => {
     const { told, isOomKilled } = await replay(of("hog"));
     matchWhole(t, told, [/was killed .*exit code 137.* 16 MiB/]);
     t.ok(isOomKilled);
   });
 
-  t.test(`${driver}: three killed workers are three, and a later kill -9 is none`, async (t) => {
+  t.test(`${driver}: three killed workers cause three incidents, and a later kill -9 none`, async (t) => {
     const { told, isOomKilled } = await replay(of("parent"));
     matchWhole(
       t,
@@ -79,7 +79,7 @@ for (const driver of ["systemd", "cgroupfs"]) {
     t.notOk(isOomKilled);
   });
 
-  t.test(`${driver}: a busy loop with a quarter of a CPU is throttled for the rest`, async (t) => {
+  t.test(`${driver}: a busy loop limited to a quarter of a CPU is throttled 75 % of the time`, async (t) => {
     const { told, percent } = await replay(of("busy"));
     t.ok(Math.abs(percent - 75) <= 7.5, `${percent} %`);
     t.strictSame(told, []);

@@ -12,8 +12,8 @@ function countersOf(memberships: string, files: Readonly<Record<string, string>>
   return group && [group.oomKills(), group.throttledMs()];
 }
 
-// The two files are recorded: Docker 20.10, on a machine that has both versions mounted.
-t.test("the counters of cgroup v1 are read", async (t) => {
+// Both files were recorded with Docker 20.10 on a hybrid cgroup host.
+t.test("reads the counters of cgroup v1", async (t) => {
   const files = {
     [`memory/docker/${id}/memory.oom_control`]: "oom_kill_disable 0\nunder_oom 0\noom_kill 20\n",
     [`cpu/docker/${id}/cpu.stat`]:
@@ -27,8 +27,8 @@ t.test("the counters of cgroup v1 are read", async (t) => {
   }
 });
 
-// These paths are made up; cgroup-v2.test.ts has recordings of the usual ones.
-t.test("a group of cgroup v2 is found also from a process further down", async (t) => {
+// These paths are synthetic. cgroup-v2.test.ts has recordings of the common ones.
+t.test("finds a container's v2 cgroup from a process in a child cgroup", async (t) => {
   for (const [folder, below] of [
     [`system.slice/docker-${id}.scope`, "/init.scope"],
     [`user.slice/user-1000.slice/user@1000.service/user.slice/libpod-${id}.scope`, "/container"],
@@ -41,16 +41,16 @@ t.test("a group of cgroup v2 is found also from a process further down", async (
   }
 });
 
-t.test("a group that is gone, or is not the container's, says nothing", async (t) => {
+t.test("a removed or unrelated cgroup yields no counters", async (t) => {
   t.strictSame(countersOf(`0::/docker/${id}\n`, {}), [undefined, undefined]);
   t.equal(countersOf("0::/system.slice/skein.service\n", {}), undefined);
 });
 
-t.test("the share of throttled time follows the load, and not its noise", async (t) => {
+t.test("the throttling percentage follows the load and ignores noise", async (t) => {
   const random = seededRandom(1);
   const throttling = new Throttling();
   const counter = { atMs: 0, throttledMs: 0 };
-  /** How often the figure changes in ten minutes. */
+  /** Counts how often the percentage changes in ten minutes. */
   const changesAt = (percent: number, noise: number) => {
     let changes = 0;
     for (let i = 0; i < 120; i += 1) {

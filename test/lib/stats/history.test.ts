@@ -48,14 +48,14 @@ t.test("percentiles of merged histograms are within a bucket of the true ones", 
   }
 });
 
-t.test("no requests have no latency, and those beyond the last bucket have its end", async (t) => {
+t.test("latency is null without requests, and capped at the last bucket's bound", async (t) => {
   t.match(trafficFigures([]), { requestsPerSecond: 0, p50Ms: null });
   const tally = new Tally();
   tally.time(999, tickAt(3_600_000));
   t.match(trafficFigures(tally.take()), { failuresPerSecond: 1, p50Ms: 60_000 });
 });
 
-t.test("a step sums what is selected, and one that was missed is not known", async (t) => {
+t.test("a point sums the selected series, and a missed step is unknown", async (t) => {
   const history = new History();
   history.add(sample(3, 2), stepMs);
   history.add({ ...sample(0, 0), routes: undefined }, 2 * stepMs + 400);
@@ -74,7 +74,7 @@ t.test("a step sums what is selected, and one that was missed is not known", asy
   t.equal(usageFigures(history.select({ isMachine: true })[0]?.usage).cpuMillis, 900);
 });
 
-t.test("200 tasks and 100 busy routes are kept for an hour, and then take no more", async (t) => {
+t.test("200 tasks and 100 busy routes are kept for an hour in constant memory", async (t) => {
   const history = new History();
   const busy = sample(200, 100);
   const bytes = [1, 2].map((hour) => {
@@ -86,7 +86,7 @@ t.test("200 tasks and 100 busy routes are kept for an hour, and then take no mor
   t.equal(bytes[0], bytes[1]);
 });
 
-t.test("where names come and go without end, the hour gets shorter", async (t) => {
+t.test("constantly changing series shorten the history to stay within the memory limit", async (t) => {
   const maxBytes = 100_000;
   const history = new History(maxBytes);
   let most = 0;
@@ -96,5 +96,5 @@ t.test("where names come and go without end, the hour gets shorter", async (t) =
   }
   t.ok(most <= maxBytes && most > maxBytes / 2, `${most} bytes`);
   const points = history.select({ task: ({ name }) => name === `job${2 * historySteps}.1` });
-  t.ok(points.length < 30 && points.at(-1)?.usage, "the newest stay");
+  t.ok(points.length < 30 && points.at(-1)?.usage, "the newest steps are kept");
 });

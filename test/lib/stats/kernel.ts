@@ -5,7 +5,7 @@ import { familyOf, transferredBy } from "../../../src/lib/stats/processes.ts";
 
 export type Files = Readonly<Record<string, string>>;
 
-/** A meter of these containers, on a machine whose kernel has these files. */
+/** Creates a meter for these containers on a fake /proc and /sys. */
 export function meterOf(containers: readonly Container[], files: () => Files): TaskMeter {
   const read = (path: string) => files()[path];
   const list = (folder: string) => [

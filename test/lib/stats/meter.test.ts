@@ -23,7 +23,10 @@ function devices(bytes: Readonly<Record<string, number>>): string {
   return `Inter-|   Receive   |  Transmit\n face |bytes    packets|bytes    packets\n${lines.join("")}`;
 }
 
-/** A container that has used so many ms, was held back for half as many, and has 700 bytes. */
+/**
+ * The cgroup files of a container with this CPU time, half as much throttling, and 700 bytes of
+ * memory.
+ */
 const versions: Readonly<Record<string, (id: string, pid: number, ms: number) => Files>> = {
   v1: (id, pid, ms) => ({
     [`/proc/${pid}/cgroup`]: `4:memory:/docker/${id}\n2:cpu,cpuacct:/docker/${id}\n0::/\n`,
@@ -43,7 +46,7 @@ const versions: Readonly<Record<string, (id: string, pid: number, ms: number) =>
 };
 
 for (const [version, filesOf] of Object.entries(versions)) {
-  t.test(`cgroup ${version}: a pod is its containers together, with one network`, async (t) => {
+  t.test(`cgroup ${version}: a pod sums its containers, and counts its network once`, async (t) => {
     let seconds = 1;
     const meter = meterOf(
       [container("aaa", 7, { network: { address: "10.1.0.2", declared } }), container("bbb", 8)],
@@ -67,7 +70,7 @@ for (const [version, filesOf] of Object.entries(versions)) {
     });
   });
 
-  t.test(`cgroup ${version}: totals go on when one container of a pod is replaced`, async (t) => {
+  t.test(`cgroup ${version}: totals continue when one container of a pod is replaced`, async (t) => {
     const containers = [container("aaa", 7), container("bbb", 8)];
     let files = { ...filesOf("aaa", 7, 100), ...filesOf("bbb", 8, 500) };
     const meter = meterOf(containers, () => files);
@@ -76,11 +79,11 @@ for (const [version, filesOf] of Object.entries(versions)) {
     files = { ...filesOf("aaa", 7, 110), ...filesOf("bbb", 9, 20) };
     t.equal(meter.read().get(task)?.cpuMs, 630);
     files = {};
-    t.equal(meter.read().size, 0, "what cannot be read is not 0");
+    t.equal(meter.read().size, 0, "an unreadable task is omitted rather than 0");
   });
 }
 
-t.test("a plain process is measured with its children, those that have ended too", async (t) => {
+t.test("a process is measured with its running and reaped children", async (t) => {
   const stat = (own: number, ofChildren: number) =>
     `7 (a) b) S 1 7 7 0 -1 4194304 90 0 0 0 ${own} ${own} ${ofChildren} ${ofChildren} 20 0 1 0\n`;
   const meter = meterOf([container("abc", 7)], () => ({
@@ -95,7 +98,7 @@ t.test("a plain process is measured with its children, those that have ended too
   t.match(meter.read().get(task), { cpuMs: 320, memoryBytes: 3_072, throttledMs: undefined });
 });
 
-t.test("the kernel of this machine tells what a process's child has used", async (t) => {
+t.test("measures a child process through the real /proc", async (t) => {
   const work = `const held = Buffer.alloc(2 ** 26, 1);
     while (process.cpuUsage().user < 200_000);
     console.log(held.length); process.stdin.resume()`;
@@ -108,7 +111,7 @@ t.test("the kernel of this machine tells what a process's child has used", async
   t.ok(memoryBytes > 2 ** 26 && memoryBytes < 2 ** 29, `${memoryBytes} bytes`);
 });
 
-t.test("of a machine's interfaces only its cards count", async (t) => {
+t.test("host traffic counts only physical interfaces", async (t) => {
   const table = devices({ lo: 1, eth0: 10, "eth0.7": 2, enp3s0: 20, docker0: 4, veth1: 5, wg0: 6 });
   t.strictSame(
     transferredByMachine(() => table),
@@ -117,7 +120,7 @@ t.test("of a machine's interfaces only its cards count", async (t) => {
 });
 
 t.test(
-  "the network of a container that neither runs nor sends is read each sixth time",
+  "an idle container's network counters are read every sixth time",
   async (t) => {
     const kernel = { ms: 1, bytes: 1 };
     const containers = [container("aaa", 7, { network: { address: "10.1.0.2", declared } })];
@@ -131,10 +134,10 @@ t.test(
         return meter.read().get(task)?.receivedBytes;
       });
     t.strictSame(seen(1, 1, 2, 2, 2, 2, 2, 2), [1, 1, 1, 1, 1, 1, 1, 2]);
-    t.strictSame(seen(3, 4, 4), [3, 4, 4], "each time while it sends");
+    t.strictSame(seen(3, 4, 4), [3, 4, 4], "every time while it sends");
     kernel.ms += 1;
-    t.strictSame(seen(5), [5], "at once when it has run");
+    t.strictSame(seen(5), [5], "immediately after it uses CPU");
     containers.push(container("bbb", 8));
-    t.strictSame(seen(5, 5, 6), [5, 5, 6], "and always where it is shared");
+    t.strictSame(seen(5, 5, 6), [5, 5, 6], "always if the network is shared");
   },
 );

@@ -1,3 +1,5 @@
+// Binds the cgroup and /proc readers to the real filesystem.
+
 import { readdirSync, readFileSync } from "node:fs";
 import { controlGroupOf, type KernelCounters } from "../control-group.ts";
 import { familyOf, type Transferred, transferredBy, transferredByMachine } from "../processes.ts";
@@ -13,13 +15,13 @@ export const kernelCounters: KernelCounters & TaskCounters & MachineCounters = {
   transferredByMachine: () => transferredByMachine(read),
 };
 
-/** The kernel answers from memory, in less time than it takes to hand the question to a thread. */
+/** Synchronous, because the kernel responds from memory faster than a thread pool handoff. */
 function read(path: string): string | undefined {
   try {
-    // With any other encoding Node takes a buffer of 64 KiB for a file that does not tell its size.
+    // With any other encoding, Node allocates 64 KiB for a file that reports no size.
     return readFileSync(path, "utf8");
   } catch {
-    return undefined; // The group goes with its container.
+    return undefined; // A cgroup is removed with its container.
   }
 }
 
