@@ -1,3 +1,5 @@
+// API handlers that find missing blobs and replicate uploaded ones.
+
 import type { Handlers } from "../api/server/handler.ts";
 import { anyDeployer } from "../api/server/rbac/checks.ts";
 import type { Content } from "../transport/blobs/index.ts";

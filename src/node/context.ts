@@ -1,3 +1,5 @@
+// `NodeContext`: the dependencies that the daemon passes to its components and features.
+
 import type { ContainerRuntime } from "../agent/runtime/index.ts";
 import type { ChosenRuntime, chooseRuntime } from "../agent/runtime/io/choose-runtime.ts";
 import type { Trial } from "../api/contract/cluster/upgrade.ts";
@@ -31,22 +33,22 @@ import type { Settings } from "./settings.ts";
 export type DaemonOptions = {
   readonly settings: Settings;
   readonly version: string;
-  /** The file that this program began with; the proxy process begins with it too. */
+  /** The program's entry point, which also starts the proxy process. */
   readonly mainPath: string;
-  /** Where an upgrade is trying this version. */
+  /** Set while an upgrade is verifying this version. */
   readonly trial?: Trial | undefined;
   /** Stops the daemon as SIGTERM does, and launches it again in this process. */
   readonly relaunch: () => void;
   readonly logger: Logger;
   readonly ownLog: OwnLog;
-  /** In place of the runtimes of this machine. */
+  /** Replaces the host's container runtime. */
   readonly openRuntime?: typeof chooseRuntime;
-  /** In place of gossip: for other machines that are only played. */
+  /** Replaces gossip, to simulate other nodes. */
   readonly openGossip?: (
     options: GossipOptions,
     cluster: { readonly store: ClusterStore; readonly log: CommandLog },
   ) => Promise<Gossip>;
-  /** Something broke that only a restart from disk can mend. */
+  /** Called for an error that only a restart from disk can fix. */
   readonly onFatal: (error: unknown) => void;
   readonly print: (text: string) => void;
   /** Whether `print` goes to a terminal, where a secret may be shown. */
@@ -65,7 +67,10 @@ export type LocalContext = DaemonOptions & {
   readonly store: ClusterStore;
   /** Desired state, as applied from the Raft log. */
   readonly state: ReadableCell<ClusterState>;
-  /** Set to the source of the news once this node learns that it was removed from the cluster. */
+  /**
+   * Set once this node learns that it was removed from the cluster, to the source of that
+   * information.
+   */
   readonly removedBy: Cell<string | undefined>;
   /** True once the whole daemon has started. */
   readonly hasStarted: Cell<boolean>;
@@ -104,20 +109,20 @@ export type NodeContext = LocalContext & {
   readonly content: Content;
 };
 
-/** Proposes a command and gives what `apply` made of it. */
+/** Proposes a command and returns the outcome of `apply`. */
 export type Submit = (
   command: Command,
-  /** With who has asked for it, where somebody did. */
+  /** Includes the actor, if a user requested the command. */
   options: SubmitOptions & Partial<Asked>,
 ) => Promise<Outcome>;
 
 export type Trust = {
-  /** What a person has to look at. */
+  /** The problems that need an operator. */
   warnings(): readonly NodeWarning[];
-  /** As they are now: certificates are renewed. */
+  /** The current credentials, updated on certificate renewal. */
   readonly credentials: ReadableCell<Credentials>;
-  /** While this node votes. */
+  /** Set while this node is a voter. */
   readonly clusterKey: ReadableCell<ClusterKey | undefined>;
-  /** Whether these nodes hold the cluster key: one of the voters has to, for ever. */
+  /** Whether these nodes hold the cluster key. At least one voter must hold it at all times. */
   readonly mayVote: (nodes: readonly NodeId[], options: Abortable) => Promise<boolean>;
 };

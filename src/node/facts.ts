@@ -1,10 +1,12 @@
+// Builds the snapshot of desired, observed and Raft state from which API views are computed.
+
 import type { Facts } from "../api/views/views-of-state.ts";
 import { validityOf } from "../transport/io/pki/credentials.ts";
 import type { NodeContext } from "./context.ts";
 import type { Scheduling } from "./start-scheduler.ts";
 
 export type FactsSource = {
-  /** Returns what this node knows now. API views are computed from it. */
+  /** Returns the current snapshot. */
   readonly facts: () => Facts;
 };
 
@@ -37,7 +39,7 @@ function pendingReasons(
   pending: Scheduling["pending"],
 ): Facts["pending"] {
   const { leader, hasQuorum } = raft.status.get();
-  // What held a service back when somebody could decide says nothing of what holds it now.
+  // Without a quorum, the last scheduler's reasons are stale.
   if (!hasQuorum) return new Map();
   if (leader === self || leader === undefined) return pending.get();
   const report = observations.get().reports.get(leader);

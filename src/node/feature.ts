@@ -1,3 +1,5 @@
+// The interface through which a feature adds API handlers, prestart hooks and warnings to a node.
+
 import type { ContainerRequest } from "../agent/runtime/index.ts";
 import type { Abortable } from "../lib/index.ts";
 import type { NodeWarning } from "../model/reasons/schemas.ts";

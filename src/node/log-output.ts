@@ -1,3 +1,5 @@
+// Creates the daemon's logger, and keeps its recent lines in memory.
+
 import pino, { type DestinationStream } from "pino";
 import { z } from "zod";
 import type { Logger, LogLevel } from "../lib/index.ts";
@@ -13,13 +15,13 @@ const levels: Readonly<Record<number, string>> = {
   40: "warn",
   50: "error",
 };
-/** Said by every line, or in the line's own place already. */
+/** Fields that are constant or already part of the line's prefix. */
 const hidden = new Set(["time", "level", "msg", "node", "part"]);
 
-/** Characters of the last lines that are kept. */
+/** The size of the buffer of recent lines, in characters. */
 const maxRecentLength = 200_000;
 
-/** The daemon's hold on its own log, which otherwise goes wherever its stderr does. */
+/** Gives the daemon access to its log level and recent lines, wherever stderr goes. */
 export class OwnLog {
   readonly levels: LevelSwitch;
   readonly #recent: string[] = [];
@@ -29,7 +31,7 @@ export class OwnLog {
     this.levels = new LevelSwitch(level);
   }
 
-  /** As JSON, the oldest first. */
+  /** JSON lines, oldest first. */
   get recent(): readonly string[] {
     return this.#recent;
   }
@@ -41,10 +43,7 @@ export class OwnLog {
   }
 }
 
-/**
- * The daemon's log on stderr: one JSON document a line for machines, plain lines where a
- * person looks on.
- */
+/** Creates a logger that writes to stderr: plain text on a terminal, and JSON lines otherwise. */
 export function makeLogger(options: {
   readonly ownLog: OwnLog;
   readonly node: string;
@@ -61,7 +60,7 @@ export function makeLogger(options: {
   return ownLog.levels.gate(pino({ level: "debug", base: { node } }, destination));
 }
 
-/** `12:30:05 info  raft: leader changed term=3` */
+/** Formats a JSON line as `12:30:05 info  raft: leader changed term=3`. */
 export function plainLine(json: string): string {
   const parsed = lineSchema.safeParse(JSON.parse(json));
   if (!parsed.success) return json;

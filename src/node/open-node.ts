@@ -11,7 +11,7 @@ import { refuseTwin } from "./identity/twin.ts";
 import { pathsOf } from "./paths.ts";
 import { SettingsError } from "./settings.ts";
 
-/** Reads what the disk holds about this node, and enters the cluster if it is in none. */
+/** Loads the node's identity and credentials from disk. A new node creates or joins a cluster. */
 export async function openNode(
   options: DaemonOptions,
   resources: AsyncDisposableStack,
@@ -22,7 +22,7 @@ export async function openNode(
   for (const directory of new Set([paths.data, paths.run])) {
     const problem = ownDirectory(directory);
     if (problem === undefined) continue;
-    // A member is needed where it is, whatever its directory was like when it began.
+    // Only warn for an existing member: the cluster needs it, even with an insecure directory.
     if (loadCredentials(paths.data) === undefined) throw new SettingsError("usage", problem);
     logger.warn({ directory }, problem);
   }
@@ -30,7 +30,7 @@ export async function openNode(
   await refuseTwin(paths.data, { identity, signal });
   const entered = await enterCluster({ settings, identity, clock, random, logger, signal });
   const { credentials } = entered;
-  logger.info({ clusterId: credentials.clusterId, how: entered.kind }, "cluster entered");
+  logger.info({ clusterId: credentials.clusterId, how: entered.kind }, "cluster membership established");
   const store = new ClusterStore();
   return {
     ...options,

@@ -5,8 +5,9 @@ import { runTool } from "../lib/io/run-tool.ts";
 import type { Settings } from "./settings.ts";
 
 /**
- * Opens a socket to those who may give orders without sudo. The operator owns it, since a new
- * group counts only from the next login on. One who was deleted keeps no daemon from starting.
+ * Grants the operator user and group access to the API socket without sudo. The user becomes its
+ * owner, because a new group membership applies only after the next login. A deleted account causes
+ * only a warning.
  */
 export async function shareSocket(
   path: string,
@@ -14,9 +15,9 @@ export async function shareSocket(
   logger: Logger,
 ): Promise<void> {
   const warn = (error: unknown) =>
-    logger.warn({ path, reason: messageOf(error) }, "the socket is not shared");
+    logger.warn({ path, reason: messageOf(error) }, "cannot grant operator access to the socket");
   await chmod(dirname(path), 0o711);
-  // Node cannot look up names of users.
+  // Node cannot resolve user names.
   if (operator !== undefined) await runTool("chown", [operator, path]).catch(warn);
   if (operatorGroup === undefined) return;
   await runTool("chgrp", [operatorGroup, path]).then(() => chmod(path, 0o660), warn);

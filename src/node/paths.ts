@@ -1,7 +1,7 @@
 import { join } from "node:path";
 import { SettingsError } from "./settings.ts";
 
-/** Where a daemon keeps its files. */
+/** The paths of a daemon's files and sockets. */
 export type Paths = {
   readonly data: string;
   readonly log: string;
@@ -10,42 +10,45 @@ export type Paths = {
   readonly containers: string;
   readonly content: string;
   readonly deliveries: string;
-  /** Sockets: under /run where the data directory is the system's, else beside the data. */
+  /**
+   * The socket directory: /run/skein for the system data directory, and otherwise the data
+   * directory.
+   */
   readonly run: string;
-  /** The API for this machine's root, or whoever owns the data directory. */
+  /** The local API, for root and the owner of the data directory. */
   readonly apiSocket: string;
-  /** The API for remote clients, behind the proxy's TLS; asks for a token. */
+  /** The API for remote clients, behind the proxy's TLS. Requires a token. */
   readonly remoteApiSocket: string;
-  /** The same for a proxy that says whose connection it hands on. */
+  /** The same API, for a proxy that also sends the client's address. */
   readonly clientsSocket: string;
-  /** Where the proxy asks for the way to nodes that nobody can connect to. */
+  /** Relays the proxy's connections to nodes that accept no inbound connections. */
   readonly detourSocket: string;
-  /** Changes that wait for a quorum. */
+  /** The queued changes that wait for a quorum. */
   readonly intents: string;
-  /** Which hooks of containers have run, and which of their kills for memory were told. */
+  /** The completed `post_start` hooks and reported OOM kills of containers. */
   readonly hookNotes: string;
   readonly killNotes: string;
-  /** Which images this node has brought to its engine. */
+  /** The images that this node has added to its engine. */
   readonly images: string;
-  /** What was confirmed of the firewall, and which ports its hook was told to open. */
+  /** The confirmed firewall state, and the ports passed to the firewall hook. */
   readonly firewall: string;
   readonly hookedPorts: string;
   readonly proxySocket: string;
   readonly proxyLog: string;
   readonly watchdogSocket: string;
   readonly watchdogLog: string;
-  /** Exists once port 443 was found to be another program's. */
+  /** A marker file, created when another program is found on port 443. */
   readonly httpsLeft: string;
-  /** The address at which this node's containers ask for names. */
+  /** Stores the DNS resolver address of this node's containers. */
   readonly resolver: string;
 };
 
-/** The kernel's limit for the path of a unix socket, the final zero included. */
+/** The kernel's limit for a Unix socket path, including the terminating NUL. */
 const maxSocketPathBytes = 108;
 
 export const systemDataDirectory = "/var/lib/skein";
 
-/** For the secrets of a node that has no directory under /run. */
+/** Returns the secrets directory of a node that has no directory under /run. */
 export function sharedMemoryOf(nodeId: string): string {
   return `/dev/shm/skein-${nodeId}`;
 }
@@ -56,7 +59,7 @@ export function pathsOf(dataDirectory: string): Paths {
   if (Buffer.byteLength(remoteApiSocket) >= maxSocketPathBytes) {
     throw new SettingsError(
       "usage",
-      `--data-dir: the path ${dataDirectory} is too long for the sockets in it (at most 86 bytes).`,
+      `--data-dir: the path ${dataDirectory} is too long for Unix sockets. Use one of at most 86 bytes.`,
     );
   }
   return {

@@ -1,3 +1,5 @@
+// Starts the node's API servers, for local and for remote clients.
+
 import { mkdir } from "node:fs/promises";
 import { ApiError } from "../api/contract/index.ts";
 import { startApiServer } from "../api/server/io/server.ts";
@@ -35,7 +37,7 @@ export async function serveApi(
   );
   resources.use(await startApiServer({ ...serving, socketPath: paths.apiSocket }));
   if ((context.settings.operator ?? context.settings.operatorGroup) !== undefined) {
-    // Where commands look, wherever the data is.
+    // Also listen on the CLI's default socket, whatever the data directory is.
     const { run, apiSocket } = pathsOf(systemDataDirectory);
     if (apiSocket !== paths.apiSocket) {
       await mkdir(run, { recursive: true });
@@ -43,16 +45,18 @@ export async function serveApi(
     }
     await shareSocket(apiSocket, context.settings, logger);
   }
-  logger.info({ socketPath: paths.apiSocket }, "API listens");
+  logger.info({ socketPath: paths.apiSocket }, "API listening");
 }
 
-/** Aborted once the cluster goes on without this node: nothing may go on by way of it. */
+/**
+ * Returns a signal that aborts when this node is removed, so that it serves no further requests.
+ */
 function endOfMembership({ removedBy, resources }: NodeContext): AbortSignal {
   const over = new AbortController();
   const look = () => {
     if (removedBy.get() === undefined) return;
     over.abort(
-      new ApiError("unreachable", "This machine was removed from its cluster. Ask another."),
+      new ApiError("unreachable", "This node was removed from its cluster. Connect to another node."),
     );
   };
   resources.defer(removedBy.subscribe(look));

@@ -1,3 +1,5 @@
+// Parses and validates the daemon's settings from flags and `SKEIN_*` environment variables.
+
 import { isIP } from "node:net";
 import { hostname } from "node:os";
 import { join } from "node:path";
@@ -11,40 +13,43 @@ import { rangeProblem, voterCounts } from "../model/state/index.ts";
 import { nameWays } from "../proxy/discovery/index.ts";
 import { proxyWorkersMax } from "../proxy/index.ts";
 
-/** A setting that cannot be used; the message names it and the remedy. */
+/** An invalid setting. The message names it and the remedy. */
 export class SettingsError extends CodedError<"usage"> {}
 
 const labelPattern = /^([A-Za-z0-9][\w./-]{0,127})=(.{0,255})$/;
-const votersHint = "voters: 1, 3, 5 or 7, an even number bears no more failures";
-const httpHint = "--http-port: a port up to 65535";
-const httpsHint = "--https-port: a port from 1 to 65535, or off";
+const votersHint = "--voters: must be 1, 3, 5 or 7; an even number tolerates no more failures";
+const httpHint = "--http-port: must be a port up to 65535";
+const httpsHint = "--https-port: must be a port from 1 to 65535, or off";
 const accountPattern = /^[^-:][^:]*$/;
 const namePattern = /^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$/;
 
-/** What `skein daemon` is started with. The only place where defaults stand. */
+/** The settings of `skein daemon`. All defaults are in this file. */
 const settingsSchema = z.strictObject({
   name: z
     .string()
     .toLowerCase()
-    .regex(namePattern, "a name has lower-case letters, digits and dashes, at most 63"),
+    .regex(namePattern, "must be at most 63 lower-case letters, digits and dashes"),
   dataDirectory: z.string().min(1),
-  /** `host` is {@link everyAddress} unless one was given. */
+  /** `host` defaults to {@link everyAddress}. */
   listen: z.object({ host: z.string(), port: z.number().int().min(0).max(65_535) }),
-  /** Where others reach this node; found out by itself when absent. */
+  /** The address at which other nodes reach this one. Detected if absent. */
   advertise: z.string().optional(),
   join: z.array(z.string()),
   token: z.string().optional(),
-  /** Holds the token. Read only to join: whoever has joined may delete it. */
+  /** Read only to join, so it may be deleted afterwards. */
   tokenFile: z.string().optional(),
   httpPort: z.int(httpHint).min(0, httpHint).max(65_535, httpHint),
-  /** Absent: this machine serves no HTTPS. */
+  /** If absent, this node serves no HTTPS. */
   httpsPort: z.int(httpsHint).min(1, httpsHint).max(65_535, httpsHint).optional(),
-  /** Nobody has asked for that port, so it is left to another program that has it. */
+  /** The port was not set explicitly, so it is yielded to another program that uses it. */
   isHttpsPortDefault: z.boolean().optional(),
-  /** Proxies in front that are believed about their clients, and where they send a PROXY header. */
+  /**
+   * Upstream proxies that are trusted to report client addresses, and the ports that expect a PROXY
+   * header.
+   */
   trustedProxies: z.array(z.string()).optional(),
   proxyProtocolPorts: z.array(z.number()).optional(),
-  /** Absent: by the cores, and by the traffic. */
+  /** If absent, the number depends on cores and traffic. */
   proxyWorkers: z.number().optional(),
   /** Whether the proxy may use private socket fields of the pinned Node. */
   proxyDirectIo: z.custom<"on" | "off">((value) => value === "on" || value === "off", {
@@ -54,50 +59,56 @@ const settingsSchema = z.strictObject({
   runtime: z.enum(["docker", "process", "auto"]),
   /** Engine network that tasks attach to; the engine's default bridge when absent. */
   dockerNetwork: z.string().optional(),
-  /** The best way to names that is tried; those after it are, where it is not to be had. */
+  /** The preferred service discovery backend. Later backends are fallbacks. */
   names: z.enum(nameWays),
-  /** From which services get their addresses, in a cluster that has none yet. */
+  /** The range of service addresses, if the cluster has none yet. */
   addressRange: z.string().optional(),
-  /** A program that is told which ports are to be open. */
+  /** A program that is called with the ports to open. */
   firewallHook: z.string().optional(),
   labels: z.record(z.string(), z.string()),
   timing: z.enum(["local", "lan", "wan"]),
-  /** How many nodes of a cluster that this node creates may vote. */
+  /** The maximum number of voters, if this node creates the cluster. */
   maxVoters: z.literal(voterCounts, votersHint).optional(),
-  /** Of the certificates that this node issues; they are renewed when a third of it is over. */
+  /**
+   * The lifetime of the node certificates that this node issues. They are renewed after a third of
+   * it.
+   */
   certificateLifetimeMs: z.string().transform((text, context) => {
     const place = "certificate lifetime (--certificate-lifetime, SKEIN_CERTIFICATE_LIFETIME)";
     const ms = parseDuration(text);
     if (ms !== undefined && ms >= 10_000) return ms;
     context.addIssue(
-      ms === undefined ? invalidDuration(place, text) : `${place}: at least 10s, not "${text}"`,
+      ms === undefined ? invalidDuration(place, text) : `${place}: must be at least 10s, not "${text}"`,
     );
     return z.NEVER;
   }),
-  /** Of the certificates of host names. Absent: what other machines say, else Let's Encrypt. */
+  /** The issuer of ingress certificates. Default: that of other nodes, then Let's Encrypt. */
   issuer: z
     .string()
-    .refine(isIssuer, "--issuer: local, or the https:// URL of an ACME directory")
+    .refine(isIssuer, "--issuer: must be local, or the https:// URL of an ACME directory")
     .optional(),
-  issuerEmail: z.email("--issuer-email: an address such as admin@example.com").optional(),
-  /** Asked where a name leads before it is ordered. Absent: the resolver of this machine. */
+  issuerEmail: z.email("--issuer-email: must be an address such as admin@example.com").optional(),
+  /**
+   * The resolver that checks a host name before its certificate is ordered. Default: the host's
+   * resolver.
+   */
   issuerResolver: z
     .string()
-    .refine(isResolver, "--issuer-resolver: an IP address, or ADDRESS:PORT")
+    .refine(isResolver, "--issuer-resolver: must be an IP address, or ADDRESS:PORT")
     .optional(),
-  dnsHook: z.string().startsWith("/", "--dns-hook: the whole path of a program").optional(),
-  /** Who may use this machine's socket beside root. */
-  operator: z.string().regex(accountPattern, "--operator: the name of a user").optional(),
+  dnsHook: z.string().startsWith("/", "--dns-hook: must be the absolute path of a program").optional(),
+  /** The user and group that may use the local API socket, besides root. */
+  operator: z.string().regex(accountPattern, "--operator: must be a user name").optional(),
   operatorGroup: z
     .string()
-    .regex(accountPattern, "--operator-group: the name of a group")
+    .regex(accountPattern, "--operator-group: must be a group name")
     .optional(),
   logLevel: z.enum(logLevels),
 });
 
 export type Settings = Readonly<z.infer<typeof settingsSchema>>;
 
-/** The flags as commander hands them over. */
+/** The flags as parsed by commander. */
 export type DaemonFlags = {
   readonly name?: string;
   readonly dataDir?: string;
@@ -131,11 +142,11 @@ export type DaemonFlags = {
 };
 
 const defaultPort = 7946;
-/** Of IPv4 and, where the machine has it, of IPv6. */
+/** All IPv4 addresses, and all IPv6 addresses if the host supports them. */
 export const everyAddress = "*";
 
 /**
- * Flag, then environment (`SKEIN_…`), then default.
+ * Flags take precedence over `SKEIN_*` variables, and those over defaults.
  * @throws SettingsError
  */
 export function readSettings(flags: DaemonFlags, environment: NodeJS.ProcessEnv): Settings {
@@ -183,7 +194,10 @@ export function readSettings(flags: DaemonFlags, environment: NodeJS.ProcessEnv)
   throw new SettingsError("usage", validationText(parsed.error));
 }
 
-/** Who was moved from port 80 shares the machine with a web server, or with other daemons. */
+/**
+ * HTTPS is off by default if HTTP is not on port 80, since the host probably runs another web
+ * server or daemon.
+ */
 function httpsSetting(
   given: string | undefined,
   httpPort: number,
@@ -196,7 +210,7 @@ function httpsSetting(
     return httpPort === 80 && !isTaken ? { httpsPort, isHttpsPortDefault: true } : {};
   if (!isTaken) return { httpsPort };
   const other = httpsPort === httpPort ? "--http-port" : "--listen";
-  throw new SettingsError("usage", `--https-port: ${given} is that of ${other}. Choose another`);
+  throw new SettingsError("usage", `--https-port: ${given} is already used by ${other}. Choose another port`);
 }
 
 function optionalSettings(flags: DaemonFlags, environment: NodeJS.ProcessEnv) {
@@ -238,11 +252,11 @@ function proxiesInFront(
   const proxyProtocolPorts = splitList(ports).map((each) => {
     const port = readPort(each.trim());
     if (port !== undefined) return port;
-    throw new SettingsError("usage", `--proxy-protocol: "${each}" is no port. Write 80,443`);
+    throw new SettingsError("usage", `--proxy-protocol: "${each}" is not a port. Write a list such as 80,443`);
   });
   if (trustedProxies.length > 0) return { trustedProxies, proxyProtocolPorts };
   if (proxyProtocolPorts.length === 0) return {};
-  throw new SettingsError("usage", "--proxy-protocol: name who sends it with --trusted-proxy");
+  throw new SettingsError("usage", "--proxy-protocol: requires --trusted-proxy with the addresses that send the header");
 }
 
 function readWorkers(text: string): Pick<Settings, "proxyWorkers"> {
@@ -255,7 +269,7 @@ function readWorkers(text: string): Pick<Settings, "proxyWorkers"> {
   );
 }
 
-/** A token on the command line shows in `ps`: the environment and a file do not. */
+/** A token can come from a file or the environment, because `ps` shows command lines. */
 function tokenOf(
   flags: DaemonFlags,
   environment: NodeJS.ProcessEnv,
@@ -266,21 +280,21 @@ function tokenOf(
   return token === undefined ? {} : { token };
 }
 
-/** What a machine of that host name is called, unless it is told otherwise. */
+/** Derives the default node name from a hostname. */
 export function defaultName(host = hostname()): string {
   const short = host.split(".")[0] ?? "";
   const cleaned = short.toLowerCase().replace(/[^a-z0-9-]/g, "-");
   return cleaned === "" ? "node" : cleaned;
 }
 
-/** `/var/lib/skein` as root; without root a place that the user owns. */
+/** Returns `/var/lib/skein` for root, and a directory under `HOME` for other users. */
 export function defaultDataDirectory(environment: NodeJS.ProcessEnv): string {
   const isRoot = process.getuid?.() === 0;
   if (isRoot) return "/var/lib/skein";
   return join(environment["HOME"] ?? ".", ".local", "share", "skein");
 }
 
-/** `HOST:PORT`, `[V6]:PORT` or `HOST` (then port 7946). */
+/** Parses `HOST:PORT`, `[V6]:PORT` or `HOST`. The default port is 7946. */
 export function parseAddress(
   text: string,
   setting: string,
@@ -289,7 +303,7 @@ export function parseAddress(
   const host = match?.[1] ?? match?.[2];
   const port = match?.[3] === undefined ? defaultPort : Number(match[3]);
   if (host === undefined || port > 65_535) {
-    throw new SettingsError("usage", `${setting}: "${text}" is no address. Write HOST:PORT`);
+    throw new SettingsError("usage", `${setting}: "${text}" is not an address. Write HOST:PORT`);
   }
   return { host, port };
 }

@@ -1,3 +1,5 @@
+// Opens the node's container runtime and starts the agent on it.
+
 import { type Agent, type AgentOptions, startAgent } from "../agent/index.ts";
 import { openNoteFile } from "../agent/io/note-file.ts";
 import { networkProbes } from "../agent/io/probes.ts";
@@ -30,7 +32,7 @@ export async function startRuntime(
     signal,
   });
   resources.use(runtime);
-  logger.info({ runtime: kind, reason }, "runtime chosen");
+  logger.info({ runtime: kind, reason }, "runtime selected");
   return { runtime, runtimeKind: kind };
 }
 

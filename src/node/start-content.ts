@@ -1,3 +1,5 @@
+// Starts the node's blob store, with replication and garbage collection.
+
 import { abortOnDispose, selectChanges, startController } from "../lib/index.ts";
 import { Content } from "../transport/blobs/index.ts";
 import { openFileStore } from "../transport/blobs/io/file-store.ts";
@@ -6,10 +8,10 @@ import type { LocalContext, NodeContext } from "./context.ts";
 /** No event reports a deleted file. */
 const resyncMs = 30_000;
 const retryMaxMs = 60_000;
-/** A roll-out changes the agreed state many times a second, and seldom what it needs. */
+/** A rollout changes the state many times a second, but rarely the set of needed blobs. */
 const gatherMs = 2_000;
 
-/** Opens this machine's pieces, and keeps them as the agreed state needs them. */
+/** Opens the blob store and keeps it in line with the desired state. */
 export async function startContent(
   context: LocalContext & Pick<NodeContext, "network" | "raft">,
 ): Promise<Content> {
@@ -24,11 +26,11 @@ export async function startContent(
     clock,
     signal,
   });
-  // Of two machines only one votes, and the other is the one that a recovery goes on with.
+  // In a two-node cluster only one node votes, and recovery depends on the other.
   const isKeeper = () => voters().includes(self) || state.get().nodes.size <= 2;
   const reconcile = async () => {
     const kept = await content.kept({ signal });
-    // Who is cut off does not know what is needed.
+    // Without a quorum the state may be stale, so delete nothing.
     await content.sweep((digest) => kept.has(digest) || !raft.status.get().hasQuorum);
     await content.replicate(isKeeper() ? [...kept.values()] : [], { signal });
   };
@@ -38,7 +40,7 @@ export async function startContent(
     delayMs: gatherMs,
     resyncMs,
     retryMaxMs,
-    failureMessage: "files are missing",
+    failureMessage: "blob replication failed",
     clock,
     logger: logger.child({ part: "content" }),
     signal,

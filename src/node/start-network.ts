@@ -1,3 +1,5 @@
+// Starts libp2p, and keeps its member list in line with the cluster state.
+
 import { Cell, type NodeId, nodeId } from "../lib/index.ts";
 import { type Libp2pNetwork, startLibp2pNetwork } from "../transport/io/libp2p-network.ts";
 import type { LocalContext } from "./context.ts";
@@ -8,7 +10,7 @@ export async function startNetwork(context: LocalContext): Promise<Libp2pNetwork
   const seeds = credentials.seeds.map((seed) => nodeId(seed.nodeId));
   const known = () => {
     const agreed = state.get().nodes;
-    // Before the first entry arrives, only those are known that were there at the join.
+    // Until the first entry is applied, the only known members are the seeds from the join.
     return new Set(agreed.size > 0 ? agreed.keys() : [identity.nodeId, ...seeds]);
   };
   const members = new Cell<ReadonlySet<NodeId>>(known());

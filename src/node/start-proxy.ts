@@ -46,13 +46,13 @@ export function proxyCommand(
     process.execPath,
     "--disable-sigusr1",
     "--expose-gc",
-    // Little survives a request: waiting for other threads to get a core takes longer than the work.
+    // Few objects survive a request, so scheduling helper threads costs more than the collection.
     "--no-parallel-scavenge",
-    // For the same reason V8 would keep the young generation tiny, and pause all the more often.
+    // For the same reason, V8 would keep the young generation tiny and pause more often.
     "--min-semi-space-size=4",
-    // A crowd of connections does survive, and would grow it until one collection takes 80 ms.
+    // A burst of connections does survive, and would grow it until a collection takes 80 ms.
     "--max-semi-space-size=8",
-    // Nothing here has an AsyncLocalStorage, whose context each read would save and restore.
+    // The proxy uses no AsyncLocalStorage, whose context every read would save and restore.
     "--no-async-context-frame",
     mainPath,
     "proxy",
@@ -69,7 +69,7 @@ export function proxyConfiguration(
   const isEverywhere = settings.listen.host === everyAddress;
   return {
     nodeId: self,
-    // A proxy that is older than the choice goes on with IPv4.
+    // An older proxy ignores `isEverywhere` and listens on IPv4 only.
     listenAddress: isEverywhere ? "0.0.0.0" : settings.listen.host,
     isEverywhere,
     edgePort: settings.listen.port,
@@ -95,7 +95,10 @@ export function proxyConfiguration(
 
 const unaskedWorkersMax = 8;
 
-/** Unasked, half of the cores are left to the replicas. Only Linux deals out a port's connections. */
+/**
+ * By default, half of the cores are left for replicas. Only Linux balances a port's connections
+ * across sockets.
+ */
 function workersOf({ proxyWorkers }: Settings): ProxyConfiguration["workers"] {
   const count = proxyWorkers ?? Math.min(unaskedWorkersMax, Math.floor(availableParallelism() / 2));
   return count > 1 && process.platform === "linux"
@@ -103,11 +106,11 @@ function workersOf({ proxyWorkers }: Settings): ProxyConfiguration["workers"] {
     : undefined;
 }
 
-/** What this node's proxy shows to others, and what it measures them by. */
+/** Returns the proxy's key and certificate chain, and the CA that it verifies peers with. */
 export function tlsFiles({ tlsKeyPem, tlsCertificatePem, caPem }: Credentials) {
   return {
     key: tlsKeyPem,
-    // The CA goes with it, so that clients who pin it by fingerprint can see it.
+    // Include the CA, for clients that pin its fingerprint.
     cert: `${tlsCertificatePem}\n${caPem}`,
     ca: trustAnchor(caPem),
   };
@@ -119,7 +122,7 @@ const loopbackOf: ReadonlyMap<string, string> = new Map([
   ["::", "::1"],
 ]);
 
-/** Where this node's own one port is reached from here. */
+/** Returns the local address of this node's cluster port. */
 function ownEdge({ listen }: Settings): { readonly host: string; readonly port: number } {
   return { host: loopbackOf.get(listen.host) ?? listen.host, port: listen.port };
 }

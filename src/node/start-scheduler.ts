@@ -1,3 +1,5 @@
+// Runs the scheduler while this node is the leader, and publishes its pending reasons.
+
 import { Cell, type ReadableCell, type ServiceKey } from "../lib/index.ts";
 import type { PendingReason } from "../model/reasons/schemas.ts";
 import { type Explanations, startSchedulerLoop } from "../scheduler/index.ts";
@@ -9,7 +11,6 @@ export type Scheduling = {
   readonly pending: ReadableCell<ReadonlyMap<ServiceKey, readonly PendingReason[]>>;
 };
 
-/** Runs the scheduler whenever this node leads. */
 export async function startScheduler(context: NodeContext): Promise<Scheduling> {
   const { isLeader, state, observations, raft, clock, random, logger, resources } = context;
   const { explanations } = resources.use(
@@ -32,7 +33,7 @@ export async function startScheduler(context: NodeContext): Promise<Scheduling> 
   return { explanations, pending };
 }
 
-/** Those that wait for nothing but another task's end need no words. */
+/** Omits replicas that only wait for another task to stop. */
 function sentencesOf(explanations: Explanations): Map<ServiceKey, readonly PendingReason[]> {
   const sentences = new Map<ServiceKey, readonly PendingReason[]>();
   for (const [key, pending] of explanations) {

@@ -14,7 +14,7 @@ const failover = { afterMs: 40_000, isFenced: true } as const;
 const graceMs = 10_000;
 const lease = leaseMs({ failover }) ?? 0;
 
-/** A node with one fenced task, and a cluster that answers as long as it is told to. */
+/** A node with one fenced task, and a quorum whose reachability the test controls. */
 class Rig implements AsyncDisposable {
   readonly clock = new VirtualClock();
   readonly state: Cell<ClusterState>;
@@ -22,7 +22,7 @@ class Rig implements AsyncDisposable {
   answers = true;
   held: Deadlines = new Map();
   isWatchdogDown = false;
-  /** How long an answer takes. */
+  /** The latency of a barrier. */
   answerMs = 5;
 
   constructor({
@@ -63,7 +63,7 @@ class Rig implements AsyncDisposable {
     return this.watch.fencedOff.get().has(taskId("t1"));
   }
 
-  /** How long until the task is off; Infinity when it is not within `limitMs`. */
+  /** Returns the time until the task is fenced off, or infinity if that exceeds `limitMs`. */
   async untilOff(limitMs: number): Promise<number> {
     const from = this.clock.monotonic();
     while (this.clock.monotonic() - from < limitMs) {
@@ -79,22 +79,22 @@ class Rig implements AsyncDisposable {
 }
 
 t.test("A fenced task", async (t) => {
-  t.test("runs on for as long as the cluster answers", async (t) => {
+  t.test("keeps running while the quorum responds", async (t) => {
     await using rig = new Rig();
     t.equal(await rig.untilOff(300_000), Number.POSITIVE_INFINITY);
   });
 
-  t.test("has stopped before its lease ends, with the margin", async (t) => {
+  t.test("stops before its lease expires, with the safety margin", async (t) => {
     await using rig = new Rig();
     await rig.clock.advance(20_000);
     rig.answers = false;
     const tookMs = await rig.untilOff(300_000);
-    // It asked within the last second; from then on it may run for the lease.
+    // The lease was last renewed within the past second.
     const latestMs = lease - fenceMarginMs - graceMs;
     t.ok(tookMs <= latestMs + 100 && tookMs >= latestMs - 1_200, `${tookMs} ms`);
   });
 
-  t.test("has stopped in time also when the cluster does not even refuse", async (t) => {
+  t.test("stops in time even if the barrier hangs", async (t) => {
     await using rig = new Rig();
     await rig.clock.advance(20_000);
     rig.answerMs = 3_600_000;
@@ -102,7 +102,7 @@ t.test("A fenced task", async (t) => {
     t.ok(tookMs <= lease - fenceMarginMs - graceMs + 100, `${tookMs} ms`);
   });
 
-  t.test("counts its lease from the question, not from the answer", async (t) => {
+  t.test("counts its lease from the request, not from the response", async (t) => {
     await using rig = new Rig();
     rig.answerMs = 1_900;
     await rig.clock.advance(20_000);
@@ -111,7 +111,7 @@ t.test("A fenced task", async (t) => {
     t.ok(tookMs <= lease - fenceMarginMs - graceMs + 100, `${tookMs} ms`);
   });
 
-  t.test("may run again when the cluster answers", async (t) => {
+  t.test("may run again when the quorum returns", async (t) => {
     await using rig = new Rig();
     await rig.clock.advance(5_000);
     rig.answers = false;
@@ -122,7 +122,7 @@ t.test("A fenced task", async (t) => {
     t.equal(rig.isOff, false);
   });
 
-  t.test("that was told to stop gets no new lease, though the cluster answers", async (t) => {
+  t.test("that is stopping gets no renewal, even with a quorum", async (t) => {
     await using rig = new Rig();
     await rig.clock.advance(5_000);
     const stopped = task({ desired: "stopped", stoppedAtIndex: 9 });
@@ -132,7 +132,7 @@ t.test("A fenced task", async (t) => {
   });
 
   t.test(
-    "that a daemon finds at its start is off before the agent goes by the last agreed state",
+    "is fenced off at daemon start before the agent acts on the last committed state",
     async (t) => {
       await using rig = new Rig({ answers: false });
       const settled = watchSettled({
@@ -144,16 +144,16 @@ t.test("A fenced task", async (t) => {
       const tookMs = await rig.untilOff(300_000);
       t.ok(tookMs >= 0.8 * settlingMs && !settled.get(), `after ${tookMs} ms`);
       await rig.clock.advance(settlingMs);
-      t.ok(settled.get() && rig.isOff, "then it does, and the task is off still");
+      t.ok(settled.get() && rig.isOff, "it stays fenced off once the agent acts");
     },
   );
 
-  t.test("is off at once where the daemon has looked for a leader for long", async (t) => {
+  t.test("is fenced off immediately if the daemon has long been without a leader", async (t) => {
     await using rig = new Rig({ answers: false, sinceMs: -settlingMs });
     t.equal(rig.isOff, true);
   });
 
-  t.test("that is new is not started before the cluster has answered", async (t) => {
+  t.test("that is new does not start before its first lease", async (t) => {
     await using rig = new Rig({ answers: false });
     rig.state.set({ ...rig.state.get(), tasks: new Map() });
     await rig.clock.advance(30_000);
@@ -171,7 +171,7 @@ t.test("The watchdog", async (t) => {
   const [t1, t2] = [taskId("t1"), taskId("t2")];
   const never = { signal: new AbortController().signal };
 
-  t.test("holds a lease before its container starts, and none starts after it", async (t) => {
+  t.test("holds the lease before a container starts, and none starts after expiry", async (t) => {
     await using rig = new Rig();
     rig.isWatchdogDown = true;
     await t.rejects(rig.watch.confirmLease(t1, never), { code: "no_lease" });

@@ -7,25 +7,25 @@ function read(flags: DaemonFlags, environment: NodeJS.ProcessEnv = {}) {
   return readSettings({ name: "n1", ...flags }, environment);
 }
 
-t.test("flag, then environment, then default", async (t) => {
+t.test("flags override the environment, which overrides defaults", async (t) => {
   t.match(read({}, { HOME: "/home/x" }), { listen: { host: "*", port: 7946 }, httpPort: 80 });
   t.equal(read({}, { SKEIN_HTTP_PORT: "8080" }).httpPort, 8080);
   t.equal(read({ httpPort: "81" }, { SKEIN_HTTP_PORT: "8080" }).httpPort, 81);
 });
 
-t.test("every timing has both its parts, and is chosen by name", async (t) => {
+t.test("every timing profile exists for Raft and gossip, and is selected by name", async (t) => {
   t.equal(read({}).timing, "lan");
   t.equal(read({}, { SKEIN_TIMING: "wan" }).timing, "wan");
   t.strictSame(Object.keys(raftTimings).sort(), Object.keys(gossipTimings).sort());
   for (const timing of Object.keys(raftTimings)) t.equal(read({ timing }).timing, timing);
 });
 
-t.test("addresses get the default port, also IPv6 ones", async (t) => {
+t.test("IPv4 and IPv6 addresses get the default port", async (t) => {
   t.strictSame(read({ join: "10.0.0.1, [fd00::1]:80" }).join, ["10.0.0.1:7946", "[fd00::1]:80"]);
   t.strictSame(read({ listen: "[::]:7000" }).listen, { host: "::", port: 7000 });
 });
 
-t.test("a token may come from a file, so that it shows in no argument list", async (t) => {
+t.test("a token can come from a flag, a file or the environment, in that order", async (t) => {
   const both = { SKEIN_TOKEN: "abc", SKEIN_TOKEN_FILE: "/token" };
   t.match(read({}, both), { tokenFile: "/token", token: undefined });
   t.match(read({ token: "def" }, both), { tokenFile: undefined, token: "def" });
@@ -42,11 +42,11 @@ const wrong: readonly { readonly flags: DaemonFlags; readonly message: RegExp }[
   { flags: { httpPort: "many" }, message: /httpPort/ },
 ];
 
-t.test("what cannot be used is refused by name", async (t) => {
+t.test("an invalid setting is rejected by name", async (t) => {
   for (const { flags, message } of wrong) t.throws(() => read(flags), { code: "usage", message });
 });
 
-t.test("what is said of the issuer is checked at the start", async (t) => {
+t.test("issuer settings are validated", async (t) => {
   t.match(readSettings({ issuerResolver: "[::1]:53" }, { SKEIN_ISSUER: "local" }), {
     issuer: "local",
     issuerResolver: "[::1]:53",
@@ -56,7 +56,7 @@ t.test("what is said of the issuer is checked at the start", async (t) => {
   t.throws(() => readSettings({ dnsHook: "hook" }, {}), /whole path/);
 });
 
-t.test("HTTPS is on port 443 beside port 80, and elsewhere where it is asked for", async (t) => {
+t.test("HTTPS defaults to 443 only if HTTP is on 80, and can be set explicitly", async (t) => {
   t.has(read({}), { httpsPort: 443, isHttpsPortDefault: true });
   for (const flags of [{ httpPort: "8080" }, { httpsPort: "off" }, { listen: "*:443" }])
     t.equal(read(flags).httpsPort, undefined);
@@ -67,7 +67,7 @@ t.test("HTTPS is on port 443 beside port 80, and elsewhere where it is asked for
 });
 
 t.test(
-  "the certificate lifetime takes any duration, and an error names value and place",
+  "the certificate lifetime takes any duration, and an error names the flag and value",
   async (t) => {
     t.equal(read({}, { SKEIN_CERTIFICATE_LIFETIME: "1h30m" }).certificateLifetimeMs, 5_400_000);
     t.equal(read({ certificateLifetime: "3650d" }).certificateLifetimeMs, 3_650 * 86_400_000);

@@ -5,9 +5,9 @@ import type { ClusterStore } from "../../model/state/index.ts";
 import type { NodeContext } from "../context.ts";
 
 /**
- * Compares this node's digests of the agreed state with those that others report. All apply
- * the same entries, so a difference is a fault of the software or the hardware of one of them:
- * it is told loudly, because nothing else would show it before it does harm.
+ * Detects state divergence by comparing this node's digests of the replicated state with those of
+ * other nodes. All apply the same entries, so a mismatch means a software or hardware fault. It is
+ * logged and raised as a warning, since nothing else would reveal it in time.
  */
 export function watchDigests({
   self,
@@ -29,14 +29,14 @@ export function watchDigests({
       else if (differing.get(node) !== digest.index) {
         differing.set(node, digest.index);
         const fields = { node: nameOf(self), other: nameOf(node), index: digest.index };
-        logger.error(fields, "agreed state differs between nodes");
+        logger.error(fields, "replicated state differs between nodes");
       }
     }
     for (const node of differing.keys()) if (!reports.has(node)) differing.delete(node);
   }
 
   let compared = store.digest;
-  // A digest that is ahead of this node's log is compared once the log is there.
+  // A digest from ahead of this node's log is compared once the log catches up.
   const lookAtNew = () => {
     if (store.digest === compared) return;
     compared = store.digest;
@@ -49,10 +49,10 @@ export function watchDigests({
       [...differing].map(([node, index]) =>
         nodeWarning(
           "state_diverged",
-          `The agreed state at index ${index} differs between ${nameOf(self)} and ${nameOf(node)}`,
+          `The replicated state at index ${index} differs between ${nameOf(self)} and ${nameOf(node)}`,
           {
             remedy:
-              "Ask the other nodes with `skein status` which of the two is alone with it; that one has to join anew.",
+              "Run `skein status` on other nodes to see which of the two has diverged, then remove that node and join it again.",
           },
         ),
       ),

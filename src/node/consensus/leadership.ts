@@ -1,14 +1,17 @@
+// Tracks whether this node is an up-to-date Raft leader, and transfers leadership on shutdown.
+
 import { Cell, type ReadableCell } from "../../lib/index.ts";
 import { timeoutSignal } from "../../lib/io/system.ts";
 import type { RaftRunner } from "../../raft/index.ts";
 import type { NodeContext } from "../context.ts";
 
-/** After a failure to learn what is agreed, which takes its time already. */
+/** The delay after a failed barrier. Short, because the barrier itself takes time to fail. */
 const retryMs = 100;
 
 /**
- * Whether this node leads and has applied all that was agreed before: a new leader that decided by
- * an older state would do again what the one before it has done. Until `signal` aborts.
+ * Returns a cell that is true while this node leads and has applied all earlier entries. A new
+ * leader that acted on older state would repeat its predecessor's decisions. Updated until `signal`
+ * aborts.
  */
 export function followLeader(
   raft: Pick<RaftRunner, "status" | "barrier">,

@@ -1,16 +1,17 @@
+// Prevents a node that has lost its Raft log from restarting under its old identity.
+
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { CodedError, type ReadableCell } from "../../lib/index.ts";
 import { writeFileInPlaceSync } from "../../lib/io/atomic-file.ts";
 import type { LogStorage, RaftStatus } from "../../raft/index.ts";
 
-/** Its presence says that this node has held the cluster's log. */
+/** A marker file that shows that this node has had committed entries. */
 const markerName = "log-held";
 
 /**
- * A node that forgot its votes and entries could help to undo what was acknowledged, so one
- * whose log is gone does not go on under its old name.
- * @throws CodedError `corrupt_log`
+ * A node that has forgotten its votes and entries could help to undo acknowledged writes.
+ * @throws CodedError `corrupt_log` if the log is empty although the marker exists.
  */
 export function refuseLostLog(
   dataDirectory: string,
@@ -23,11 +24,11 @@ export function refuseLostLog(
   if (!isEmpty || !existsSync(join(dataDirectory, markerName))) return;
   throw new CodedError(
     "corrupt_log",
-    `The replicated log that was in ${dataDirectory} is gone. Put the directory back as it was; or move it away and let this machine join anew under another name (--name), with a new token.`,
+    `The Raft log in ${dataDirectory} is missing. Restore the directory, or move it away and join again with a new name (--name) and a new token.`,
   );
 }
 
-/** Remembers that there is a log, from the first entry on. Returns the undo. */
+/** Writes the marker when the first entry is committed. Returns a function that unsubscribes. */
 export function noteLogHeld(
   dataDirectory: string,
   status: ReadableCell<Pick<RaftStatus, "commitIndex">>,

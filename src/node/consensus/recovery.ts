@@ -1,3 +1,6 @@
+// Disaster recovery: continues the cluster from a surviving node after the quorum is permanently
+// lost.
+
 import type { RecoveryView } from "../../api/contract/index.ts";
 import { type Abortable, CodedError, type NodeId } from "../../lib/index.ts";
 import { timeoutSignal } from "../../lib/io/system.ts";
@@ -10,16 +13,15 @@ import {
 import type { EntryId, RaftRunner } from "../../raft/index.ts";
 import type { NodeContext } from "../context.ts";
 
-/** For other nodes to say how far their logs reach. */
+/** How long other nodes have to report their log positions. */
 const answerMs = 3_000;
-/** From the decision until the survivor leads and has applied it. */
+/** How long the surviving node has to become leader and apply the recovery. */
 const recoverMs = 30_000;
 
 export type RecoveryOptions = Pick<NodeContext, "self" | "state" | "clock"> & {
   readonly raft: Pick<RaftRunner, "status" | "position" | "positions" | "recover">;
 };
 
-/** What a quorum lost for good leaves, and the one way on from it. */
 export class Recovery {
   readonly #options: RecoveryOptions;
 
@@ -27,7 +29,7 @@ export class Recovery {
     this.#options = options;
   }
 
-  /** Asks every node how far its log reaches, and says what a recovery here would do. */
+  /** Queries every node's log position, and previews a recovery on this node. */
   async view({ signal }: Abortable): Promise<RecoveryView> {
     const { self, raft, state } = this.#options;
     const { nodes, clusterId } = state.get();
@@ -55,8 +57,8 @@ export class Recovery {
   }
 
   /**
-   * Goes on without the lost nodes. They have to be the ones that the caller was shown.
-   * @throws CodedError `conflict` when it cannot be done here, or not any more.
+   * Removes the lost nodes, which must be exactly those that do not respond.
+   * @throws CodedError `conflict` if recovery is not possible here, or the preview is out of date.
    */
   async recover(
     lost: readonly string[],
@@ -67,7 +69,7 @@ export class Recovery {
     if (refusal !== null) throw new CodedError("conflict", refusal);
     const gone = nodes.filter(({ position }) => position === null).map(({ id }) => id as NodeId);
     if (new Set(lost).symmetricDifference(new Set(gone)).size > 0) {
-      const text = "Other nodes answer now than when you were asked. Look again: skein recover";
+      const text = "The set of responding nodes has changed since you confirmed. Run it again: skein recover";
       throw new CodedError("conflict", text);
     }
     const learners = nodes
@@ -79,33 +81,33 @@ export class Recovery {
     return { index: await raft.recover(wanted, { signal: inTime }) };
   }
 
-  /** Why it cannot be done on this node; undefined when it can. */
+  /** Returns why this node cannot recover the cluster, or undefined if it can. */
   #refusal(positions: ReadonlyMap<NodeId, EntryId>): string | undefined {
     const { raft, self, state } = this.#options;
     const { leader, voters, votersOutgoing } = raft.status.get();
     const name = (node: NodeId) => state.get().nodes.get(node)?.name ?? node;
     if (leader !== undefined) {
-      return `The cluster works: ${name(leader)} leads. There is nothing to recover.`;
+      return `The cluster has a leader (${name(leader)}). There is nothing to recover.`;
     }
     const answering = voters.filter((node) => positions.has(node));
-    // While a change of voters is under way, those before it have to agree as well.
+    // During joint consensus, the outgoing voters need a majority too.
     const isQuorumThere = [voters, votersOutgoing]
       .filter(({ length }) => length > 0)
       .every((set) => set.filter((node) => positions.has(node)).length > set.length / 2);
     if (isQuorumThere) {
-      return `${answering.length} of ${voters.length} voters answer, so they elect a leader by themselves within seconds.`;
+      return `${answering.length} of ${voters.length} voters respond, which is a quorum. They will elect a leader within seconds.`;
     }
     if (state.get().clusterId === "") {
-      return "This node has never heard from its cluster, so it has nothing to go on with.";
+      return "This node has never received the cluster's state, so it cannot recover it. Recover on a different node.";
     }
     const own = raft.position();
     const best = [...positions].reduce((a, b) => (isAhead(b[1], a[1]) ? b : a), [self, own]);
     if (!isAhead(best[1], own)) return undefined;
-    return `${name(best[0])} holds more of the log than this node. Recover there, so that less is lost: \`skein recover\`, on ${name(best[0])}`;
+    return `${name(best[0])} has a more recent Raft log than this node. Recover there, so that less is lost: \`skein recover\`, on ${name(best[0])}`;
   }
 }
 
-/** Whose log holds more of what may have been agreed (paper §5.4.1). */
+/** Whether `left` is more up to date than `right` (Raft paper, section 5.4.1). */
 function isAhead(left: EntryId, right: EntryId): boolean {
   return left.term > right.term || (left.term === right.term && left.index > right.index);
 }

@@ -1,3 +1,5 @@
+// Raises the cluster version once all nodes have been upgraded.
+
 import { type Abortable, startController } from "../../lib/index.ts";
 import { knownRules, membersWithout, rulesOf } from "../../model/state/index.ts";
 import type { NodeContext } from "../context.ts";
@@ -6,16 +8,16 @@ type RulesLoopOptions = Pick<
   NodeContext,
   "state" | "observations" | "submit" | "clock" | "logger" | "isLeader"
 > & {
-  /** For a cluster that has had no addresses so far. */
+  /** Used if the cluster has no service address range yet. */
   readonly addressRange?: string | undefined;
 };
 
-/** Nobody waits for it: an upgrade of all machines takes minutes. */
+/** Polling is fast enough, since upgrading all nodes takes minutes. */
 const pollMs = 2_000;
 
 /**
- * While this node leads: lets the cluster go by the newest rules as soon as every member knows
- * them. After that, which is nearly always, it has no timer.
+ * On the leader, proposes the newest cluster version as soon as every member supports it. Once the
+ * version is current, the loop has no timer.
  */
 export function startRulesLoop(options: RulesLoopOptions): AsyncDisposable {
   const { isLeader, state, observations, submit, addressRange, clock, logger } = options;
@@ -28,13 +30,13 @@ export function startRulesLoop(options: RulesLoopOptions): AsyncDisposable {
     if (!isLeader.get() || membersWithout(knownRules, facts).length > 0) return;
     const range = addressRange === undefined ? {} : { addressRange };
     const outcome = await submit({ kind: "raise_rules", rules: knownRules, ...range }, { signal });
-    logger.info({ rules: knownRules, outcome: outcome.kind }, "all machines are upgraded");
+    logger.info({ rules: knownRules, outcome: outcome.kind }, "all nodes are upgraded");
   }
 
   const controller = startController({
     reconcile,
     retryMaxMs: 5_000,
-    failureMessage: "new rules not agreed",
+    failureMessage: "cannot raise the cluster version",
     clock,
     logger,
   });

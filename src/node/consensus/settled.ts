@@ -1,3 +1,5 @@
+// Determines when a starting node's state is recent enough to act on.
+
 import {
   type Abortable,
   Cell,
@@ -8,18 +10,17 @@ import {
   type ReadableCell,
 } from "../../lib/index.ts";
 
-/** Without a leader for this long, the last agreed state is all there is to act on. */
+/** After this long without a leader, the node acts on its last committed state. */
 export const graceMs = 10_000;
 const retryMs = 100;
 
 /**
- * Becomes true once this node knows what the cluster has agreed by now: it has caught up
- * with the leader, or no leader was found for {@link graceMs}. Until then the agent starts
- * and stops nothing: a machine that comes back after a power loss must not start again what
- * runs elsewhere by now.
+ * Returns a cell that becomes true once this node has caught up with the leader, or has found none
+ * for {@link settleTimeoutMs}. Until then the agent starts and stops nothing, so that a rebooted
+ * node does not start tasks that have been rescheduled.
  */
 export function watchSettled(options: {
-  /** Resolves once this node has applied everything that was agreed when it was asked. */
+  /** Resolves once this node has applied everything that was committed before the call. */
   readonly barrier: (options: Abortable) => Promise<unknown>;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -33,7 +34,7 @@ export function watchSettled(options: {
     while (!settled.get() && !signal.aborted) {
       const leftMs = graceMs - (clock.monotonic() - startedAt);
       if (leftMs <= 0) {
-        logger.warn({ graceMs }, "no leader found, acting on the last agreed state");
+        logger.warn({ graceMs }, "no leader found, acting on the last committed state");
         settled.set(true);
         return;
       }
@@ -48,6 +49,6 @@ export function watchSettled(options: {
     }
   }
 
-  wait().catch((error: unknown) => logger.error({ error }, "settling failed"));
+  wait().catch((error: unknown) => logger.error({ error }, "catching up with the leader failed"));
   return settled;
 }

@@ -1,3 +1,5 @@
+// Opens the node's Raft log and starts Raft on it.
+
 import { nodeId, type ReadableCell } from "../../lib/index.ts";
 import {
   createPeerTransport,

@@ -3,13 +3,16 @@ import { rulesOf, storageRules } from "../../model/state/fsm/rules.ts";
 import { askerOf, type CommandLog, tokenIdOf, upgradeNeeded } from "../../model/state/index.ts";
 import type { NodeContext, Submit } from "../context.ts";
 
-/** The way of all commands into the log: it keeps out what a member could not read, or is not admitted. */
+/**
+ * Creates the single path by which commands enter the Raft log. It rejects those that some member
+ * is too old to apply, or that fail admission.
+ */
 export function submitter(
   options: Pick<NodeContext, "self" | "observations" | "store"> & {
     readonly log: CommandLog;
-    /** The wall clock, for those who read the history. */
+    /** The wall clock, for entry timestamps. */
     readonly now: () => number;
-    /** By which tokens end, wall clock, ms. */
+    /** The wall-clock time against which a token's expiry is checked. */
     readonly tokenNow: (tokenId: string) => number;
   },
 ): Submit {

@@ -1,3 +1,5 @@
+// On the leader, promotes and demotes Raft voters as nodes join, leave and fail.
+
 import {
   type Abortable,
   type Clock,
@@ -13,26 +15,23 @@ type VoterLoopOptions = Pick<
   NodeContext,
   "self" | "state" | "observations" | "clock" | "logger" | "raft"
 > & {
-  /** Asked before learners become voters: whether they hold what a voter has to hold. */
+  /** Checked before learners are promoted: whether they hold the cluster key. */
   readonly mayVote: (nodes: readonly NodeId[], options: Abortable) => Promise<boolean>;
 };
 
-/** A voter that has failed keeps its seat this long: most machines come back. */
+/** A failed voter is not replaced for this long, since most nodes come back. */
 const failedSeatMs = 60_000;
 /** How far behind a learner may be and still become a voter. */
 const maxLagEntries = 100;
-/** A learner that is not ready after so long is dropped, and another tried. */
+/** A learner that is not ready after this long is replaced. */
 const learnerGraceMs = 10_000;
-/** One that was dropped is not tried again for so long. */
+/** A replaced learner is not chosen again for this long. */
 const droppedRestMs = 60_000;
 const resyncMs = 5_000;
-/** How soon a learner's progress, which wakes nobody, is seen. */
+/** The polling interval for learner progress, which triggers no notification. */
 const progressMs = 500;
 
-/**
- * While this node leads: keeps the set of voters as the membership and its health suggest. A
- * node that is to vote becomes a learner first; everybody else is a log follower.
- */
+/** A future voter becomes a learner first. All other nodes are log followers. */
 export function startVoterLoop(options: VoterLoopOptions): AsyncDisposable {
   const { self, raft, state, observations, clock, logger } = options;
   const learning = new LearnerWatch(clock);
@@ -67,14 +66,14 @@ export function startVoterLoop(options: VoterLoopOptions): AsyncDisposable {
     reconcile,
     resyncMs,
     retryMaxMs: 5_000,
-    failureMessage: "voters not changed",
+    failureMessage: "cannot change voters",
     clock,
     logger,
   });
   return controller;
 }
 
-/** Since when each learner is one, and which of them took too long. */
+/** Tracks how long each node has been a learner, and which ones timed out. */
 class LearnerWatch {
   readonly #clock: Clock;
   #sinceMs = new Map<NodeId, number>();
@@ -113,11 +112,11 @@ function candidates(options: VoterLoopOptions): readonly VoterCandidate[] {
   const progress = new Map((raft.progress() ?? []).map((each) => [each.node, each]));
   const lastIndex = progress.get(self)?.matchIndex ?? 0;
   const isShut = (node: NodeId) => observations.reports.get(node)?.isDialOutOnly === true;
-  // Voters have to reach each other: one of them may be a node that only dials out, not two.
+  // Voters must reach each other, so at most one of them can be dial-out only.
   const hasWays = [...observations.reports.keys()].filter(isShut).length < 2;
   return [...options.state.get().nodes.values()].map((node) => {
     const own = progress.get(node.id);
-    // An index of 0 says that the leader has not heard from it yet.
+    // An index of 0 means that the node has not responded to this leader yet.
     const matchIndex = own?.matchIndex ?? 0;
     const isCaughtUp = matchIndex > 0 && lastIndex - matchIndex <= maxLagEntries;
     const saidIndex = observations.reports.get(node.id)?.logIndex ?? 0;

@@ -1,3 +1,5 @@
+// Lease-based fencing: stops a node's fenced tasks when it can no longer reach the quorum.
+
 import {
   type Abortable,
   Cell,
@@ -19,10 +21,10 @@ import type { NodeContext } from "../context.ts";
 import type { WatchdogClient } from "./watchdog.ts";
 
 type FenceWatchOptions = Pick<NodeContext, "self" | "state" | "clock" | "logger"> & {
-  /** Resolves once this node has applied everything that was agreed when it was asked. */
+  /** Resolves once this node has applied everything that was committed before the call. */
   readonly barrier: (options: Abortable) => Promise<unknown>;
   readonly watchdog: WatchdogClient;
-  /** When this daemon began to look for a leader, monotonic, ms; absent: now. */
+  /** The monotonic time at which this daemon began to wait for a leader. Default: now. */
   readonly sinceMs?: number;
 };
 
@@ -36,13 +38,12 @@ export type FenceWatch = AsyncDisposable & {
   confirmLease(id: TaskId, options: Abortable): Promise<void>;
 };
 
-/** How often a node asks whether it may go on. */
+/** The lease renewal interval. */
 const renewMs = 1_000;
-/** An answer that takes longer is of no use. */
 const maxAnswerMs = 2_000;
 /**
- * A daemon that has just started gives the cluster this long to answer for the first time. That
- * is over before its agent goes by the last agreed state: it would start what it has no lease for.
+ * How long a new daemon waits for its first lease. It must end before the agent falls back to the
+ * last committed state, or the agent would start tasks without a lease.
  */
 const firstAnswerMs = settlingMs - 1_000;
 const unknownGraceMs = 10_000;
@@ -50,10 +51,10 @@ const unknownGraceMs = 10_000;
 const retentionMs = 120_000;
 
 /**
- * Keeps the leases of this node's fenced tasks. A task may run until its lease, counted from
- * when the cluster was last asked and answered, is nearly over: then there is just time left
- * to stop it. Monotonic time only; what has been told to stop gets no new lease. The watchdog
- * gets each deadline too, and enforces it if this daemon does not.
+ * Renews the leases of this node's fenced tasks. A lease counts, in monotonic time, from the start
+ * of the last successful barrier. A task is fenced off early enough to stop before its lease
+ * expires. Stopping tasks get no renewal. The watchdog receives each deadline too, and enforces it
+ * if this daemon does not.
  */
 export function startFenceWatch(options: FenceWatchOptions): FenceWatch {
   const { self, state, barrier, watchdog, clock, logger } = options;
@@ -64,9 +65,10 @@ export function startFenceWatch(options: FenceWatchOptions): FenceWatch {
   const deadlines = new Cell(watchdog.found);
   /** The deadlines that the watchdog has acknowledged. */
   const held = new Cell(watchdog.found);
-  /** Until the first answer, the state may be older than what the previous daemon knew. */
+  /** Until the first barrier succeeds, the state may be older than the previous daemon's. */
   let hasAnswer = false;
-  // Until then this node may fall back to a daemon that would not renew the deadlines.
+  // Below this cluster version, the node may roll back to a daemon that does not renew the
+  // deadlines.
   const usesWatchdog = () => rulesOf(state.get()) >= storageRules;
 
   /** When the task must have stopped. Undefined if this daemon has not obtained a lease for it. */
@@ -77,7 +79,7 @@ export function startFenceWatch(options: FenceWatchOptions): FenceWatch {
     return askedAt === undefined ? undefined : askedAt + lease - fenceMarginMs;
   }
 
-  /** When the task has to begin to stop. */
+  /** When the task must begin to stop. */
   function stopAtMs(task: Task): number {
     const atMs = killAtMs(task);
     if (atMs === undefined) return startedAtMs + firstAnswerMs;
@@ -105,7 +107,7 @@ export function startFenceWatch(options: FenceWatchOptions): FenceWatch {
     for (;;) {
       const task = fencedTasks(state.get(), self).find((each) => each.id === id);
       if (task === undefined) return;
-      // Not by `fencedOff`: in a daemon that has just resumed, that is out of date.
+      // Do not use `fencedOff`, which is stale in a daemon that has just resumed.
       if (!askedAtMs.has(id) || stopAtMs(task) <= clock.monotonic()) {
         throw new CodedError("no_lease", `The fenced task ${id} has no valid lease.`);
       }
@@ -115,7 +117,7 @@ export function startFenceWatch(options: FenceWatchOptions): FenceWatch {
     }
   }
 
-  /** Says which tasks are off by now, and when the next one will be. */
+  /** Updates `fencedOff`, and returns the time of the next check. */
   function look(): number {
     const now = clock.monotonic();
     const tasks = fencedTasks(state.get(), self);
@@ -123,7 +125,7 @@ export function startFenceWatch(options: FenceWatchOptions): FenceWatch {
     const next = new Set(off);
     if (next.symmetricDifference(fencedOff.get()).size > 0) {
       const late = off.filter((id) => askedAtMs.has(id) && !fencedOff.get().has(id));
-      if (late.length > 0) logger.warn({ tasks: late }, "cut off, stopping what others may run");
+      if (late.length > 0) logger.warn({ tasks: late }, "lease not renewed, stopping fenced tasks");
       fencedOff.set(next);
     }
     const later = tasks.map(stopAtMs).filter((atMs) => atMs > now);
@@ -140,7 +142,7 @@ export function startFenceWatch(options: FenceWatchOptions): FenceWatch {
         if (task.desired === "running") askedAtMs.set(task.id, before);
       }
     } catch {
-      // No answer is an answer: the leases run on.
+      // The leases are not renewed, and keep running out.
     }
   }
 
@@ -168,7 +170,7 @@ export function startFenceWatch(options: FenceWatchOptions): FenceWatch {
     clock,
     logger,
   });
-  // A loop of its own, so that a slow watchdog never delays a graceful stop.
+  // A separate loop, so that a slow watchdog never delays a graceful stop.
   const sender = startController({
     watch: [deadlines],
     reconcile: async (pass) => {
@@ -194,7 +196,7 @@ export function startFenceWatch(options: FenceWatchOptions): FenceWatch {
 
 const idleMs = 60_000;
 
-/** Of this node: those that should run, and those that should stop and may still do so. */
+/** Lists this node's tasks that need a lease, including those that are stopping. */
 function fencedTasks({ tasks, services }: ClusterState, self: NodeId): readonly Task[] {
   return [...tasks.values()].filter((task) => {
     if (task.nodeId !== self) return false;

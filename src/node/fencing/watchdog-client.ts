@@ -1,3 +1,5 @@
+// The daemon's client for the fence watchdog process.
+
 import { once } from "node:events";
 import { existsSync, rmSync } from "node:fs";
 import { withTimeout } from "../../lib/index.ts";
@@ -67,7 +69,7 @@ async function spawnWatchdog(
     const limits = { timeoutMs: spawnTimeoutMs, signal: AbortSignal.any([signal, exited.signal]) };
     await withTimeout(clock, limits, (limited) => once(child, "message", { signal: limited }));
   } catch (cause) {
-    // A daemon that is stopping needs its watchdog all the more.
+    // Do not kill it on shutdown, when it is needed most.
     signal.throwIfAborted();
     child.kill("SIGKILL");
     throw new Error(`The fence watchdog did not start. See ${paths.watchdogLog}`, { cause });

@@ -1,3 +1,5 @@
+// The fence watchdog: kills containers whose lease has expired, even if the daemon hangs.
+
 import type { KillSwitch } from "../../agent/runtime/kill-switch.ts";
 import {
   type Abortable,

@@ -1,26 +1,31 @@
+// Caches the host's IP addresses, and detects changes cheaply through /proc and /sys.
+
 import { closeSync, openSync, readdirSync, readSync } from "node:fs";
 import { type Clock, codeOf } from "../../lib/index.ts";
 import { isOfEngine } from "./own-address.ts";
 
-/** A link that is set up has its carrier a little later, and only then its addresses count. */
+/**
+ * Keep listing for this long after a change: a new link's addresses appear only once it has a
+ * carrier.
+ */
 const settleMs = 5_000;
-/** That a cable is pulled or plugged need not show in any table. */
+/** Links are polled separately, because a carrier change may not affect the routing tables. */
 const linksEveryMs = 15_000;
-/** /sys may show the links of another network than this process is in. */
+/** A periodic refresh, because /sys may show another network namespace. */
 const maxAgeMs = 300_000;
-/** Some hundreds of addresses and routes. A router may have a million. */
+/** Enough for some hundred addresses and routes. A router may have a million. */
 const maxTableBytes = 2 ** 16;
 
 /**
- * The addresses of this machine, for whoever asks every second. To list them the kernel describes
- * each interface in full, and every container has one: milliseconds, which are spent only when a
- * sign has changed, and now and then.
+ * Returns an address lookup that is cheap enough to call every second. A real listing takes
+ * milliseconds, since the kernel describes every container's interface. It is made only after a
+ * fingerprint changes, and periodically.
  */
 export function addressLook(options: {
   readonly list: () => readonly string[];
-  /** Changes when an address comes or goes; undefined where that cannot be told. */
+  /** Changes when an address is added or removed. Undefined if unavailable. */
   readonly sign: () => string | undefined;
-  /** The same for cables. */
+  /** Changes when a link gains or loses its carrier. */
   readonly links: () => string | undefined;
   readonly clock: Pick<Clock, "monotonic">;
 }): () => readonly string[] {
@@ -48,12 +53,13 @@ export function addressLook(options: {
   };
 }
 
-/** The kernel's routes of IPv4, and how many of IPv6 it has and had: each own address has one. */
+/** Returns the IPv4 routes and the IPv6 route counters. Each local address has a route. */
 export function addressTables(): string | undefined {
   try {
     const four = readTable("/proc/net/fib_trie");
     if (four === undefined) return undefined;
-    // A kernel without IPv6 has no file for it. Its list of addresses has one for each container.
+    // The file is missing without IPv6. The IPv6 address list is avoided, since it grows with the
+    // containers.
     const [, , , present, , , gone] = (readTable("/proc/net/rt6_stats") ?? "").split(" ");
     return `${four}${present} ${gone}`;
   } catch {
@@ -61,7 +67,7 @@ export function addressTables(): string | undefined {
   }
 }
 
-/** Whether each of the machine's own interfaces has a carrier, and how often that has changed. */
+/** Returns the state and carrier change count of each interface that is not an engine's. */
 export function linkStates(): string | undefined {
   const folder = "/sys/class/net";
   try {
@@ -77,7 +83,10 @@ export function linkStates(): string | undefined {
 
 const scratch = Buffer.allocUnsafeSlow(maxTableBytes);
 
-/** Undefined where there is none. @throws RangeError where it is too long to be worth reading. */
+/**
+ * Returns undefined if the file does not exist.
+ * @throws RangeError if it is too large to be worth reading.
+ */
 function readTable(path: string): string | undefined {
   let file: number;
   try {

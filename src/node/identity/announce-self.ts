@@ -1,3 +1,5 @@
+// Registers this node in the cluster state, and keeps its name, labels and address current.
+
 import { resolve } from "node:path";
 import { type Abortable, abortOnDispose, messageOf, quoted, whenCell } from "../../lib/index.ts";
 import { timeoutSignal } from "../../lib/io/system.ts";
@@ -36,23 +38,26 @@ type AnnounceOptions = Pick<
   | "signal"
 > & {
   readonly createToken: CreateJoinToken;
-  /** Those of this machine, as they are now. */
+  /** Returns the host's current addresses. */
   readonly addresses: () => readonly string[];
-  /** @throws where another daemon with this node's identity answers at that address. */
+  /** @throws if another daemon with this node's identity responds at that address. */
   readonly refuseTwinAt: (address: string) => Promise<void>;
-  /** Closes connections that are dead, and opens others. */
+  /** Closes dead connections and opens new ones. */
   readonly reconnect: () => Promise<void>;
 };
 
 const retryMs = 1_000;
-/** A proposal that got lost with a connection is made again. */
+/** The timeout after which a proposal is retried, in case it was lost with its connection. */
 const attemptMs = 5_000;
 const firstTokenTtlMs = 24 * 3_600_000;
 
-/** An address that changed is looked for so often: the others give up a silent machine in seconds. */
+/**
+ * Address changes must be detected quickly, because an unreachable node is marked failed within
+ * seconds.
+ */
 const lookMs = 1_000;
 
-/** Runs {@link announceSelf} for this host until the daemon stops. A refusal ends the daemon. */
+/** Runs {@link announceSelf} until the daemon stops. A rejection is fatal. */
 export function startAnnouncing(context: NodeContext): void {
   const { paths, identity, libp2p, clock } = context;
   // A daemon also stops without its signal, for example when its node is removed.
@@ -76,15 +81,14 @@ export function startAnnouncing(context: NodeContext): void {
 }
 
 /**
- * Puts this node into the agreed state as it is today, and keeps it so: the first node of a new
- * cluster, one that came back with another name or labels, and one whose address changes while it
- * runs, as those of laptops do. Ends with the signal only.
- * @throws when the cluster refuses it for good, e.g. because the name is taken.
+ * Bootstraps a new cluster, or updates this node's record after a restart with another name or
+ * labels. Then follows address changes until the signal aborts.
+ * @throws if the cluster rejects the node, for example because its name is taken.
  */
 export async function announceSelf(options: AnnounceOptions): Promise<void> {
   const { entered, state, self, logger, signal, clock } = options;
   const { maxVoters, addressRange } = options.settings;
-  // Also at a later start, where the first one ended before this was agreed.
+  // Also applies to a later start, if the first one ended before the bootstrap was committed.
   if (entered.isFounder && state.get().clusterId === "") {
     await untilDone(options, async () => ({
       kind: "bootstrap",
@@ -96,12 +100,12 @@ export async function announceSelf(options: AnnounceOptions): Promise<void> {
     }));
     await printJoinCommand(options);
   } else {
-    // What was agreed before has to arrive first; then only a difference is worth an entry.
+    // Wait for this node's committed record, so that only a difference is proposed.
     const known = await whenCell(state, ({ nodes }) => nodes.has(self), { signal });
     const agreed = known.maxVoters ?? defaultMaxVoters;
     if (maxVoters !== undefined && maxVoters !== agreed) {
       const remedy = `skein voters ${maxVoters}`;
-      logger.warn({ maxVoters, agreed, remedy }, "--voters counts for a new cluster only");
+      logger.warn({ maxVoters, agreed, remedy }, "--voters only applies to a new cluster");
     }
     if (entered.kind === "resumed") await tellChange(options);
   }
@@ -113,14 +117,14 @@ export async function announceSelf(options: AnnounceOptions): Promise<void> {
     const present = options.addresses();
     const agreed = agreedAddress();
     if (sameValue(present, addresses) && agreed === told) continue;
-    // Nobody but this node says where it is: a copy of it did, or it did so itself, and the log has
-    // just come this far. At its own address this very daemon would answer.
+    // Only this identity changes its address, so either a duplicate did, or the log has just
+    // reached an earlier change. Skip the local address, where this daemon itself would respond.
     if (agreed !== undefined && agreed !== told) {
       const { address } = await nodeOf(options, state.get().nodes.get(self));
       if (address !== agreed) await options.refuseTwinAt(agreed);
     }
     if (!sameValue(present, addresses)) {
-      logger.info({ addresses: present }, "this machine's addresses have changed");
+      logger.info({ addresses: present }, "host addresses changed");
       await options.reconnect();
     }
     addresses = present;
@@ -129,7 +133,7 @@ export async function announceSelf(options: AnnounceOptions): Promise<void> {
   }
 }
 
-/** Has the cluster agree on what has changed of this node, if anything has. */
+/** Commits this node's record if it has changed. */
 async function tellChange(options: AnnounceOptions): Promise<void> {
   const { state, self, logger, clock } = options;
   await untilDone(options, async () => {
@@ -137,7 +141,7 @@ async function tellChange(options: AnnounceOptions): Promise<void> {
     const now = await nodeOf(options, before);
     const shown = { ...now, labels: effectiveLabels(now.labels, now.assignedLabels) };
     if (before === undefined || sameValue(before, shown)) return undefined;
-    logger.info({ address: now.address, name: now.name }, "this node has changed, telling all");
+    logger.info({ address: now.address, name: now.name }, "updating this node's record");
     return { kind: "admit_node", node: now, nowMs: clock.now() };
   });
 }
@@ -163,7 +167,10 @@ async function nodeOf(
   };
 }
 
-/** Made anew for each try: while there is no quorum, what is to be said may change. */
+/**
+ * Retries until the command is committed. Rebuilds it each time, since it can change while there is
+ * no quorum.
+ */
 async function untilDone(
   { submit, clock, logger, signal }: AnnounceOptions,
   make: () => Promise<Command | undefined>,
@@ -175,12 +182,12 @@ async function untilDone(
       const inTime = timeoutSignal(attemptMs, signal);
       const outcome = await submit(command, { signal: inTime });
       if (outcome.kind === "accepted") return;
-      // A bootstrap that is there already came from this node before a crash.
+      // This node already committed the bootstrap before a crash.
       if (outcome.code === "conflict") return;
       throw new RefusedError(outcome.message);
     } catch (error) {
       if (error instanceof RefusedError || signal.aborted) throw error;
-      logger.debug({ error: messageOf(error) }, "not agreed yet, trying again");
+      logger.debug({ error: messageOf(error) }, "not committed yet, retrying");
       await clock.sleep(retryMs, { signal });
     }
   }
@@ -188,7 +195,7 @@ async function untilDone(
 
 class RefusedError extends Error {}
 
-/** A command finds only the usual socket by itself. */
+/** Adds `--host` unless the CLI finds the socket by default. */
 function tokenCommand({ dataDirectory }: Settings): string {
   if (dataDirectory === defaultDataDirectory(process.env)) return "skein token create";
   const path = resolve(pathsOf(dataDirectory).apiSocket);
@@ -200,11 +207,11 @@ async function printJoinCommand(options: AnnounceOptions): Promise<void> {
   const { createToken, print, isTerminal, signal } = options;
   const command = tokenCommand(options.settings);
   if (!isTerminal) {
-    print(`A new cluster. To join another machine, make a token with: ${command}\n`);
+    print(`Created a new cluster. To join another node, create a token with: ${command}\n`);
     return;
   }
   const token = await createToken({ role: "node", ttlMs: firstTokenTtlMs, uses: 1 }, { signal });
   print(
-    `A new cluster. Join another machine with:\n\n  ${token.joinCommand}\n\nThe token is good for one machine, within 24 hours; for the next one: ${command}\n`,
+    `Created a new cluster. Join another node with:\n\n  ${token.joinCommand}\n\nThe token is valid for one node and 24 hours. To create another: ${command}\n`,
   );
 }

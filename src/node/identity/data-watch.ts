@@ -19,8 +19,9 @@ type Context = Pick<
 };
 
 /**
- * Notices files that are deleted under a running daemon, which would otherwise show only at its next
- * start. Keys are written again from memory. The Raft log and sockets cannot be, and raise a warning.
+ * Detects files deleted from a running daemon's data directory, which would otherwise go unnoticed
+ * until its next start. Keys are restored from memory. A missing Raft log or socket raises a
+ * warning.
  */
 export function watchDataDirectory(context: Context): { readonly warnings: Warnings } {
   const { paths, hasStarted, removedBy, clock, logger, resources } = context;
@@ -44,7 +45,7 @@ export function watchDataDirectory(context: Context): { readonly warnings: Warni
       reconcile,
       resyncMs: checkEveryMs,
       retryMaxMs: checkEveryMs,
-      failureMessage: "data directory not repaired",
+      failureMessage: "cannot repair the data directory",
       clock,
       logger,
     }),

@@ -1,3 +1,5 @@
+// Establishes the node's membership at startup: resumes it, joins a cluster or creates one.
+
 import { once } from "node:events";
 import { createServer } from "node:net";
 import {
@@ -33,18 +35,18 @@ import { pathsOf } from "../paths.ts";
 import { everyAddress, type Settings, SettingsError } from "../settings.ts";
 import { ownAddress, settledAddress } from "./own-address.ts";
 
-/** How this daemon came to its cluster. */
+/** The node's membership, and how this daemon obtained it. */
 export type Entered = {
   readonly kind: "created" | "joined" | "resumed";
   /**
-   * Whether the cluster began with this node. Its first entries are the founder's to write, at a
-   * later start where the first one was cut short.
+   * Whether this node created the cluster. The founder writes the first entries, at a later start
+   * if the first was interrupted.
    */
   readonly isFounder: boolean;
   readonly credentials: Credentials;
-  /** What admits machines, where this node holds it: as a voter. */
+  /** The key that admits nodes. Only voters hold it. */
   readonly clusterKey: ClusterKey | undefined;
-  /** Where others reach this node, as it found at its first start. */
+  /** The advertised address, as determined at the first start. */
   readonly address: string | undefined;
 };
 
@@ -58,8 +60,8 @@ type EnterOptions = {
 };
 
 /**
- * Resumes where the data directory has state, joins where peers are named, and starts a new
- * cluster otherwise.
+ * Resumes if the data directory has credentials, joins if peers are given, and otherwise creates a
+ * cluster.
  * @throws NetworkError, SettingsError
  */
 export async function enterCluster(options: EnterOptions): Promise<Entered> {
@@ -71,16 +73,16 @@ export async function enterCluster(options: EnterOptions): Promise<Entered> {
       logger.info({ clusterId: saved.clusterId }, "already a member, --join is ignored");
     }
     const clusterKey = loadClusterKey(settings.dataDirectory);
-    // It may have stood in the file of the credentials, which is written without it from now on.
+    // Migrate a key from the credentials file, which is rewritten without it.
     if (clusterKey !== undefined) saveClusterKey(settings.dataDirectory, clusterKey);
     saveCredentials(settings.dataDirectory, saved);
-    // Whoever joined was told of others who are there.
+    // A node that joined has seeds.
     const isFounder = saved.seeds.length === 0;
     return { kind: "resumed", isFounder, credentials: saved, clusterKey, address: undefined };
   }
-  // A proxy outlives its daemon. This one's member is gone, with the directory that was moved away.
+  // Stop a proxy left running by a former node, whose data directory was moved away.
   await stopProxyAt(pathsOf(settings.dataDirectory).proxySocket);
-  // First, for what cannot be reached must not take a place in the cluster, nor a use of a token.
+  // Check first, so that an unreachable node neither becomes a member nor uses up a token.
   await refuseTakenPort(settings);
   const entered = settings.join.length > 0 ? await join(options) : await create(options);
   if (entered.clusterKey !== undefined) {
@@ -90,7 +92,7 @@ export async function enterCluster(options: EnterOptions): Promise<Entered> {
   return entered;
 }
 
-/** @throws SettingsError where the file that holds it cannot be read. */
+/** @throws SettingsError if the token file cannot be read. */
 function readToken({ token, tokenFile }: Settings): string | undefined {
   if (tokenFile === undefined) return token;
   try {
@@ -100,7 +102,7 @@ function readToken({ token, tokenFile }: Settings): string | undefined {
   }
 }
 
-/** A member needs no token: it may be gone by now, or be anything. */
+/** Ignores a missing or invalid token, which a member no longer needs. */
 function clusterOfToken(settings: Settings): string | undefined {
   try {
     return decodeToken(readToken(settings) ?? "").clusterId;
@@ -109,33 +111,33 @@ function clusterOfToken(settings: Settings): string | undefined {
   }
 }
 
-/** To go on in the old cluster would be the opposite of what was asked for. */
+/** Throws if the token is for another cluster, rather than silently staying in the old one. */
 export function refuseOtherCluster(settings: Settings, saved: Credentials): void {
   const { dataDirectory } = settings;
   const clusterId = clusterOfToken(settings);
   if (clusterId === undefined || clusterId === saved.clusterId) return;
   throw new SettingsError(
     "usage",
-    `${dataDirectory} holds a member of cluster ${saved.clusterId}, the token is for cluster ${clusterId}. To join that one, move the directory away first.`,
+    `${dataDirectory} belongs to a member of cluster ${saved.clusterId}, but the token is for cluster ${clusterId}. To join that cluster, move the directory away first.`,
   );
 }
 
-/** @throws CodedError `port_taken` where another process has the port. */
+/** @throws CodedError `port_taken` if another process uses the cluster port. */
 async function refuseTakenPort({ listen: { host, port } }: Settings): Promise<void> {
   const probe = createServer();
   try {
-    // There IPv4 is enough.
+    // For the wildcard address, checking IPv4 is enough.
     probe.listen({ host: host === everyAddress ? "0.0.0.0" : host, port });
     await once(probe, "listening");
   } catch (error) {
     if (codeOf(error) !== "EADDRINUSE") return;
     const ofService = isInstalled()
-      ? " If it is the installed service, whose settings you mean to change, give your flags to: sudo skein install"
+      ? " If it is the installed service and you want to change its settings, pass your flags to: sudo skein install"
       : "";
-    // Nothing is wrong with the settings: who starts it again may find the port free.
+    // Not a settings error, since a retry may find the port free.
     throw new CodedError(
       "port_taken",
-      `Port ${port}${host === everyAddress ? "" : ` on ${host}`}, where the cluster is to reach this machine, is taken by another process. Stop that process, or choose another port with --listen.${ofService}`,
+      `Cluster port ${port}${host === everyAddress ? "" : ` on ${host}`} is taken by another process. Stop that process, or choose another port with --listen.${ofService}`,
     );
   } finally {
     probe.close();
@@ -154,13 +156,13 @@ async function create({ settings, identity, clock, random }: EnterOptions): Prom
   return { kind: "created", isFounder: true, credentials, clusterKey, address };
 }
 
-/** @throws SettingsError where there is none. */
+/** @throws SettingsError if no token is set. */
 export function joinToken(settings: Settings, preface = ""): string {
   const token = readToken(settings);
   if (token === undefined || token === "") {
     throw new SettingsError(
       "usage",
-      `${preface}To join, a token is needed: --token, --token-file or SKEIN_TOKEN. Make one on a member with: \`skein token create\``,
+      `${preface}Joining requires a token: set --token, --token-file or SKEIN_TOKEN. Create one on a member with: \`skein token create\``,
     );
   }
   return token;
@@ -181,7 +183,7 @@ async function join({ settings, identity, signal }: EnterOptions): Promise<Enter
   return { kind: "joined", isFounder: false, credentials, clusterKey: undefined, address };
 }
 
-/** Where members are: what was agreed, else what was heard at the join. */
+/** Returns a lookup of member addresses: from the cluster state, or else from the join's seeds. */
 export function addressBook(
   credentials: Credentials,
   state: () => ClusterState,

@@ -1,3 +1,5 @@
+// Chooses the address that this node advertises to other nodes.
+
 import { createSocket } from "node:dgram";
 import { once } from "node:events";
 import { isIP, isIPv4, isIPv6 } from "node:net";
@@ -7,17 +9,20 @@ import { everyAddress, formatAddress, type Settings } from "../settings.ts";
 
 const wildcards = new Set([everyAddress, "0.0.0.0", "::"]);
 
-/** What a person has said of where others reach this machine: nothing is found out then. */
+/** Returns the address from `--advertise` or a specific `--listen`, which disables detection. */
 export function settledAddress({ advertise, listen }: Settings): string | undefined {
   return advertise ?? (wildcards.has(listen.host) ? undefined : formatAddress(listen));
 }
 
-/** An engine's bridge is no way to this machine. */
+/**
+ * Whether an interface belongs to a container engine or hypervisor, and so is useless to other
+ * nodes.
+ */
 export function isOfEngine(interfaceName: string): boolean {
   return /^(docker|br-|veth|virbr)/.test(interfaceName);
 }
 
-/** The addresses at which other machines may reach this one, IPv4 first. */
+/** Lists the host's candidate addresses, IPv4 first. */
 export function machineAddresses(interfaces = networkInterfaces()): readonly string[] {
   const all = Object.entries(interfaces)
     .filter(([name]) => !isOfEngine(name))
@@ -28,9 +33,8 @@ export function machineAddresses(interfaces = networkInterfaces()): readonly str
 }
 
 /**
- * Where others reach this machine, as `HOST:PORT`. What they know stays for as long as the machine
- * has that address: of several, it is the one that has proved its worth. Else it is the one from
- * which this machine speaks to them.
+ * Returns the advertised `HOST:PORT`. The known address is kept while the host has it, since it is
+ * proven to work. Otherwise the source address towards the other nodes is used.
  */
 export async function ownAddress(
   settings: Settings,
@@ -55,14 +59,14 @@ export async function ownAddress(
     const host = await sourceTowards(other);
     if (host !== undefined) return formatAddress({ host, port });
   }
-  // Between two leases it has none, which is nothing to tell the others.
+  // Between two DHCP leases the host has no address, so keep the known one.
   return formatAddress({ host: present[0] ?? knownHost ?? "127.0.0.1", port });
 }
 
-/** One is enough, unless there is no way to it at the moment. */
+/** One peer is enough, unless there is currently no route to it. */
 const maxAsked = 5;
 
-/** From which of its addresses this machine would speak to that one. Nothing is sent for it. */
+/** Returns the source address that the kernel would use to reach `address`. Sends nothing. */
 async function sourceTowards(address: string): Promise<string | undefined> {
   const { host, port } = splitAddress(address);
   const family = isIP(host);

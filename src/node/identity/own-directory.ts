@@ -1,15 +1,16 @@
+// Ensures that other users cannot write to the directories that hold the daemon's keys and sockets.
+
 import { chmodSync, lstatSync, readdirSync, statSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { createDirectorySync } from "../../lib/io/atomic-file.ts";
 
 const writableByOthers = 0o022;
-/** Of directories such as /tmp, which are everybody's. */
+/** The sticky bit marks shared directories such as /tmp. */
 const sticky = 0o1000;
 
 /**
- * Makes a directory for keys and sockets, or sees to it that one made beforehand is the daemon's
- * own: who may write there can put other files in their place. Gives what is wrong with it and
- * cannot be mended here; undefined where nothing is.
+ * Creates the directory, or tightens the permissions of an existing one. Returns a message if it is
+ * insecure and cannot be fixed here.
  */
 export function ownDirectory(directory: string): string | undefined {
   createDirectorySync(resolve(directory));
@@ -19,19 +20,19 @@ export function ownDirectory(directory: string): string | undefined {
   }
   if ((mode & writableByOthers) === 0) return undefined;
   const elsewhere = "choose a directory that only the daemon uses";
-  if ((mode & sticky) !== 0) return problem(`${directory} is everybody's`, elsewhere);
+  if ((mode & sticky) !== 0) return problem(`${directory} is shared by all users`, elsewhere);
   const planted = readdirSync(directory).find((name) =>
     isStranger(lstatSync(join(directory, name)).uid),
   );
   if (planted !== undefined) {
-    return problem(`${directory} has ${planted} in it, which is not the daemon's`, elsewhere);
+    return problem(`${directory} contains ${planted}, which belongs to another user`, elsewhere);
   }
-  if (uid !== ownId()) return problem(`${directory} is open to others`, `chmod go-w ${directory}`);
+  if (uid !== ownId()) return problem(`${directory} is writable by other users`, `chmod go-w ${directory}`);
   chmodSync(directory, mode & 0o777 & ~writableByOthers);
   return undefined;
 }
 
-/** Neither the daemon's user nor root. */
+/** Whether `uid` is neither the daemon's user nor root. */
 function isStranger(uid: number): boolean {
   return uid !== 0 && uid !== ownId();
 }
@@ -41,5 +42,5 @@ function ownId(): number {
 }
 
 function problem(what: string, remedy: string): string {
-  return `${what}: others could put keys and sockets of theirs there. To mend it: ${remedy}`;
+  return `${what}: other users could replace the daemon's keys and sockets. To fix it: ${remedy}`;
 }

@@ -7,13 +7,15 @@ import { markRemoved, removedError } from "./removal.ts";
 
 const stopMs = 30_000;
 
-/** The cluster goes on without this node: it clears up after itself and ends. */
+/**
+ * When this node is removed from the cluster, removes its containers, stops its proxy and exits.
+ */
 export function endWhenRemoved(
   context: LocalContext & Pick<NodeContext, "proxy" | "runtime">,
 ): void {
   const { removedBy, settings, state, proxy, runtime, logger, onFatal, resources } = context;
   const { dataDirectory } = settings;
-  // After the agent has stopped, which would start again what is removed.
+  // Runs after the agent has stopped, which would otherwise recreate the containers.
   resources.defer(async () => {
     if (removedBy.get() === undefined) return;
     await removeContainers(runtime, logger);
@@ -29,13 +31,16 @@ export function endWhenRemoved(
   };
   resources.defer(removedBy.subscribe(end));
   end();
-  resources.defer(onOwnRemoval(context, () => removedBy.set("its own copy of what was agreed")));
+  resources.defer(onOwnRemoval(context, () => removedBy.set("its own Raft log")));
 }
 
-/** For the answer to whoever had it removed, and for the others to hear that it is agreed. */
+/** Time to respond to the removal request, and for other nodes to learn that it is committed. */
 const farewellMs = 500;
 
-/** Calls `act` soon after this node has seen its own removal in the log. Returns the undo. */
+/**
+ * Calls `act` shortly after this node applies its own removal. Returns a function that
+ * unsubscribes.
+ */
 function onOwnRemoval({ self, state, clock, signal }: LocalContext, act: () => void): () => void {
   const isGone = () => state.get().removedNodes.has(self) && !state.get().nodes.has(self);
   let isWaiting = false;
@@ -44,7 +49,7 @@ function onOwnRemoval({ self, state, clock, signal }: LocalContext, act: () => v
     isWaiting = true;
     const decide = () => {
       isWaiting = false;
-      // A log that is read from its beginning may tell of an earlier membership.
+      // A log replay may pass through the removal of an earlier membership.
       if (isGone()) act();
     };
     clock.sleep(farewellMs, { signal }).then(decide, () => undefined);
@@ -53,7 +58,7 @@ function onOwnRemoval({ self, state, clock, signal }: LocalContext, act: () => v
   return state.subscribe(look);
 }
 
-/** The cluster runs these tasks elsewhere by now, and nobody would ever stop them here. */
+/** The tasks have been rescheduled, and nothing else would stop these containers. */
 async function removeContainers(runtime: ContainerRuntime, logger: Logger): Promise<void> {
   const signal = timeoutSignal(stopMs);
   try {

@@ -1,3 +1,5 @@
+// Warns when another daemon was started with a copy of this node's data directory.
+
 import { existsSync } from "node:fs";
 import { hostname } from "node:os";
 import type { Clock, ReadableCell } from "../../lib/index.ts";
@@ -7,7 +9,9 @@ import type { ClusterState } from "../../model/state/index.ts";
 import type { CopyLocation } from "../../transport/io/join/twin.ts";
 import { defaultName } from "../settings.ts";
 
-/** A supervisor starts a copy again and again; after so long without one nobody does any more. */
+/**
+ * A supervisor keeps restarting a copy, so this long without an attempt means that it has stopped.
+ */
 const toldMs = 600_000;
 
 type Copy = {
@@ -16,7 +20,7 @@ type Copy = {
   readonly isSeenTo: () => boolean;
 };
 
-/** Remembers that a copy of this node was started, until that is seen to, or for a while. */
+/** Remembers the last duplicate until it is resolved or the warning expires. */
 export class TwinWatch {
   readonly #clock: Clock;
   readonly #state: ReadableCell<ClusterState>;
@@ -27,7 +31,10 @@ export class TwinWatch {
     this.#state = state;
   }
 
-  /** Of another machine's disk nothing shows here but its joining. */
+  /**
+   * A local copy is resolved when it is deleted, and a remote one when its host joins as a new
+   * node.
+   */
   readonly met = (where: CopyLocation): void => {
     const { directory, host } = where;
     const isHere = host === hostname() && existsSync(directory);
@@ -41,7 +48,6 @@ export class TwinWatch {
     this.#last = { where, atMs: this.#clock.monotonic(), isSeenTo };
   };
 
-  /** What a person has to look at. */
   warnings(): readonly NodeWarning[] {
     if (this.#last === undefined) return [];
     const { where, atMs, isSeenTo } = this.#last;
@@ -54,7 +60,7 @@ export class TwinWatch {
         "node_copied",
         (node = "this node") =>
           `a copy of ${node}'s data directory was started in the last ten minutes: ${where.directory} on ${where.host}. It refused to run`,
-        { remedy: "Delete the copy; that machine can join with a directory of its own" },
+        { remedy: "Delete the copy, then join that host with an empty data directory" },
       ),
     ];
   }

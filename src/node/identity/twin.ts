@@ -1,3 +1,5 @@
+// Prevents two daemons from running with the same node identity.
+
 import { existsSync, readFileSync } from "node:fs";
 import { hostname } from "node:os";
 import { join } from "node:path";
@@ -9,10 +11,10 @@ import type { Identity } from "../../transport/io/pki/identity.ts";
 import type { NodeContext } from "../context.ts";
 import { pathsOf } from "../paths.ts";
 
-/** Where others reach this node, as was agreed last: known before the log is read. */
+/** Stores this node's last committed address, so that it is known before the log is read. */
 const fileName = "address";
 
-/** Keeps the agreed address on disk. Returns the undo. */
+/** Keeps the committed address on disk. Returns a function that unsubscribes. */
 export function noteAddress(
   dataDirectory: string,
   { self, state }: Pick<NodeContext, "self" | "state">,
@@ -29,10 +31,10 @@ export function noteAddress(
 }
 
 /**
- * Two daemons with one identity would both run the node's tasks, and vote twice. The later one
- * does nothing of the kind: it has not opened the log yet, nor looked at a container.
- * @throws CodedError `forbidden`, for which systemd does not start it again: a copy would run at
- *   the next restart of the original, with an outdated log.
+ * Two daemons with one identity would both run the node's tasks and both vote. Call this before
+ * opening the log or touching a container.
+ * @throws CodedError `forbidden`, after which systemd does not restart the daemon. Otherwise the
+ * copy, with its stale log, would take over at the original's next restart.
  */
 export async function refuseTwin(
   dataDirectory: string,
@@ -43,16 +45,20 @@ export async function refuseTwin(
   const address = readFileSync(file, "utf8");
   if (!isDirectoryInUse(pathsOf(dataDirectory).log))
     return await refuseTwinAt(address, { ...options, dataDirectory });
-  // Told of a copy, the daemon that runs would have somebody delete its only data.
+  // This is the running daemon's own directory. Reporting it as a copy would advise deleting its
+  // only data.
   const { identity, signal } = options;
   if (!(await meetsTwin(identity, { address, where: undefined, signal }))) return;
   throw new CodedError(
     "forbidden",
-    `The daemon of this node runs already, with ${dataDirectory}. To change its flags, stop it and start it with them; for an installed service, give them to \`install\`.`,
+    `This node's daemon is already running with ${dataDirectory}. To change its flags, stop it and start it with the new ones; for an installed service, pass them to \`install\`.`,
   );
 }
 
-/** The same for a daemon that runs: the one at the agreed address is the node. */
+/**
+ * Throws if a daemon with this identity responds at `address`. The one at the committed address is
+ * the real node.
+ */
 export async function refuseTwinAt(
   address: string,
   {
@@ -69,6 +75,6 @@ export async function refuseTwinAt(
   if (!(await meetsTwin(identity, { address, where, signal }))) return;
   throw new CodedError(
     "forbidden",
-    `The daemon of this node runs already, at ${address}: ${dataDirectory} is in use there, or was copied. To add this machine to the cluster, start it with another --data-dir, --join and a new token. To move the node here, stop the other daemon first.`,
+    `This node's daemon is already running at ${address}: ${dataDirectory} is in use there, or is a copy. To add this host to the cluster, start it with another --data-dir, --join and a new token. To move the node here, stop the other daemon first.`,
   );
 }

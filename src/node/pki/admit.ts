@@ -5,17 +5,18 @@ import type { NodeContext } from "../context.ts";
 import { hashSecret, joinRefusal } from "./tokens.ts";
 
 const tooOld =
-  "its Skein is older than the cluster's, whose machines have all been upgraded. Install the version that `skein node ls` shows there, then join again.";
+  "its Skein version is older than the cluster's. Install the version that `skein node ls` shows there, then join again.";
 
 type Member = { readonly nodeId: NodeId; readonly address: string };
 
 /**
- * Agrees with the cluster that a machine is let in. The secret is checked here; the log
- * then checks again what may have changed meanwhile, and takes one use of the token.
+ * Returns the function that admits a joining node through Raft. The token's secret is verified
+ * here. The state machine rechecks whatever may have changed since, and consumes one use of the
+ * token.
  */
 export function admitter(
   options: Pick<NodeContext, "state" | "submit"> & {
-    /** By which tokens end, wall clock, ms. */
+    /** The wall-clock time against which a token's expiry is checked. */
     readonly now: (tokenId: string) => number;
   },
 ): (admission: Admission, options: Abortable) => Promise<readonly Member[]> {

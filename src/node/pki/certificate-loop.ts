@@ -1,3 +1,5 @@
+// Renews the node's certificates, and warns if they are about to expire.
+
 import {
   type Abortable,
   type Cell,
@@ -17,18 +19,18 @@ import {
   validityOf,
 } from "../../transport/io/pki/credentials.ts";
 
-/** Renewed when a third of the time has passed: two thirds are left for another try. */
+/** Renew after a third of the lifetime, which leaves two thirds for retries. */
 const renewAfter = 1 / 3;
-/** A person is told when there is less than this left. */
+/** Warn when less than this fraction of the lifetime is left. */
 const warnBelow = 1 / 3;
-/** Clocks of machines differ: what was issued so far in the future is taken for new. */
+/** A certificate issued up to this far in the future counts as fresh, to allow for clock skew. */
 const clockSkewMs = 3_600_000;
-/** A clock that was set by more than this may make new certificates possible. */
+/** A larger clock step triggers another attempt. */
 const clockSetMs = 60_000;
-/** Clocks are set while a daemon runs: that is seen so soon, and costs a comparison. */
+/** The polling interval that detects clock steps. Each poll is only a comparison. */
 const lookMaxMs = 5_000;
 const renewAgainMaxMs = 3_600_000;
-/** A certificate that only lacks a name is not worth a request while the daemon finds its feet. */
+/** A certificate that only lacks a name is not renewed during startup. */
 const settleMs = 60_000;
 const retryMaxMs = 300_000;
 const attemptMs = 30_000;
@@ -36,20 +38,19 @@ const attemptMs = 30_000;
 type CertificateLoopOptions = {
   readonly credentials: Cell<Credentials>;
   readonly desk: Pick<AdmissionDesk, "renew">;
-  /** Durable before it returns. */
+  /** Must be durable before it returns. */
   readonly save: (credentials: Credentials) => void;
-  /** Hands new certificates to the proxy, which keeps its connections. */
+  /** Passes new certificates to the proxy, which keeps its connections. */
   readonly configureProxy: (credentials: Credentials, options: Abortable) => Promise<void>;
   readonly clock: Clock;
   readonly logger: Logger;
 };
 
 export type CertificateLoop = AsyncDisposable & {
-  /** What a person has to look at. */
   warnings(): readonly NodeWarning[];
 };
 
-/** Renews this node's certificates in place, long before they end; the TLS key with them. */
+/** Renews the certificates without a restart, and rotates the TLS key with them. */
 export function startCertificateLoop(options: CertificateLoopOptions): CertificateLoop {
   const { credentials, desk, clock, logger } = options;
   let inProxy = credentials.get();
@@ -57,14 +58,14 @@ export function startCertificateLoop(options: CertificateLoopOptions): Certifica
   let isNamed = hasAnyNodeName(inProxy);
   const startedAtMs = clock.monotonic();
   const { fromMs, untilMs } = validityOf(credentials.get());
-  /** Often enough, however short-lived certificates are. */
+  /** An interval that scales with the certificate lifetime. */
   const share = Math.max(1_000, (untilMs - fromMs) / 20);
   const renewAgainMs = Math.min(renewAgainMaxMs, share);
 
   /**
-   * Where the clocks of this machine and of the one that certifies it differ, no certificate is
-   * ever in its time: another is asked for when the clock was set, and now and then. So it is
-   * where a voter of an earlier version leaves out the name by which Prometheus knows a node.
+   * Rate-limits renewals that cannot help: with clock skew against the issuer no certificate is
+   * ever fresh, and an older voter omits the name that Prometheus verifies. These are retried after
+   * a clock step, and periodically.
    */
   function isDue(): boolean {
     const lacksName = !isNamed && clock.monotonic() - startedAtMs >= settleMs;
@@ -97,7 +98,7 @@ export function startCertificateLoop(options: CertificateLoopOptions): Certifica
     reconcile,
     resyncMs: Math.min(lookMaxMs, share),
     retryMaxMs: Math.min(retryMaxMs, share),
-    failureMessage: "certificates not renewed",
+    failureMessage: "cannot renew the node's certificates",
     clock,
     logger,
   });
@@ -107,13 +108,13 @@ export function startCertificateLoop(options: CertificateLoopOptions): Certifica
   };
 }
 
-/** Whether they were issued by a clock that agrees with this one, and lately. */
+/** Whether the certificates were issued recently, by a clock that agrees with this one. */
 function isInItsTime({ fromMs, untilMs }: ReturnType<typeof validityOf>, nowMs: number): boolean {
   const dueAtMs = fromMs + (untilMs - fromMs) * renewAfter;
   return fromMs - clockSkewMs <= nowMs && nowMs < dueAtMs;
 }
 
-/** The same for as long as nobody sets the wall clock. */
+/** Constant until the wall clock is set. */
 function clockSetTo(clock: Clock): number {
   return clock.now() - clock.monotonic();
 }

@@ -1,3 +1,5 @@
+// Ensures that the cluster key is held by voters and learners, and by no other node.
+
 import {
   type Abortable,
   type Cell,
@@ -13,11 +15,11 @@ import type { RaftStatus } from "../../raft/index.ts";
 import type { AdmissionDesk } from "../../transport/io/join/admission.ts";
 import type { ClusterKey } from "../../transport/io/pki/cluster-key.ts";
 
-/** A node that has lost its vote keeps the key so long: votes move back and forth. */
+/** A demoted voter keeps the key for this long, in case it is promoted again. */
 const keptMs = 30_000;
 const resyncMs = 5_000;
 const retryMaxMs = 5_000;
-/** A voter that has waited so long for the key says so. */
+/** A voter that has waited this long for the key raises a warning. */
 const missedAfterMs = 30_000;
 
 type ClusterKeyLoopOptions = {
@@ -25,7 +27,7 @@ type ClusterKeyLoopOptions = {
   readonly status: ReadableCell<RaftStatus>;
   readonly clusterKey: Cell<ClusterKey | undefined>;
   readonly desk: Pick<AdmissionDesk, "fetchClusterKey" | "holdersAmong">;
-  /** Durable before it returns. */
+  /** Must be durable before it returns. */
   readonly save: (key: ClusterKey) => void;
   readonly drop: () => void;
   readonly clock: Clock;
@@ -33,17 +35,16 @@ type ClusterKeyLoopOptions = {
 };
 
 export type ClusterKeyLoop = AsyncDisposable & {
-  /** What a person has to look at. */
   warnings(): readonly NodeWarning[];
 };
 
 /**
- * Gets the cluster key when this node is to vote, and gives it up when it votes no more, as
- * soon as most of those who do have said that they hold it.
+ * Fetches the key when this node becomes a learner or voter. After a demotion, deletes it once a
+ * majority of the voters confirm that they hold it.
  */
 export function startClusterKeyLoop(options: ClusterKeyLoopOptions): ClusterKeyLoop {
   const { self, status, clusterKey, desk, clock, logger } = options;
-  /** Since when things are not as they should be. */
+  /** When holding the key stopped matching this node's role. */
   let sinceMs: number | undefined;
 
   async function reconcile({ signal }: Abortable): Promise<void> {
@@ -59,17 +60,17 @@ export function startClusterKeyLoop(options: ClusterKeyLoopOptions): ClusterKeyL
       const key = await desk.fetchClusterKey({ signal });
       options.save(key);
       clusterKey.set(key);
-      logger.info({}, "this node votes, and holds the cluster key");
+      logger.info({}, "cluster key fetched");
       return;
     }
     if (voters.length === 0 || clock.monotonic() - sinceMs < keptMs) return;
     const holders = await desk.holdersAmong(voters, { signal });
     if (holders.length <= voters.length / 2) return;
-    // The vote may have come back meanwhile.
+    // This node may have been promoted again in the meantime.
     if (status.get().voters.includes(self) || status.get().learners.includes(self)) return;
     options.drop();
     clusterKey.set(undefined);
-    logger.info({}, "this node votes no more, and has given up the cluster key");
+    logger.info({}, "no longer a voter, cluster key deleted");
   }
 
   const controller = startController({
@@ -92,8 +93,8 @@ export function startClusterKeyLoop(options: ClusterKeyLoopOptions): ClusterKeyL
         nodeWarning(
           "cluster_key_missing",
           (node = "This node") =>
-            `${node} votes, but no other voter gives it the cluster key: it can admit no machine and renew no certificate`,
-          { remedy: "Start a machine that voted before." },
+            `${node} votes, but no other voter gives it the cluster key: it cannot admit nodes or renew certificates`,
+          { remedy: "Start a node that was a voter before." },
         ),
       ];
     },

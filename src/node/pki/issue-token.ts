@@ -26,7 +26,8 @@ export async function issueToken(
   asking: Partial<Asked> & Abortable,
 ): Promise<CreatedToken> {
   const role = wanted.role === "node" ? "node" : "admin";
-  // Machines tell theirs to voters only, who need it whole.
+  // Only API tokens are signing keys. A joining node sends its secret to a voter, which needs all
+  // of it.
   const isKey = role === "admin" && rulesOf(state.get()) >= 2;
   const { secret, known } = newSecret({ isKey });
   const nowMs = tokenTime.now();
@@ -53,7 +54,7 @@ export async function issueToken(
   return {
     ...tokenView(token, nowMs),
     token: text,
-    // By the environment: what stands in an argument list can be read by everybody in `ps`.
+    // Passed in the environment, because `ps` shows arguments to all users.
     joinCommand: role === "node" ? `SKEIN_TOKEN=${text} skein daemon --join ${address}` : "",
   };
 }

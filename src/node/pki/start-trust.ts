@@ -16,7 +16,7 @@ import { startClusterKeyLoop } from "./cluster-key-loop.ts";
 
 const keyAnswerMs = 2_000;
 
-/** Lets machines in, and keeps certificates and the cluster key where they belong. */
+/** Starts the node's PKI: the join service, certificate renewal and cluster key distribution. */
 export function startTrust(
   context: LocalContext & Pick<NodeContext, "libp2p" | "raft" | "proxy" | "submit" | "tokenTime">,
 ): Trust {
@@ -67,7 +67,7 @@ export function startTrust(
     credentials,
     clusterKey,
     mayVote: async (nodes, { signal }) => {
-      // A leader that has lost the key itself must not keep others from voting.
+      // A leader that has lost the key itself must not block promotions.
       if (clusterKey.get() === undefined) return true;
       const inTime = timeoutSignal(keyAnswerMs, signal);
       return (await desk.holdersAmong(nodes, { signal: inTime })).length === nodes.length;

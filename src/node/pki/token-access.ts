@@ -1,17 +1,18 @@
+// Authenticates API tokens, and ends open requests when their token expires or is revoked.
+
 import type { ApiAccess, TokenUse } from "../../api/server/access.ts";
 import { endOfAccess, type Grant, grantOf, type TokenRefusal } from "../../model/state/index.ts";
 import type { NodeContext } from "../context.ts";
 import { apiRefusal } from "./tokens.ts";
 
-/** The machine's clock may be set while something is open. */
+/** Recheck at least this often, in case the wall clock is set. */
 const maxSleepMs = 60_000;
 
 type TokenAccessOptions = Pick<NodeContext, "self" | "state" | "clock"> & {
-  /** By which tokens end. */
+  /** The wall-clock time against which a token's expiry is checked. */
   readonly now: (tokenId: string) => number;
 };
 
-/** Lets holders of clients' tokens use the API, for as long as their tokens are good. */
 export class TokenAccess implements ApiAccess {
   readonly #options: TokenAccessOptions;
 

@@ -1,7 +1,9 @@
+// The clock for token expiry, which tolerates a local clock that is behind.
+
 import { type Clock, isFarAhead } from "../../lib/index.ts";
 import type { ClusterStore } from "../../model/state/index.ts";
 
-/** By so much another machine's clock may be misread, as its answer takes time. */
+/** The measurement error of another node's clock, caused by network latency. */
 const misreadMs = 2_000;
 const unknown = Number.NEGATIVE_INFINITY;
 
@@ -11,15 +13,15 @@ type TokenTimeOptions = {
 };
 
 /**
- * The time by which tokens end. A machine whose clock is behind would go on taking those that have
- * ended, so no clock counts that is behind the other machines', or behind a time that the log has
- * come by since the token was made. What the log says of before does not count: a clock that was
- * ahead once would date tokens for ever, and otherwise after each restart.
+ * A node whose clock is behind would accept expired tokens. This returns the latest of the local
+ * clock, the other nodes' clocks, and the log's timestamps since the token was created. Earlier
+ * entries are ignored: one from a clock that was ahead would skew new tokens forever, and
+ * differently after each restart.
  */
 export class TokenTime implements Disposable {
   readonly #clock: Clock;
   readonly #undo: () => void;
-  /** Times that were heard of go on: each is kept as its lead over the monotonic clock. */
+  /** Observed times keep advancing: each is stored as an offset from the monotonic clock. */
   #othersLeadMs = unknown;
   #logLeadsMs: ReadonlyMap<string, number> = new Map();
 
@@ -36,19 +38,19 @@ export class TokenTime implements Disposable {
     this.#undo = store.state.subscribe(look);
   }
 
-  /** How far this machine's clock is ahead of the others' now; undefined where none says. */
+  /** Records how far the local clock is ahead of the other nodes', or undefined if unknown. */
   compared(aheadMs: number | undefined): void {
     const ownLeadMs = this.#clock.now() - this.#clock.monotonic();
     this.#othersLeadMs = aheadMs === undefined ? unknown : ownLeadMs - aheadMs - misreadMs;
   }
 
-  /** For the token of this id, or for a new one. Wall clock, ms. */
+  /** Returns the wall-clock time for this token, or for a new one. */
   now(tokenId = ""): number {
-    // The one clock counts fractions, the other does not.
+    // The monotonic clock has fractions, and the wall clock does not.
     const timeOf = (leadMs: number) => Math.floor(this.#clock.monotonic() + leadMs);
     const clocksMs = Math.max(this.#clock.now(), timeOf(this.#othersLeadMs));
     const logMs = timeOf(this.#logLeadsMs.get(tokenId) ?? unknown);
-    // One entry from a clock that was ahead must not expire every token for good.
+    // One entry from a clock that was ahead must not expire every token permanently.
     const isOutvoted = this.#othersLeadMs !== unknown && isFarAhead(logMs, clocksMs);
     return isOutvoted ? clocksMs : Math.max(clocksMs, logMs);
   }

@@ -1,3 +1,5 @@
+// Generates token secrets, and verifies join tokens and API tokens.
+
 import { createHash, randomBytes, timingSafeEqual } from "node:crypto";
 import { forMetrics, isProved, publicKeyOf } from "../../api/client/io/token-proof.ts";
 import type { TokenUse } from "../../api/server/access.ts";
@@ -10,18 +12,18 @@ import {
   type TokenRefusal,
 } from "../../model/state/index.ts";
 
-/** What the agreed state keeps of a secret. */
+/** The cluster state stores only this hash. */
 export function hashSecret(secret: string): string {
   return createHash("sha256").update(secret).digest("hex");
 }
 
 /**
- * A new token's id and secret: 64 bits to name it, and at least 192 that nobody guesses. Where it
- * `isKey`, its holder can prove that he has it: see `token-proof.ts`.
+ * Generates a 64-bit token id and a secret of at least 192 bits. With `isKey`, the holder can prove
+ * possession without revealing the secret: see `token-proof.ts`.
  */
 export function newSecret({ isKey }: { readonly isKey: boolean }): {
   readonly secret: string;
-  /** What the agreed state is told. */
+  /** The fields that are stored in the cluster state. */
   readonly known: Pick<Token, "id" | "secretHash" | "publicKey">;
 } {
   const secret = randomBytes(isKey ? 32 : 24).toString("base64url");
@@ -39,7 +41,7 @@ function isProof({ id, publicKey }: Token, given: string, nodeId: string): boole
   return publicKey !== undefined && isProved(publicKey, { tokenId: id, nodeId }, given);
 }
 
-/** Why a machine with this token is refused; undefined when it may join. */
+/** Returns why a node may not join with this token, or undefined if it may. */
 export function joinRefusal(
   state: ClusterState,
   {
@@ -53,12 +55,12 @@ export function joinRefusal(
   const refusal = refusalOf(token, nowMs, { isRepeated: state.nodes.has(nodeId) });
   if (refusal !== undefined || token === undefined) return refusal;
   if (isSecretOf(token, secretHash)) return undefined;
-  return "The join token's secret is wrong. Make a new token with: skein token create";
+  return "The join token's secret is invalid. Create a new token with: skein token create";
 }
 
 /**
- * Why a client with the bearer token `ID.SECRET`, or `ID.PROOF` for the node that is asked, may
- * not use the API; undefined when it may.
+ * Verifies a bearer token: `ID.SECRET`, or `ID.PROOF` for this node. Returns why it is refused, or
+ * undefined if it is valid.
  */
 export function apiRefusal(
   state: ClusterState,
@@ -70,16 +72,16 @@ export function apiRefusal(
   }: { readonly self: NodeId; readonly nowMs: number } & Partial<TokenUse>,
 ): TokenRefusal | undefined {
   if (bearer === undefined)
-    return { summary: "The API of another machine takes a token.", mayBeAdmin: true };
+    return { summary: "Remote access to the API requires a token.", mayBeAdmin: true };
   const [id = "", secret = ""] = bearer.split(".");
   const token = state.tokens.get(id);
-  // Nothing is told of a token to who does not have its secret.
+  // Reveal nothing about a token to a client without its secret.
   const isHolder = (of: Token) =>
     isSecretOf(of, hashSecret(secret)) ||
     (isForMetrics && isProof(of, secret, forMetrics)) ||
     isProof(of, secret, self);
   if (token !== undefined && !isForMetrics && isProof(token, secret, forMetrics))
-    return { summary: "The token is good for /metrics only.", mayBeAdmin: true };
+    return { summary: "The token is valid for /metrics only.", mayBeAdmin: true };
   if (token === undefined || !isHolder(token)) {
     return { summary: "The token is not known to this cluster, or was revoked.", mayBeAdmin: true };
   }

@@ -3,7 +3,10 @@ import { nodeWarning } from "../../model/reasons/warning.ts";
 import { mountsOf } from "../../model/spec/index.ts";
 import { type ClusterState, findVersion, valueKey } from "../../model/state/index.ts";
 
-/** Names the configs and synced files whose blobs are lost. Past revisions have no remedy, and are left out. */
+/**
+ * Warns about the configs and synced files whose blobs are lost. Omits past revisions, which have
+ * no remedy.
+ */
 export function blobWarnings(
   state: ClusterState,
   lost: ReadonlySet<string>,

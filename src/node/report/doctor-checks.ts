@@ -13,7 +13,10 @@ import { connectTcp } from "../../proxy/io/sockets/connect-tcp.ts";
 import { splitAddress } from "../../transport/io/peer-address.ts";
 import { diskSpaceOf } from "./machine-usage.ts";
 
-/** What the doctor tries on one machine. Nothing here throws: a failure is the finding. */
+/**
+ * The host and network checks that `skein doctor` runs on a node. Failures are returned as results,
+ * never thrown.
+ */
 
 export type PortState = "open" | "refused" | "timed_out" | "unreachable";
 
@@ -21,7 +24,7 @@ const connectMs = 2_000;
 const syncRounds = 5;
 const syncBytes = 4_096;
 
-/** Whether a new TCP connection to `HOST:PORT` can be made. */
+/** Tests a new TCP connection to `HOST:PORT`. */
 export async function tryPort(address: string, signal: AbortSignal): Promise<PortState> {
   const { promise, resolve } = Promise.withResolvers<PortState>();
   const { host, port } = splitAddress(address);
@@ -37,12 +40,12 @@ export async function tryPort(address: string, signal: AbortSignal): Promise<Por
   return await promise.finally(() => socket.destroy());
 }
 
-/** No task has this name, so that no application is troubled. */
+/** A task that does not exist, so that the probe reaches no application. */
 const nowhere = { taskId: taskId("doctor"), target: 1 };
 
 /**
- * Why a user's request that arrives here would not get to a task of that node: goes the way that
- * it goes, from proxy to proxy, with certificates on both sides. Undefined where it would.
+ * Tests the proxy-to-proxy mTLS tunnel that requests take to a node. Returns the error, or
+ * undefined if it works.
  */
 export async function tryDataPath(
   node: { readonly id: NodeId; readonly address: string },
@@ -60,7 +63,7 @@ export async function tryDataPath(
   }
 }
 
-/** The median time of a small write until the disk has it, ms; undefined where it cannot. */
+/** Returns the median duration of a small synced write in ms, or undefined if writing fails. */
 export async function measureSync(directory: string): Promise<number | undefined> {
   const path = join(directory, `doctor-${randomUUID()}`);
   const times: number[] = [];
@@ -95,7 +98,7 @@ export async function diskSpace(
   }
 }
 
-/** Whether this machine forwards packets for its containers; undefined where it cannot be told. */
+/** Whether IPv4 forwarding, which containers need, is enabled. Undefined if unknown. */
 export async function forwardsPackets(): Promise<boolean | undefined> {
   try {
     return (await readFile("/proc/sys/net/ipv4/ip_forward", "utf8")).trim() === "1";

@@ -2,7 +2,7 @@ import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { writeFileAtomicSync } from "../../lib/io/atomic-file.ts";
 
-/** This node's incarnation, kept over restarts: a lower one than before would be ignored by all. */
+/** Persists this node's gossip incarnation across restarts, since peers ignore a lower one. */
 export function fileIncarnation(directory: string): {
   load(): number;
   save(value: number): void;

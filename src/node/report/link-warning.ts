@@ -3,7 +3,7 @@ import type { NodeWarning } from "../../model/reasons/schemas.ts";
 import { nodeWarning } from "../../model/reasons/warning.ts";
 import type { ClusterState } from "../../model/state/index.ts";
 
-/** What `skein status` says of machines that others reach, and this one does not. */
+/** Warns about a partial network partition: nodes that others can reach, but this one cannot. */
 export function linkWarnings(
   state: ClusterState,
   unreached: readonly NodeId[],
@@ -16,10 +16,10 @@ export function linkWarnings(
     nodeWarning(
       "link_broken",
       (node = "this machine") =>
-        `${node} does not reach ${names}, though others do: requests and calls that have to go that way fail`,
+        `${node} does not reach ${names}, though others do: requests and service connections between them fail`,
       {
-        remedy: (node = "this machine") =>
-          `Mend the firewalls or the network in between, so that ${node} can connect to ${addresses}`,
+        remedy: (node = "this node") =>
+          `Fix the firewalls or the network between them, so that ${node} can connect to ${addresses}`,
       },
     ),
   ];

@@ -1,18 +1,20 @@
+// Measures the host's CPU, memory and disk usage for the node report.
+
 import type { StatsFs } from "node:fs";
 import { statfs } from "node:fs/promises";
 import { cpus, freemem, totalmem } from "node:os";
 import { Cell, type Clock, type Logger, messageOf, type ReadableCell } from "../../lib/index.ts";
 import { fullDiskPercent, type MachineUsage } from "../../model/state/index.ts";
 
-/** The first figure comes soon, for whoever looks at a node that has just started. */
+/** Measure early, so that a newly started node already shows its usage. */
 const firstMs = 1_000;
 const intervalMs = 5_000;
-/** Smaller changes, as shares of the whole, are not worth a message to everybody. */
+/** The smallest changes worth gossiping, as fractions of capacity. */
 const noticeable = { cpu: 0.05, memory: 0.02, disk: 0.01 };
 
 export type MachineMeter = { read(): Promise<MachineUsage> };
 
-/** What is in use of this machine since the call before, and of the disk that holds `directory`. */
+/** Measures CPU usage since the previous read, memory, and the disk that holds `directory`. */
 export function machineMeter(directory: string): MachineMeter {
   let before = cpuTimes();
   return {
@@ -32,7 +34,7 @@ export function machineMeter(directory: string): MachineMeter {
   };
 }
 
-/** As `df` counts its percentage: blocks that are kept for root are no part of the capacity. */
+/** Excludes the blocks reserved for root from the capacity, as `df` does for its percentage. */
 export function diskSpaceOf({
   blocks,
   bfree,
@@ -55,10 +57,10 @@ function cpuTimes(): { readonly totalMs: number; readonly idleMs: number; readon
   return { totalMs, idleMs, count: all.length };
 }
 
-/** Measures from time to time; the cell changes only when the figures have changed noticeably. */
+/** Measures periodically. The cell is updated only on a significant change. */
 export function watchUsage(options: {
   readonly meter: MachineMeter;
-  /** What the shares are of. */
+  /** The base of the change thresholds. */
   readonly capacity: { readonly cpuMillis: number; readonly memoryBytes: number };
   readonly clock: Clock;
   readonly logger: Logger;
@@ -72,7 +74,7 @@ export function watchUsage(options: {
       const next = await meter.read();
       if (hasChanged(usage.get(), next, capacity)) usage.set(next);
     } catch (error) {
-      logger.debug({ error: messageOf(error) }, "machine not measured");
+      logger.debug({ error: messageOf(error) }, "cannot measure host usage");
     }
   }
 
@@ -83,7 +85,7 @@ export function watchUsage(options: {
     }
   }
 
-  // Ends with the signal's reason, which is no news.
+  // Rejects only when aborted.
   run().catch(() => undefined);
   return usage;
 }

@@ -1,3 +1,5 @@
+// Decodes gossiped records into the observed state.
+
 import { Cell, type NodeId, type ReadableCell } from "../../lib/index.ts";
 import {
   decodeReport,
@@ -7,15 +9,15 @@ import {
   sameValue,
 } from "../../model/state/index.ts";
 
-/** What gossip carries, as this folder needs it: opaque records and who is alive. */
+/** The output of gossip: membership and opaque records. */
 type Gossiped = {
   readonly members: ReadableCell<ReadonlyMap<NodeId, Member>>;
   readonly records: ReadableCell<ReadonlyMap<NodeId, { readonly body: Uint8Array }>>;
 };
 
 /**
- * Turns what gossip carries into {@link Observations}. A body is decoded once; one that
- * cannot be read leaves that node without a report, as if it had said nothing.
+ * Builds {@link Observations}, decoding each record once. A node with an undecodable record has no
+ * report.
  */
 export function observe(
   { members, records }: Gossiped,
@@ -54,10 +56,9 @@ export function observe(
 }
 
 /**
- * Most reports say something new of the node only. The list of tasks stays the very same then,
- * so that whoever looks at the tasks alone sees that there is nothing to do; else each status does
- * that has not changed. One that has is copied: its strings are slices of one that holds all the
- * text of the report, which would stay for as long as anything that was made of the status.
+ * Reuses the previous task list, or each unchanged status, so that readers can compare by identity.
+ * Changed statuses are cloned: their strings are slices of the whole report's text, and would keep
+ * it in memory.
  */
 function withKnownTasks(
   report: NodeReport | undefined,

@@ -1,3 +1,5 @@
+// Asks peers to dial back, to detect NAT and to measure clock skew.
+
 import { z } from "zod";
 import {
   type Abortable,
@@ -17,35 +19,37 @@ export const dialBackProtocol = unaryProtocol({
   request: z.undefined(),
   response: z.object({
     port: z.string().max(32),
-    /** The other's wall clock; absent from a node of an earlier version. */
+    /** The peer's wall clock. Older nodes omit it. */
     nowMs: z.number().optional(),
   }),
   timeoutMs: 4_000,
 });
 
-/** Asked at a time; one that can connect is proof. */
+/** Peers queried per round. One successful connection proves reachability. */
 const maxAsked = 3;
-/** Until the first answer, and afterwards. */
+/** The intervals before and after the first response. */
 const firstMs = 1_000;
 const intervalMs = 60_000;
-/** While somebody may be setting the clock, or opening the port. */
+/** The interval while the clock is skewed, and for detecting clock steps. */
 const soonMs = 5_000;
 
 type Answer = { readonly port: string; readonly aheadMs: number | undefined };
 
 export type OthersView = {
   /**
-   * Whether no other node can open a connection to this one, so that it is reached only over
-   * the connections that it opened itself: behind NAT, say.
+   * Whether this node accepts no inbound connections, as behind NAT, and is reachable only over
+   * those that it opened.
    */
   readonly isDialOutOnly: ReadableCell<boolean>;
-  /** How far this machine's wall clock is ahead of the nearest of the others'; undefined before they say. */
+  /**
+   * How far this node's wall clock is ahead of the closest peer's. Undefined until a peer responds.
+   */
   readonly clockAheadMs: ReadableCell<number | undefined>;
 };
 
 /**
- * How the others see this machine. They try to connect to it when asked, at the address that was
- * agreed and nowhere else, and tell what time it is.
+ * Serves and uses the dial-back protocol. A peer dials only the requester's committed address, and
+ * returns its time.
  */
 export function watchReachability(
   options: Pick<NodeContext, "self" | "state" | "network" | "clock" | "logger"> & Abortable,
@@ -63,28 +67,29 @@ export function watchReachability(
     try {
       const fromMs = clock.monotonic();
       const { port, nowMs } = await dialBack(node, undefined, { signal });
-      // Written some time during the question, which takes seconds at the most.
+      // Assume that the peer read its clock halfway through the request, which takes seconds at
+      // most.
       const halfwayMs = clock.now() - (clock.monotonic() - fromMs) / 2;
       return { port, aheadMs: nowMs === undefined ? undefined : halfwayMs - nowMs };
     } catch (error) {
-      logger.debug({ peer: node, error: messageOf(error) }, "not told whether it reaches us");
+      logger.debug({ peer: node, error: messageOf(error) }, "dial-back request failed");
       return undefined;
     }
   }
 
-  /** Whether anybody has said something. */
+  /** Queries the peers, and returns whether any gave a result. */
   async function look(): Promise<boolean> {
     if (!state.get().nodes.has(self)) return false;
     const peers = [...network.connected.get()].slice(0, maxAsked);
     const answers = (await Promise.all(peers.map(ask))).filter((each) => each !== undefined);
-    // Where one of the others has the same time, it is the rest who are wrong.
+    // Use the smallest offset: if one peer agrees with this clock, the others are wrong.
     const differences = answers.flatMap(({ aheadMs }) => aheadMs ?? []);
     clockAheadMs.set(differences.sort((a, b) => Math.abs(a) - Math.abs(b))[0]);
     const ports = answers.map(({ port }) => port).filter((port) => port !== "unknown");
     if (ports.length === 0) return false;
     const isShut = !ports.includes("open");
     if (isShut !== isDialOutOnly.get()) {
-      logger.info({ isDialOutOnly: isShut }, "whether others can connect to this node");
+      logger.info({ isDialOutOnly: isShut }, "inbound reachability changed");
     }
     isDialOutOnly.set(isShut);
     return true;
@@ -92,7 +97,7 @@ export function watchReachability(
 
   async function run(): Promise<void> {
     while (!signal.aborted) {
-      // What nobody confirms any more may have been mended since.
+      // Without peers, the last measurement may be out of date.
       if (network.connected.get().size === 0) clockAheadMs.set(undefined);
       await whenCell(network.connected, ({ size }) => size > 0, { signal });
       const isKnown = await look();
@@ -102,7 +107,7 @@ export function watchReachability(
     }
   }
 
-  /** For the interval, unless somebody sets the wall clock. */
+  /** Waits for the interval, or until the wall clock is stepped. */
   async function rest(): Promise<void> {
     const [fromMs, wallFromMs] = [clock.monotonic(), clock.now()];
     for (let passedMs = 0; passedMs < intervalMs; passedMs = clock.monotonic() - fromMs) {
@@ -111,7 +116,7 @@ export function watchReachability(
     }
   }
 
-  // Ends with the signal's reason, which is no news.
+  // Rejects only when aborted.
   run().catch(() => undefined);
   return { isDialOutOnly, clockAheadMs };
 }

@@ -1,3 +1,5 @@
+// Assembles this node's report and decides when to gossip it.
+
 import { maxRecordBytes } from "../../gossip/index.ts";
 import { onChange } from "../../lib/coalesce.ts";
 import type { NodeId, ReadableCell, ServiceKey, TaskId } from "../../lib/index.ts";
@@ -21,13 +23,13 @@ import {
 import type { NodeContext } from "../context.ts";
 import { hasProgressed, hasWoken, isDue, isUrgent, warnsAlike } from "./urgency.ts";
 
-/** Changes within this time travel as one report. */
+/** Changes within this time are sent as one report. */
 const coalesceMs = 20;
-/** What nobody decides by: how far a start is, and that there are new events to ask for. */
+/** The delay for informational changes: start progress and new events. */
 const progressDelayMs = 500;
-/** Most warnings are not announced, and some only pass with time. */
+/** Warnings are polled, since most send no notification and some expire with time. */
 const glanceMs = 1_000;
-/** Progress of the log alone is not worth a message to everybody each time. */
+/** The interval for other changes, such as log progress. */
 const quietIntervalMs = 5_000;
 
 export type UpgradeNews = Pick<NodeReport, "isUpgrading" | "proxyPid" | "isDialOutOnly">;
@@ -48,45 +50,44 @@ type ReportOptions = Pick<NodeContext, "self" | "state" | "clock"> & {
   >;
   readonly statuses: ReadableCell<readonly TaskStatus[]>;
   /**
-   * Whether this node has seen its containers. Until then it says nothing, and what it said
-   * before holds: a report without tasks would tell that they have ended, unless it says too
-   * that the engine is silent.
+   * Whether the agent has listed its containers. Until then the previous report stays valid,
+   * because one without tasks would mean that they have exited, unless it also says that the engine
+   * is down.
    */
   readonly hasLooked: ReadableCell<boolean>;
   readonly routesIndex: ReadableCell<number>;
-  /** What a roll-out waits for and this node does not know to serve yet. */
+  /** Tasks that a rollout waits for, and that this node does not yet see as serving. */
   readonly awaited: ReadableCell<readonly TaskId[]>;
   readonly log: ReadableCell<{
     readonly appliedIndex: number;
     readonly feeder?: NodeId | undefined;
   }>;
-  /** Only shown: nobody decides by it. */
+  /** For display only. */
   readonly usage: ReadableCell<NodeReport["usage"]>;
   readonly isDialOutOnly: ReadableCell<boolean>;
-  /** Whether the container engine has not answered for long. */
+  /** Whether the container engine has been unreachable for a long time. */
   readonly isEngineSilent: ReadableCell<boolean>;
-  /** What updates wait for here. */
+  /** The prefetch status of the images that updates wait for. */
   readonly images: ReadableCell<readonly ImageAhead[]>;
-  /** Whether this node has the external ones. */
+  /** The results of this node's storage probes. */
   readonly volumes?: ReadableCell<NonNullable<NodeReport["volumes"]>>;
   readonly upgrade?: ReadableCell<UpgradeNews>;
   readonly digest: () => NodeReport["digest"];
   readonly portProblems: ReadableCell<readonly PortProblem[]>;
   readonly portAddresses: ReadableCell<NodeReport["portAddresses"]>;
-  /** What a person has to look at on this machine. */
+  /** This node's problems that need an operator. */
   readonly warnings: () => readonly NodeWarning[];
-  /** What they follow at once; else they are read every second. */
+  /** Cells that trigger an immediate check of the warnings, which are otherwise polled. */
   readonly warnedBy?: readonly ReadableCell<unknown>[];
   readonly eventsHead: ReadableCell<number>;
-  /** Empty on others than the leader. */
+  /** Empty unless this node is the leader. */
   readonly pending: ReadableCell<ReadonlyMap<ServiceKey, readonly PendingReason[]>>;
   readonly publish: (body: Uint8Array) => void;
 };
 
 /**
- * Publishes this node's report: at once when a task runs, ends or fails, or when somebody waits
- * for this proxy's confirmation of new routes; a little later when a start has come further; else
- * now and then.
+ * Publishes immediately when a task starts running, exits or fails, or when a drain waits for this
+ * proxy's routes. Start progress is slightly delayed, and everything else is sent periodically.
  */
 export function startReportLoop(options: ReportOptions): Disposable {
   const {
@@ -112,7 +113,7 @@ export function startReportLoop(options: ReportOptions): Disposable {
     clock,
   } = options;
   let last: NodeReport | undefined;
-  /** Whether it was sent or not. */
+  /** The last report that was built, whether or not it was sent. */
   let seen: NodeReport | undefined;
   let sentAtMs = 0;
   let isProgressDue = false;
@@ -210,7 +211,7 @@ export function startReportLoop(options: ReportOptions): Disposable {
       const report = current();
       if (last === undefined || isDue(report, last, clock.monotonic() - sentAtMs)) send(report);
     }
-    // Rejects only by the end of the loop.
+    // Rejects only on disposal.
     clock
       .sleep(quietIntervalMs, { slackMs: quietIntervalMs / 10, signal: stopping.signal })
       .then(sendNowAndThen, () => undefined);
@@ -234,7 +235,7 @@ export function startReportLoop(options: ReportOptions): Disposable {
   };
 }
 
-/** Most nodes have none to tell of, and every report goes to everybody. */
+/** Omits an empty list, to keep the gossiped report small. */
 function optional<K extends string, T>(key: K, list: readonly T[]) {
   return list.length === 0 ? {} : ({ [key]: list } as { readonly [key in K]?: readonly T[] });
 }
@@ -243,7 +244,7 @@ function short<Some extends { readonly details?: object | undefined }>(item: Som
   return truncateTexts(item, maxReasonLength);
 }
 
-/** The name of the image stays whole: the scheduler looks it up. */
+/** Keeps the full image name, which the scheduler looks up. */
 function shortImage({ image, ...rest }: ImageAhead): ImageAhead {
   return { image, ...short(rest) };
 }

@@ -1,3 +1,5 @@
+// Starts gossip, and derives the observed state from it.
+
 import { gossipTimings, startGossip } from "../../gossip/index.ts";
 import { Cell, type NodeId, nodeId, type ReadableCell } from "../../lib/index.ts";
 import type { Observations } from "../../model/state/index.ts";
@@ -41,7 +43,7 @@ export async function startObserving(
   return { observations: observing.cell, gossip };
 }
 
-/** Keeps the highest index that any node reports, and gives the undo. */
+/** Tracks the highest log index that any node reports. Returns a function that unsubscribes. */
 export function followHead(
   head: Cell<number>,
   observations: ReadableCell<Observations>,

@@ -1,3 +1,5 @@
+// Collects this node's statuses, usage and warnings, and starts publishing them as its report.
+
 import { type Agent, startImagesAhead } from "../../agent/index.ts";
 import type { ContainerRuntime, RuntimeInfo } from "../../agent/runtime/index.ts";
 import { abortOnDispose, type ReadableCell } from "../../lib/index.ts";
@@ -92,7 +94,7 @@ export async function startReporting(
 function fixedFields({ settings, version, trial, runtimeKind }: NodeContext, info: RuntimeInfo) {
   return {
     skeinVersion: trial ? `${version},trial` : version,
-    // Newer rules must not come into force while this machine may still fall back.
+    // The cluster version must not be raised while this node may still roll back.
     rules: Math.min(knownRules, trial?.rules ?? knownRules),
     runtime: runtimeKind,
     runtimeVersion: info.version,
@@ -116,14 +118,15 @@ function collectWarnings(
     ...trust.warnings(),
     ...proxy.warnings(),
     ...featureWarnings(),
-    // Every voter finds the same.
+    // Only the leader reports this, since every voter would find the same.
     ...(isLeader.get() ? blobWarnings(state.get(), content.lost) : []),
   ];
   const warnings = () => [
     ...(agent.isEngineAway.get() ? [engineAwayWarning] : []),
     ...troubles(),
     ...discoveryWarnings(),
-    // Two that only dial out never reach each other; of any other link its far end tells.
+    // Two dial-out-only nodes can never connect, and any other broken link is reported by its other
+    // end.
     ...(isDialOutOnly.get() ? [] : linkWarnings(state.get(), gossip.unreached())),
     ...clockWarnings(clockAheadMs.get() ?? 0),
     ...diskWarnings(raft.status.get(), {

@@ -1,3 +1,5 @@
+// Decides which changes to a node's report are gossiped immediately, and which can wait.
+
 import {
   type ClusterState,
   fullDiskPercent,
@@ -8,10 +10,13 @@ import {
 } from "../../model/state/index.ts";
 import { isAwaitedHere } from "../../proxy/controller/awaited-tasks.ts";
 
-/** The use of a machine changes all the time, and everybody has to read all its tasks to learn it. */
+/**
+ * Usage changes constantly and every receiver decodes the whole report, so its delay grows with the
+ * task count.
+ */
 const usageDelay = { perTaskMs: 250, maxMs: 60_000 };
 
-/** Whether somebody decides by what differs from the report that was sent last, or waits for it. */
+/** Whether another node acts on, or waits for, a change since the last report. */
 export function isUrgent(state: ClusterState, report: NodeReport, last: NodeReport): boolean {
   return (
     isDecisive(report.tasks, last.tasks) ||
@@ -33,7 +38,7 @@ export function isUrgent(state: ClusterState, report: NodeReport, last: NodeRepo
 
 type Alarms = Pick<NodeReport, "warnings" | "usage">;
 
-/** Whether a person would be told the same of the machine. */
+/** Whether both reports would raise the same alerts. */
 export function warnsAlike(report: Alarms, last: Alarms): boolean {
   return (
     sameValue(report.warnings ?? [], last.warnings ?? []) &&
@@ -42,15 +47,18 @@ export function warnsAlike(report: Alarms, last: Alarms): boolean {
 }
 
 /**
- * Whether tasks are placed, or requests sent, by what has changed. How far a start has come is not
- * decisive; that a task is gone is, however far it had come.
+ * Whether a change affects placement or routing. Start progress does not, but a task's
+ * disappearance always does.
  */
 function isDecisive(tasks: readonly TaskStatus[], last: readonly TaskStatus[]): boolean {
   const ids = new Set(tasks.map(({ taskId }) => taskId));
   return last.some(({ taskId }) => !ids.has(taskId)) || !sameValue(begun(tasks), begun(last));
 }
 
-/** The first container of a pod asks for names, and gets no answer until its address is known. */
+/**
+ * Includes starting tasks that have a network: a pod's first container gets no DNS answers until
+ * its address is known.
+ */
 function begun(tasks: readonly TaskStatus[]): readonly TaskStatus[] {
   return tasks.filter(
     ({ phase, network }) =>
@@ -58,7 +66,9 @@ function begun(tasks: readonly TaskStatus[]): readonly TaskStatus[] {
   );
 }
 
-/** Whether the one replica of a service that slept has begun to serve: requests are held for it. */
+/**
+ * Whether the first replica of a service scaled to zero has become ready. Requests are held for it.
+ */
 export function hasWoken(
   state: ClusterState,
   tasks: readonly TaskStatus[],
@@ -72,7 +82,7 @@ export function hasWoken(
   });
 }
 
-/** Whether one that nobody waits for is worth sending, `ageMs` after the last. */
+/** Whether a non-urgent report is worth sending, `ageMs` after the last. */
 export function isDue(report: NodeReport, last: NodeReport, ageMs: number): boolean {
   const waitMs = Math.min(usageDelay.maxMs, report.tasks.length * usageDelay.perTaskMs);
   const mayWait = last.usage !== undefined && ageMs < waitMs;
@@ -87,7 +97,7 @@ export function hasProgressed(report: NodeReport, last: NodeReport): boolean {
   );
 }
 
-/** Whether a task is waiting to be stopped until this node's proxy has confirmed its absence. */
+/** Whether a task's stop waits for this node's proxy to confirm that it has no route to it. */
 function isAwaited(state: ClusterState, last: NodeReport): boolean {
   for (const { stoppedAtIndex } of state.tasks.values()) {
     if (stoppedAtIndex !== undefined && stoppedAtIndex > last.routesIndex) return true;

@@ -24,7 +24,7 @@ function observationsOf(digest: { readonly index: number; readonly value: number
   return { members: new Map(), reports: new Map([[n2, report]]) };
 }
 
-t.test("a node with another digest is named with the index, once, until it agrees", async (t) => {
+t.test("a digest mismatch is logged once, and raises a warning until the digests match", async (t) => {
   const own = new Map([[10, 111]]);
   const nodes = new Map([n1, n2].map((id) => [id, clusterNode(id)]));
   const observations = new Cell(observationsOf({ index: 10, value: 111 }));
@@ -41,7 +41,7 @@ t.test("a node with another digest is named with the index, once, until it agree
   });
   t.strictSame(watch.warnings(), []);
   observations.set(observationsOf({ index: 20, value: 5 }));
-  t.strictSame(watch.warnings(), [], "an index that this node has no digest of says nothing");
+  t.strictSame(watch.warnings(), [], "an index without a local digest is ignored");
   own.set(20, 222);
   observations.set(observationsOf({ index: 20, value: 5 }));
   observations.set(observationsOf({ index: 20, value: 5 }));

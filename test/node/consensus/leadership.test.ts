@@ -7,7 +7,7 @@ import { VirtualClock } from "../../agent/virtual-clock.ts";
 const self = nodeId("n1");
 const other = nodeId("n2");
 
-t.test("a leader counts as one when it has applied what was agreed before it", async (t) => {
+t.test("a node counts as leader only after it has applied all earlier entries", async (t) => {
   const statusOf = (leader: typeof self, term: number) => ({ leader, term }) as RaftStatus;
   const status = new Cell(statusOf(other, 1));
   const barriers: PromiseWithResolvers<number>[] = [];
@@ -19,26 +19,26 @@ t.test("a leader counts as one when it has applied what was agreed before it", a
   const stopping = new AbortController();
   const clock = new VirtualClock();
   const isLeader = followLeader({ status, barrier }, { self, clock, signal: stopping.signal });
-  t.equal(barriers.length, 0, "another one leads");
+  t.equal(barriers.length, 0, "another node leads");
 
   status.set(statusOf(self, 2));
   t.equal(isLeader.get(), false);
   barriers[0]?.reject(new Error("no quorum"));
   await clock.advance(1_000);
-  t.equal(barriers.length, 2, "it asks again");
+  t.equal(barriers.length, 2, "the barrier is retried");
   barriers[1]?.resolve(7);
   await clock.advance(0);
   t.equal(isLeader.get(), true);
 
   status.set(statusOf(other, 3));
-  t.equal(isLeader.get(), false, "at once");
+  t.equal(isLeader.get(), false, "losing leadership takes effect immediately");
   status.set(statusOf(self, 4));
   status.set(statusOf(other, 5));
   barriers[2]?.resolve(8);
   await clock.advance(0);
-  t.equal(isLeader.get(), false, "an answer of an earlier term counts for nothing");
+  t.equal(isLeader.get(), false, "a barrier from an earlier term is ignored");
 
   stopping.abort();
   status.set(statusOf(self, 6));
-  t.equal(barriers.length, 3, "nobody follows any more");
+  t.equal(barriers.length, 3, "the watch has stopped");
 });

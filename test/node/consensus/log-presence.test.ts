@@ -6,7 +6,7 @@ import { Cell } from "../../../src/lib/index.ts";
 import { noteLogHeld, refuseLostLog } from "../../../src/node/consensus/log-presence.ts";
 import { MemoryLogStorage } from "../../../src/raft/index.ts";
 
-t.test("a node whose log is gone does not go on under its old name", async (t) => {
+t.test("a node that has lost its log refuses to start", async (t) => {
   const directory = mkdtempSync(join(tmpdir(), "skein-log-presence-"));
   t.teardown(() => rmSync(directory, { recursive: true }));
   const lost = new MemoryLogStorage();

@@ -13,7 +13,7 @@ type Case = {
   readonly voters: string;
   readonly votersOutgoing?: string;
   readonly self: string;
-  /** The index that each node's log reaches, where it answers. */
+  /** The last log index of each responding node. */
   readonly answers: Readonly<Record<string, number>>;
   readonly own?: number;
   readonly leader?: string;
@@ -59,32 +59,32 @@ function recoveryOf(given: Case) {
   return { recovery, recovered, refusal, signal };
 }
 
-t.test("a recovery is refused while a majority of the voters answers", async (t) => {
+t.test("recovery is refused while a quorum responds", async (t) => {
   const there: Case = { voters: "abc", self: "a", answers: { b: 9 } };
   t.match(await recoveryOf(there).refusal(), /^2 of 3 voters answer, so they elect a leader/);
   t.equal(await recoveryOf({ ...there, answers: { d: 9 } }).refusal(), null);
   t.match(await recoveryOf({ ...there, leader: "b" }).refusal(), /works: m-b leads/);
 });
 
-t.test("voters lost amid a change of voters are no reason to wait for ever", async (t) => {
-  // c failed and d was to take its seat: now b is gone too, and of a, b, c only a is left.
+t.test("recovery is allowed if the outgoing voters of a joint configuration have no quorum", async (t) => {
+  // d was replacing the failed c when b was lost too, so only a is left of a, b and c.
   const change: Case = { voters: "abd", votersOutgoing: "abc", self: "a", answers: { d: 9 } };
-  t.equal(await recoveryOf(change).refusal(), null, "the new voters alone cannot decide");
+  t.equal(await recoveryOf(change).refusal(), null, "the new voters alone are no quorum");
   const both = { ...change, answers: { b: 9, d: 9 } };
   t.match(await recoveryOf(both).refusal(), /voters answer, so they elect a leader/);
 });
 
-t.test("a recovery happens where most of the log is", async (t) => {
+t.test("recovery must run on the node with the most recent log", async (t) => {
   const ahead: Case = { voters: "abcde", self: "a", answers: { b: 12 } };
   t.match(await recoveryOf(ahead).refusal(), /^m-b holds more of the log than this node/);
   const { recovery, recovered, signal } = recoveryOf({ ...ahead, own: 13 });
   const lost = ["c", "d", "e"];
   await t.rejects(recovery.recover(["c", "d"], { signal }), { code: "conflict" });
   t.strictSame(await recovery.recover(lost, { signal }), { index: 10 });
-  t.strictSame(recovered, [["b"]], "who answers gets the log from it");
+  t.strictSame(recovered, [["b"]], "responding nodes become learners");
 });
 
-t.test("a recovery names the volumes whose data goes with the lost machines", async (t) => {
+t.test("recovery lists the volumes whose data is on lost nodes", async (t) => {
   const specs = ["db", "files"].map((name) => {
     const data = { kind: "volume", target: "/data", readOnly: false } as const;
     const mounts = [{ ...data, source: `shop_${name}` }];

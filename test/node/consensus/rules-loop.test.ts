@@ -13,7 +13,7 @@ import { VirtualClock } from "../../agent/virtual-clock.ts";
 import { clusterOf } from "../../builders.ts";
 import { reportOf } from "../../model/state/reports.ts";
 
-t.test("the leader brings in new rules once every member knows them", async (t) => {
+t.test("the leader raises the cluster version once every member supports it", async (t) => {
   const clock = new VirtualClock();
   const state = new Cell(clusterOf("n1", "n2", "n3"));
   const isLeader = new Cell(true);
@@ -38,14 +38,14 @@ t.test("the leader brings in new rules once every member knows them", async (t) 
   const two = [reportOf("n1", known), reportOf("n2", known)];
   observations.set({ ...noObservations, reports: new Map(two) });
   await clock.advance(10_000);
-  t.same(asked, [], "nothing is known of the third");
+  t.same(asked, [], "the third node has no report");
   observations.set({ ...noObservations, reports: new Map([...two, reportOf("n3")]) });
   await clock.advance(10_000);
-  t.same(asked, [], "the third says nothing of them: it is older");
+  t.same(asked, [], "the third node is too old to report a version");
   isLeader.set(false);
   observations.set({ ...noObservations, reports: new Map([...two, reportOf("n3", known)]) });
   await clock.advance(10_000);
-  t.same(asked, [], "that is the leader's to do");
+  t.same(asked, [], "only the leader proposes it");
   isLeader.set(true);
   await clock.advance(10_000);
   t.same(asked, [{ kind: "raise_rules", rules: knownRules }], "once");

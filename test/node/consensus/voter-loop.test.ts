@@ -7,14 +7,14 @@ import { clusterNode } from "../../builders.ts";
 import { matchWhole } from "../../match-whole.ts";
 import { MemoryNetwork, soon, startNode, type TestNode, whenStatus } from "../../raft/runners.ts";
 
-/** The loop's minute passes in half a second; everything else keeps its pace. */
+/** Runs the loop's monotonic time 120 times faster. Everything else uses real time. */
 const hurried: Clock = {
   ...systemClock,
   now: () => systemClock.now(),
   monotonic: () => 120 * systemClock.monotonic(),
 };
 
-/** Real nodes of one log, each with its own voter loop, and gossip as the test wants it. */
+/** Starts real Raft nodes, each with a voter loop. The test controls the observed state. */
 async function startWorld(t: Test, names: readonly string[], down: readonly string[] = []) {
   const network = new MemoryNetwork();
   const all = names.map(nodeId);
@@ -58,7 +58,7 @@ async function startWorld(t: Test, names: readonly string[], down: readonly stri
   }
   const node = (name: string) => {
     const found = nodes.find(({ id }) => id === name);
-    if (found === undefined) throw new Error(`there is a node ${name}`);
+    if (found === undefined) throw new Error(`no node ${name}`);
     return found;
   };
   return { network, node, state, observations, statuses, learnersSeen: seen, keyless };
@@ -69,7 +69,7 @@ const isSettledAs =
   ({ voters: present, learners, isSettled }: ReturnType<TestNode["runner"]["status"]["get"]>) =>
     isSettled && present.join("") === voters && learners.length === 0;
 
-t.test("a learner votes only once it holds what voters have to hold", async (t) => {
+t.test("a learner is promoted only once it holds the cluster key", async (t) => {
   const { node, keyless, learnersSeen } = await startWorld(t, ["a", "b", "c"]);
   keyless.add(nodeId("c"));
   await whenStatus(node("a"), ({ learners }) => learners.length === 2);
@@ -93,7 +93,7 @@ t.test("three of five nodes become voters, the others stay followers", async (t)
   }
 });
 
-t.test("more vote as soon as the cluster agrees on more, and fewer again", async (t) => {
+t.test("the number of voters follows maxVoters up and down", async (t) => {
   const { node, state } = await startWorld(t, ["a", "b", "c", "d", "e"]);
   await whenStatus(node("a"), isSettledAs("abc"));
   state.set({ ...state.get(), maxVoters: 5 });
@@ -102,21 +102,21 @@ t.test("more vote as soon as the cluster agrees on more, and fewer again", async
   await whenStatus(node("e"), ({ voters, isSettled }) => isSettled && voters.length === 1);
 });
 
-t.test("two nodes have one voter, and the other is not even a learner", async (t) => {
+t.test("a two-node cluster has one voter and no learner", async (t) => {
   const { node } = await startWorld(t, ["a", "b"]);
   await whenStatus(node("b"), ({ feeder }) => feeder !== undefined);
   await node("b").runner.barrier(soon());
   matchWhole(t, node("a").runner.status.get(), { voters: ["a"], learners: { length: 0 } });
 });
 
-t.test("a learner that never catches up is dropped, and another takes the seat", async (t) => {
-  // Gossip takes b for alive, but the log does not reach it.
+t.test("a learner that never catches up is replaced", async (t) => {
+  // Gossip sees b as alive, but Raft cannot reach it.
   const { node, learnersSeen } = await startWorld(t, ["a", "b", "c", "d"], ["b"]);
   await whenStatus(node("a"), isSettledAs("acd"));
   t.ok(learnersSeen.has(nodeId("b")), "it was tried");
 });
 
-t.test("a voter that failed is replaced, and follows when it returns", async (t) => {
+t.test("a failed voter is replaced, and returns as a follower", async (t) => {
   const { network, node, observations, statuses } = await startWorld(t, ["a", "b", "c", "d"]);
   await whenStatus(node("a"), isSettledAs("abc"));
   const lost = node("a").runner.status.get().leader === "c" ? node("b") : node("c");
@@ -124,7 +124,7 @@ t.test("a voter that failed is replaced, and follows when it returns", async (t)
   const isLost = (id: NodeId) => (id === lost.id ? "failed" : "alive");
   observations.set(statuses(isLost, Date.now()));
   await whenStatus(lost, ({ hasQuorum }) => !hasQuorum);
-  t.ok(node("a").runner.status.get().voters.includes(lost.id), "it keeps its seat for a while");
+  t.ok(node("a").runner.status.get().voters.includes(lost.id), "it stays a voter for the grace period");
   observations.set(statuses(isLost, Date.now() - 61_000));
   const voters = ["a", "b", "c", "d"].filter((name) => name !== lost.id).join("");
   await whenStatus(node("a"), isSettledAs(voters));
@@ -134,5 +134,5 @@ t.test("a voter that failed is replaced, and follows when it returns", async (t)
     lost,
     ({ feeder, voters: known }) => feeder !== undefined && !known.includes(lost.id),
   );
-  t.ok(isSettledAs(voters)(node("a").runner.status.get()), "and nobody gives it a seat back");
+  t.ok(isSettledAs(voters)(node("a").runner.status.get()), "it is not promoted again");
 });

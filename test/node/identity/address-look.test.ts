@@ -19,7 +19,7 @@ function machine() {
     links: () => kernel.links,
     clock: { monotonic: () => nowMs },
   });
-  /** Looks every second, as a daemon does. */
+  /** Polls once per second, as the daemon does. */
   const after = (seconds: number) =>
     Array.from({ length: seconds }, () => {
       nowMs += 1_000;
@@ -30,15 +30,15 @@ function machine() {
   return { kernel, after };
 }
 
-t.test("addresses are listed every five minutes while the signs stay", async (t) => {
+t.test("lists addresses every five minutes while the fingerprints are unchanged", async (t) => {
   const { kernel, after } = machine();
   t.strictSame(after(600), ["10.0.0.1"]);
   t.equal(kernel.lists, 2);
   kernel.addresses = [];
-  t.strictSame(after(300), [], "which finds what they have missed");
+  t.strictSame(after(300), [], "this catches changes that the fingerprints miss");
 });
 
-t.test("a cable is missed within 15 s, also where links cannot be seen", async (t) => {
+t.test("detects a carrier change within 15 s, even if links are unreadable", async (t) => {
   const { kernel, after } = machine();
   for (const [i, links] of ["down", undefined, undefined].entries()) {
     Object.assign(kernel, { addresses: [`10.0.1.${i}`], links });
@@ -46,7 +46,7 @@ t.test("a cable is missed within 15 s, also where links cannot be seen", async (
   }
 });
 
-t.test("a change is seen at the next look, also one that comes after its sign", async (t) => {
+t.test("detects a change at the next poll, even if it lags behind its fingerprint", async (t) => {
   const { kernel, after } = machine();
   Object.assign(kernel, { addresses: ["10.0.0.2"], sign: "b" });
   t.strictSame(after(1), ["10.0.0.2"]);
@@ -55,7 +55,7 @@ t.test("a change is seen at the next look, also one that comes after its sign", 
   t.strictSame(after(1), ["10.0.0.3"]);
 });
 
-t.test("without a sign they are listed each time", async (t) => {
+t.test("lists on every poll if there is no fingerprint", async (t) => {
   const { kernel, after } = machine();
   kernel.sign = undefined;
   after(20);
@@ -64,10 +64,10 @@ t.test("without a sign they are listed each time", async (t) => {
 
 const mayUnshare = spawnSync("unshare", ["--net", "ip", "link"]).status === 0;
 const source = new URL("../../../src/node/identity/address-look.ts", import.meta.url);
-const skip = !mayUnshare && "needs root and ip, for a network of its own";
+const skip = !mayUnshare && "needs root and ip to create a network namespace";
 
 t.test(
-  "the states of links change with a carrier, and not with containers",
+  "the link fingerprint changes with a carrier, but not with container interfaces",
   { skip },
   async (t) => {
     const script = `
@@ -83,7 +83,7 @@ t.test(
 );
 
 t.test(
-  "the kernel's tables change with each address, and are no sign where routes are many",
+  "the route fingerprint changes with each address, and is unavailable with many routes",
   { skip },
   async (t) => {
     const script = `

@@ -9,7 +9,7 @@ import { clusterNode, clusterOf } from "../../builders.ts";
 
 const self = nodeId("n1");
 
-/** The first of two machines, which runs already, and what it has told of itself. */
+/** Starts announcing for the first of two existing members, and records its commands. */
 async function startAnnouncing(address: string) {
   const clock = new VirtualClock();
   const base = clusterOf("n1", "n2");
@@ -42,7 +42,7 @@ async function startAnnouncing(address: string) {
       state.set(applied.state);
       return applied.outcome;
     },
-    createToken: () => Promise.reject(new Error("nobody asked for one")),
+    createToken: () => Promise.reject(new Error("no token is expected")),
     addresses: () => machine.addresses,
     refuseTwinAt: async (at) => {
       if (machine.twinAt === at) throw new Error("The node runs there.");
@@ -65,7 +65,7 @@ async function startAnnouncing(address: string) {
       signal: AbortSignal.timeout(5_000),
     });
   await clock.advance(100);
-  /** What somebody else has the cluster agree on. */
+  /** Commits an address that this daemon did not propose. */
   const agreeOn = (wanted: string) => {
     const { nodes: present } = state.get();
     const moved = clusterNode("n1", { address: wanted });
@@ -74,21 +74,21 @@ async function startAnnouncing(address: string) {
   return { clock, machine, told, done, end, addressIs, agreeOn };
 }
 
-t.test("a machine whose address changes while it runs says so at once", async (t) => {
+t.test("an address change is announced immediately", async (t) => {
   const { clock, machine, told, end, addressIs } = await startAnnouncing("10.0.0.1:7946");
   t.teardown(end);
   await clock.advance(60_000);
   t.strictSame(told, [], "nothing has changed");
   machine.addresses = [];
   await clock.advance(2_000);
-  t.strictSame(told, [], "to have none for a moment is no new address");
+  t.strictSame(told, [], "briefly having no address is not announced");
   machine.addresses = ["10.0.0.9"];
   await clock.advance(2_000);
   await addressIs("10.0.0.9:7946");
-  t.equal(machine.reconnects, 2, "connections of the former address are looked after");
+  t.equal(machine.reconnects, 2, "connections from the old address are replaced");
 });
 
-t.test("without a quorum it goes on trying, with what is true by then", async (t) => {
+t.test("without a quorum it retries, and announces the latest address", async (t) => {
   const { clock, machine, told, end, addressIs } = await startAnnouncing("10.0.0.1:7946");
   t.teardown(end);
   machine.hasQuorum = false;
@@ -101,7 +101,7 @@ t.test("without a quorum it goes on trying, with what is true by then", async (t
   t.equal(told.length, 1);
 });
 
-t.test("of two with one identity the one at the agreed address goes on", async (t) => {
+t.test("it exits if a duplicate responds at the committed address", async (t) => {
   const { clock, machine, told, done, end, agreeOn } = await startAnnouncing("10.0.0.1:7946");
   t.teardown(end);
   machine.twinAt = "10.0.0.7:7946";
@@ -109,10 +109,10 @@ t.test("of two with one identity the one at the agreed address goes on", async (
   agreeOn(machine.twinAt);
   await clock.advance(2_000);
   await ended;
-  t.strictSame(told, [], "it does not take the address back");
+  t.strictSame(told, [], "it does not reclaim the address");
 });
 
-t.test("a log that comes to where the node is now makes nobody its twin", async (t) => {
+t.test("a committed address of this host is not mistaken for a duplicate", async (t) => {
   const { clock, machine, told, end, agreeOn } = await startAnnouncing("10.0.0.1:7946");
   t.teardown(end);
   machine.addresses = ["10.0.0.1", "10.0.0.2"];
@@ -122,10 +122,10 @@ t.test("a log that comes to where the node is now makes nobody its twin", async 
   await clock.advance(2_000);
   machine.addresses = ["10.0.0.9"];
   await clock.advance(2_000);
-  t.equal(told.length, 1, "it goes on telling where it is");
+  t.equal(told.length, 1, "it keeps announcing changes");
 });
 
-t.test("where nobody answers at the agreed address, it is corrected", async (t) => {
+t.test("a committed address without a duplicate is corrected", async (t) => {
   const { clock, end, addressIs, agreeOn } = await startAnnouncing("10.0.0.1:7946");
   t.teardown(end);
   agreeOn("10.0.0.7:7946");

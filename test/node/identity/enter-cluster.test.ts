@@ -26,7 +26,7 @@ async function enter(dataDir: string, port: number, flags: Readonly<Record<strin
   });
 }
 
-t.test("who cannot have its port enters no cluster, and takes no use of a token", async (t) => {
+t.test("a node whose port is taken neither joins nor creates a cluster", async (t) => {
   const dataDir = shortDirectory(t);
   const other = createServer().listen(0, "127.0.0.1");
   t.teardown(() => other.close());
@@ -41,17 +41,17 @@ t.test("who cannot have its port enters no cluster, and takes no use of a token"
   other.close();
   t.match(await enter(dataDir, port), { kind: "created", isFounder: true });
   const again = await enter(dataDir, port);
-  t.match(again, { kind: "resumed", isFounder: true }, "however far the first start got");
+  t.match(again, { kind: "resumed", isFounder: true }, "it stays the founder, however far the first start got");
 });
 
-t.test("the token is read only to join: a member starts without it", async (t) => {
+t.test("the token is needed only to join, not to resume", async (t) => {
   const dataDir = shortDirectory(t);
   const tokenFile = join(dataDir, "token");
   const flags = { join: "127.0.0.1:1", tokenFile };
   const isMissing = { code: "usage", message: /--token-file: .*token/ };
   await t.rejects(enter(dataDir, 0, flags), isMissing);
   const { credentials } = await enter(dataDir, 0);
-  t.match(await enter(dataDir, 0, flags), { kind: "resumed" }, "deleted, as it should be");
+  t.match(await enter(dataDir, 0, flags), { kind: "resumed" }, "deleted");
   writeFileSync(tokenFile, "skein1_cut off");
   t.match(await enter(dataDir, 0, flags), { kind: "resumed" }, "damaged");
   const { clusterPublicKey, caPem } = credentials;
@@ -59,10 +59,10 @@ t.test("the token is read only to join: a member starts without it", async (t) =
   const token = { ...pins, role: "node", tokenId: "a1", secret: "s".repeat(32) } as const;
   writeFileSync(tokenFile, encodeToken({ ...token, clusterId: "another" }));
   const isOther = { code: "usage", message: /the token is for cluster another/ };
-  await t.rejects(enter(dataDir, 0, flags), isOther, "one for another cluster is a mistake");
+  await t.rejects(enter(dataDir, 0, flags), isOther, "a token for another cluster is rejected");
 });
 
-t.test("the proxy of a member that is gone holds no port against the next one", async (t) => {
+t.test("a former member's proxy is stopped to free the port", async (t) => {
   const dataDir = shortDirectory(t);
   const settings = await configuration("n1");
   const main = fileURLToPath(new URL("../../proxy/fixtures/proxy-main.ts", import.meta.url));

@@ -15,7 +15,7 @@ function card(
   return family === "IPv6" ? { ...common, family, scopeid } : { ...common, family };
 }
 
-t.test("addresses that lead to no other machine are none of this machine's", async (t) => {
+t.test("loopback, link-local and engine addresses are excluded", async (t) => {
   const found = machineAddresses({
     lo: [card("127.0.0.1", { internal: true })],
     docker0: [card("172.17.0.1")],
@@ -25,12 +25,12 @@ t.test("addresses that lead to no other machine are none of this machine's", asy
   t.strictSame(found, ["10.0.0.1", "192.168.1.7", "2001:db8::1"]);
 });
 
-t.test("the address that others know stays for as long as the machine has it", async (t) => {
+t.test("the known address is kept while the host has it", async (t) => {
   const present = ["10.0.0.1", "192.168.1.7"];
   const others: readonly string[] = [];
   const of = (known: string | undefined, flags = {}) =>
     ownAddress(settingsOf(flags), { known, others, present });
-  t.equal(await of("192.168.1.7:7946"), "192.168.1.7:7946", "of several");
+  t.equal(await of("192.168.1.7:7946"), "192.168.1.7:7946", "even if it is not the first");
   t.equal(await of("192.168.1.7:7946", { listen: "0.0.0.0:8000" }), "192.168.1.7:8000");
   t.equal(await of("192.168.1.6:7946"), "10.0.0.1:7946", "it is gone");
   t.equal(await of(undefined), "10.0.0.1:7946");
@@ -38,7 +38,7 @@ t.test("the address that others know stays for as long as the machine has it", a
   t.equal(await of("10.0.0.1:7946", { listen: "10.9.9.9:1" }), "10.9.9.9:1");
 });
 
-t.test("else it is the one from which the machine speaks to the others", async (t) => {
+t.test("without a known address, the source address towards the peers is used", async (t) => {
   const others = ["no-address.example:7946", "127.0.0.1:7946"];
   const present = ["10.0.0.1"];
   t.equal(await ownAddress(settingsOf(), { others, present }), "127.0.0.1:7946");

@@ -19,9 +19,9 @@ const parent = mkdtempSync(join(tmpdir(), "skein-own-"));
 t.teardown(() => rmSync(parent, { recursive: true }));
 const modeOf = (path: string) => statSync(path).mode & 0o7777;
 const isRoot = process.getuid?.() === 0;
-const asRoot = isRoot ? {} : { skip: "only root can give files away" };
+const asRoot = isRoot ? {} : { skip: "needs root for chown" };
 
-/** Whatever the umask of the shell is that tests are started from. */
+/** Creates a directory with exactly this mode, regardless of umask. */
 function made(name: string, mode: number): string {
   const directory = join(parent, name);
   mkdirSync(directory);
@@ -29,7 +29,7 @@ function made(name: string, mode: number): string {
   return directory;
 }
 
-t.test("a socket is for its user only, whatever the umask says", async (t) => {
+t.test("listenPrivately creates a 0600 socket regardless of umask", async (t) => {
   const before = process.umask(0);
   t.teardown(() => process.umask(before));
   const server = createServer();
@@ -37,11 +37,11 @@ t.test("a socket is for its user only, whatever the umask says", async (t) => {
   const path = join(parent, "s");
   await listenPrivately(server, path);
   t.equal(modeOf(path), 0o600);
-  t.equal(process.umask(), 0, "which is as it was");
+  t.equal(process.umask(), 0, "the umask is restored");
   await t.rejects(listenPrivately(createServer(), path), { code: "EADDRINUSE" });
 });
 
-t.test("nobody else may write where keys and sockets are", async (t) => {
+t.test("removes write access for other users, and rejects a shared directory", async (t) => {
   const fresh = join(parent, "a", "b");
   t.equal(ownDirectory(fresh), undefined);
   t.equal(modeOf(fresh), 0o700);
@@ -57,10 +57,10 @@ t.test("nobody else may write where keys and sockets are", async (t) => {
   }
   const shared = made("shared", 0o1777);
   t.match(ownDirectory(shared), /shared is everybody's.*choose a directory/);
-  t.equal(modeOf(shared), 0o1777, "it is left to the others");
+  t.equal(modeOf(shared), 0o1777, "a shared directory is not changed");
 });
 
-t.test("a directory of somebody else is refused, and one where he has been", asRoot, async (t) => {
+t.test("rejects a directory that another user owns or has written to", asRoot, async (t) => {
   const theirs = made("theirs", 0o755);
   chownSync(theirs, 1_234, 1_234);
   t.match(ownDirectory(theirs), /theirs belongs to user 1234.*chown 0 .*theirs$/);
@@ -70,9 +70,9 @@ t.test("a directory of somebody else is refused, and one where he has been", asR
   t.match(ownDirectory(open), /open has identity\.key in it, which is not the daemon's/);
 });
 
-t.test("a directory that cannot be made is an error, also under /proc", async (t) => {
+t.test("fails rather than hangs on a directory under /proc", async (t) => {
   const module = new URL("../../../src/node/identity/own-directory.ts", import.meta.url);
-  // In a process of its own, since nothing but a kill would end the loop.
+  // A separate process, because only a kill would end a hang.
   const script = `(await import("${module}")).ownDirectory("/proc/x/y")`;
   const limit = { timeout: 60_000, killSignal: "SIGKILL", encoding: "utf8" } as const;
   t.match(spawnSync(process.execPath, ["-e", script], limit).stderr, /mkdir '\/proc\/x'/);

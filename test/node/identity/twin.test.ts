@@ -8,7 +8,7 @@ import { TwinWatch } from "../../../src/node/identity/twin-watch.ts";
 import { VirtualClock } from "../../agent/virtual-clock.ts";
 import { clusterNode } from "../../builders.ts";
 
-t.test("a copy that was started is told of until nobody starts it any more", async (t) => {
+t.test("the warning expires ten minutes after a copy's last start", async (t) => {
   const clock = new VirtualClock();
   const watch = new TwinWatch(clock, new Cell(emptyClusterState));
   t.strictSame(watch.warnings(), []);
@@ -22,7 +22,7 @@ t.test("a copy that was started is told of until nobody starts it any more", asy
   t.strictSame(watch.warnings(), []);
 });
 
-t.test("one on this machine is told of until it is deleted", async (t) => {
+t.test("the warning for a local copy ends when it is deleted", async (t) => {
   const copy = join(t.testdir({ "put on hold": {} }), "put on hold");
   const watch = new TwinWatch(new VirtualClock(), new Cell(emptyClusterState));
   watch.met({ directory: copy, host: hostname() });
@@ -30,10 +30,10 @@ t.test("one on this machine is told of until it is deleted", async (t) => {
   rmSync(copy, { recursive: true });
   t.strictSame(watch.warnings(), []);
   watch.met({ directory: copy, host: hostname() });
-  t.equal(watch.warnings().length, 1, "what was never here is on a machine of the same name");
+  t.equal(watch.warnings().length, 1, "a copy that never existed here is on another host with the same name");
 });
 
-t.test("one on another machine, until that joins as itself", async (t) => {
+t.test("the warning for a remote copy ends when its host joins as a new node", async (t) => {
   const state = new Cell(emptyClusterState);
   const admit = (name: string) => {
     const node = clusterNode(name);
@@ -46,5 +46,5 @@ t.test("one on another machine, until that joins as itself", async (t) => {
   admit("spare");
   t.strictSame(watch.warnings(), []);
   watch.met({ directory: "/copy", host: "spare" });
-  t.equal(watch.warnings().length, 1, "a member can start one, too");
+  t.equal(watch.warnings().length, 1, "an existing member can start a copy too");
 });

@@ -7,7 +7,7 @@ import { VirtualClock } from "../../agent/virtual-clock.ts";
 import { applyAll, clusterOf } from "../../builders.ts";
 
 t.test(
-  "a machine of an older version joins until the cluster has left its rules behind",
+  "an older node can join only until the cluster version is raised",
   async (t) => {
     const clock = new VirtualClock();
     const token = {
@@ -37,7 +37,7 @@ t.test(
         },
         { signal: new AbortController().signal },
       );
-    t.equal((await join("n2")).length, 2, "old machines come into an old cluster");
+    t.equal((await join("n2")).length, 2, "an old node joins an old cluster");
     state.set(applyAll([{ kind: "raise_rules", rules: 2 }], state.get()));
     await t.rejects(join("n3"), { message: /older than the cluster's.*Install the version/ });
     t.equal((await join("n4", 2)).length, 3);

@@ -11,7 +11,7 @@ import { VirtualClock } from "../../agent/virtual-clock.ts";
 
 const dayMs = 86_400_000;
 
-/** A node whose clock is behind that of the others, by whose clock time is told here. */
+/** Creates a node whose clock is `behindMs` behind the true time. */
 function startNode(t: Test, { behindMs = 0 } = {}) {
   const right = new VirtualClock();
   const clock: Clock = {
@@ -29,7 +29,7 @@ function startNode(t: Test, { behindMs = 0 } = {}) {
     clock,
   });
   let index = 0;
-  /** What a machine with the right clock has proposed is applied here. */
+  /** Applies a command proposed by a node with a correct clock. */
   const apply = (command: Parameters<typeof encodeCommand>[0], atMs = right.now()) => {
     index += 1;
     store.apply({ index, data: encodeCommand(command, atMs) });
@@ -42,7 +42,7 @@ function startNode(t: Test, { behindMs = 0 } = {}) {
   return { right, clock, store, time, access, apply, put };
 }
 
-t.test("a token that has ended is refused by a machine whose clock is behind", async (t) => {
+t.test("a node whose clock is behind rejects an expired token", async (t) => {
   const { right, access, put, store, clock } = startNode(t, { behindMs: 30 * dayMs });
   put(60_000);
   await right.advance(59_000);
@@ -53,15 +53,15 @@ t.test("a token that has ended is refused by a machine whose clock is behind", a
   const restarted = new ClusterStore();
   restarted.restore(store.snapshot(), store.state.get().index);
   using later = new TokenTime({ store: restarted, clock });
-  t.equal(later.now("a1"), right.now() - 61_000, "a snapshot tells when it was made");
+  t.equal(later.now("a1"), right.now() - 61_000, "a snapshot provides the token's creation time");
   later.compared(-30 * dayMs);
-  t.equal(later.now("a1"), right.now() - 2_000, "and the others how late it is");
-  t.equal(later.now(), later.now("a1"), "by which new tokens are dated");
+  t.equal(later.now("a1"), right.now() - 2_000, "peers provide the current time");
+  t.equal(later.now(), later.now("a1"), "new tokens use that time");
   later.compared(undefined);
   t.equal(later.now(), clock.now());
 });
 
-t.test("an entry of after a token's end has ended it, whatever later ones say", async (t) => {
+t.test("an entry dated after a token's expiry expires it, whatever later entries say", async (t) => {
   const { right, clock, access, apply, put } = startNode(t, { behindMs: dayMs });
   put(60_000);
   apply({ kind: "set_max_voters", maxVoters: 3 }, right.now() + 60_000);
@@ -69,17 +69,17 @@ t.test("an entry of after a token's end has ended it, whatever later ones say", 
   t.match(access.refusalOf("a1.secret")?.summary, /has expired/);
 });
 
-t.test("a clock that was ahead once is nothing to the tokens of afterwards", async (t) => {
+t.test("an entry from a clock that was ahead does not affect later tokens", async (t) => {
   const { right, time, access, apply, put } = startNode(t);
   apply({ kind: "set_max_voters", maxVoters: 3 }, right.now() + 900 * dayMs);
-  t.equal(time.now(), right.now(), "they are dated rightly");
+  t.equal(time.now(), right.now(), "they get the correct time");
   put(60_000);
   t.equal(access.refusalOf("a1.secret"), undefined);
   await right.advance(60_000);
   t.match(access.refusalOf("a1.secret")?.summary, /has expired/);
 });
 
-t.test("nor does it let a machine join with one", async (t) => {
+t.test("a node whose clock is behind rejects an expired join token", async (t) => {
   const { right, store, time, put } = startNode(t, { behindMs: dayMs });
   const admit = admitter({
     state: store.state,
@@ -96,12 +96,12 @@ t.test("nor does it let a machine join with one", async (t) => {
   });
 });
 
-t.test("time goes on in whole milliseconds, as tokens have it", async (t) => {
+t.test("the token clock returns whole milliseconds", async (t) => {
   let monotonicMs = 0.3;
   const clock: Clock = {
     now: () => 0,
     monotonic: () => monotonicMs,
-    sleep: () => Promise.reject(new Error("nobody sleeps here")),
+    sleep: () => Promise.reject(new Error("no sleep is expected")),
   };
   using time = new TokenTime({ store: new ClusterStore(), clock });
   time.compared(-3_000);
@@ -109,7 +109,7 @@ t.test("time goes on in whole milliseconds, as tokens have it", async (t) => {
   t.equal(time.now(), 1_007);
 });
 
-t.test("where clocks agree, each goes by its own", async (t) => {
+t.test("the local clock is used if the skew is small", async (t) => {
   const { right, time, put } = startNode(t);
   put(1);
   await right.advance(5_000);
@@ -117,7 +117,7 @@ t.test("where clocks agree, each goes by its own", async (t) => {
   t.equal(time.now("a1"), right.now());
 });
 
-t.test("what a token has opened ends with the token, and not before", async (t) => {
+t.test("a watch fires when its token is revoked or expires, and not before", async (t) => {
   const ends: Readonly<Record<string, (of: ReturnType<typeof startNode>) => unknown>> = {
     "was revoked": ({ apply }) => apply({ kind: "revoke_token", tokenId: "a1" }),
     "has expired": ({ right }) => right.advance(61_000),
@@ -140,7 +140,7 @@ t.test("what a token has opened ends with the token, and not before", async (t) 
   }
 });
 
-t.test("a token that went while its request was read opens nothing for long", async (t) => {
+t.test("a watch on an already removed token fires promptly", async (t) => {
   const { right, access } = startNode(t);
   const reasons: string[] = [];
   access.watch("gone", (reason) => reasons.push(reason.summary));
@@ -148,7 +148,7 @@ t.test("a token that went while its request was read opens nothing for long", as
   t.equal(reasons.length, 1);
 });
 
-t.test("nobody is told to ask for a new token with the one that was refused", async (t) => {
+t.test("the remedy for a refused token does not add --host to its command", async (t) => {
   const { access, put } = startNode(t);
   put(0);
   for (const bearer of [undefined, "a1.wrong", "a1.secret"]) {
@@ -158,7 +158,7 @@ t.test("nobody is told to ask for a new token with the one that was refused", as
   }
 });
 
-t.test("a token outlasts an entry whose time all clocks contradict", async (t) => {
+t.test("a token survives an entry whose timestamp is far ahead of all clocks", async (t) => {
   const { right, time, access, apply, put } = startNode(t);
   put(60_000);
   time.compared(0);

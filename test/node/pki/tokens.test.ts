@@ -21,7 +21,7 @@ const tokens = new Map([
   ["n1", { ...admin, id: "n1", role: "node" as const }],
 ]);
 
-t.test("a client is told what is wrong with its token", async (t) => {
+t.test("a refusal explains what is wrong with the token", async (t) => {
   const refusal = (bearer: string | undefined, nowMs = 0) =>
     refusalText(
       apiRefusal({ ...emptyClusterState, tokens }, bearer, { self: nodeId("n1"), nowMs }),
@@ -31,12 +31,12 @@ t.test("a client is told what is wrong with its token", async (t) => {
   t.match(refusal("n1.secret"), /only lets machines join.*skein token create --role ROLE/);
   t.match(refusal(undefined), /takes a token/);
   for (const guess of ["n1.guess", "n1", "n1.", "b2.secret", ""]) {
-    t.match(refusal(guess), /not known/, `"${guess}" learns nothing of a token`);
+    t.match(refusal(guess), /not known/, `"${guess}" reveals nothing about a token`);
   }
 });
 
 t.test(
-  "who has a secret proves it to one machine, and no other can make use of that",
+  "a proof of a token is valid only for the node that it was made for",
   async (t) => {
     const { secret, known } = newSecret({ isKey: true });
     const token: Token = { ...admin, ...known };
@@ -47,14 +47,14 @@ t.test(
     const proof = prove(secret, { tokenId: known.id, nodeId: n1 });
     t.notOk(proof.includes(secret));
     t.equal(at(n1, proof), undefined);
-    t.match(at(n2, proof), /not known/, "a machine that hands it on is refused");
+    t.match(at(n2, proof), /not known/, "replaying it to another node fails");
     t.match(at(n1, prove(secret, { tokenId: "a2", nodeId: n1 })), /not known/);
     t.match(
       at(n1, prove(newSecret({ isKey: true }).secret, { tokenId: known.id, nodeId: n1 })),
       /not/,
     );
     t.match(at(n1, known.publicKey ?? ""), /not known/);
-    t.equal(at(n2, secret), undefined, "older clients tell it");
+    t.equal(at(n2, secret), undefined, "older clients send the secret itself");
     const older = newSecret({ isKey: false });
     t.equal(older.known.publicKey, undefined);
   },

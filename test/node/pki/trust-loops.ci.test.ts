@@ -56,12 +56,12 @@ function startKeyLoop(options: {
   return { clock, status, clusterKey, events, others, loop };
 }
 
-t.test("a node that is about to vote gets the cluster key, and keeps it on disk", async (t) => {
+t.test("a learner fetches the cluster key and saves it", async (t) => {
   const { clock, status, clusterKey, events, others, loop } = startKeyLoop({
     status: statusOf([n2]),
   });
   await clock.advance(20_000);
-  t.strictSame(events, [], "a follower asks for nothing");
+  t.strictSame(events, [], "a follower does not fetch it");
   others.isKeyThere = false;
   status.set(statusOf([n2], [n1]));
   await clock.advance(5_000);
@@ -73,7 +73,7 @@ t.test("a node that is about to vote gets the cluster key, and keeps it on disk"
   await loop[Symbol.asyncDispose]();
 });
 
-t.test("a voter that gets no key says so", async (t) => {
+t.test("a voter that cannot get the key raises a warning", async (t) => {
   const { clock, others, loop } = startKeyLoop({
     status: statusOf([n1, n2, n3]),
     isKeyThere: false,
@@ -81,7 +81,7 @@ t.test("a voter that gets no key says so", async (t) => {
   t.strictSame(loop.warnings(), []);
   await clock.advance(5_000);
   t.strictSame(loop.warnings(), [], "not in the first seconds");
-  // In this time one that has just started to vote would have it.
+  // Long enough for a new voter to have fetched it.
   await clock.advance(60_000);
   matchWhole(t, loop.warnings(), [{ message: /gives it the cluster key/ }]);
   others.isKeyThere = true;
@@ -90,7 +90,7 @@ t.test("a voter that gets no key says so", async (t) => {
   await loop[Symbol.asyncDispose]();
 });
 
-t.test("a node that votes no more gives the key up once most voters hold it", async (t) => {
+t.test("a demoted voter deletes the key once a majority of the voters hold it", async (t) => {
   const { clock, status, clusterKey, events, others, loop } = startKeyLoop({
     holds: key,
     status: statusOf([n1, n2, n3]),
@@ -98,7 +98,7 @@ t.test("a node that votes no more gives the key up once most voters hold it", as
   others.holders = [];
   status.set(statusOf([n2, n3, nodeId("n4")]));
   await clock.advance(120_000);
-  t.strictSame(events, [], "nobody else holds it yet");
+  t.strictSame(events, [], "no voter holds it yet");
   others.holders = [n2];
   await clock.advance(20_000);
   t.strictSame(events, [], "one of three is too few");
@@ -109,7 +109,7 @@ t.test("a node that votes no more gives the key up once most voters hold it", as
   await loop[Symbol.asyncDispose]();
 });
 
-t.test("a vote that comes back in time keeps the key", async (t) => {
+t.test("a briefly demoted voter keeps the key", async (t) => {
   const { clock, status, events, loop } = startKeyLoop({ holds: key, status: statusOf([n1, n2]) });
   for (let round = 0; round < 5; round += 1) {
     status.set(statusOf([n2]));
@@ -126,7 +126,7 @@ const lifetimeMs = 90 * hourMs;
 
 async function startCertificates(aheadMs = 0, own: Partial<Credentials> = {}) {
   const real = new VirtualClock(Date.UTC(2026, 0, 1));
-  /** How far the machine's wall clock is ahead. */
+  /** How far the node's wall clock is ahead. */
   const wall = { aheadMs };
   const clock = {
     now: () => real.now() + wall.aheadMs,
@@ -178,7 +178,7 @@ async function startCertificates(aheadMs = 0, own: Partial<Credentials> = {}) {
       await clock.advance(0);
     }
   };
-  /** Until the loop has looked once more. */
+  /** Advances past the loop's next poll. */
   const moment = async () => {
     await clock.advance(10_000);
     await voters.underWay;
@@ -206,7 +206,7 @@ t.test("a certificate without the name for Prometheus is renewed after a minute"
   await loop[Symbol.asyncDispose]();
 });
 
-t.test("certificates are renewed when a third of their time is over, the key too", async (t) => {
+t.test("certificates and the TLS key are renewed after a third of their lifetime", async (t) => {
   const { clock, credentials, voters, saved, inProxy, loop, hours } = await startCertificates();
   const first = credentials.get();
   await hours(29);
@@ -223,12 +223,12 @@ t.test("certificates are renewed when a third of their time is over, the key too
   await loop[Symbol.asyncDispose]();
 });
 
-t.test("without a voter it is tried again, and a person is told in time", async (t) => {
+t.test("a failed renewal is retried, and raises a warning before expiry", async (t) => {
   const { credentials, voters, loop, hours } = await startCertificates();
   voters.answer = false;
   await hours(40);
-  t.ok(voters.asked > 5, `asked ${voters.asked} times`);
-  t.strictSame(loop.warnings(), [], "there is time");
+  t.ok(voters.asked > 5, `${voters.asked} requests`);
+  t.strictSame(loop.warnings(), [], "no warning yet");
   await hours(25);
   matchWhole(t, loop.warnings(), [
     { message: /end at .* have not been renewed.*No voter answers/ },
@@ -237,12 +237,12 @@ t.test("without a voter it is tried again, and a person is told in time", async 
   matchWhole(t, loop.warnings(), [{ message: /ended at/ }]);
   voters.answer = true;
   await hours(1);
-  t.strictSame(loop.warnings(), [], "also when it comes too late");
+  t.strictSame(loop.warnings(), [], "renewal also works after expiry");
   t.ok(validityOf(credentials.get()));
   await loop[Symbol.asyncDispose]();
 });
 
-t.test("a proxy that was away gets the new certificates later", async (t) => {
+t.test("an unavailable proxy gets the new certificates later", async (t) => {
   const { credentials, voters, saved, inProxy, proxy, loop, hours } = await startCertificates();
   proxy.isThere = false;
   await hours(31);
@@ -255,12 +255,12 @@ t.test("a proxy that was away gets the new certificates later", async (t) => {
   await loop[Symbol.asyncDispose]();
 });
 
-t.test("certificates of a clock that was wrong are replaced once it is right", async (t) => {
+t.test("certificates issued under a wrong clock are renewed once it is corrected", async (t) => {
   for (const aheadMs of [8 * hourMs, 3 * 8_760 * hourMs, -95 * hourMs]) {
     const { clock, wall, credentials, voters, inProxy, loop, moment } =
       await startCertificates(aheadMs);
     await moment();
-    t.equal(voters.asked, 0, "all is well by its own clock");
+    t.equal(voters.asked, 0, "they are fresh by the wrong clock");
     wall.aheadMs = 0;
     await moment();
     t.equal(voters.asked, 1, `${aheadMs / hourMs} h ahead`);
@@ -274,7 +274,7 @@ t.test("certificates of a clock that was wrong are replaced once it is right", a
 });
 
 t.test(
-  "where the voters' clock is another one, certificates are not asked for all the time",
+  "renewals are rate-limited while the voters' clock differs",
   async (t) => {
     const { voters, wall, loop, hours, moment } = await startCertificates();
     voters.aheadMs = 0;
@@ -282,11 +282,11 @@ t.test(
     await moment();
     t.equal(voters.asked, 1);
     await hours(10);
-    t.ok(voters.asked <= 11, `asked ${voters.asked} times`);
+    t.ok(voters.asked <= 11, `${voters.asked} requests`);
     wall.aheadMs = 0;
     const before = voters.asked;
     await hours(2);
-    t.equal(voters.asked, before, "what was issued last is in its time now");
+    t.equal(voters.asked, before, "the last certificates are now fresh");
     await loop[Symbol.asyncDispose]();
   },
 );

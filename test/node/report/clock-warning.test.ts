@@ -2,13 +2,13 @@ import t from "tap";
 import { formatDuration } from "../../../src/lib/units.ts";
 import { clockWarnings } from "../../../src/node/report/clock-warning.ts";
 
-t.test("a clock that is off is told of with how far and in which direction", async (t) => {
+t.test("the warning gives the size and direction of the skew", async (t) => {
   t.strictSame(clockWarnings(29_000), []);
   t.match(clockWarnings(8 * 3_600_000)[0]?.message, /8 h ahead of that of the others.*NTP/);
   t.match(clockWarnings(-95_000)[0]?.message, /95 s behind that/);
 });
 
-t.test("a span is written in the largest unit of which there are two", async (t) => {
+t.test("formatDuration uses the largest unit that fits twice", async (t) => {
   const texts = [2_540, 90_400, 30 * 60_000, 47 * 3_600_000, -48 * 3_600_000].map(formatDuration);
   t.strictSame(texts, ["2.5 s", "90 s", "30 min", "47 h", "2 days"]);
 });

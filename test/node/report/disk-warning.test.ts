@@ -2,7 +2,7 @@ import t from "tap";
 import { diskWarnings } from "../../../src/node/report/disk-warning.ts";
 import { raftTimings } from "../../../src/raft/index.ts";
 
-t.test("a slow disk is named with what it took and what it may take", async (t) => {
+t.test("the warning gives the write's duration and the election timeout", async (t) => {
   const options = { timing: raftTimings.lan, directory: "/var/lib/skein/raft" };
   t.strictSame(diskWarnings({ slowWriteMs: undefined }, options), []);
   const [warning] = diskWarnings({ slowWriteMs: 450 }, options);

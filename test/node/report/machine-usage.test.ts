@@ -12,7 +12,7 @@ const quiet: MachineUsage = {
   diskCapacityBytes: 1_000,
 };
 
-t.test("a real machine uses something, and no more than it has", async (t) => {
+t.test("the real host's usage is within its capacity", async (t) => {
   const meter = machineMeter(t.testdir());
   const until = performance.now() + 30;
   while (performance.now() < until) Math.sqrt(until);
@@ -22,7 +22,7 @@ t.test("a real machine uses something, and no more than it has", async (t) => {
   t.ok(usage.diskBytes > 0 && usage.diskBytes <= usage.diskCapacityBytes);
 });
 
-t.test("blocks that are kept for root are neither used nor free", async (t) => {
+t.test("blocks reserved for root are neither used nor free", async (t) => {
   t.strictSame(diskSpaceOf({ blocks: 252, bfree: 223, bavail: 73, bsize: 10 }), {
     usedBytes: 290,
     freeBytes: 730,
@@ -30,7 +30,7 @@ t.test("blocks that are kept for root are neither used nor free", async (t) => {
   });
 });
 
-t.test("only what has changed noticeably is told", async (t) => {
+t.test("only significant changes are published", async (t) => {
   const clock = new VirtualClock();
   const stop = new AbortController();
   let now = quiet;
@@ -48,13 +48,13 @@ t.test("only what has changed noticeably is told", async (t) => {
   });
   t.equal(usage.get(), undefined);
   await clock.advance(1_000);
-  t.strictSame(usage.get(), quiet, "the first figure comes soon");
+  t.strictSame(usage.get(), quiet, "the first measurement comes after a second");
   now = { ...quiet, cpuMillis: 250, memoryBytes: 510, diskCapacityBytes: 1_001 };
   await clock.advance(5_000);
-  t.strictSame(usage.get(), quiet, "a little more of each is no news");
+  t.strictSame(usage.get(), quiet, "small changes are ignored");
   isBroken = true;
   await clock.advance(5_000);
-  t.strictSame(usage.get(), quiet, "what cannot be measured stays");
+  t.strictSame(usage.get(), quiet, "a failed measurement keeps the last value");
   isBroken = false;
   for (const change of [
     { cpuMillis: 400 },

@@ -34,7 +34,7 @@ function reportOf(appliedIndex: number, phase: TaskStatus["phase"]): NodeReport 
 }
 
 t.test(
-  "a report that says nothing new of its tasks keeps the list of the one before",
+  "a report with unchanged tasks reuses the previous task list",
   async (t) => {
     const bodies: NodeReport[] = [];
     const records = new Cell<Records>(new Map());
@@ -53,7 +53,7 @@ t.test(
   },
 );
 
-t.test("of a report with news of one task, nothing is kept but a copy of that", async (t) => {
+t.test("a changed task status is cloned, and unchanged ones are reused", async (t) => {
   const both = (phase: TaskStatus["phase"]): NodeReport => {
     const others = reportOf(1, "running").tasks.map((each) => ({ ...each, taskId: taskId("t2") }));
     return { ...reportOf(1, phase), tasks: [...reportOf(1, phase).tasks, ...others] };

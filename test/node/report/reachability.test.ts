@@ -8,7 +8,10 @@ import { watchReachability } from "../../../src/node/report/reachability.ts";
 import { createMemoryNetwork } from "../../../src/transport/index.ts";
 import { clusterNode, clusterOf } from "../../builders.ts";
 
-/** n2 in the agreed state, at this address; n1, and n3 where there is one, are there to be asked. */
+/**
+ * Watches the reachability of n2, whose committed address is `address`, with the other nodes as
+ * peers.
+ */
 function watch(
   t: Test,
   address: string,
@@ -32,11 +35,11 @@ function watch(
   );
   t.teardown(() => stop.abort());
   const own = cells[1];
-  if (own === undefined) throw new Error("there are two");
+  if (own === undefined) throw new Error("expected at least two nodes");
   return own;
 }
 
-t.test("a node finds out that nobody can connect to it", async (t) => {
+t.test("a node whose port is closed is dial-out only", async (t) => {
   const closed = createServer();
   closed.listen(0, "127.0.0.1");
   await once(closed, "listening");
@@ -47,7 +50,7 @@ t.test("a node finds out that nobody can connect to it", async (t) => {
   t.equal(await whenCell(cell.isDialOutOnly, (isShut) => isShut, { signal }), true);
 });
 
-t.test("a node that is connected to is no such node", async (t) => {
+t.test("a node that accepts the dial-back is not dial-out only", async (t) => {
   const server = createServer((socket) => socket.destroy());
   server.listen(0, "127.0.0.1");
   await once(server, "listening");
@@ -60,7 +63,7 @@ t.test("a node that is connected to is no such node", async (t) => {
   t.equal(cell.isDialOutOnly.get(), false);
 });
 
-t.test("of three machines the one whose clock differs from both others' is told so", async (t) => {
+t.test("only the node whose clock differs from all its peers reports skew", async (t) => {
   const hourMs = 3_600_000;
   const aheadOf = async (clocks: Readonly<Record<string, number>>) => {
     const signal = AbortSignal.timeout(20_000);
@@ -69,16 +72,16 @@ t.test("of three machines the one whose clock differs from both others' is told 
     return Math.round((ms ?? 0) / hourMs);
   };
   t.equal(await aheadOf({ n1: 0, n2: 8 * hourMs, n3: 0 }), 8);
-  t.equal(await aheadOf({ n1: 8 * hourMs, n2: 0, n3: 0 }), 0, "another one is wrong");
-  t.equal(await aheadOf({ n1: 0, n2: -48 * hourMs }), -48, "of two nobody knows which");
+  t.equal(await aheadOf({ n1: 8 * hourMs, n2: 0, n3: 0 }), 0, "a peer's clock is wrong");
+  t.equal(await aheadOf({ n1: 0, n2: -48 * hourMs }), -48, "with two nodes, both report it");
 });
 
-t.test("a clock that is set is compared at once, not at the end of the minute", async (t) => {
+t.test("a clock step triggers a comparison before the interval ends", async (t) => {
   const signal = AbortSignal.timeout(40_000);
   const clocks = { n1: 0, n2: 0 };
   const { clockAheadMs } = watch(t, "127.0.0.1:1", clocks);
   await whenCell(clockAheadMs, (known) => known !== undefined, { signal });
-  // The rest begins in the turn in which that became known.
+  // Let the loop start its wait first.
   await new Promise(setImmediate);
   clocks.n2 = 300_000;
   await t.resolves(whenCell(clockAheadMs, (ms = 0) => ms > 290_000, { signal }));

@@ -25,7 +25,10 @@ const status: TaskStatus = {
   sinceMs: 0,
 };
 
-/** A daemon that has not seen its containers yet, and what it has published. */
+/**
+ * Starts a report loop whose agent has not listed its containers yet, and records what it
+ * publishes.
+ */
 function startDaemon(usage = new Cell<MachineUsage | undefined>(undefined)) {
   const clock = new VirtualClock();
   const state = new Cell({ ...emptyClusterState, index: 7 });
@@ -69,14 +72,14 @@ function startDaemon(usage = new Cell<MachineUsage | undefined>(undefined)) {
   return { clock, state, statuses, hasLooked, isEngineSilent, alarms, published, last, loop };
 }
 
-t.test("a daemon says nothing of its tasks before it has seen its containers", async (t) => {
+t.test("publishes nothing before the first container listing", async (t) => {
   const { clock, state, statuses, hasLooked, isEngineSilent, published, last, loop } =
     startDaemon();
   t.teardown(() => loop[Symbol.dispose]());
   await clock.advance(20_000);
   state.set({ ...state.get(), index: 8 });
   await clock.advance(100);
-  t.equal(published.length, 0, "who hears of no tasks takes them for ended");
+  t.equal(published.length, 0, "an empty task list would mean that they have exited");
   statuses.set([status]);
   hasLooked.set(true);
   await clock.advance(100);
@@ -84,10 +87,10 @@ t.test("a daemon says nothing of its tasks before it has seen its containers", a
   matchWhole(t, last(), { appliedIndex: 8, tasks: [{ taskId: "t1", phase: "running" }] });
   isEngineSilent.set(true);
   await clock.advance(100);
-  t.match(last(), { isEngineSilent: true }, "at once, as nothing may be placed here then");
+  t.match(last(), { isEngineSilent: true }, "an engine outage is published immediately, since it affects placement");
 });
 
-t.test("one whose engine is dead from the start says so, though it has seen nothing", async (t) => {
+t.test("reports an engine that is down from the start, without a listing", async (t) => {
   const { clock, isEngineSilent, last, loop } = startDaemon();
   t.teardown(() => loop[Symbol.dispose]());
   isEngineSilent.set(true);
@@ -95,7 +98,7 @@ t.test("one whose engine is dead from the start says so, though it has seen noth
   matchWhole(t, last(), { isEngineSilent: true, tasks: [] });
 });
 
-t.test("how far a start is can wait, that a task runs cannot", async (t) => {
+t.test("delays start progress, but publishes a running task immediately", async (t) => {
   const { clock, statuses, hasLooked, published, last, loop } = startDaemon();
   t.teardown(() => loop[Symbol.dispose]());
   hasLooked.set(true);
@@ -108,22 +111,22 @@ t.test("how far a start is can wait, that a task runs cannot", async (t) => {
   t.equal(published.length, before);
   statuses.set([status]);
   await clock.advance(100);
-  t.equal(published.length, before + 1, "one report of a start that is quick");
+  t.equal(published.length, before + 1, "a quick start causes one report");
   matchWhole(t, last(), { tasks: [{ phase: "running" }] });
   await clock.advance(1_000);
   t.equal(published.length, before + 1, "and nothing after it");
   statuses.set([{ ...status, phase: "preparing" }]);
   await clock.advance(100);
-  matchWhole(t, last(), { tasks: [{ phase: "preparing" }] }, "it gets no traffic any more");
+  matchWhole(t, last(), { tasks: [{ phase: "preparing" }] }, "a task that stops serving is published immediately");
   statuses.set([{ ...status, phase: "starting" }]);
   await clock.advance(1_000);
-  matchWhole(t, last(), { tasks: [{ phase: "starting" }] }, "a person sees how far a slow one is");
+  matchWhole(t, last(), { tasks: [{ phase: "starting" }] }, "a slow start's progress is published");
   statuses.set([]);
   await clock.advance(100);
-  t.strictSame(last()?.tasks, [], "who removes it waits for that");
+  t.strictSame(last()?.tasks, [], "a removal is published immediately");
 });
 
-t.test("what a person has to look at goes to everybody, and goes when it is over", async (t) => {
+t.test("publishes warnings and port problems, and clears them when resolved", async (t) => {
   const { clock, hasLooked, alarms, last, loop } = startDaemon();
   t.teardown(() => loop[Symbol.dispose]());
   hasLooked.set(true);
@@ -131,7 +134,7 @@ t.test("what a person has to look at goes to everybody, and goes when it is over
   const taken = { port: 8080, ...uncoded("Port 8080 is taken.") };
   alarms.portProblems.set([taken]);
   await clock.advance(100);
-  t.strictSame(last()?.portProblems, [taken], "at once: somebody may be publishing it");
+  t.strictSame(last()?.portProblems, [taken], "a port problem is published immediately");
   alarms.warnings.push("x".repeat(3_000));
   await clock.advance(6_000);
   t.strictSame(last()?.warnings, [uncoded("x".repeat(500))]);
@@ -142,7 +145,7 @@ t.test("what a person has to look at goes to everybody, and goes when it is over
   t.equal(last()?.warnings, undefined);
 });
 
-t.test("a replica for which requests are held is told of without a pause", async (t) => {
+t.test("the first replica after scaling from zero is published without delay", async (t) => {
   for (const [replicas, expected] of [
     [1, 1],
     [2, 0],
@@ -155,7 +158,7 @@ t.test("a replica for which requests are held is told of without a pause", async
     await clock.advance(100);
     published.length = 0;
     statuses.set([status]);
-    t.equal(published.length, expected, `of ${replicas}`);
+    t.equal(published.length, expected, `with ${replicas} replicas`);
     await clock.advance(100);
     t.equal(published.length, 1, "and once only");
   }
@@ -167,7 +170,7 @@ for (const [tasks, reports] of [
   [1_000, 2],
 ] as const) {
   t.test(
-    `beside ${tasks} tasks, changing use alone is told ${reports} times in 2 minutes`,
+    `with ${tasks} tasks, usage changes alone are published ${reports} times in 2 minutes`,
     async (t) => {
       const usage = new Cell<MachineUsage | undefined>(undefined);
       const { clock, statuses, hasLooked, alarms, published, last, loop } = startDaemon(usage);
@@ -182,7 +185,7 @@ for (const [tasks, reports] of [
       hasLooked.set(true);
       await clock.advance(100);
       await use(99);
-      t.equal(last()?.usage?.cpuMillis, 99, "the first figure does not wait");
+      t.equal(last()?.usage?.cpuMillis, 99, "the first measurement is not delayed");
       published.length = 0;
       for (let round = 0; round < 24; round += 1) await use(round);
       t.equal(published.length, reports);
@@ -191,13 +194,13 @@ for (const [tasks, reports] of [
       t.match(
         last(),
         { warnings: alarms.warnings.map(uncoded), usage: { cpuMillis: 77 } },
-        "nor does other news",
+        "nor is a report with other changes",
       );
     },
   );
 }
 
-t.test("what a person is told of a machine reaches the others within a second", async (t) => {
+t.test("warnings and disk alerts are published within a second", async (t) => {
   const disk = { cpuMillis: 1, memoryBytes: 1, diskBytes: 1, diskCapacityBytes: 100 };
   const usage = new Cell<MachineUsage | undefined>(disk);
   const { clock, hasLooked, alarms, published, last, loop } = startDaemon(usage);
