@@ -14,16 +14,14 @@ import { Machines, machinesUnavailable } from "../machines.ts";
 import { Watch } from "../watch.ts";
 
 /**
- * Real daemons on three machines, killed, frozen and cut off while clients write and read:
- * what the API answers must be explainable by one register per service. The number of
- * replicas of services that can run nowhere serves as the register. `--long`
- * goes on for minutes.
+ * Checks that the API is linearizable while three real daemons are killed, frozen and partitioned.
+ * Each register is the replica count of an unschedulable service. `--long` runs for minutes.
  */
 
 const skip = machinesUnavailable() ?? false;
 const seconds = isLong ? 300 : 30;
 const numbers = [1, 2, 3];
-/** More of them keep the history of each short enough to be searched. */
+/** More registers keep each history short enough to check. */
 const registers = Array.from({ length: 12 }, (_, number) => `register-${number}`);
 const clients = 6;
 const answerMs = 8_000;
@@ -65,12 +63,12 @@ class Registers {
       else await this.#read(api, name, signal);
     } catch {
       this.failed += 1;
-      // A daemon that does not answer is not asked again at once.
+      // Back off after a failure.
       await sleep(50);
     }
   }
 
-  /** A write that fails may have happened, or may still happen. */
+  /** A failed write may have taken effect, or may still do so. */
   async #write(api: ApiClient, name: string, signal: AbortSignal): Promise<void> {
     const value = (this.#written.get(name) ?? 0) + 1;
     this.#written.set(name, value);
@@ -99,7 +97,7 @@ class Registers {
   }
 }
 
-/** One fault after the other until told to stop; everything works again when it resolves. */
+/** Injects one fault at a time until stopped. All are healed when it resolves. */
 async function trouble(
   t: Test,
   parts: {
@@ -135,7 +133,7 @@ async function trouble(
 }
 
 t.test(
-  "answers under faults are linearizable",
+  "responses are linearizable under faults",
   { skip, timeout: (seconds + 240) * 1_000 },
   async (t) => {
     await using machines = await Machines.start(3);
@@ -143,7 +141,7 @@ t.test(
     const daemonFlags = ["--data-dir=/var/lib/skein/data", "--runtime=process"];
     machines.startDaemon(1, ...daemonFlags);
     await watch.until(
-      "the first daemon answers",
+      "the first daemon responds",
       30_000,
       async () => (await watch.nodes(1)).length === 1,
     );
@@ -165,7 +163,7 @@ t.test(
     t.equal(up.status, 0, up.stderr);
 
     const seed = randomInt(2 ** 31);
-    t.comment(`seed ${seed} (of the faults; the machine's own timing is not repeatable)`);
+    t.comment(`seed ${seed} (repeats the faults, but not the host's timing)`);
     const random = seededRandom(seed);
     const stop = new AbortController();
     t.teardown(() => stop.abort());
@@ -175,7 +173,7 @@ t.test(
     });
     const troubled = trouble(t, { machines, watch, random, stop: stop.signal, daemonFlags });
     await sleep(seconds * 1_000);
-    // A busy host takes longer for as many operations.
+    // A busy host needs longer for the same number of operations.
     await watch.until("every register was used", 120_000, async () =>
       running.histories.values().every(({ length }) => length > 20),
     );
@@ -184,12 +182,12 @@ t.test(
     await Promise.all(work);
 
     const before = running.answered;
-    await watch.until("after the last fault all is answered again", 30_000, async () => {
+    await watch.until("requests succeed again after the last fault", 30_000, async () => {
       await running.act(random);
       return running.answered > before + 10;
     });
     t.comment(
-      `${faults} faults, ${running.answered} answered operations, ${running.failed} failed`,
+      `${faults} faults, ${running.answered} completed operations, ${running.failed} failed`,
     );
     t.ok(faults > 2, "there were faults");
     for (const [name, history] of running.histories) {

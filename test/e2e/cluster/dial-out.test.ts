@@ -10,14 +10,14 @@ import { denyAllBut, dropAllFrom, firewallUnavailable, forgetConnections } from 
 import { Machines, machinesUnavailable } from "../machines.ts";
 import { Watch } from "../watch.ts";
 
-/** A machine that nobody can connect to, as behind NAT, works like the others. */
+/** A node that accepts no inbound connections, as behind NAT, works like any other. */
 
 const skip = machinesUnavailable() ?? false;
 const numbers = [1, 2, 3];
 const port = 8080;
 const socketPath = "/var/lib/skein/data/skein.sock";
 
-t.test("a machine that can only dial out", { skip, timeout: 400_000 }, async (t) => {
+t.test("a dial-out-only node", { skip, timeout: 400_000 }, async (t) => {
   await using machines = await Machines.start(3);
   const unavailable = firewallUnavailable(machines, 3);
   if (unavailable !== undefined) {
@@ -50,10 +50,10 @@ services:
 `,
   );
 
-  await t.test("it joins, and the others find out how it is reached", async (t) => {
+  await t.test("joins, and is reported as dial-out only", async (t) => {
     denyAllBut(machines, 3, []);
     start(1);
-    await watch.until("the first daemon answers", 30_000, async () => {
+    await watch.until("the first daemon responds", 30_000, async () => {
       return (await watch.nodes(1)).length === 1;
     });
     const token = (await watch.skein(1, "token", "create")).stdout.trim();
@@ -68,7 +68,7 @@ services:
     await watch.until("it votes", 60_000, async () => (await watch.voters(1)) === 3);
   });
 
-  await t.test("its tasks serve through every other machine", async (t) => {
+  await t.test("serves its tasks through every other node", async (t) => {
     const up = await watch.skein(2, "up", "-f", file);
     t.equal(up.status, 0, up.stderr);
     const samples = await machines.request(targets, 40);
@@ -88,18 +88,18 @@ services:
     );
   });
 
-  await t.test("its logs reach the others", async (t) => {
+  await t.test("serves its logs to other nodes", async (t) => {
     const { status, stdout } = await watch.skein(2, "logs", "talker");
     t.equal(status, 0);
     t.match(stdout, /\(m3\) \| from behind the wall/);
   });
 
-  await t.test("[D8] a command runs in its containers from the others", async (t) => {
+  await t.test("[D8] accepts exec from other nodes", async (t) => {
     const ran = await watch.skein(2, "exec", "talker", "sh", "-c", "echo inside; exit 7");
     t.match(ran, { status: 7, stdout: "inside\n" }, ran.stderr);
   });
 
-  await t.test("the doctor says how it is, and that it is no fault", async (t) => {
+  await t.test("is reported by doctor without counting as a problem", async (t) => {
     const { status, stdout } = await watch.skein(2, "doctor", "--json");
     t.equal(status, 0, stdout);
     const { links, findings } = JSON.parse(stdout) as DoctorView;
@@ -110,7 +110,7 @@ services:
     t.ok(findings.some(({ message }) => /m1 cannot open a connection to m3/.test(message)));
   });
 
-  await t.test("a daemon that dies is dialled again by it", async () => {
+  await t.test("reconnects to a restarted daemon", async () => {
     await machines.signalDaemon(2, "SIGKILL");
     start(2);
     await watch.until("its tasks serve through m2 again", 60_000, async () => {
@@ -119,21 +119,21 @@ services:
     });
   });
 
-  await t.test("it needs nobody, but a broken link between two others does", async (t) => {
+  await t.test("raises no alert, unlike a broken link between two other nodes", async (t) => {
     const broken = async () => {
       const told = (await apis[2]?.call("status", { signal }))?.attention ?? [];
       return told.filter(({ reason }) => reason === "link_broken");
     };
     t.strictSame(await broken(), []);
-    // Only a new connection will do afterwards.
+    // Forces a new connection afterwards.
     forgetConnections(machines, 2, machines.address(1));
     const mend = dropAllFrom(machines, 2, machines.address(1));
-    await watch.until("both ends tell of it", 90_000, async () => (await broken()).length === 2);
+    await watch.until("both ends report it", 90_000, async () => (await broken()).length === 2);
     matchWhole(t, await broken(), [
       { object: "node/m1", cause: /^m1 does not reach m2, though/, remedy: /to 10.98.0.2:7946\.$/ },
       { object: "node/m2", cause: /^m2 does not reach m1, though/, severity: "broken" },
     ]);
     mend();
-    await watch.until("it goes", 60_000, async () => (await broken()).length === 0);
+    await watch.until("the alerts clear", 60_000, async () => (await broken()).length === 0);
   });
 });

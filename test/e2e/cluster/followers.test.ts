@@ -6,10 +6,10 @@ import { DemoNode } from "../../../scripts/demo/cluster.ts";
 import type { NodeView, StatusView } from "../../../src/api/contract/index.ts";
 import { shortDirectory } from "../directory.ts";
 
-/** Three voters and many log followers, each a real daemon with an address of its own. */
+/** Three voters and many log followers, each a real daemon on its own address. */
 
 const followerCount = Number(process.env["SKEIN_E2E_FOLLOWERS"] ?? 6);
-/** So many daemons start at a time: two processes each, on few cores. */
+/** Concurrent daemon starts. Each has two processes, and cores are few. */
 const startedAtOnce = 2;
 
 const statusOf = (node: DemoNode) => node.get<StatusView>("/v1/status");
@@ -25,12 +25,12 @@ t.test(`three voters and ${followerCount} followers`, { timeout: 400_000 }, asyn
         address: `127.0.90.${number + 1}`,
         directory,
         runtime: "process",
-        // Not "local": so many processes on two cores stall for longer than its timeouts.
+        // With "local" timing, this many processes on two cores would exceed the timeouts.
         flags: ["--voters=3", "--timing=lan"],
       }),
   );
   const [first, ...others] = nodes;
-  if (first === undefined) throw new Error("there are nodes");
+  if (first === undefined) throw new Error("no nodes");
   t.teardown(async () => {
     await Promise.all(nodes.map((node) => node.remove()));
   });
@@ -42,7 +42,7 @@ t.test(`three voters and ${followerCount} followers`, { timeout: 400_000 }, asyn
         for (const { dataDirectory } of nodes.slice(0, 4)) {
           t.comment(readFileSync(`${dataDirectory}.log`, "utf8").slice(-2_000));
         }
-        throw new Error(`after ${limitMs} ms still not: ${what}`);
+        throw new Error(`timed out after ${limitMs} ms waiting for: ${what}`);
       }
       await sleep(50);
     }
@@ -54,7 +54,7 @@ t.test(`three voters and ${followerCount} followers`, { timeout: 400_000 }, asyn
     const { status, stderr } = await node.skein("token", "create");
     if (status !== 0) throw new Error(`token create on ${node.name}: ${stderr}`);
   };
-  /** What is committed where it was written is applied by all of these. */
+  /** Returns a check that these nodes have applied everything that `written` has committed. */
   const haveAll = async (on: readonly DemoNode[], written: DemoNode) => {
     const index = (await statusOf(written))?.commitIndex ?? Number.POSITIVE_INFINITY;
     return async () => {
@@ -63,7 +63,7 @@ t.test(`three voters and ${followerCount} followers`, { timeout: 400_000 }, asyn
     };
   };
 
-  await t.test("they start, three vote, the others follow", async (t) => {
+  await t.test("three nodes become voters, and the others followers", async (t) => {
     await first.start(undefined);
     const token = (await first.skein("token", "create")).stdout.trim();
     const seed = `${first.address}:7946`;
@@ -74,12 +74,12 @@ t.test(`three voters and ${followerCount} followers`, { timeout: 400_000 }, asyn
       }
     };
     await Promise.all(Array.from({ length: startedAtOnce }, startNext));
-    await until("three voters, everybody else is fed, all know of both", 60_000, async () => {
+    await until("all nodes see three voters, and every follower has a replication source", 60_000, async () => {
       const list = await nodesOf(first);
       const statuses = await Promise.all(nodes.map(statusOf));
       const voters = list.filter(({ role }) => role === "leader" || role === "voter");
       const fed = statuses.filter((status) => status?.feeder != null);
-      // All at once: a machine that is busy may keep a heartbeat from one of them for a moment.
+      // Check everything in one poll, since a busy host may briefly delay a heartbeat.
       const knowing = statuses.filter(
         (status) => status?.quorum.hasQuorum && status.quorum.voters === 3,
       );
@@ -91,14 +91,14 @@ t.test(`three voters and ${followerCount} followers`, { timeout: 400_000 }, asyn
     t.match((await first.skein("node", "ls")).stdout, /follower/);
   });
 
-  await t.test("a write on a follower reaches all", async () => {
+  await t.test("a write on a follower reaches all nodes", async () => {
     const writer = nodes.at(-1) ?? first;
     await createToken(writer);
     await until("applied by all", 10_000, await haveAll(nodes, writer));
   });
 
-  await t.test("kill -9 of the voters' busiest feeder: nothing is lost", async (t) => {
-    // Everybody moves to the voters that do not lead; the busier of the two feeds half of them.
+  await t.test("killing the busiest replication source loses no write", async (t) => {
+    // Followers move to the two non-leading voters, so the busier one serves at least half.
     const feeders = async () => {
       const statuses = await Promise.all(nodes.map(statusOf));
       return statuses.map((status) => status?.feeder ?? undefined);
@@ -108,7 +108,7 @@ t.test(`three voters and ${followerCount} followers`, { timeout: 400_000 }, asyn
       return list.filter(({ role }) => role === "voter").map(({ name }) => name);
     };
     const names = await voters();
-    await until("fed by the two voters that do not lead", 60_000, async () => {
+    await until("all followers replicate from the non-leading voters", 60_000, async () => {
       const counted = (await feeders()).filter((name) => name !== undefined);
       return counted.length === followerCount && counted.every((name) => names.includes(name));
     });
@@ -117,19 +117,19 @@ t.test(`three voters and ${followerCount} followers`, { timeout: 400_000 }, asyn
       (a, b) => (counts.get(b)?.length ?? 0) - (counts.get(a)?.length ?? 0),
     )[0];
     const victim = nodes.find(({ name }) => name === busiest);
-    if (victim === undefined) throw new Error("a voter feeds");
+    if (victim === undefined) throw new Error("no voter is a replication source");
     const rest = nodes.filter((node) => node !== victim);
     const writer = rest.at(-1) ?? first;
     await createToken(writer);
     const killed = victim.stop("SIGKILL");
     const writes = [createToken(writer), createToken(rest[0] ?? first)];
     await killed;
-    t.comment(`${victim.name} fed ${counts.get(victim.name)?.length ?? 0} followers`);
+    t.comment(`${victim.name} served ${counts.get(victim.name)?.length ?? 0} followers`);
     t.ok((counts.get(victim.name)?.length ?? 0) >= followerCount / 2);
     await Promise.all(writes);
     await createToken(writer);
-    await until("all that live have every write", 20_000, await haveAll(rest, writer));
-    await until("and have a living feeder", 20_000, async () => {
+    await until("all surviving nodes have every write", 20_000, await haveAll(rest, writer));
+    await until("all followers have a live replication source", 20_000, async () => {
       const statuses = await Promise.all(rest.map(statusOf));
       const fed = statuses.map((status) => status?.feeder).filter((feeder) => feeder != null);
       return fed.length >= followerCount && fed.every((feeder) => feeder !== victim.name);

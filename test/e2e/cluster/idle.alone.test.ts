@@ -10,36 +10,39 @@ import { shortDirectory } from "../directory.ts";
 import { whyNoNode } from "../one-node.ts";
 
 /**
- * What a daemon may take of a machine that has other work to do. Without `--long` other tests run
- * beside it and its code is still being compiled: then only a loop that spins can be told.
+ * The resource limits of an idle daemon. Without `--long`, other tests run concurrently and JIT
+ * compilation continues, so only a busy loop can be detected.
  */
 const limit = { percentOfCore: isLong ? 1 : 3, residentMib: 120 };
 
-/** What a start of Node takes where the limit was set, ms of a core: a slower machine may take more. */
+/**
+ * The CPU time of a Node start on the reference host, in ms. The limit is scaled up on slower
+ * hosts.
+ */
 const usualStartMs = 70;
 
-/** One in which nothing else disturbs the machine is enough: an idle daemon is the same in each. */
+/** One undisturbed window is enough, since an idle daemon behaves the same in each. */
 const windowMs = 20_000;
 const maxWindows = 9;
 
-/** What the test runner has Node load into every program, and certificates that no daemon needs. */
+/** Unsets the test runner's preloads, and CA certificates that no daemon needs. */
 const withoutOwn = ["-u", "NODE_OPTIONS", "-u", "NODE_EXTRA_CA_CERTS"];
 
 function nodeStartMs(): number {
   const script = "const { user, system } = process.cpuUsage(); (user + system) / 1000";
   const starts = Array.from({ length: 5 }, () =>
-    // The runner adds its variables to whatever environment is given here.
+    // The runner adds its variables to any environment passed here.
     Number(spawnSync("/usr/bin/env", ["-i", process.execPath, "-p", script]).stdout),
   );
   return Math.min(...starts);
 }
 
-/** The most that a daemon took in it, and held at its end. */
+/** The highest CPU usage of any daemon in a window, and the highest memory at its end. */
 type Window = { readonly percent: number; readonly memory: number };
 
 const skip = await whyNoNode();
 t.test(
-  `an idle daemon takes less than ${limit.percentOfCore} % of a core and ${limit.residentMib} MiB`,
+  `an idle daemon uses less than ${limit.percentOfCore} % of a core and ${limit.residentMib} MiB`,
   { skip, timeout: 300_000 },
   async (t) => {
     const startMs = nodeStartMs();
@@ -61,7 +64,7 @@ t.test(
     if (first === undefined) throw new Error("no node");
     await using started = new AsyncDisposableStack();
     started.defer(() => first.remove());
-    // Whoever compiles the program keeps a copy for the next start, and 12 MiB until its own.
+    // Restart once: the process that fills the compile cache keeps an extra 12 MiB.
     await first.start(undefined);
     await first.stop("SIGINT");
     await first.start(undefined);
@@ -93,7 +96,7 @@ t.test(
       ({ percent, memory }) => `${percent.toFixed(2)} % of a core and ${memory.toFixed(0)} MiB`,
     );
     t.comment(
-      `Node starts in ${startMs} ms of a core; the most that one took: ${shown.join(", ")}`,
+      `Node starts in ${startMs} ms of CPU time; highest usage per window: ${shown.join(", ")}`,
     );
     t.ok(
       windows.some(isWithin),

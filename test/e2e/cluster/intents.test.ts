@@ -12,11 +12,11 @@ import type {
 import { docker, testImage, whyNoDocker } from "../../agent/runtime/docker-fixture.ts";
 import { shortDirectory } from "../directory.ts";
 
-/** Changes without a quorum, by three daemons on the real engine. */
+/** Queued changes without a quorum, on three daemons with a real engine. */
 
 const skip = (await whyNoDocker()) ?? false;
-/** Of its own: the engine is shared with whatever else is tested here. */
-const namespace = `intents-${process.pid}`;
+/** Unique, because other tests share the engine. */
+const namespace = `queued-${process.pid}`;
 
 t.test("two of three daemons are lost", { skip, timeout: 380_000 }, async (t) => {
   const directory = shortDirectory(t);
@@ -32,7 +32,7 @@ t.test("two of three daemons are lost", { skip, timeout: 380_000 }, async (t) =>
   );
   const [survivor, second, third] = nodes;
   if (survivor === undefined || second === undefined || third === undefined) {
-    throw new Error("there are three");
+    throw new Error("expected three nodes");
   }
   t.teardown(async () => {
     await Promise.all(nodes.map((node) => node.remove()));
@@ -47,7 +47,7 @@ t.test("two of three daemons are lost", { skip, timeout: 380_000 }, async (t) =>
         for (const { dataDirectory } of nodes) {
           t.comment(readFileSync(`${dataDirectory}.log`, "utf8").slice(-3_000));
         }
-        throw new Error(`after ${limitMs} ms still not: ${what}`);
+        throw new Error(`timed out after ${limitMs} ms waiting for: ${what}`);
       }
       await sleep(50);
     }
@@ -90,11 +90,11 @@ t.test("two of three daemons are lost", { skip, timeout: 380_000 }, async (t) =>
     t.equal((await containers("web")).length, 3);
   });
 
-  await t.test("two are gone: what the survivor runs is healed", async (t) => {
+  await t.test("without a quorum, the survivor still restarts its containers", async (t) => {
     const [own] = (await servingOn(survivor, "web")).filter(({ node }) => node === "n1");
     await Promise.all([second.stop("SIGKILL"), third.stop("SIGKILL")]);
-    await until("the survivor knows", 30_000, async () => (await hasQuorum(survivor)) === false);
-    if (own?.containerId == null) throw new Error("a container on the survivor");
+    await until("the survivor has no quorum", 30_000, async () => (await hasQuorum(survivor)) === false);
+    if (own?.containerId == null) throw new Error("no container on the survivor");
     await docker("kill", own.containerId);
     await until("its container runs again", 15_000, async () => {
       const [again] = (await servingOn(survivor, "web")).filter(({ node }) => node === "n1");
@@ -103,7 +103,7 @@ t.test("two of three daemons are lost", { skip, timeout: 380_000 }, async (t) =>
     t.ok((await containers("web")).length >= 3);
   });
 
-  await t.test("changes are queued, with exit code 5 and plain words", async (t) => {
+  await t.test("changes are queued, with exit code 5 and an explanation", async (t) => {
     const up = await survivor.skein("up", "-f", file("api", 2));
     t.equal(up.status, 5);
     t.match(up.stderr, `Queued: no quorum. "up ${namespace}/api" is kept on n1 with the number 1`);
@@ -113,16 +113,16 @@ t.test("two of three daemons are lost", { skip, timeout: 380_000 }, async (t) =>
     t.equal(refused.status, 5);
     t.notMatch(refused.stderr, /Queued/);
     const unknown = await survivor.skein("rm", `${namespace}/nobody`);
-    t.equal(unknown.status, 6, "nonsense is no intent");
+    t.equal(unknown.status, 6, "an invalid change is not queued");
     const removal = await survivor.skein("rm", `${namespace}/web`);
     t.match(removal.stderr, /number 3/);
     const list = await survivor.skein("ls");
-    t.match(list.stdout, /^1 +n1 +up intents-\d+\/api +local +\S+ +Queued: no quorum *$/m);
+    t.match(list.stdout, /^1 +n1 +up queued-\d+\/api +local +\S+ +Queued: no quorum *$/m);
     const cancelled = await survivor.skein("queue", "cancel", "3");
     t.match(cancelled.stdout, `cancelled 3: rm ${namespace}/web`);
   });
 
-  await t.test("they survive the daemon", async (t) => {
+  await t.test("queued changes survive a daemon restart", async (t) => {
     await survivor.stop("SIGKILL");
     await survivor.start(undefined);
     const waiting = await queue();
@@ -135,10 +135,10 @@ t.test("two of three daemons are lost", { skip, timeout: 380_000 }, async (t) =>
     );
   });
 
-  await t.test("one comes back: they are made, and exactly as many copies run", async (t) => {
+  await t.test("when the quorum returns, they are applied and the replica counts are exact", async (t) => {
     await second.start(undefined);
     await until("nothing is queued", 60_000, async () => (await queue()).length === 0);
-    await until("all serves, of which nothing is on the lost one", 60_000, async () => {
+    await until("all replicas run, and none on the lost node", 60_000, async () => {
       const [web, api] = [await servingOn(survivor, "web"), await servingOn(survivor, "api")];
       const isHere = ({ node }: TaskView) => node !== "n3";
       return web.length === 2 && api.length === 2 && [...web, ...api].every(isHere);
@@ -146,7 +146,7 @@ t.test("two of three daemons are lost", { skip, timeout: 380_000 }, async (t) =>
     const up = await survivor.skein("up", "-f", file("api", 2));
     t.match(up.stdout, /no changes/);
     await third.start(undefined);
-    await until("exactly as many containers", 60_000, async () => {
+    await until("the container counts match", 60_000, async () => {
       return (await containers("web")).length === 2 && (await containers("api")).length === 2;
     });
     const down = await survivor.skein("down", "-n", namespace);

@@ -11,9 +11,9 @@ import { Machines, machinesUnavailable } from "../machines.ts";
 import { Watch } from "../watch.ts";
 
 /**
- * Containers killed at random on three machines, and daemons with them: as many run again as
- * were asked for, by what the engines say, after each kill and before the next.
- * `--long` kills 200 in five minutes; `SKEIN_KILLS_SEED` repeats the choices of a run.
+ * Kills random containers on three nodes, sometimes with their daemon. After each kill, the engines
+ * must return to the desired counts. `--long` kills 200 in five minutes; `SKEIN_KILLS_SEED` repeats
+ * a run's choices.
  */
 
 const skip = machinesUnavailable() ?? false;
@@ -21,20 +21,20 @@ const kills = isLong ? 200 : 20;
 const seed = Number(process.env["SKEIN_KILLS_SEED"] ?? randomInt(2 ** 31));
 const numbers = [1, 2, 3];
 const everyMs = 1_500;
-/** Each so many-th kill takes a daemon too. */
+/** Every nth kill also kills the daemon. */
 const daemonEvery = 7;
 const healLimitMs = 30_000;
-/** What takes longer is shown, with what the daemon says. */
+/** Slower recoveries are printed with the daemon's log. */
 const slowMs = 10_000;
 
-/** What is asked for, and how many more may run at a time. */
+/** The desired count and allowed surge of each service. */
 const asked: ReadonlyMap<string, { readonly count: number; readonly surge: number }> = new Map([
   ["kills/web", { count: 5, surge: 0 }],
   ["kills/surging", { count: 4, surge: 1 }],
   ["kills/everywhere", { count: numbers.length, surge: 0 }],
 ]);
 
-// A daemon that is slow to start again is no lost machine here: nothing moves meanwhile.
+// The long failover delay keeps a slow daemon restart from moving tasks.
 const manifest = `name: kills
 services:
   web:
@@ -62,7 +62,7 @@ function isRight(running: readonly RunningContainer[]): boolean {
   );
 }
 
-/** Kills one container, perhaps together with the daemon that would bring it back. */
+/** Kills a container, and optionally the daemon that would restart it. */
 class Killer {
   readonly counts = new Map<string, number>();
   readonly #machines: Machines;
@@ -73,7 +73,7 @@ class Killer {
     this.#random = random;
   }
 
-  /** Resolves with what was done. */
+  /** Returns a description of the kill. */
   async kill(
     { id, machine, service }: RunningContainer,
     { takesDaemon }: { readonly takesDaemon: boolean },
@@ -84,7 +84,7 @@ class Killer {
     this.counts.set(what, (this.counts.get(what) ?? 0) + 1);
     if (takesDaemon) await this.#machines.signalDaemon(machine, "SIGKILL");
     const { status, stderr } = await this.#machines.execAsync(machine, this.#command(way, id));
-    if (status !== 0) throw new Error(`${way} on machine ${machine}: ${stderr}`);
+    if (status !== 0) throw new Error(`${way} on host ${machine}: ${stderr}`);
     if (takesDaemon) this.#machines.startDaemon(machine);
     return `${what} (${service} on m${machine})`;
   }
@@ -98,7 +98,7 @@ class Killer {
 
 async function startCluster(t: Test, machines: Machines, watch: Watch): Promise<void> {
   machines.startDaemon(1);
-  await watch.until("the first answers", 30_000, async () => (await watch.nodes(1)).length === 1);
+  await watch.until("the first daemon responds", 30_000, async () => (await watch.nodes(1)).length === 1);
   const token = (await watch.skein(1, "token", "create")).stdout.trim();
   for (const number of [2, 3]) {
     machines.startDaemon(number, "--join", `${machines.address(1)}:7946`, "--token", token);
@@ -111,17 +111,17 @@ async function startCluster(t: Test, machines: Machines, watch: Watch): Promise<
 }
 
 t.test(
-  `[B3] after each of ${kills} random kills as many run as were asked for, and never too many`,
+  `[B3] after each of ${kills} random kills, the replica counts recover and are never exceeded`,
   { skip, timeout: kills * 4_000 + 240_000 },
   async (t) => {
-    t.comment(`seed ${seed} (of the choices; the machine's own timing is not repeatable)`);
+    t.comment(`seed ${seed} (repeats the choices, but not the host's timing)`);
     await using machines = await Machines.start(numbers.length);
     const watch = new Watch(t, machines, numbers);
     using engines = await EngineWatch.start(
       new Map(numbers.map((number) => [number, machines.engineSocket(number)])),
     );
     await startCluster(t, machines, watch);
-    await engines.until("all that was asked for runs", healLimitMs, isRight);
+    await engines.until("all desired replicas run", healLimitMs, isRight);
 
     const random = seededRandom(seed);
     const killer = new Killer(machines, random);
@@ -131,15 +131,15 @@ t.test(
       await sleep(Math.max(0, from + number * everyMs - performance.now()));
       const before = engines.running;
       const victim = before[randomBelow(random, before.length)];
-      if (victim === undefined) throw new Error("nothing runs");
+      if (victim === undefined) throw new Error("no container is running");
       const orderedMs = performance.now();
       const what = await killer.kill(victim, {
         takesDaemon: number % daemonEvery === daemonEvery - 1,
       });
       const place = `kill ${number + 1}: ${what}`;
       try {
-        await engines.until(`right again after ${place}`, healLimitMs, (running) => {
-          // The same container may have been started again: each start is another entry.
+        await engines.until(`recovered after ${place}`, healLimitMs, (running) => {
+          // A restart of the same container is a new entry.
           return !running.includes(victim) && isRight(running);
         });
       } catch (error) {
@@ -153,11 +153,11 @@ t.test(
         t.comment(machines.daemonLog(victim.machine).slice(-2_000));
       }
       const now = engines.running.map(({ id }) => id);
-      t.strictSame(new Set(now), await engines.listed(), "the engines' lists say the same");
+      t.strictSame(new Set(now), await engines.listed(), "the engines' listings agree");
       t.strictSame(
         before.filter(({ id }) => id !== victim.id && !now.includes(id)),
         [],
-        "all others run on",
+        "all other containers keep running",
       );
     }
     const tookSeconds = (performance.now() - from) / 1_000;
@@ -171,10 +171,10 @@ t.test(
       t.equal(
         Math.max(engines.mostOf(service), count + surge),
         count + surge,
-        `${service} never had more`,
+        `${service} never exceeded its count`,
       );
     }
-    await watch.until("every daemon says so too", healLimitMs, async () => {
+    await watch.until("the API reports all tasks running", healLimitMs, async () => {
       const list = await watch.tasks(1);
       const total = [...asked.values()].reduce((sum, { count }) => sum + count, 0);
       return list.length === total && list.every(({ status }) => status === "running");

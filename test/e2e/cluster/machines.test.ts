@@ -9,7 +9,7 @@ import { Machines, machinesUnavailable } from "../machines.ts";
 const skip = machinesUnavailable() ?? false;
 const limitMs = 10_000;
 
-/** Whether it comes to hold within {@link limitMs}. */
+/** Whether the condition becomes true within {@link limitMs}. */
 async function becomesTrue(test: () => boolean): Promise<boolean> {
   const deadline = performance.now() + limitMs;
   while (!test()) {
@@ -19,7 +19,7 @@ async function becomesTrue(test: () => boolean): Promise<boolean> {
   return true;
 }
 
-t.test("machines with an engine each", { skip, timeout: 120_000 }, async (t) => {
+t.test("test hosts, each with its own engine", { skip, timeout: 120_000 }, async (t) => {
   await using machines = await Machines.start(2);
   const web = (number: number) => ({ host: machines.address(number), port: 80 });
   const canReach = async (number: number) => {
@@ -27,7 +27,7 @@ t.test("machines with an engine each", { skip, timeout: 120_000 }, async (t) => 
     return sample?.status === 200;
   };
 
-  await t.test("a command runs there and gives back what it did", async (t) => {
+  await t.test("run a command and return its status and output", async (t) => {
     const result = machines.exec(2, ["sh", "-c", "hostname; cat; echo $X >&2; exit 3"], {
       input: "in",
       env: { X: "err" },
@@ -36,7 +36,7 @@ t.test("machines with an engine each", { skip, timeout: 120_000 }, async (t) => 
     t.match(await machines.skein(1, "--version"), { status: 0, stdout: /\d+\.\d+/ });
   });
 
-  await t.test("they reach each other, and an outside client reaches them", async (t) => {
+  await t.test("are reachable from each other and from an external client", async (t) => {
     for (const [number, version] of [
       [1, "1"],
       [2, "2"],
@@ -53,7 +53,7 @@ t.test("machines with an engine each", { skip, timeout: 120_000 }, async (t) => 
     t.equal(page.stdout, "m2 2\n");
   });
 
-  await t.test("a container is healthy or not, and ends at once on SIGTERM", async (t) => {
+  await t.test("report container health, and stop a container promptly on SIGTERM", async (t) => {
     machines.docker(1, "run", "-d", "--name=bad", "skein-test/web:bad");
     const health = ["inspect", "-f", "{{.State.Health.Status}}", "bad"];
     t.ok(
@@ -67,7 +67,7 @@ t.test("machines with an engine each", { skip, timeout: 120_000 }, async (t) => 
     t.equal(state.stdout.trim(), "0");
   });
 
-  await t.test("a request has an end, also when nobody answers", async (t) => {
+  await t.test("time out a request to an unreachable address", async (t) => {
     const [sample] = await machines.request([{ host: "10.98.0.99", port: 80 }], 1, {
       timeoutMs: 300,
     });
@@ -75,13 +75,13 @@ t.test("machines with an engine each", { skip, timeout: 120_000 }, async (t) => 
     t.ok((sample?.tookMs ?? 0) < 2_000);
   });
 
-  await t.test("cut off, it hears nothing and sees no link go down; then it is back", async (t) => {
+  await t.test("drop all traffic during a partition while the link stays up, then recover", async (t) => {
     const load = machines.startLoad({ targets: [web(2)], intervalMs: 50, timeoutMs: 500 });
     await load.started;
     machines.cut(2);
     t.notOk(await canReach(2));
     t.equal(machines.exec(2, ["cat", "/sys/class/net/eth0/operstate"]).stdout, "up\n");
-    t.ok(isServing(machines, 2), "it runs on");
+    t.ok(isServing(machines, 2), "it keeps running");
     machines.heal(2);
     t.ok(await canReach(2));
     await sleep(200);
@@ -94,7 +94,7 @@ t.test("machines with an engine each", { skip, timeout: 120_000 }, async (t) => 
     );
   });
 
-  await t.test("without power everything in it dies; its disk stays", async (t) => {
+  await t.test("lose their processes on power loss, but keep their disk", async (t) => {
     machines.exec(2, ["sh", "-c", "echo kept > /var/lib/skein/file; echo lost > /run/file"]);
     const logFile = join(t.testdir(), "log");
     const program = machines.spawn(2, ["sleep", "1000"], { logFile });
@@ -108,14 +108,14 @@ t.test("machines with an engine each", { skip, timeout: 120_000 }, async (t) => 
     const files = machines.exec(2, ["cat", "/var/lib/skein/file", "/run/file"]);
     t.match(files, { status: 1, stdout: "kept\n" });
     const left = machines.docker(2, "ps", "-a", "--format", "{{.Image}} {{.State}}").stdout;
-    t.match(left, /skein-test\/web:2 exited/, "containers are there, nothing runs");
+    t.match(left, /skein-test\/web:2 exited/, "its containers exist, but have exited");
     t.equal(machines.docker(2, "start", "web").status, 0);
     t.ok(await becomesTrue(() => isServing(machines, 2)));
     t.ok(await canReach(2));
   });
 });
 
-t.test("nothing is left of a run, however it ends", { skip, timeout: 60_000 }, async (t) => {
+t.test("a test run leaves nothing behind, however it ends", { skip, timeout: 60_000 }, async (t) => {
   const module = JSON.stringify(new URL("../machines.ts", import.meta.url));
   const start = `const { Machines } = await import(${module}); await Machines.start(1); console.log("started"); setInterval(() => {}, 1000);`;
   const run = spawn(process.execPath, ["--input-type=module", "-e", start], {
@@ -126,10 +126,10 @@ t.test("nothing is left of a run, however it ends", { skip, timeout: 60_000 }, a
   const prefix = `skein-e2e-${run.pid}`;
   const processes = () =>
     spawnSync("ip", ["netns", "pids", `${prefix}-1`], { encoding: "utf8" }).stdout.trim();
-  t.not(processes(), "", "the machine runs");
+  t.not(processes(), "", "the host is running");
   run.kill("SIGKILL");
   await ended;
-  t.ok(await becomesTrue(() => processes() === ""), "it dies with the process that made it");
+  t.ok(await becomesTrue(() => processes() === ""), "it exits with the process that created it");
 
   const traces = () => [
     ...readdirSync("/run/netns"),
@@ -144,9 +144,9 @@ t.test("nothing is left of a run, however it ends", { skip, timeout: 60_000 }, a
   t.not(tracesOf(run.pid).length, 0);
   {
     await using _machines = await Machines.start(0);
-    t.strictSame(tracesOf(run.pid), [], "the next run clears away the rest");
+    t.strictSame(tracesOf(run.pid), [], "the next run cleans up the rest");
   }
-  t.strictSame(tracesOf(process.pid), [], "a run that ends well clears away its own");
+  t.strictSame(tracesOf(process.pid), [], "a successful run cleans up after itself");
 });
 
 function isServing(machines: Machines, number: number): boolean {

@@ -8,7 +8,7 @@ import type { NodeView, TaskView } from "../../../src/api/contract/index.ts";
 import { assert, messageOf } from "../../../src/lib/index.ts";
 import { areAllVoters, clusterDirectory, formCluster, until } from "../process-cluster.ts";
 
-/** The main job on three real daemons, without root or a container engine. */
+/** The core workflow on three real daemons, without root or a container engine. */
 
 const port = 18_073;
 const get = (node: DemoNode) => request({ host: node.address, port }).catch(messageOf);

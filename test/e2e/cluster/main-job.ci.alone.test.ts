@@ -8,13 +8,13 @@ import { shortDirectory } from "../directory.ts";
 import { Machines, machinesUnavailable, type Sample } from "../machines.ts";
 import { allowedMs, Watch } from "../watch.ts";
 
-/** The main job on three machines with a Docker engine each, and everything that can befall it. */
+/** The core workflow and its failure cases, on three nodes with a Docker engine each. */
 
 const skip = machinesUnavailable() ?? false;
 const numbers = [1, 2, 3];
 const publishedPort = 8080;
 
-t.test("three machines, one cluster", { skip, timeout: 900_000 }, async (t) => {
+t.test("a three-node cluster", { skip, timeout: 900_000 }, async (t) => {
   await using machines = await Machines.start(3);
   const directory = shortDirectory(t);
   const composeFile = join(directory, "compose.yaml");
@@ -36,17 +36,17 @@ services:
     return composeFile;
   }
 
-  const targets = (hosts: readonly number[]) =>
-    hosts.map((number) => ({ host: machines.address(number), port: publishedPort }));
+  const targets = (hostNumbers: readonly number[]) =>
+    hostNumbers.map((number) => ({ host: machines.address(number), port: publishedPort }));
 
   const watch = new Watch(t, machines, numbers);
   const failures = (samples: readonly Sample[]) =>
     samples.filter((sample) => sample.status !== 200);
 
-  await t.test("1. daemons join by address; strangers are refused", async (t) => {
+  await t.test("1. daemons join by address, and are refused without a valid token", async (t) => {
     machines.startDaemon(1);
     await watch.until(
-      "the first daemon answers",
+      "the first daemon responds",
       20_000,
       async () => (await watch.nodes(1)).length === 1,
     );
@@ -66,7 +66,7 @@ services:
     t.equal(none.status, 2, "no token");
     t.match(none.stderr, /token/i);
     const nobody = await machines.skein(2, "daemon", "--join", "10.98.0.77:7946", "--token", token);
-    t.equal(nobody.status, 9, `an address where nobody answers: ${nobody.stderr}`);
+    t.equal(nobody.status, 9, `an unreachable address: ${nobody.stderr}`);
     t.match(nobody.stderr, /10\.98\.0\.77:7946/);
 
     for (const number of [2, 3]) {
@@ -91,7 +91,7 @@ services:
   });
 
   await t.test(
-    "[A1] [A2] [C2] [F1] [F6] 2. replicas spread over the machines, every machine answers",
+    "[A1] [A2] [C2] [F1] [F6] 2. replicas are spread over the nodes, and every node serves requests",
     async (t) => {
       const up = await machines.skein(2, "up", "-f", compose("1"));
       t.equal(up.status, 0, up.stderr);
@@ -103,8 +103,8 @@ services:
         const nodes = await machines.skeinJson<NodeView[]>(number, "node", "ls");
         const tasks = await machines.skeinJson<TaskView[]>(number, "ps");
         const all = ["m1", "m2", "m3"];
-        t.strictSame(nodes.map(({ name }) => name).toSorted(), all, `m${number} lists all`);
-        t.strictSame(tasks.map(({ node }) => node).toSorted(), all, "and what runs on them");
+        t.strictSame(nodes.map(({ name }) => name).toSorted(), all, `m${number} lists all nodes`);
+        t.strictSame(tasks.map(({ node }) => node).toSorted(), all, "and their tasks");
       }
       const samples = await machines.request(targets(numbers), 300);
       t.strictSame(failures(samples), []);
@@ -118,7 +118,7 @@ services:
   );
 
   await t.test(
-    "[C2] 2. six equal tasks are two on each; a fuller machine gets fewer",
+    "[C2] 2. six equal tasks are spread evenly, and a busier node gets fewer",
     async (t) => {
       const spread = (name: string, replicas: number, more: object = {}) => {
         const file = join(directory, `${name}.yaml`);
@@ -141,14 +141,14 @@ services:
     },
   );
 
-  await t.test("[B1] the same file again changes nothing", async (t) => {
+  await t.test("[B1] deploying the same file again changes nothing", async (t) => {
     const before = watch.allContainers();
     const up = await machines.skein(3, "up", "-f", composeFile);
     t.match(up, { status: 0, stdout: /no changes/ });
     t.strictSame(watch.allContainers(), before);
   });
 
-  await t.test("[B4] [B5] 3. scaling keeps what is there", async (t) => {
+  await t.test("[B4] [B5] 3. scaling keeps the existing containers", async (t) => {
     const before = watch.allContainers();
     t.match(await machines.skein(1, "scale", "web=5"), { status: 0 });
     const five = watch.allContainers();
@@ -161,7 +161,7 @@ services:
     await load.started;
     t.match(await machines.skein(3, "scale", "web=3"), { status: 0 });
     t.strictSame(watch.allContainers().toSorted(), before.toSorted(), "the newest are gone");
-    t.strictSame(failures(await load.stop()), [], "after they had answered all their requests");
+    t.strictSame(failures(await load.stop()), [], "no request failed");
   });
 
   for (const how of [["rm", "-f"], ["kill"]]) {
@@ -173,7 +173,7 @@ services:
         const startedAt = startOf().stdout;
         t.equal(machines.docker(2, ...how, victim).status, 0);
         const took = await watch.until("replaced", 15_000, () => {
-          // It is started again where it is still there.
+          // A container that still exists is restarted.
           return startOf().stdout !== startedAt && watch.allContainers().length === 3;
         });
         t.ok(took < allowedMs(5_000));
@@ -185,7 +185,7 @@ services:
     );
   }
 
-  await t.test("[A6] 5. kill -9 of a daemon: containers serve on and are adopted", async (t) => {
+  await t.test("[A6] 5. kill -9 of a daemon: its containers keep serving and are adopted", async (t) => {
     const before = watch.allContainers();
     await machines.signalDaemon(2, "SIGKILL");
     t.strictSame(failures(await machines.request(targets(numbers), 60)), []);
@@ -201,7 +201,7 @@ services:
   });
 
   await t.test(
-    "[A5] [B6] 6. power loss of a machine: routed around, replaced, exactly three after",
+    "[A5] [B6] 6. power loss of a node: traffic is rerouted and its replica is replaced exactly once",
     async (t) => {
       const victim = (await watch.leader(1)) === 3 ? 2 : 3;
       const others = numbers.filter((number) => number !== victim);
@@ -214,13 +214,13 @@ services:
         60_000,
         () => watch.allContainers(others).length === 3,
       );
-      t.ok(took < allowedMs(30_000), "elsewhere within 30 s");
+      t.ok(took < allowedMs(30_000), "rescheduled within 30 s");
       await sleep(1_000);
       const samples = await load.stop();
       const failed = failures(samples);
       t.ok(
         failed.length <= 1,
-        `only an answer that was under way is lost: ${JSON.stringify(failed)}`,
+        `at most one in-flight request fails: ${JSON.stringify(failed)}`,
       );
       const late = failed.filter(({ atMs }) => atMs > lostAtMs + 3_000);
       t.strictSame(late, [], "no traffic to it after 3 s");
@@ -232,7 +232,7 @@ services:
       await watch.until("it is back", 30_000, () => watch.seesAllReady(1));
       await watch.until("exactly three", 10_000, () => watch.allContainers().length === 3);
       await sleep(2_000);
-      t.equal(watch.allContainers().length, 3, "and it stays so");
+      t.equal(watch.allContainers().length, 3, "the count is stable");
     },
   );
 
@@ -261,12 +261,12 @@ services:
   });
 
   await t.test(
-    "[A7] 8. all daemons killed at once: everything acknowledged is there again",
+    "[A7] 8. all daemons killed at once: no acknowledged change is lost",
     async (t) => {
       const before = watch.allContainers();
       await Promise.all(numbers.map((number) => machines.signalDaemon(number, "SIGKILL")));
       for (const number of numbers) machines.startDaemon(number);
-      // A daemon is heard by the others before it answers commands.
+      // Peers see a daemon before it serves its API.
       for (const number of numbers)
         await watch.until(`all ready for m${number}`, 30_000, () => watch.seesAllReady(number));
       const services = await machines.skeinJson<ServiceView[]>(2, "ls");
@@ -297,7 +297,7 @@ services:
     });
   }
 
-  await t.test("10. wrong files are refused with their place, nothing changes", async (t) => {
+  await t.test("10. invalid files are rejected with line and column, and change nothing", async (t) => {
     const file = join(directory, "wrong.yaml");
     const before = JSON.stringify(await machines.skeinJson(1, "ls"));
     const cases: readonly [text: string, message: RegExp][] = [
@@ -322,9 +322,9 @@ services:
     t.equal(JSON.stringify(await machines.skeinJson(1, "ls")), before);
   });
 
-  await t.test("10. without a quorum a submit says so; what runs goes on", async (t) => {
+  await t.test("10. without a quorum, a change fails with that reason and tasks keep running", async (t) => {
     machines.cut(3);
-    await watch.until("m3 knows that it is alone", 15_000, async () => {
+    await watch.until("m3 has no quorum", 15_000, async () => {
       const { stdout } = await machines.skein(3, "status", "--json");
       return JSON.parse(stdout).quorum.hasQuorum === false;
     });
@@ -337,13 +337,13 @@ services:
     await watch.until("exactly three again", 30_000, () => watch.allContainers().length === 3);
   });
 
-  await t.test("SIGTERM: hands over, keeps containers, ends within 5 s", async (t) => {
+  await t.test("SIGTERM transfers leadership, keeps the containers and exits within 5 s", async (t) => {
     const before = watch.allContainers();
     const old = await watch.leader(1);
     const from = performance.now();
     const code = await machines.signalDaemon(old, "SIGTERM");
     const tookMs = performance.now() - from;
-    t.comment(`ended after ${Math.round(tookMs)} ms`);
+    t.comment(`exited after ${Math.round(tookMs)} ms`);
     t.ok(tookMs < allowedMs(5_000));
     t.equal(code, 0);
     t.strictSame(watch.allContainers().toSorted(), before.toSorted());

@@ -13,15 +13,15 @@ import { Machines, machinesUnavailable, type Sample } from "../machines.ts";
 import { allowedMs, Watch } from "../watch.ts";
 
 /**
- * Machines that come, are drained, are cut off and are walled in, while a service is used.
- * `--long` cuts one off for minutes.
+ * Nodes join and are drained, partitioned and firewalled while a service is under load. With
+ * `--long`, the partition lasts minutes.
  */
 
 const skip = machinesUnavailable() ?? false;
 const numbers = [1, 2, 3];
 const cutSeconds = isLong ? 180 : 25;
 const port = 8080;
-/** Of a service that runs on one machine only. */
+/** The port of a service that runs on only one node. */
 const portOfOne = 8081;
 const socketPath = "/var/lib/skein/data/skein.sock";
 
@@ -36,20 +36,20 @@ function summaryOf(samples: readonly Sample[]): string {
   return lines.join(", ") || "none";
 }
 
-t.test("machines come, go and are looked after", { skip, timeout: 900_000 }, async (t) => {
+t.test("node lifecycle and maintenance", { skip, timeout: 900_000 }, async (t) => {
   await using machines = await Machines.start(4);
   const watch = new Watch(t, machines, numbers, { socketPath });
   const all = new Watch(t, machines, [...numbers, 4], { socketPath });
   const skein = (from: number, ...args: readonly string[]) => watch.skein(from, ...args);
   const start = (number: number, ...args: readonly string[]) =>
     machines.startDaemon(number, "--data-dir=/var/lib/skein/data", "--runtime=docker", ...args);
-  /** Cheaper than a process each, where something is waited for. */
+  /** For polling, API clients are cheaper than CLI processes. */
   const apis = [...numbers, 4].map((number) =>
     createApiClient(socketTransport(join(machines.dataPath(number), "data/skein.sock"))),
   );
   const api = (number: number) => {
     const client = apis[number - 1];
-    if (client === undefined) throw new Error(`machine ${number}?`);
+    if (client === undefined) throw new Error(`no host ${number}`);
     return client;
   };
   const signal = AbortSignal.timeout(850_000);
@@ -93,12 +93,12 @@ services:
 
   let limitMs = 10_000;
 
-  await t.test("three of them, two services", async (t) => {
+  await t.test("three nodes run two services", async (t) => {
     start(1);
-    const bootMs = await watch.until("the first daemon answers", 60_000, async () => {
+    const bootMs = await watch.until("the first daemon responds", 60_000, async () => {
       return (await watch.nodes(1)).length === 1;
     });
-    // On a machine that is busy with other things everything takes longer, in proportion.
+    // Scale the limit with the host's load.
     limitMs = Math.max(limitMs, 3 * bootMs);
     const text = await token();
     for (const number of [2, 3]) {
@@ -111,7 +111,7 @@ services:
     t.equal(up.status, 0, up.stderr);
   });
 
-  await t.test("every pair of links is tested, from any machine", async (t) => {
+  await t.test("doctor tests every link, from any node", async (t) => {
     const { status, view } = await doctorOf(2);
     t.strictSame(problemsOf(view), []);
     t.equal(status, 0);
@@ -123,8 +123,8 @@ services:
     t.match(table.stdout, /FROM \\ TO +m1 +m2 +m3/);
   });
 
-  await t.test("what a machine has, uses and runs is known to the others", async (t) => {
-    await watch.until("m2's figures have arrived", 15_000, async () => {
+  await t.test("a node's capacity, usage and tasks are visible from other nodes", async (t) => {
+    await watch.until("m2's metrics have arrived", 15_000, async () => {
       return (await inspect(3, "m2")).cpu.usedMillis !== null;
     });
     const node = await inspect(1, "m2");
@@ -135,7 +135,7 @@ services:
     t.ok(node.taskList.some(({ name, status }) => name === "agent.m2" && status === "running"));
   });
 
-  await t.test("a label given by command steers placement and outlives a restart", async (t) => {
+  await t.test("a label set by command affects placement and survives a restart", async (t) => {
     t.equal((await skein(1, "node", "label", "m3", "disk=ssd")).status, 0);
     await machines.signalDaemon(3, "SIGTERM");
     start(3);
@@ -158,17 +158,17 @@ services:
     t.strictSame([...new Set(tasks.map(({ node }) => node))], ["m3"]);
 
     await machines.signalDaemon(3, "SIGTERM");
-    await watch.until("m3's daemon is missed", 15_000, async () =>
+    await watch.until("m3 is marked failed", 15_000, async () =>
       (await nodesOf(1)).some(({ name, status }) => name === "m3" && status === "failed"),
     );
     const samples = await machines.request([{ host: "10.98.0.1", port: portOfOne }], 5);
     const failed = samples.filter(({ status }) => status !== 200);
-    t.strictSame(failed, [], "its containers serve on, and the others pass requests to them");
+    t.strictSame(failed, [], "its containers keep serving requests from other nodes");
     start(3);
     await watch.until("m3 is back once more", 30_000, () => watch.seesAllReady(3));
 
     const stuck = await skein(1, "node", "drain", "m3");
-    t.equal(stuck.status, 3, "nobody else may run it");
+    t.equal(stuck.status, 3, "no other node is eligible");
     t.match(stuck.stderr, /runs on\. It moves.*constraint node\.labels\.disk == ssd/s);
     t.equal((await skein(1, "node", "resume", "m3")).status, 0);
     t.equal((await skein(2, "down", "-f", steered)).status, 0);
@@ -202,14 +202,14 @@ services:
       all: summaryOf(samples),
     });
     t.ok(samples.length > 50);
-    t.ok(Math.min(...counts) >= 4, `${counts}: never fewer than asked for`);
-    t.strictSame(watch.containers([2]).get(2), [], "the global one has gone too");
+    t.ok(Math.min(...counts) >= 4, `${counts}: never fewer than desired`);
+    t.strictSame(watch.containers([2]).get(2), [], "the global task is stopped too");
     t.equal(webs(await running(1)).length, 4);
     matchWhole(t, await inspect(3, "m2"), { eligibility: "drain", tasks: 0, taskList: [] });
     t.match((await skein(2, "status")).stdout, /drained: m2/);
   });
 
-  await t.test("taken back, it gets work again", async (t) => {
+  await t.test("a resumed node gets tasks again", async (t) => {
     t.equal((await skein(3, "node", "resume", "m2")).status, 0);
     await watch.until("the global task runs there again", 20_000, async () => {
       return (await running(1)).some(({ name }) => name === "agent.m2");
@@ -220,11 +220,11 @@ services:
   });
 
   const unavailable = firewallUnavailable(machines, 1) ?? false;
-  await t.test("behind walls with one open port", { skip: unavailable }, async () => {
+  await t.test("firewalls leave only the cluster port open", { skip: unavailable }, async () => {
     for (const number of [1, 2, 3, 4]) denyAllBut(machines, number, [7946]);
   });
 
-  await t.test("[A3] [D5] a fourth machine joins and gets work within 10 s", async (t) => {
+  await t.test("[A3] [D5] a fourth node joins and gets tasks within 10 s", async (t) => {
     const text = await token();
     const from = performance.now();
     start(4, "--join", "10.98.0.3:7946", "--token", text);
@@ -236,12 +236,12 @@ services:
     const agents = (await running(1)).filter(({ service }) => service === "agent");
     t.strictSame(agents.map(({ node }) => node).toSorted(), ["m1", "m2", "m3", "m4"]);
     const onFourth = agents.find(({ node }) => node === "m4")?.containerId;
-    t.ok(watch.allContainers([4]).includes(onFourth ?? ""), "by what its engine says");
+    t.ok(watch.allContainers([4]).includes(onFourth ?? ""), "its engine lists the container");
     const scaled = await skein(4, "scale", "shop/web=8");
     t.equal(scaled.status, 0, scaled.stderr);
     t.ok(webs(await running(4)).some(({ node }) => node === "m4"));
     const { status, view } = await doctorOf(4);
-    t.strictSame(problemsOf(view), [], "all reach all through the walls");
+    t.strictSame(problemsOf(view), [], "all links work through the firewalls");
     t.equal(status, 0);
     const seen = new Set<string>();
     for (let i = 0; i < 24; i += 1) {
@@ -249,15 +249,15 @@ services:
       t.equal(page.status, 0, page.stderr);
       seen.add(page.stdout);
     }
-    t.equal(seen.size, 8, "every replica, on whichever machine, answers");
+    t.equal(seen.size, 8, "every replica responds, whatever its node");
   });
 
-  await t.test(`a machine cut off for ${cutSeconds} s, and healed`, async (t) => {
+  await t.test(`a node recovers from a partition of ${cutSeconds} s`, async (t) => {
     const four = [1, 2, 3, 4];
     const wanted = (await tasksOf(1)).length;
     machines.cut(3);
     const cutAt = performance.now();
-    await all.until("m3 is given up", 60_000, async () => {
+    await all.until("m3 is marked failed", 60_000, async () => {
       return (await inspect(1, "m3")).status === "failed";
     });
     const { status, view } = await doctorOf(1);
@@ -282,41 +282,41 @@ services:
         tasks: tasks.map(({ id, node, status: state }) => [id, node, state]),
       });
     };
-    const took = await all.until("all see the same again", 60_000, async () => {
+    const took = await all.until("all nodes have the same view again", 60_000, async () => {
       const views = await Promise.all(four.map(viewOf));
       const [first = ""] = views;
       return new Set(views).size === 1 && !/failed|suspect|unknown/.test(first);
     });
     t.ok(took < allowedMs(limitMs));
-    await all.until("nothing doubled, nothing lost", 30_000, () => {
+    await all.until("no task is duplicated or lost", 30_000, () => {
       return all.allContainers().length === wanted;
     });
     const ids = all.allContainers();
     await sleep(3_000);
-    t.strictSame([...all.allContainers()].sort(), [...ids].sort(), "and it stays so");
+    t.strictSame([...all.allContainers()].sort(), [...ids].sort(), "the containers are stable");
     t.strictSame(problemsOf((await doctorOf(3)).view), []);
   });
 
-  await t.test("the tasks of a container engine that hangs start elsewhere", async (t) => {
+  await t.test("the tasks of a hung container engine are rescheduled", async (t) => {
     const replicas = webs(await tasksOf(1)).length;
     const signalEngine = (name: "STOP" | "CONT") => {
       const { status, stderr } = machines.exec(2, ["pkill", `-${name}`, "-x", "dockerd"]);
       t.equal(status, 0, stderr);
     };
     signalEngine("STOP");
-    await all.until("its replicas run on the other machines", 90_000, async () => {
+    await all.until("its replicas run on the other nodes", 90_000, async () => {
       const others = webs(await running(1)).filter(({ node }) => node !== "m2");
       return others.length === replicas;
     });
     t.match((await skein(1, "status")).stdout, /container engine of m2 does not answer/);
     signalEngine("CONT");
-    await all.until("what it still ran is gone", 60_000, async () => {
+    await all.until("its old containers are removed", 60_000, async () => {
       return all.allContainers().length === (await tasksOf(1)).length;
     });
   });
 
-  await t.test("[A4] a machine is drained and removed without a failed request", async (t) => {
-    // Clients come from outside the walls.
+  await t.test("[A4] a node is drained and removed without a failed request", async (t) => {
+    // Clients connect from outside the firewalls.
     if (unavailable === false) for (const number of numbers) denyAllBut(machines, number, [port]);
     const load = startLoad();
     await load.started;

@@ -6,13 +6,15 @@ import { shortDirectory } from "../directory.ts";
 import { Machines, machinesUnavailable } from "../machines.ts";
 import { Watch } from "../watch.ts";
 
-/** Two of three machines are lost for good; the third goes on, and nothing splits. */
+/**
+ * Two of three nodes are permanently lost. The third recovers the cluster without a split brain.
+ */
 
 const skip = machinesUnavailable() ?? false;
 const numbers = [1, 2, 3];
 const seed = "10.98.0.2:7946";
 
-t.test("a quorum lost for good", { skip, timeout: 600_000 }, async (t) => {
+t.test("permanent loss of quorum", { skip, timeout: 600_000 }, async (t) => {
   await using machines = await Machines.start(3);
   const watch = new Watch(t, machines, numbers);
   const directory = shortDirectory(t);
@@ -35,9 +37,9 @@ services:
     machines.startDaemon(number, "--join", seed, "--token", token);
   }
 
-  await t.test("three machines run a service, and a backup is taken", async (t) => {
+  await t.test("three nodes run a service, and a backup is taken", async (t) => {
     machines.startDaemon(2);
-    await watch.until("the first daemon answers", 20_000, async () => {
+    await watch.until("the first daemon responds", 20_000, async () => {
       return (await watch.nodes(2)).length === 1;
     });
     await join_(1);
@@ -51,19 +53,19 @@ services:
     t.equal(backup.status, 0, backup.stderr);
     t.match(backup.stdout, /1 services? as of entry \d+/);
     const refused = await machines.skein(2, "recover", "--yes");
-    t.equal(refused.status, 7, "not while the cluster works");
+    t.equal(refused.status, 7, "recovery is refused while there is a leader");
     t.match(refused.stderr, /nothing to recover/);
   });
 
   const own = watch.containers([2]).get(2) ?? [];
-  await t.test("[D2] without a quorum the survivor's go on, the others' are Unknown", async (t) => {
+  await t.test("[D2] without a quorum, the survivor's tasks keep running and the others are Unknown", async (t) => {
     await Promise.all([machines.kill(1), machines.kill(3)]);
-    await watch.until("m2 says so", 30_000, async () => {
+    await watch.until("m2 reports the lost quorum", 30_000, async () => {
       const { stderr } = await machines.skein(2, "ls");
       return stderr.includes("degraded: 1 of 3 voters");
     });
     t.strictSame(watch.containers([2]).get(2), own);
-    await watch.until("what ran on the others is Unknown", 20_000, async () => {
+    await watch.until("the other nodes' tasks are Unknown", 20_000, async () => {
       const phases = (await watch.tasks(2)).map(({ node, phase }) => `${node} ${phase}`);
       return phases.toSorted().join() === "m1 Unknown,m2 Running,m3 Unknown";
     });
@@ -73,9 +75,9 @@ services:
     t.strictSame([...new Set(answers.map(({ status }) => status))], [200]);
   });
 
-  await t.test("recover shows what may be lost, and goes on", async (t) => {
+  await t.test("recover previews the possible loss, then restores the quorum", async (t) => {
     const unconfirmed = await machines.skein(2, "recover");
-    t.equal(unconfirmed.status, 2, "nobody is there to be asked");
+    t.equal(unconfirmed.status, 2, "it cannot confirm without a terminal");
     t.match(unconfirmed.stdout, /goes +m1, m3/);
     t.match(unconfirmed.stdout, /May be lost: .* after entry \d+/);
     const recovered = await machines.skein(2, "recover", "--yes");
@@ -87,25 +89,25 @@ services:
     t.equal(now.length, 4);
     t.ok(
       own.every((id) => now.includes(id)),
-      "what ran was left alone",
+      "the running containers were kept",
     );
   });
 
-  await t.test("the lost ones, started again, do not split the cluster", async (t) => {
+  await t.test("restarted lost nodes cause no split brain", async (t) => {
     await Promise.all([machines.start(1), machines.start(3)]);
     const ended = [1, 3].map((number) => {
       const daemon = machines.startDaemon(number);
       return new Promise((resolve) => daemon.once("exit", resolve));
     });
-    t.strictSame(await Promise.all(ended), [8, 8], "both end: not allowed");
+    t.strictSame(await Promise.all(ended), [8, 8], "both exit as not admitted");
     for (const number of [1, 3]) {
       t.match(machines.daemonLog(number), /removed from its cluster, says m2.*--join/);
-      t.strictSame(watch.containers([number]).get(number), [], "what it ran runs elsewhere");
+      t.strictSame(watch.containers([number]).get(number), [], "its containers are removed");
     }
     t.equal((await watch.nodes(2)).length, 1);
     const again = machines.startDaemon(1);
     const status = await new Promise((resolve) => again.once("exit", resolve));
-    t.equal(status, 8, "and again, before it does anything");
+    t.equal(status, 8, "a second start is refused immediately");
   });
 
   await t.test("they rejoin as new members", async (t) => {
@@ -119,7 +121,7 @@ services:
     t.ok(existsSync(backupFile));
   });
 
-  await t.test("a backup brings back what ran", async (t) => {
+  await t.test("restore redeploys the services of a backup", async (t) => {
     t.equal((await machines.skein(1, "down", "-f", composeFile)).status, 0);
     const damaged = join(directory, "damaged.json");
     writeFileSync(damaged, readFileSync(backupFile, "utf8").replace("red", "rot"));

@@ -10,7 +10,7 @@ import { docker, testImage } from "../../agent/runtime/docker-fixture.ts";
 import { shortDirectory } from "../directory.ts";
 import { OneNode, shell, whyNoNode } from "../one-node.ts";
 
-/** Commands in containers as a person runs them, on the real engine and over two daemons. */
+/** `skein exec` through the CLI, with a real engine and two daemons. */
 
 const skip = await whyNoNode();
 const python = "/usr/bin/python3";
@@ -37,13 +37,13 @@ t.test("exec on the real engine", { skip, timeout: 240_000 }, async (t) => {
   t.equal(up.status, 0, up.stderr);
   const tasks = await node.json<TaskView[]>("ps", "far");
 
-  /** Runs the command line with something on its stdin. */
+  /** Runs `skein exec` with the given stdin. */
   async function execWith(input: string | Buffer, ...args: readonly string[]) {
     const child = spawn(skein, ["exec", ...args], {
       stdio: ["pipe", "pipe", "pipe"],
       env: { ...process.env, SKEIN_HOST: node.socketPath },
     });
-    child.stdin.on("error", () => undefined); // It need not read all of it.
+    child.stdin.on("error", () => undefined); // The command may exit without reading it all.
     child.stdin.end(input);
     const [stdout, stderr] = await Promise.all([
       child.stdout.toArray().then((parts: Buffer[]) => Buffer.concat(parts)),
@@ -53,7 +53,7 @@ t.test("exec on the real engine", { skip, timeout: 240_000 }, async (t) => {
     return { status: child.exitCode, stdout, stderr };
   }
 
-  await t.test("[D8] a command runs on either node and passes its exit code on", async (t) => {
+  await t.test("[D8] runs a command on either node and returns its exit code", async (t) => {
     for (const name of ["near", "far"]) {
       const ran = await node.skein("exec", name, "sh", "-c", "echo out; echo err >&2; exit 42");
       t.same(ran, { status: 42, stdout: "out\n", stderr: "err\n" }, name);
@@ -65,7 +65,7 @@ t.test("exec on the real engine", { skip, timeout: 240_000 }, async (t) => {
     t.equal(env.stdout, "the image 1 /bin 1000\n");
   });
 
-  await t.test("a task is named by its replica or its id", async (t) => {
+  await t.test("selects a task by slot or by id", async (t) => {
     const host = async (name: string) => (await node.skein("exec", name, "hostname")).stdout.trim();
     const second = tasks.find(({ slot }) => slot === 2);
     const expected = second?.containerId?.slice(0, 12);
@@ -75,7 +75,7 @@ t.test("exec on the real engine", { skip, timeout: 240_000 }, async (t) => {
     t.not(await host("far"), expected);
   });
 
-  await t.test("what is piped in arrives whole, and what comes back too", async (t) => {
+  await t.test("transfers large stdin and stdout intact", async (t) => {
     const sent = Buffer.alloc(20_000_000, "0123456789abcdef\n");
     const { status, stdout, stderr } = await execWith(sent, "-i", "far", "cat");
     t.equal(status, 0, stderr);
@@ -84,7 +84,7 @@ t.test("exec on the real engine", { skip, timeout: 240_000 }, async (t) => {
   });
 
   await t.test(
-    "failures of Skein's own are 125 in a sentence, the command's are its own",
+    "exits 125 with a message for Skein's errors, and otherwise with the command's code",
     async (t) => {
       t.match(await node.skein("exec", "nobody", "true"), {
         status: 125,
@@ -105,7 +105,7 @@ t.test("exec on the real engine", { skip, timeout: 240_000 }, async (t) => {
 
   const noPython = existsSync(python) ? false : `${python} is not installed`;
   await t.test(
-    "[D8] [M3] a shell in a terminal: its size, Ctrl-C, exit code",
+    "[D8] [M3] an interactive shell handles resizing, Ctrl-C and its exit code",
     { skip: noPython },
     async (t) => {
       const steps = [
@@ -115,7 +115,8 @@ t.test("exec on the real engine", { skip, timeout: 240_000 }, async (t) => {
           resize: [132, 50],
           keys: "sleep 1; stty size\n",
         },
-        // Not at the echo of the keys: the shell takes Ctrl-C itself until its command runs.
+        // Wait for output rather than the echo: the shell handles Ctrl-C itself until its command
+        // runs.
         { after: "50 132\r\n", keys: "sh -c 'echo up; exec sleep 1000'\n" },
         { after: "up\r\n", keys: "\u0003" },
         { after: "\\^C(?:.|\n)*# $", keys: "exit 9\n" },
@@ -148,7 +149,7 @@ t.test("exec on the real engine", { skip, timeout: 240_000 }, async (t) => {
     return lists.some((list) => list.includes(mark));
   };
 
-  await t.test("a client that is killed takes its command with it", async (t) => {
+  await t.test("killing the client kills its command", async (t) => {
     for (const how of ["SIGKILL", "SIGINT"] as const) {
       const child = spawn(skein, ["exec", "far", "sh", "-c", "echo up; sleep 54321"], {
         stdio: ["ignore", "pipe", "ignore"],
@@ -163,7 +164,7 @@ t.test("exec on the real engine", { skip, timeout: 240_000 }, async (t) => {
     }
   });
 
-  await t.test("a node that dies during a command ends the client, which says so", async (t) => {
+  await t.test("the client exits with an error if the node dies during a command", async (t) => {
     const child = spawn(skein, ["exec", "far", "sh", "-c", "echo up; sleep 1000"], {
       stdio: ["ignore", "pipe", "pipe"],
       env: { ...process.env, SKEIN_HOST: node.socketPath },
@@ -179,7 +180,7 @@ t.test("exec on the real engine", { skip, timeout: 240_000 }, async (t) => {
       stderr: /node n2|No task of far runs/,
     });
     await other.start(undefined);
-    await one.until("it can be asked again", 30_000, async () => {
+    await one.until("exec works again", 30_000, async () => {
       return (await node.skein("exec", "far", "true")).status === 0;
     });
   });

@@ -11,13 +11,13 @@ import { shortDirectory } from "../directory.ts";
 import { Machines, machinesUnavailable } from "../machines.ts";
 import { brief, OneNode, shell, whyNoNode } from "../one-node.ts";
 
-/** Compose's `run`, and the names of companions, on the real engine. */
+/** `skein once`, `compose run` and addressing sidecars by name, on a real engine. */
 
 const skip = await whyNoNode();
 const timeout = 300_000;
 t.setTimeout(timeout);
 
-t.test("a service of the file is run once", { skip, timeout }, async (t) => {
+t.test("one-off runs of a Compose service", { skip, timeout }, async (t) => {
   const directory = shortDirectory(t);
   await using one = await OneNode.start(directory, "127.0.242.1");
   const folder = join(directory, "project");
@@ -60,7 +60,7 @@ t.test("a service of the file is run once", { skip, timeout }, async (t) => {
   };
 
   await t.test(
-    "one of a profile, with nothing deployed, leaves nothing behind",
+    "a profile service runs without a deployment and leaves nothing behind",
     { timeout },
     async (t) => {
       t.equal(await printed("skein compose run tool"), "of tool\n");
@@ -69,7 +69,7 @@ t.test("a service of the file is run once", { skip, timeout }, async (t) => {
   );
 
   await t.test(
-    "what it depends on is started, and the service itself is not",
+    "a run starts the service's dependencies, but not the service",
     { timeout },
     async (t) => {
       const script = 'cat /run/secrets/pin; echo " $A $B"; cat; exit 42';
@@ -80,7 +80,7 @@ t.test("a service of the file is run once", { skip, timeout }, async (t) => {
   );
 
   await t.test(
-    "beside the service it has that one's volume, and changes nothing",
+    "a run uses the deployed service's volume and does not change the service",
     { timeout },
     async (t) => {
       await printed("skein up && echo 5678 > pin");
@@ -93,7 +93,7 @@ t.test("a service of the file is run once", { skip, timeout }, async (t) => {
     },
   );
 
-  await t.test("a companion goes by its own name", { timeout }, async (t) => {
+  await t.test("a sidecar can be addressed by its own name", { timeout }, async (t) => {
     t.equal(await printed("skein compose exec side sh -c 'echo $A'"), "side\n");
     t.equal(await printed("skein logs side"), "web.1/side (n1) | of side\n");
     t.match(await printed("skein compose logs"), /web.1 \(n1\) \| of web\n.*\/side .* of side\n/s);
@@ -102,7 +102,7 @@ t.test("a service of the file is run once", { skip, timeout }, async (t) => {
   });
 
   await t.test(
-    "one in the background keeps its output, and goes with the project",
+    "a detached run keeps its logs, and is removed with the project",
     { timeout },
     async (t) => {
       const name = (await printed("skein compose run -d -v ./pin:/more:ro tool cat /more")).trim();
@@ -115,12 +115,12 @@ t.test("a service of the file is run once", { skip, timeout }, async (t) => {
   );
 
   await t.test(
-    "a test waits for a long migration and for an update, and is told of a service that is not the file's",
+    "a run waits for a long migration and a rollout, and warns if a dependency differs from the file",
     { timeout },
     async (t) => {
       const migrated = { migrate: { condition: "service_completed_successfully" } };
       const chain = {
-        // Longer than anything is waited for that has no place.
+        // Longer than the timeout for an unschedulable task.
         migrate: {
           ...service,
           ...shell('echo migrating; sleep 13; test -z "$BAD"'),
@@ -132,7 +132,7 @@ t.test("a service of the file is run once", { skip, timeout }, async (t) => {
           ...shell("sleep 999"),
           environment: ["V"],
           depends_on: migrated,
-          // Its update is still under way when the next command has started.
+          // Keeps its rollout in progress until the next command has started.
           post_start: [{ command: ["/bin/sh", "-c", "sleep 5"] }],
         },
         check: { ...service, ...shell("echo checked"), depends_on: ["api"] },
@@ -158,7 +158,7 @@ t.test("a service of the file is run once", { skip, timeout }, async (t) => {
     },
   );
 
-  await t.test("a test does not pass on what a failed update has left", { timeout }, async (t) => {
+  await t.test("a run is refused after a dependency's rollout has failed", { timeout }, async (t) => {
     const update_config = { monitor: "2s", failure_action: "${ACTION:-rollback}" };
     const api = { ...service, ...shell('test -z "$BAD" && sleep 999'), environment: ["BAD"] };
     const check = { ...service, ...shell("echo checked"), depends_on: ["api"] };
@@ -173,13 +173,13 @@ t.test("a service of the file is run once", { skip, timeout }, async (t) => {
       stderr: /back\/api has failed, and was rolled back/,
     });
     t.equal(await printed("BAD=1 skein once --no-deps -f ci.yaml check"), "checked\n");
-    t.match(await run(""), { status: 0, stdout: "checked\n" }, "the folder has what runs");
+    t.match(await run(""), { status: 0, stdout: "checked\n" }, "the file matches the running revision");
     await typed("BAD=1 ACTION=pause skein up -f ci.yaml api");
     t.match(await run("BAD=1 ACTION=pause"), { ...refused, stderr: /has failed, and is paused/ });
     await printed("skein down -f ci.yaml");
   });
 
-  await t.test("one that fails names what it needs and is not well", { timeout }, async (t) => {
+  await t.test("a failed run names its failing dependency", { timeout }, async (t) => {
     const both = {
       api: { ...service, ...shell("sleep 2; echo boom; exit 3") },
       check: { ...service, ...shell("sleep 6; exit 9"), depends_on: ["api"] },
@@ -192,7 +192,7 @@ t.test("a service of the file is run once", { skip, timeout }, async (t) => {
 });
 
 t.test(
-  "on several machines it has the built image, the data and the names of its service",
+  "in a multi-node cluster, a run gets its service's built image, data and network access",
   { skip: notLong ?? machinesUnavailable() ?? longPackagesMissing() ?? false, timeout },
   async (t) => {
     await using machines = await Machines.start(3);

@@ -12,7 +12,7 @@ import { buildBareImage } from "../../agent/runtime/docker-fixture.ts";
 import { shortDirectory } from "../directory.ts";
 import { brief, OneNode, shell, whyNoNode } from "../one-node.ts";
 
-/** `cp` and `port-forward`, asked of one daemon, for containers of another on the real engine. */
+/** `cp` and `port-forward` through one daemon, for containers of another, on a real engine. */
 
 const skip = await whyNoNode();
 const on = (node: string) => ({
@@ -20,14 +20,14 @@ const on = (node: string) => ({
   placement: { constraints: [`node.hostname == ${node}`] },
 });
 
-/** Says all that it has to say first, and then tells the next caller how much it was sent. */
-const speaksFirst = `let heard = 0;
+/** A server that half-closes first, and sends each client the number of bytes received so far. */
+const speaksFirst = `let received = 0;
 require("node:net").createServer({ allowHalfOpen: true }, (socket) => {
-  socket.end(String(heard));
-  socket.on("error", () => {}).on("data", (bytes) => { heard += bytes.length; });
+  socket.end(String(received));
+  socket.on("error", () => {}).on("data", (bytes) => { received += bytes.length; });
 }).listen(process.env.PORT, "127.0.0.1");`;
 
-t.test("files and ports of containers", { skip, timeout: 400_000 }, async (t) => {
+t.test("cp and port-forward", { skip, timeout: 400_000 }, async (t) => {
   const directory = shortDirectory(t);
   const asked = new DemoNode({ name: "n2", address: "127.0.235.2", directory, runtime: "process" });
   await using ending = new AsyncDisposableStack();
@@ -64,7 +64,7 @@ t.test("files and ports of containers", { skip, timeout: 400_000 }, async (t) =>
   };
 
   await t.test(
-    "a folder goes into an image without a shell, and comes back as it was",
+    "a directory survives a round trip through an image without a shell",
     async (t) => {
       await printed("cd site; echo 1 >run; chmod 750 run; ln -s deep/large link; ln run same");
       t.equal(await printed("skein cp ./site bare:/srv"), "copied ./site to bare.1:/srv\n");
@@ -81,21 +81,21 @@ t.test("files and ports of containers", { skip, timeout: 400_000 }, async (t) =>
     },
   );
 
-  await t.test("a replica, all of them, a companion, and a container that has ended", async (t) => {
+  await t.test("cp can target one replica, all replicas, a sidecar or an exited container", async (t) => {
     await printed("echo '{name: kinds, services: {web: {image: web}}}' >compose.yaml");
     await printed("skein cp --here --all site/. web:/www");
     const hosts = await printed("skein cp web.2:/www - | tar xO www/run www/index.html");
     const tasks = await asked.json<TaskView[]>("ps", "web");
     t.equal(hosts, `${tasks.find(({ slot }) => slot === 2)?.containerId?.slice(0, 12)}\n1\n`);
     t.equal(await printed("skein cp -c side pod:/mark - | tar xO"), "side\n");
-    await one.until("once has ended", 60_000, async () =>
+    await one.until("once has completed", 60_000, async () =>
       (await asked.json<TaskView[]>("ps", "once")).some(({ status }) => status === "completed"),
     );
     t.equal(await printed("skein cp -q once:/report report; cat report"), "result\n");
   });
 
   await t.test(
-    "owners are kept only where that is asked for",
+    "cp preserves owners only with -a",
     { skip: process.getuid?.() !== 0 && "needs root" },
     async (t) => {
       await printed("touch own; chown 1234567:7 own; skein cp own web:/a; skein cp -a own web:/b");
@@ -107,7 +107,7 @@ t.test("files and ports of containers", { skip, timeout: 400_000 }, async (t) =>
     },
   );
 
-  await t.test("what cannot be copied is refused with why", async (t) => {
+  await t.test("an impossible copy fails with its reason", async (t) => {
     const refusals = {
       "web:/nothing .": [6, /nothing at web\.1:\/nothing/],
       "site web:/no/folder": [6, /no folder web\.1:\/no\n/],
@@ -124,7 +124,7 @@ t.test("files and ports of containers", { skip, timeout: 400_000 }, async (t) =>
     }
   });
 
-  /** Forwards until the test ends; resolves with the ports that were chosen. */
+  /** Forwards until the test ends, and returns the chosen local ports. */
   async function forward(t: Test, line: string) {
     const child = spawn(skein, [...line.split(" ").slice(1)], { env: { ...process.env, ...env } });
     const ended = once(child, "close");
@@ -147,25 +147,25 @@ t.test("files and ports of containers", { skip, timeout: 400_000 }, async (t) =>
   const page = (port = 0) => request({ host: "127.0.0.1", port });
 
   await t.test(
-    "any port is reached, by many at once, also after the task is replaced",
+    "port-forward reaches any port with concurrent clients, and follows a replaced task",
     async (t) => {
       const { ports, stop } = await forward(t, "skein port-forward web :80 :81 :7 :9");
       const [open, inner, counting, closed] = ports;
       const pages = await Promise.all(Array.from({ length: 20 }, () => page(open)));
       const first = pages[0];
       t.match([...new Set(pages)].join(), /^[0-9a-f]{12}$/);
-      if (process.getuid?.() === 0) t.equal(await page(inner), first, "on its own loopback");
+      if (process.getuid?.() === 0) t.equal(await page(inner), first, "a port on the container's loopback");
       const socket = connect({ port: counting ?? 0, host: "127.0.0.1", allowHalfOpen: true });
       t.equal(
         await text(socket.end(Buffer.alloc(5_000_000))),
         "5000000\n",
-        "after the client's end",
+        "the response follows the client's half-close",
       );
       await t.rejects(page(closed), { code: "ECONNRESET" });
 
       await printed("skein restart web");
       await one.until(
-        "another task answers",
+        "another task responds",
         60_000,
         async () => (await page(open).catch(() => first)) !== first,
       );
@@ -177,7 +177,7 @@ t.test("files and ports of containers", { skip, timeout: 400_000 }, async (t) =>
   );
 
   await t.test(
-    "of a plain process its own ports, and a server may end its half first",
+    "port-forward reaches only a process's own ports, and supports a server's half-close",
     async (t) => {
       const { ports } = await forward(
         t,
@@ -188,8 +188,8 @@ t.test("files and ports of containers", { skip, timeout: 400_000 }, async (t) =>
       const socket = call();
       t.equal((await Array.fromAsync(socket.iterator({ destroyOnReturn: false }))).join(""), "0");
       await once(socket.end("late"), "close");
-      await one.until("it has heard that", 30_000, async () => (await text(call())) === "4");
-      await t.rejects(page(daemons), { code: "ECONNRESET" }, "not those of its machine");
+      await one.until("the server has received the data", 30_000, async () => (await text(call())) === "4");
+      await t.rejects(page(daemons), { code: "ECONNRESET" }, "other ports of its host are refused");
       t.match(await typed(`skein port-forward plain ${own}:80`), { status: 7, stderr: /is taken/ });
     },
   );

@@ -11,7 +11,7 @@ import { testImage } from "../../agent/runtime/docker-fixture.ts";
 import { whyNoNode } from "../one-node.ts";
 import { useSharedNode } from "../shared-node.ts";
 
-/** One-off containers as a person runs them, on the real engine. */
+/** `skein run` through the CLI, on a real engine. */
 
 const skip = await whyNoNode();
 const python = "/usr/bin/python3";
@@ -31,7 +31,7 @@ t.test("run on the real engine", { skip, timeout: 240_000 }, async (t) => {
   }
 
   await t.test(
-    "[D8] in the background: a service that runs, has its name, and is reached",
+    "[D8] -d creates a named, running service that accepts exec",
     async (t) => {
       const started = await run("-d", "--name", "redis-dashboard", testImage, "sleep", "1000");
       t.same(started, { status: 0, stdout: "redis-dashboard\n", stderr: "" });
@@ -54,7 +54,7 @@ t.test("run on the real engine", { skip, timeout: 240_000 }, async (t) => {
     t.equal((await node.skein("rm", "waiting")).status, 0);
   });
 
-  await t.test("[D8] in the foreground: all that it prints, and its exit code", async (t) => {
+  await t.test("[D8] a foreground run returns all output and the exit code", async (t) => {
     const script = "echo $A; printf err >&2; printf 'no end'; exit 42";
     const ran = await run("--name", "once", "-e", "A=$B", testImage, "sh", "-c", script);
     t.same(ran, { status: 42, stdout: "$B\nno end", stderr: "err" });
@@ -69,7 +69,7 @@ t.test("run on the real engine", { skip, timeout: 240_000 }, async (t) => {
   });
 
   await t.test(
-    "what cannot be started leaves nothing, and says why in its exit code",
+    "a failed start leaves no service, and its exit code gives the cause",
     async (t) => {
       const cases = [
         { args: [testImage, "no-such-command"], status: 127, stderr: /no-such-command/ },
@@ -90,7 +90,7 @@ t.test("run on the real engine", { skip, timeout: 240_000 }, async (t) => {
     },
   );
 
-  await t.test("Ctrl-C goes to the process, which decides", async (t) => {
+  await t.test("Ctrl-C is forwarded to the process", async (t) => {
     const script = "trap 'echo asked; exit 5' INT; echo up; while :; do sleep 0.1; done";
     const child = client("--rm", testImage, "sh", "-c", script);
     await once(child.stdout, "readable");
@@ -98,7 +98,7 @@ t.test("run on the real engine", { skip, timeout: 240_000 }, async (t) => {
     t.match(await ended(child), { status: 5, stdout: /asked/ });
   });
 
-  await t.test("with the third Ctrl-C the client goes, and leaves it running", async (t) => {
+  await t.test("the third Ctrl-C exits the client and leaves the container running", async (t) => {
     const script = "trap 'echo no' INT; echo up; while :; do sleep 0.1; done";
     const child = client("--name", "kept", testImage, "sh", "-c", script);
     const lines = createInterface({ input: child.stdout })[Symbol.asyncIterator]();
@@ -114,7 +114,7 @@ t.test("run on the real engine", { skip, timeout: 240_000 }, async (t) => {
     t.equal((await node.skein("rm", "kept")).status, 0);
   });
 
-  await t.test("[D8] --rm removes it though the client was killed", async (t) => {
+  await t.test("[D8] --rm removes the service even if the client was killed", async (t) => {
     const child = client("--rm", "--name", "left", testImage, "sh", "-c", "echo up; sleep 2");
     await once(child.stdout, "readable");
     child.kill("SIGKILL");
@@ -123,7 +123,7 @@ t.test("run on the real engine", { skip, timeout: 240_000 }, async (t) => {
   });
 
   const noPython = existsSync(python) ? false : `${python} is not installed`;
-  await t.test("[D8] -it is a shell in a new container", { skip: noPython }, async (t) => {
+  await t.test("[D8] -it opens a shell in a new container", { skip: noPython }, async (t) => {
     const steps = [
       { after: "# $", keys: "stty size\n" },
       { after: "24 80\r\n(?:.|\n)*# $", keys: "exit 6\n" },
