@@ -3,26 +3,26 @@ import { taskId } from "../lib/index.ts";
 import type { Call } from "./discovery/index.ts";
 
 /**
- * What two proxies say on the connection that their calls share. Each call is a stream, numbered
- * upwards by the side that has dialled.
+ * Frame types of the mesh protocol, which multiplexes service connections between two proxies. Each
+ * service connection is a stream, and the dialling side assigns increasing stream ids.
  *
- * A frame: kind (1), length of the payload (3), stream (4), payload. Numbers are big-endian.
+ * Frame layout, big-endian: kind (1 byte), payload length (3), stream id (4), payload.
  */
 export const frameKinds = {
-  /** The `Call`, as JSON. One of the next three answers it. */
+  /** Carries the `ServiceConnection` as JSON. The peer replies with one of the next three kinds. */
   open: 1,
   opened: 2,
   refused: 3,
   absent: 4,
-  /** Octets of a connection, or one datagram. */
+  /** Carries TCP bytes or one datagram. */
   data: 5,
-  /** How much more may be sent (4): see `call-window.ts`. */
+  /** Grants flow control credit (4 bytes). See `flow-control.ts`. */
   credit: 6,
-  /** No data follow in this direction. */
+  /** Half-closes the stream: the sender has no more data. */
   end: 7,
-  /** The stream is over in both. */
+  /** Aborts the stream in both directions. */
   reset: 8,
-  /** Of stream 0. */
+  /** Pings and pongs use stream 0. */
   ping: 9,
   pong: 10,
 } as const;
@@ -31,7 +31,7 @@ export type FrameKind = (typeof frameKinds)[keyof typeof frameKinds];
 export type Frame = {
   readonly kind: FrameKind;
   readonly stream: number;
-  /** Lent: who keeps it has to copy it. */
+  /** Borrowed from the read buffer. Copy it to retain it. */
   readonly payload: Uint8Array;
 };
 
@@ -46,21 +46,21 @@ export function writeFrame(to: Uint8Array, at: number, { kind, stream, payload }
   to.set(payload, at + headerBytes);
 }
 
-/** Cuts what arrives into frames. It keeps no octet of what it is given. */
+/** Splits a byte stream into mesh frames, without retaining the input buffers. */
 export class FrameReader {
   readonly #onFrame: (frame: Frame) => boolean;
   readonly #header = new Uint8Array(headerBytes);
-  /** Octets of the present frame that have arrived. */
+  /** Bytes of the current frame received so far. */
   #seen = 0;
-  /** Where a payload that comes in pieces is put together. */
+  /** Reassembles a payload that spans several chunks. */
   #room = new Uint8Array();
 
-  /** `onFrame` says whether the frame was in order. */
+  /** `onFrame` returns whether the frame was valid. */
   constructor(onFrame: (frame: Frame) => boolean) {
     this.#onFrame = onFrame;
   }
 
-  /** False at the first frame that is not in order; nothing may be read after that. */
+  /** Returns false at the first invalid frame. The reader must not be used after that. */
   read(chunk: Uint8Array): boolean {
     const header = this.#header;
     for (let at = 0; at < chunk.length; ) {
@@ -92,7 +92,10 @@ export class FrameReader {
   }
 }
 
-/** Short chunks come as the same views again and again, most with one frame; and a new view is dear. */
+/**
+ * Caches payload views, which are expensive to create. Short reads reuse the same chunk views, and
+ * most contain exactly one frame.
+ */
 const payloadViews = new WeakMap<Uint8Array, Uint8Array>();
 const shortChunkBytes = 2_048;
 

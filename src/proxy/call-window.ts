@@ -1,24 +1,24 @@
 /**
- * Flow control of one direction of a stream. The sender may send a frame while it has any credit
- * left, so it never has to cut what it has read. The receiver gives credit back for what its
- * program has taken: it holds a window and one frame at the most.
+ * Credit-based flow control for one direction of a mesh stream. The sender may send a whole frame
+ * while it has any credit, so it never splits a read. The receiver returns credit as the
+ * application consumes data, and buffers at most one window plus one frame.
  */
 
 export const firstWindowBytes = 131_072;
 export const windowMaxBytes = 4 * 1_048_576;
 /**
- * A window grows when its half arrives within this time. So it stays below what the line carries in
- * four times as long, and that is how long other calls may have to wait behind it.
+ * A window grows if half of it arrives within this time. It therefore stays below what the link
+ * carries in four such intervals, which bounds head-of-line blocking for other streams.
  */
 const briskMs = 50;
-/** About what it takes to keep a frame, however little is in it. */
+/** Approximate memory overhead of a buffered frame. */
 const frameOverheadBytes = 256;
 
 export function costOf(payloadBytes: number): number {
   return payloadBytes + frameOverheadBytes;
 }
 
-/** What the windows of many streams may still grow by, together. */
+/** Remaining growth allowance, shared by the windows of many streams. */
 export type WindowBudget = { spareBytes: number };
 
 export class ReceiveWindow {
@@ -31,7 +31,7 @@ export class ReceiveWindow {
     this.#budget = budget;
   }
 
-  /** False when the sender had no credit for the frame. */
+  /** Charges a frame to the window. Returns false if the sender had no credit for it. */
   receive(payloadBytes: number): boolean {
     if (this.#used >= this.#size) return false;
     this.#used += costOf(payloadBytes);
@@ -42,7 +42,7 @@ export class ReceiveWindow {
     return this.#used * 2 >= this.#size;
   }
 
-  /** All that was received has been taken. Returns the credit for the sender. */
+  /** Returns the credit to send once all received data has been consumed. */
   grant(nowMs: number): number {
     const isBrisk = nowMs - this.#grantedAtMs < briskMs;
     const room = Math.min(this.#size, windowMaxBytes - this.#size, this.#budget.spareBytes);

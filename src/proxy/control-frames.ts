@@ -3,17 +3,19 @@ import { z } from "zod";
 import { encodeFrame, type FrameFormat, FrameReader } from "../lib/frames.ts";
 import type { ControlAnswer, ControlRequest } from "./control-protocol.ts";
 
-/** Each frame is a msgpack map. A request has an id, which its response repeats. */
+/**
+ * Framing of the control socket: length-prefixed msgpack maps. A response echoes the request id.
+ */
 const format: FrameFormat = {
   lengthBytes: 4,
   limit: {
-    // A route table of some 100,000 endpoints.
+    // Fits a route table of about 100,000 endpoints.
     maxBytes: 32 * 2 ** 20,
-    error: (length) => new Error(`A control frame of ${length} bytes.`),
+    error: (length) => new Error(`A control frame of ${length} bytes exceeds the size limit.`),
   },
 };
 
-/** The envelope of both directions; the body is checked by its own schema. */
+/** The envelope of requests and responses. The body is validated separately. */
 export const controlFrameSchema = z.object({ id: z.number().int(), body: z.unknown() });
 
 const packr = new Packr({ useRecords: false });
@@ -25,11 +27,11 @@ export function encodeControlFrame(frame: {
   return encodeFrame(format, packr.pack(frame));
 }
 
-/** Cuts a byte stream into control frames. Throws when what arrives is none. */
+/** Splits a byte stream into control frames. Throws on malformed input. */
 export class ControlFrameReader {
   readonly #reader = new FrameReader(format);
 
-  /** The frames that `chunk` completes. */
+  /** Returns the frames that `chunk` completes. */
   push(chunk: Buffer): readonly z.infer<typeof controlFrameSchema>[] {
     return this.#reader
       .push(chunk)

@@ -7,12 +7,17 @@ import { namesStatusSchema, nameTableSchema, nameWays, refusalsSchema } from "./
 import type { RouteTable } from "./route-table.ts";
 import { servingKeysSchema } from "./serving-keys.ts";
 
-/** What a daemon and its proxy process say to each other over the control socket. */
+/**
+ * Messages between a daemon and its proxy process on the control socket. The two may be of
+ * different releases, so keys and literals must not change.
+ */
 
-/** Counts up when a change makes old and new unable to talk; the daemon then replaces the proxy. */
+/** Incremented on an incompatible change. The daemon replaces a proxy with another version. */
 export const controlProtocolVersion = 1;
 
-/** Counts up with each release that changes what a proxy does: one that runs outlives an upgrade. */
+/**
+ * Incremented by each release that changes proxy behaviour, since a proxy can outlive an upgrade.
+ */
 export const proxyRevision = 5;
 
 export const proxyWorkersMax = 16;
@@ -29,23 +34,26 @@ const service = text.transform((key) => {
 
 const configurationSchema = z.object({
   nodeId: node,
-  /** Every listener binds here, */
+  /** The address that all listeners bind. */
   listenAddress: text,
-  /** or at every address that the machine has. */
+  /** Binds all addresses of the host instead of `listenAddress`. */
   isEverywhere: z.boolean().optional(),
-  /** The one port for peers and remote clients. */
+  /** The cluster port, for peers and remote clients. */
   edgePort: port,
   /** Serves the host routes. */
   httpPort: port,
-  /** The same over TLS, while there are any. */
+  /** Serves the host routes over TLS. Bound only while there are any. */
   httpsPort: port.optional(),
-  /** Where nobody has asked for that port: the file that says that it is left to another program. */
+  /**
+   * Marker file that records that the HTTPS port was ceded to another program. Set only if the port
+   * was not configured explicitly.
+   */
   httpsLeftPath: text.optional(),
-  /** Addresses and networks of proxies that are believed about their clients, */
+  /** Addresses and networks of proxies that are trusted to report client addresses. */
   trustedProxies: z.array(text).optional(),
-  /** and the ports at which they speak the PROXY protocol. */
+  /** Ports on which trusted proxies send a PROXY protocol header. */
   proxyProtocolPorts: z.array(port).optional(),
-  /** Absent: one. On demand the others start when the first is busy. */
+  /** Defaults to one thread. With `isOnDemand`, the others start once the first is busy. */
   workers: z
     .object({ count: z.number().int().min(2).max(proxyWorkersMax), isOnDemand: z.boolean() })
     .optional(),
@@ -55,19 +63,24 @@ const configurationSchema = z.object({
   libp2p: z.object({ host: text, port }),
   /** The unix socket on which the daemon serves the API to remote clients. */
   apiSocketPath: text,
-  /** The same for connections that begin with a PROXY header; absent: the daemon reads none. */
+  /**
+   * The API socket for connections with a PROXY header. Absent if the daemon does not support it.
+   */
   clientsSocketPath: text.optional(),
-  /** The unix socket on which the daemon carries connections to nodes that cannot be dialled. */
+  /** The unix socket on which the daemon relays connections to nodes that cannot be dialled. */
   detourSocketPath: text.optional(),
-  /** How long a machine that requests wait for may be without a sign of life. */
+  /** Liveness timeout for a node that has requests waiting on it. */
   machinePatienceMs: z.number().positive().optional(),
-  /** The best way to names that may be tried, and the file that keeps the resolver's address. */
+  /**
+   * Service discovery settings. `way` is the most capable backend to try, and `seatPath` is the
+   * file that stores the resolver address.
+   */
   names: z
     .object({ way: z.enum(nameWays), seatPath: text, hasChosenNetwork: z.boolean().optional() })
     .optional(),
 });
 
-/** What the proxy must know besides routes. */
+/** The proxy's settings, which are sent separately from the routes. */
 export type ProxyConfiguration = z.infer<typeof configurationSchema>;
 
 const endpointSchema = z.object({
@@ -141,7 +154,7 @@ const tableSchema = z.object({
   names: nameTableSchema.optional(),
 }) satisfies z.ZodType<RouteTable>;
 
-/** For which of these something is held. The one question that is answered out of turn. */
+/** Long-polls for the services that have held traffic. The only request answered out of order. */
 const wantedSchema = z.object({ kind: z.literal("wanted"), services: z.array(service).readonly() });
 
 export const controlRequestSchema = z.discriminatedUnion("kind", [
@@ -149,23 +162,23 @@ export const controlRequestSchema = z.discriminatedUnion("kind", [
   z.object({ kind: z.literal("configure"), configuration: configurationSchema }),
   z.object({ kind: z.literal("table"), table: tableSchema }),
   z.object({ kind: z.literal("keys"), keys: servingKeysSchema }),
-  /** What it goes by; unknown to older proxies, which refuse. */
+  /** Reads the current route table. Older proxies refuse this request. */
   z.object({ kind: z.literal("routes") }),
   z.object({ kind: z.literal("inUse"), taskIds: z.array(task).readonly() }),
   z.object({ kind: z.literal("stats") }),
-  /** What was asked of metered services since the last such question. */
+  /** Reads the load on metered services since the previous `demand` request. */
   z.object({ kind: z.literal("demand") }),
   wantedSchema,
-  /** What each route was asked since the last such question. */
+  /** Reads per-route metrics since the previous `traffic` request. */
   z.object({ kind: z.literal("traffic") }),
-  /** How names are, and what was refused since the last such question. */
+  /** Reads the discovery status and the connections denied since the previous `names` request. */
   z.object({ kind: z.literal("names") }),
-  /** Without a change it only asks. Unknown to older proxies, which refuse. */
+  /** Reads the log level, or sets it if `change` is present. Older proxies refuse this request. */
   z.object({
     kind: z.literal("logLevel"),
     change: z.object({ level: level.nullable(), forMs: z.number().optional() }).optional(),
   }),
-  /** To the proxy that this command starts. Refused where that fails, and then all goes on. */
+  /** Hot-restarts into the proxy that `command` starts. On failure the old one keeps serving. */
   z.object({ kind: z.literal("handOver"), command: z.array(z.string()).readonly() }),
   z.object({ kind: z.literal("stop") }),
 ]);
@@ -177,22 +190,22 @@ const problemSchema = z.object({
   protocol: z.literal("udp").optional(),
   address: text.optional(),
   message: z.string(),
-  // Absent from a proxy of 0.2.
+  // A 0.2 proxy omits these fields.
   ...nodeWarningSchema.omit({ message: true }).partial().shape,
 });
 
-/** A port that could not be bound. It is tried again until it can, or is no longer wanted. */
+/** A port that could not be bound. The proxy retries while the port is in the route table. */
 export type PortProblem = z.infer<typeof problemSchema>;
 
 const helloAnswerSchema = z.object({
   kind: z.literal("hello"),
   protocol: z.number(),
-  /** Absent: the first. */
+  /** Absent in the first revision. */
   revision: z.number().optional(),
   pid: z.number(),
-  /** The file that it began with; absent from one that cannot hand over. */
+  /** Path of the entry script. Absent if the proxy does not support hot restart. */
   program: z.string().optional(),
-  /** 0 when it has no table yet. */
+  /** 0 until the proxy has received a table. */
   tableVersion: z.number(),
 });
 
@@ -206,14 +219,14 @@ const tableAckSchema = z.object({
 const statsSchema = z.object({
   kind: z.literal("stats"),
   tableVersion: z.number(),
-  /** Open connections of clients, tunnels of other nodes included. */
+  /** Open client connections, including tunnels from other nodes. */
   connections: z.number(),
   requests: z.number(),
-  /** Requests that were sent to a second replica, or connected to one. */
+  /** Requests and connections that were retried on another replica. */
   retries: z.number(),
-  /** Answers that the proxy made up itself: bad requests, no route, no replica. */
+  /** Error responses generated by the proxy: bad request, no route or no replica. */
   refusals: z.number(),
-  /** Ports that cannot be served at the moment; absent from a proxy that does not tell. */
+  /** Ports that cannot be served at the moment. Older proxies omit this. */
   problems: z.array(problemSchema).readonly().optional(),
 });
 
@@ -224,7 +237,7 @@ export type DemandFigures = z.infer<typeof demandSchema>;
 const trafficSchema = z.object({
   kind: z.literal("traffic"),
   spanMs: z.number(),
-  /** Those that had requests; once for each worker that saw some. */
+  /** One entry per route and worker that had requests. */
   routes: z.array(z.object({ service, name: z.string(), row: z.array(z.number()).readonly() })),
 });
 

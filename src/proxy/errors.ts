@@ -1,9 +1,10 @@
 import { CodedError } from "../lib/index.ts";
 
 /**
- * - `proxy_unreachable`: the proxy process does not answer, or does not start.
- * - `proxy_refused`: it answered that it cannot do what was asked.
- * - `port_taken`: the cluster's port, without which no node hears this one, is another's.
+ * An error in starting or controlling the proxy process.
+ * - `proxy_unreachable`: the process does not respond or does not start.
+ * - `proxy_refused`: it rejected a control request.
+ * - `port_taken`: another process has the cluster port, so peers cannot reach this node.
  * - `already_running`: another proxy process serves this control socket.
  */
 export class ProxyError extends CodedError<

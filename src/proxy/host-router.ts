@@ -1,3 +1,5 @@
+// Matches requests to ingress routes by host name and path prefix.
+
 import type { RouteOptions } from "../model/spec/network/ingress-spec.ts";
 import { hostName, wildcardOf } from "./http/server-name.ts";
 import {
@@ -19,11 +21,11 @@ type Route<T> = {
   readonly value: T;
 };
 
-/** What is to be said of a target that was not plain. */
+/** The result of normalizing a request target that was not in canonical form. */
 export type Reading = {
-  /** As it was compared, and must go on: it begins with its rule's path as that is written. */
+  /** The normalized target to forward. It starts with the rule's path as configured. */
   readonly target?: string | undefined;
-  /** Why it must go nowhere. */
+  /** Why the request must be rejected. */
   readonly refusal?: string | undefined;
 };
 
@@ -32,17 +34,17 @@ type Match<T> = { readonly value: T; readonly reading?: Reading };
 type Rule<T> = Match<T> & {
   readonly path: string;
   readonly meaning: string;
-  /** Of one that no request may get past: its path as lenient applications read it. */
+  /** For an access-controlled route: its path as lenient applications interpret it. */
   readonly guarded: string | undefined;
   readonly mindsPath: boolean;
 };
 
 /**
- * Finds what a host and path lead to: an exact host before a wildcard of one label, and
- * within a host the longest path prefix, by whole segments and by what they mean.
+ * Finds the route for a host and path. An exact host wins over a single-label wildcard. Within a
+ * host, the longest path prefix wins, compared by whole decoded segments.
  */
 export class HostRouter<T> {
-  /** In the order in which they are tried, those of a host's wildcard included. */
+  /** Rules by host in match order, including those of the host's wildcard. */
   readonly #rules = new Map<string, readonly Rule<T>[]>();
 
   constructor(routes: readonly Route<T>[]) {
@@ -53,7 +55,7 @@ export class HostRouter<T> {
     }
   }
 
-  /** `host` is a Host field, with or without a port; `target` a request target. */
+  /** `host` is a Host header, with or without a port. `target` is a request target. */
   match(host: string, target: string): Match<T> | undefined {
     const rules = this.#rules.get(host) ?? this.#rulesOf(hostName(host));
     if (rules === undefined || target === "*") return undefined;
@@ -75,7 +77,7 @@ export class HostRouter<T> {
 
 function ruleOf<T>({ path: written, options = {}, value }: Route<T>): Rule<T> {
   const guarded = isGuarded(options) ? loosely(written) : undefined;
-  // To many applications `/admin` is the same page as `/admin/`.
+  // Many applications treat `/admin` and `/admin/` as the same resource.
   const path = guarded === undefined ? written : withoutLastSlash(written) || "/";
   const mindsPath = path !== "/" || movesPath(options);
   return { value, path, meaning: meaningOf(path), guarded, mindsPath };
@@ -85,7 +87,10 @@ function byPrecedence<T>(a: Rule<T>, b: Rule<T>): number {
   return b.meaning.length - a.meaning.length || Number(!a.guarded) - Number(!b.guarded);
 }
 
-/** Nobody knows how the replica reads a path: where that would decide, the request is refused. */
+/**
+ * Matches the normalized path. Rejects a request whose route would depend on how the replica
+ * interprets the path, since that could bypass access control.
+ */
 function matchWithCare<T>(rules: readonly Rule<T>[], target: string): Match<T> | undefined {
   const written = pathOf(target);
   const path = resolved(written);
@@ -95,12 +100,12 @@ function matchWithCare<T>(rules: readonly Rule<T>[], target: string): Match<T> |
   if (rule === undefined) return undefined;
   const { value } = rule;
   for (const loose of looseReadings(path)) {
-    if (loose.includes("/../")) return { value, reading: { refusal: "This path hides a `..`." } };
+    if (loose.includes("/../")) return { value, reading: { refusal: "The path contains a disguised `..` segment." } };
     const passed = rules
       .slice(0, index)
       .find(({ guarded }) => guarded && loose.startsWith(guarded));
     if (passed === undefined) continue;
-    return { value, reading: { refusal: `This path may be read as ${passed.path}. Spell it so.` } };
+    return { value, reading: { refusal: `The path is ambiguous: it may be read as ${passed.path}. Use that exact spelling.` } };
   }
   const prefix = withoutLastSlash(rule.path).split("/");
   const spelled = [...prefix, ...path.split("/").slice(prefix.length)].join("/");

@@ -1,4 +1,4 @@
-/** Routing: agreed and observed facts become a route table; the proxy process acts on it. */
+/** Plans the route table that the proxy process serves from desired and observed state. */
 export type {
   CountedTraffic,
   PortProblem,

@@ -1,8 +1,8 @@
 import { ipv6Network } from "./ip-address.ts";
 
 /**
- * Counts connections that have not shown yet what they are: few per source and not many in
- * all, so that one host cannot take the places of everybody else.
+ * Limits connections that have not completed their handshake, per source and in total, so that one
+ * host cannot lock out the others.
  */
 export class Newcomers {
   readonly #limits: { readonly max: number; readonly maxPerSource: number };
@@ -17,12 +17,12 @@ export class Newcomers {
     return this.#count;
   }
 
-  /** How many hosts hold a place. */
+  /** The number of hosts that hold a permit. */
   get sources(): number {
     return this.#bySource.size;
   }
 
-  /** Takes a place and gives the function that frees it, once; undefined when there is none. */
+  /** Acquires a permit and returns its idempotent release function, or undefined at the limit. */
   enter(address: string | undefined): (() => void) | undefined {
     const source = sourceOf(address);
     const count = this.#bySource.get(source) ?? 0;
@@ -46,7 +46,7 @@ export class Newcomers {
   }
 }
 
-/** One host: an IPv4 address, or the 64 bits of an IPv6 address that one network is given. */
+/** Returns the key that identifies a host: its IPv4 address or its IPv6 /64 prefix. */
 export function sourceOf(address: string | undefined): string {
   const text = (address ?? "").replace(/^::ffff:(?=\d+\.)/, "").replace(/%.*$/, "");
   return text.includes(":") ? ipv6Network(text) : text;

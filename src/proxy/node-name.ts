@@ -1,17 +1,17 @@
 import { type NodeId, nodeId } from "../lib/index.ts";
 
-/** The parts of a TLS peer certificate that can name a node, as `node:tls` gives them. */
+/** The fields of a `node:tls` peer certificate that can identify a node. */
 export type NamedCertificate = {
   readonly subject?: { readonly CN?: string | readonly string[] | undefined } | undefined;
   readonly subjectaltname?: string | undefined;
 };
 
-/** The alternative name that the cluster's CA writes into a node's certificate. */
+/** Returns the URI SAN that the cluster CA puts in a node's certificate. */
 export function nodeUri(node: NodeId): string {
   return `skein://node/${node}`;
 }
 
-/** Every node that a certificate of the cluster's CA could stand for. */
+/** Lists every node id that a certificate from the cluster CA could identify. */
 export function nodesNamed(certificate: NamedCertificate): readonly NodeId[] {
   const { subject, subjectaltname = "" } = certificate;
   const uris = [...subjectaltname.matchAll(/skein:\/\/node\/(\w+)/g)].map(([, id]) => id);
@@ -22,13 +22,13 @@ export function nodesNamed(certificate: NamedCertificate): readonly NodeId[] {
 }
 
 /**
- * Whether a certificate (already checked against the cluster's CA) was issued for this node:
- * by its URI name, or by its common name.
+ * Whether the certificate's URI SAN or common name identifies `node`. The caller must have verified
+ * it against the cluster CA.
  */
 export function namesNode(certificate: NamedCertificate, node: NodeId): boolean {
   if (certificate.subject?.CN === node) return true;
   const names = certificate.subjectaltname ?? "";
-  // Node quotes names that contain a separator: a list with one of those is not split.
+  // Node.js quotes names that contain a separator, so such a list cannot be split safely.
   if (names.includes('"')) return false;
   return names.split(", ").includes(`URI:${nodeUri(node)}`);
 }

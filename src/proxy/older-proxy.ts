@@ -1,26 +1,30 @@
+// Adapts route plans to a proxy process of an older release that has outlived an upgrade.
+
 import { nodeWarning } from "../model/reasons/warning.ts";
 import { atAddress, portsText } from "../model/spec/index.ts";
 import type { PortProblem } from "./control-protocol.ts";
 import type { HostRoute, NarrowPort, RoutePlan } from "./route-table.ts";
 import { isGuarded, movesPath } from "./rules/kinds.ts";
 
-/** The first that knows ports on one address, long ranges, and how to share its HTTP port. */
+/** The first revision with address-specific ports, large port ranges and a shared HTTP port. */
 const narrowPortsRevision = 4;
 
-/** The first that serves HTTPS. */
+/** The first revision that serves HTTPS. */
 export const httpsRevision = 4;
 
-/** The first that knows the rules of routes, and the PROXY protocol. */
+/** The first revision with middleware and the PROXY protocol. */
 const rulesRevision = 4;
 
 type Process = { readonly revision: number; readonly socketPath: string };
 
-/** Its socket is for the daemon's user alone. */
+/** Formats the command that stops a proxy. It needs sudo, as only the daemon's user has access. */
 export function toStopProxy(socketPath: string): string {
   return `sudo skein proxy --stop --socket ${socketPath}`;
 }
 
-/** The ports that a proxy leaves closed without a word, since it does not know their kind. */
+/**
+ * Reports the ports that an older proxy silently leaves closed because it does not support them.
+ */
 export function portsUnknownTo(
   { revision, socketPath }: Process,
   plan: RoutePlan | undefined,
@@ -40,20 +44,26 @@ export function portsUnknownTo(
     ...(address && { address }),
     ...nodeWarning(
       "port_closed",
-      `Port ${atAddress(address, portsText(port, count))}/${protocol} is closed: the proxy runs since before the upgrade`,
-      { remedy: `Have it replaced: ${toStopProxy(socketPath)}` },
+      `Port ${atAddress(address, portsText(port, count))}/${protocol} is closed: the proxy process predates the upgrade`,
+      { remedy: `Restart the proxy: ${toStopProxy(socketPath)}` },
     ),
   }));
 }
 
-/** Hosts with rules that it would skip. It knows one spelling of a path, so all their paths count. */
+/**
+ * Finds the hosts with middleware that an older proxy would ignore. It does not normalize paths, so
+ * every path of such a host is affected.
+ */
 export function hostsClosedAt(revision: number, plan: RoutePlan | undefined): ReadonlySet<string> {
   const routes = revision >= rulesRevision ? [] : (plan?.hostRoutes ?? []);
   const ruled = routes.filter(({ options = {} }) => isGuarded(options) || movesPath(options));
   return new Set(ruled.map(({ host }) => host));
 }
 
-/** What a proxy can be trusted with: where it would let in who must stay out, it finds no replica. */
+/**
+ * Reduces a plan to what an older proxy can serve safely. Routes that it cannot protect get no
+ * endpoints.
+ */
 export function planFor(revision: number, plan: RoutePlan): RoutePlan {
   if (revision >= rulesRevision) return plan;
   const closed = hostsClosedAt(revision, plan);
@@ -62,12 +72,12 @@ export function planFor(revision: number, plan: RoutePlan): RoutePlan {
       ? { host: route.host, path: "/", backend: { ...route.backend, endpoints: [] } }
       : route,
   );
-  // A client would write the header that the replica believes.
+  // Without PROXY protocol support, a client could forge the header that the replica trusts.
   const publishedPorts = plan.publishedPorts.filter((port) => port.proxyProtocol === undefined);
   return { ...plan, hostRoutes, publishedPorts };
 }
 
-/** It knows one service for a route, and might take the one that only stands by. */
+/** An older proxy supports one service per route, and might otherwise pick the standby. */
 function heaviestOnly(routes: readonly HostRoute[]): readonly HostRoute[] {
   const rising = routes.toSorted((a, b) => (a.options?.weight ?? 0) - (b.options?.weight ?? 0));
   return [...new Map(rising.map((route) => [route.host + route.path, route])).values()];

@@ -1,7 +1,7 @@
 import { type ClusterState, isAlike, rolloutOf } from "../model/state/index.ts";
 import type { Backend, Balancing } from "./route-table.ts";
 
-/** The backend with what its service says of balancing, if anything. */
+/** Adds the service's load balancing settings, affinity and canary share to a backend. */
 export function withBalancing(
   backend: Backend,
   state: ClusterState,
@@ -16,7 +16,7 @@ export function withBalancing(
   return Object.keys(balancing).length === 0 ? backend : { ...backend, balancing };
 }
 
-/** Its share is fixed, also without a weight: by load, one that fails fast would get the most. */
+/** The share is fixed even without a weight, since least-load favours a canary that fails fast. */
 function canaryOf({ service: key, endpoints }: Backend, state: ClusterState): Balancing["canary"] {
   const service = state.services.get(key);
   if (service === undefined || service.promotedRevision === service.revision) return undefined;

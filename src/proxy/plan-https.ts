@@ -1,10 +1,12 @@
+// Decides how ingress TLS coexists with services that publish the HTTPS port.
+
 import type { NodeId, ServiceKey } from "../lib/index.ts";
 import { covers, type IngressRule, type PortSpec } from "../model/spec/index.ts";
 import { type ClusterState, templateOf } from "../model/state/index.ts";
 
 /**
- * The service that has a node's HTTPS port in a way that cannot be shared: by the engine, for a task
- * in mode `host`, or within a long range, whose connections nobody reads.
+ * Finds the service that holds a node's HTTPS port exclusively: as a `host` mode port bound by the
+ * engine, or within a large range, whose connections the proxy does not inspect.
  */
 export function httpsPortHolder(
   state: ClusterState,
@@ -23,8 +25,9 @@ export function httpsPortHolder(
 }
 
 /**
- * Tells the rules for which the proxy ends no TLS. Besides `tls: off`, these are names that get it
- * from a service that publishes the port: its own, and all that it had before there was HTTPS here.
+ * Returns a predicate for the ingress rules whose TLS the proxy does not terminate. Besides `tls:
+ * off`, these are hosts served by a service that publishes the HTTPS port: its own hosts, and those
+ * that predate HTTPS support in the cluster.
  */
 export function withoutTls(
   { services, https }: ClusterState,

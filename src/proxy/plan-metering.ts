@@ -1,6 +1,7 @@
 import { type ClusterState, isAsleep, isMetered, type Service } from "../model/state/index.ts";
 import type { RoutePlan } from "./route-table.ts";
 
+/** Lists the autoscaled services whose load the proxy must measure. */
 export function planMetering({ services }: ClusterState): Pick<RoutePlan, "metered"> {
   const metered = [...services]
     .filter(([, service]) => isMetered(service))
@@ -12,7 +13,10 @@ export function planMetering({ services }: ClusterState): Pick<RoutePlan, "meter
   return metered.length === 0 ? {} : { metered };
 }
 
-/** Of any other no proxy has to know that it sleeps: all would get a table while requests wait. */
+/**
+ * Only weighted routes need `isAsleep`. Setting it for other services would push a new table to
+ * every proxy while requests wait for the wake-up.
+ */
 function sharesRoute({ spec }: Service): boolean {
   return spec.ingress.some(({ options }) => options?.weight !== undefined);
 }

@@ -1,3 +1,5 @@
+// Computes a node's route table from desired and observed state.
+
 import type { NodeId, ServiceKey, TaskId } from "../lib/index.ts";
 import { atAddress, isHttpPort, type PortSpec, type ServiceSpec } from "../model/spec/index.ts";
 import {
@@ -36,29 +38,29 @@ export type RoutingFacts = {
   readonly observations: Observations;
   /** The node whose proxy the table is for. */
   readonly self: NodeId;
-  /** Where it serves host names. */
+  /** The node's ingress HTTP port. */
   readonly httpPort?: number | undefined;
   readonly httpsPort?: number | undefined;
   /**
-   * What the proxy did when this daemon found it. A daemon that starts has heard of nobody yet: of a
-   * node that has said nothing since, the replicas count as they did before.
+   * The plan that the proxy was serving when this daemon started. It supplies the replicas of nodes
+   * that have not reported since then.
    */
   readonly found?: RoutePlan | undefined;
-  /** The `dns` setting of its engine. */
+  /** The `dns` setting of the node's container engine. */
   readonly dnsServers?: readonly string[] | undefined;
 };
 
-/** A serving replica with the standing of its node. */
+/** A serving replica and the reachability of its node. */
 type Candidate = {
   readonly endpoint: Endpoint;
   readonly standing: Standing;
-  /** Of a revision that gets no traffic now. */
+  /** Whether its revision currently receives no traffic. */
   readonly isStandby: boolean;
 };
 
 /**
- * What one node's proxy should do, from what is agreed and what is observed. The same facts
- * give the same table: services are ordered by key and endpoints by task id.
+ * Plans the routes of one node's proxy. The result is deterministic: services are sorted by key and
+ * endpoints by task id.
  */
 export function planRoutes(facts: RoutingFacts): RoutePlan {
   const candidates = candidatesByService(facts);
@@ -76,7 +78,7 @@ export function planRoutes(facts: RoutingFacts): RoutePlan {
     for (const port of spec.ports.filter(isRoutedPort)) {
       const route = routeOf(port, backendOf(port.target, port.isSticky && "address"));
       const key = atAddress(route.address, route.port);
-      // The cluster refuses a second claim; should one exist, all nodes obey the same one.
+      // The cluster rejects duplicate claims. If one exists anyway, all nodes pick the same winner.
       if (!ports.has(key)) ports.set(key, route);
     }
     for (const rule of spec.ingress) {
@@ -108,7 +110,7 @@ export function planRoutes(facts: RoutingFacts): RoutePlan {
   };
 }
 
-/** Said once, it holds for every way to that port of the containers. */
+/** Declaring h2c on one port or ingress rule applies to every route to that container port. */
 function speaksH2c({ ports, ingress }: ServiceSpec, target: number): boolean {
   return (
     ports.some((port) => port.isH2c && port.target === target) ||
@@ -128,7 +130,9 @@ function routeOf(port: PortSpec, backend: Backend): NarrowPort {
   };
 }
 
-/** For tasks of this node that publish it in mode `host`: their engine cannot have it. */
+/**
+ * Routes the HTTP port to local tasks that publish it in `host` mode: the engine cannot bind it.
+ */
 function httpPortOfTasks(facts: RoutingFacts): readonly NarrowPort[] {
   const { state, self, httpPort } = facts;
   const isHere = ({ nodeId, desired, result }: Task) =>
@@ -161,7 +165,7 @@ function candidatesByService(facts: RoutingFacts): ReadonlyMap<ServiceKey, reado
   return byService;
 }
 
-/** Where the proxy found them: the replicas of nodes that have not said anything yet. */
+/** Collects the previous plan's endpoints on nodes that have not reported yet. */
 function foundEndpoints({
   found,
   state,
@@ -195,7 +199,7 @@ function candidatesOf(
   const status = statusOf(observations, task);
   if (status === undefined || !isServing(status)) return [];
   if (task.nodeId === self) {
-    // A node that the others cannot see still serves its own replicas.
+    // A partitioned node still serves its own replicas.
     return status.endpoints.map(({ target, address, port }) => ({
       endpoint: { taskId: task.id, target, via: { kind: "local", address, port } },
       standing: "alive",
@@ -215,7 +219,7 @@ function candidatesOf(
 }
 
 function preferred(all: readonly Candidate[]): readonly Endpoint[] {
-  // A node that knows none of those who get the traffic sends it to what it knows, not nowhere.
+  // Fall back to standby replicas if this node knows of no active one.
   const chosen = all.filter(({ isStandby }) => !isStandby);
   const fitting = chosen.length > 0 ? chosen : all;
   for (const standing of standings) {
@@ -242,12 +246,12 @@ function silentNodes({ state, observations, self }: RoutingFacts): RoutePlan["si
   const silent: RoutePlan["silentNodes"][number][] = [];
   for (const nodeId of [...state.nodes.keys()].sort(compareText)) {
     if (nodeId === self) continue;
-    // A node that was never heard of is not silent: a daemon that has just started knows
-    // nobody yet, and must not make its proxy hang up on everybody.
+    // Skip nodes with no observations. A daemon that has just started has none, and must not make
+    // its proxy close every connection.
     const member = observations.members.get(nodeId);
     if (member === undefined || member.status === "alive") continue;
     if (!observations.reports.has(nodeId)) continue;
-    // Where only the daemon has ended, requests go on: nobody hangs up on them.
+    // If only the daemon has stopped, its proxy still serves, so connections stay open.
     const standing = standingOf(member);
     if (standing !== "ended") silent.push({ nodeId, isLost: standing === undefined });
   }

@@ -2,18 +2,18 @@ import { type ServiceKey, serviceKey, type TaskId, taskId } from "../lib/index.t
 import { bytesOf } from "./http/octets.ts";
 
 /**
- * The first bytes on a data-path connection: which endpoint the asker wants. The owner answers
- * with one status octet; from then on the connection belongs to the two ends.
+ * The first bytes of a tunnel between proxies, which name the requested endpoint. The remote proxy
+ * replies with one status byte and then relays the connection.
  *
- * Layout: format (1), length of the task id (1), task id (ASCII), target port (2, big-endian).
- * In format 2 there follow the length of the service's key (1) and the key (ASCII).
+ * Layout: format (1 byte), task id length (1), task id (ASCII), target port (2, big-endian). Format
+ * 2 appends the service key length (1) and the key (ASCII).
  */
 export type Preamble = {
   readonly taskId: TaskId;
   readonly target: number;
   /**
-   * The task's service: when the task has ended, any other replica may answer. A node that
-   * passes such a connection on leaves it out, so that it cannot be passed on again.
+   * The task's service, which allows fallback to another replica if the task has ended. A node that
+   * forwards the tunnel omits it, which limits forwarding to one hop.
    */
   readonly service?: ServiceKey | undefined;
 };
@@ -39,7 +39,7 @@ type DecodedPreamble =
   | { readonly kind: "incomplete" | "malformed" }
   | ({ readonly kind: "preamble" } & Preamble);
 
-/** Reads a preamble that may still be arriving. Nothing may follow it before the answer. */
+/** Decodes a possibly incomplete preamble. Data sent before the status byte is malformed. */
 export function decodePreamble(bytes: Uint8Array): DecodedPreamble {
   const [format, taskLength] = bytes;
   const isKnown = format === formats.task || format === formats.taskOrStandIn;

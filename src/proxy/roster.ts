@@ -1,8 +1,9 @@
 /**
- * A set for what comes and goes with each request or connection; who adds keeps the place.
+ * A slab: an array with a free list, for objects that live for one request or connection. The
+ * caller keeps the index that `add` returns.
  *
- * A `Set` builds a new table every few changes, and an old one's tables are born old. Until the next
- * full collection they keep alive whatever was in them, which each small collection has to copy.
+ * A `Set` reallocates its table every few changes, in the old generation if the set is long-lived.
+ * Discarded tables keep their members alive until the next major GC, so every scavenge copies them.
  */
 export class Roster<Member> {
   readonly #places: (Member | undefined)[] = [];
@@ -22,7 +23,7 @@ export class Roster<Member> {
     return place;
   }
 
-  /** Whether it was there. */
+  /** Returns whether the member was present. */
   remove(member: Member, place: number): boolean {
     if (this.#places[place] !== member) return false;
     this.#places[place] = undefined;
@@ -31,12 +32,12 @@ export class Roster<Member> {
     return true;
   }
 
-  /** A copy, which stays as it is while they leave. */
+  /** Returns a snapshot, which is safe to iterate while members are removed. */
   all(): readonly Member[] {
     return this.size === 0 ? [] : this.#places.filter((member) => member !== undefined);
   }
 
-  /** All, `count` places at a time. Who leaves before its turn is left out. */
+  /** Yields the members, `count` slots at a time. Skips those removed before their batch. */
   *inParts(count: number): Generator<readonly Member[]> {
     for (let from = 0; from < this.#places.length; from += count) {
       const part = this.#places.slice(from, from + count).filter((member) => member !== undefined);
@@ -44,7 +45,7 @@ export class Roster<Member> {
     }
   }
 
-  /** Up to `count` with their places; each call goes on where the last one has stopped. */
+  /** Returns up to `count` members with their indexes, resuming where the previous call stopped. */
   inTurn(count: number): readonly (readonly [Member, number])[] {
     const found: [Member, number][] = [];
     while (found.length < Math.min(count, this.size)) {

@@ -1,41 +1,43 @@
+// The route table that a daemon sends to its proxy. Its keys are part of the control protocol.
+
 import type { NodeId, ServiceKey, TaskId } from "../lib/index.ts";
 import type { BalanceSpec } from "../model/spec/network/balance-spec.ts";
 import type { RouteOptions } from "../model/spec/network/ingress-spec.ts";
 import { type NameTable, withoutTasks } from "./discovery/index.ts";
 
-/** One replica that traffic may go to. */
+/** A replica that can receive traffic. */
 export type Endpoint = {
   readonly taskId: TaskId;
-  /** Container port. Together with the task it names the endpoint on its node. */
+  /** The container port. With the task id, it identifies the endpoint on its node. */
   readonly target: number;
-  readonly via: /** On this machine: connect here. */
+  readonly via: /** A local replica, reached directly. */
     | { readonly kind: "local"; readonly address: string; readonly port: number }
-    /** On another: ask its proxy, over mutual TLS on its one port, for the task's target port. */
+    /** A remote replica, reached through an mTLS tunnel to its node's cluster port. */
     | {
         readonly kind: "node";
         readonly nodeId: NodeId;
         readonly host: string;
         readonly port: number;
-        /** It cannot be connected to: by way of the daemons. */
+        /** The node cannot be dialled, so the daemons relay the connection. */
         readonly isDetour?: boolean | undefined;
-        /** Connections to a proxy that has handed over are not used again. */
+        /** Changes on a hot restart, after which connections to the old proxy are not reused. */
         readonly proxyPid?: number | undefined;
-        /** It may keep new connections waiting, while it restarts a proxy that cannot hand over. */
+        /** New connections may stall while the node replaces a proxy that lacks hot restart. */
         readonly isUpgrading?: boolean | undefined;
       };
 };
 
-/** How a backend's endpoints are chosen, where that is not as usual. */
+/** Load balancing settings that differ from the defaults. */
 export type Balancing = BalanceSpec & {
   readonly affinity?: "cookie" | "address" | undefined;
-  /** Some of the endpoints, and the part of the requests that they get, from 0 to 1. */
+  /** The canary endpoints and their share of requests, from 0 to 1. */
   readonly canary?: { readonly taskIds: readonly string[]; readonly share: number } | undefined;
 };
 
 /** A service port and the replicas behind it. */
 export type Backend = {
   readonly service: ServiceKey;
-  /** They speak HTTP/2 without TLS. */
+  /** The replicas use cleartext HTTP/2. */
   readonly isH2c?: boolean | undefined;
   /** Healthy replicas on live nodes; when there are none, those on suspect nodes. */
   readonly endpoints: readonly Endpoint[];
@@ -45,51 +47,53 @@ export type Backend = {
 export type PublishedPort = {
   readonly port: number;
   readonly appProtocol: "auto" | "http" | "tcp";
-  /** Beside `tcp`, by which an older proxy goes: HTTP of both versions is balanced by request. */
+  /**
+   * Balances HTTP/1 and HTTP/2 per request. Older proxies ignore it and follow `appProtocol: tcp`.
+   */
   readonly readsHttp2?: boolean | undefined;
   readonly backend: Backend;
-  /** The header with which relayed connections begin. */
+  /** The PROXY protocol version sent to replicas. */
   readonly proxyProtocol?: "v1" | "v2" | undefined;
 };
 
-/** One that answers on one address only, or for the tasks of this node only. */
+/** A published port that is limited to one address, or to this node's tasks. */
 export type NarrowPort = PublishedPort & { readonly address?: string | undefined };
 
 export type HostRoute = {
   /** Lower-case host name, or `*.` and a suffix. */
   readonly host: string;
   readonly path: string;
-  /** Its name is left to who publishes the HTTPS port, unless another route has it served. */
+  /** Leaves TLS to the service that publishes the HTTPS port, unless another route enables it. */
   readonly hasNoTls?: boolean | undefined;
   readonly backend: Backend;
   readonly options?: RouteOptions | undefined;
-  /** Who comes without TLS is sent to the same place with it. */
+  /** Redirects plain HTTP requests to HTTPS. */
   readonly redirectsToHttps?: boolean | undefined;
 };
 
-/** One that scales by what is asked of it. */
+/** A service that autoscales on request load. */
 type MeteredService = {
   readonly service: ServiceKey;
-  /** Of one that may sleep: how long anything waits for a replica. */
+  /** How long traffic is held for a replica. Set if the service can scale to zero. */
   readonly holdMs?: number | undefined;
-  /** Said only of one that shares a route by weight. */
+  /** Whether it is scaled to zero. Set only for services on a weighted route. */
   readonly isAsleep?: boolean | undefined;
 };
 
-/** All that a node's proxy needs to know. Replaced whole; `version` only goes up. */
+/** The complete routing state of a proxy. Each update replaces it and increases `version`. */
 export type RouteTable = {
   readonly version: number;
-  /** Index of the agreed state that it was made from. */
+  /** Index of the cluster state that the table was planned from. */
   readonly stateIndex: number;
   readonly publishedPorts: readonly PublishedPort[];
-  /** Apart, since an older proxy skips what it does not know: an address, and it would open all. */
+  /** Scoped ports. An older proxy would ignore `address` in `publishedPorts` and bind all. */
   readonly narrowPorts?: readonly NarrowPort[] | undefined;
   readonly hostRoutes: readonly HostRoute[];
-  /** It has the HTTPS port of this machine to itself. */
+  /** The service that holds this node's HTTPS port exclusively. */
   readonly httpsPortHolder?: ServiceKey | undefined;
   /**
-   * Endpoints on this machine that other nodes' proxies may ask for. Draining ones are
-   * still listed: a neighbour may not have heard yet.
+   * Local endpoints that other proxies may tunnel to. Includes draining ones, since a peer's table
+   * may be stale.
    */
   readonly local: readonly {
     readonly taskId: TaskId;
@@ -98,22 +102,22 @@ export type RouteTable = {
     readonly port: number;
   }[];
   /**
-   * Nodes that do not answer. A request that waits for one is sent elsewhere if it may be
-   * repeated; connections to a lost one are closed, for no packet will ever do it.
+   * Unresponsive nodes. Retryable requests that wait on one are sent elsewhere. Connections to a
+   * lost node are closed, since no FIN or RST will arrive.
    */
   readonly silentNodes: readonly { readonly nodeId: NodeId; readonly isLost: boolean }[];
-  /** Nodes that were removed: their certificates open no tunnel any more, nor keep one open. */
+  /** Removed nodes. Their certificates are rejected and their tunnels are closed. */
   readonly removedNodes?: readonly NodeId[] | undefined;
-  /** Nodes whose daemon does not run: their proxies hear of removals from this one. */
+  /** Nodes whose daemon is down. This proxy notifies their proxies of removals. */
   readonly unattendedNodes?:
     | readonly { readonly nodeId: NodeId; readonly host: string; readonly port: number }[]
     | undefined;
   readonly metered?: readonly MeteredService[] | undefined;
-  /** Absent until all machines are upgraded. */
+  /** The service discovery table. Absent until all nodes are upgraded. */
   readonly names?: NameTable | undefined;
 };
 
-/** A table before the proxy's client has numbered it. */
+/** A route table before the proxy client assigns its version. */
 export type RoutePlan = Omit<RouteTable, "version">;
 
 export const emptyRouteTable: RouteTable = {
@@ -130,9 +134,9 @@ export function portsOf({ publishedPorts, narrowPorts = [] }: RoutePlan): readon
 }
 
 /**
- * The endpoints that may answer in the place of one that its asker still believes in: those of
- * the same service and container port, on this machine if there are any. None while this node
- * routes to the wanted one as well: then it only failed, and the asker has others to try.
+ * Finds fallbacks for an endpoint that a peer with a stale table requested: those of the same
+ * service and container port, preferably local. Returns none if this node still routes to the
+ * endpoint. In that case it merely failed, and the peer can retry elsewhere.
  */
 export function standIns(
   table: RouteTable,
@@ -147,7 +151,7 @@ export function standIns(
   return local.length > 0 ? local : endpoints;
 }
 
-/** The same routes without those that lead to some nodes, which are as good as removed. */
+/** Marks `nodes` as removed and drops their endpoints from the table. */
 export function withoutNodes(table: RouteTable, nodes: readonly NodeId[]): RouteTable {
   const isLeftOut = ({ via }: Endpoint) => via.kind === "node" && nodes.includes(via.nodeId);
   const rid = <T extends { readonly backend: Backend }>(route: T): T => {

@@ -1,23 +1,26 @@
+// The certificates, ACME challenge responses and session ticket keys that a proxy serves HTTPS
+// with.
+
 import { z } from "zod";
 
-/** A name, a key for the MAC and one for the cipher, as OpenSSL takes them. */
+/** Key name, HMAC key and cipher key, in OpenSSL's layout. */
 const ticketKeysBytes = 48;
 
 const keyPair = z.object({ chainPem: z.string(), keyPem: z.string() });
 
 export const servingKeysSchema = z.object({
-  /** Names are lower-case, or `*.` and a suffix. Of two for one name the first counts. */
+  /** Names are lower-case, or `*.` and a suffix. The first certificate for a name wins. */
   certificates: z.array(keyPair.extend({ names: z.array(z.string()).readonly() })).readonly(),
-  /** What an issuer is shown: by HTTP-01 (RFC 8555 §8.3), and by TLS-ALPN-01 (RFC 8737). */
+  /** Responses to HTTP-01 (RFC 8555 §8.3) and TLS-ALPN-01 (RFC 8737) challenges. */
   challenges: z.object({
     http: z.array(z.object({ token: z.string(), answer: z.string() })).readonly(),
     alpn: z.array(keyPair.extend({ name: z.string() })).readonly(),
   }),
-  /** The same on all machines, so that each resumes the sessions of the others. */
+  /** Shared by all nodes, so that any node can resume a TLS session. */
   ticketKeys: z
     .custom<Uint8Array>((keys) => keys instanceof Uint8Array && keys.length === ticketKeysBytes)
     .optional(),
 });
 
-/** What HTTPS is served with. Apart from the routes: it is never stored, logged or read back. */
+/** Sent separately from the route table, and never stored, logged or read back. */
 export type ServingKeys = Readonly<z.infer<typeof servingKeysSchema>>;

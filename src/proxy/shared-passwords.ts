@@ -1,6 +1,6 @@
 import type { HostRoute } from "./route-table.ts";
 
-/** Where services share a route, one that names no users gets those of the first that does. */
+/** On a shared route, a service without basic auth users inherits those of the first with any. */
 export function withSharedPasswords(routes: readonly HostRoute[]): readonly HostRoute[] {
   const guards = Map.groupBy(
     routes.filter(({ options }) => options?.users !== undefined),

@@ -1,9 +1,9 @@
 /**
- * What ties a client to a replica. Proxies share nothing for it: all of them, of any version, have
- * to compute the same from the same ids, so these functions must never change their results.
+ * Session affinity by cookie or client address. Proxies share no state for it: every version must
+ * derive the same values from the same ids, so the results of these functions must never change.
  */
 
-/** FNV-1a, whose weak last bits are stirred as in MurmurHash3. */
+/** Computes FNV-1a, then applies the MurmurHash3 finalizer to mix the weak low bits. */
 export function hashOf(text: string, seed = 0x811c9dc5): number {
   let hash = seed;
   for (let i = 0; i < text.length; i += 1) hash = Math.imul(hash ^ text.charCodeAt(i), 0x01000193);
@@ -12,7 +12,7 @@ export function hashOf(text: string, seed = 0x811c9dc5): number {
   return (hash ^ (hash >>> 16)) >>> 0;
 }
 
-/** Rendezvous hashing: a replica that comes or goes moves no clients between the others. */
+/** Picks a replica by rendezvous hashing: adding or removing one does not reshuffle the others. */
 export function closestTo<E extends { readonly taskId: string }>(
   client: number,
   replicas: readonly E[],
@@ -29,12 +29,12 @@ export function closestTo<E extends { readonly taskId: string }>(
   return best;
 }
 
-/** Stands for a task in a cookie. It is no secret: to choose one's replica gains nothing. */
+/** Returns the cookie value for a task. It is not secret, since choosing a replica is harmless. */
 export function tokenOf(taskId: string): string {
   return hex(hashOf(taskId)) + hex(hashOf(taskId, 1));
 }
 
-/** The cookie of one service: several may lie behind one host name. */
+/** A service's affinity cookie. Its name is per service, since services can share a host. */
 export class StickyCookie {
   readonly #name: string;
   readonly #pattern: RegExp;
@@ -44,12 +44,12 @@ export class StickyCookie {
     this.#pattern = new RegExp(`^cookie:(?:.*[; \\t])?${this.#name}=([0-9a-f]{16})\\b`, "im");
   }
 
-  /** From the text of a request, which may go on behind its head. */
+  /** Extracts the token from a raw request, ignoring anything after the head. */
   tokenIn(request: string): string | undefined {
     return this.#pattern.exec(request.slice(0, request.indexOf("\r\n\r\n")))?.[1];
   }
 
-  /** Pages of other sites may send it, as their sockets need; browsers allow that over TLS only. */
+  /** Formats the header. Cross-site WebSockets need `SameSite=None`, which requires TLS. */
   field(token: string, isTls: boolean): string {
     const reach = isTls ? "Secure; SameSite=None" : "SameSite=Lax";
     return `Set-Cookie: ${this.#name}=${token}; Path=/; HttpOnly; ${reach}\r\n`;

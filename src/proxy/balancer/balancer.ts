@@ -1,3 +1,5 @@
+// The load balancer of one backend: affinity, canary split, outlier ejection and retry budget.
+
 import { usualBalance } from "../../model/spec/network/balance-spec.ts";
 import type { Backend, Balancing } from "../route-table.ts";
 import { closestTo, hashOf, StickyCookie, tokenOf } from "./affinity.ts";
@@ -5,15 +7,15 @@ import { EvenDraws } from "./even-draws.ts";
 import { Pool, type Replica } from "./pool.ts";
 import type { Stays } from "./stays.ts";
 
-/** The retries of so many requests can be saved up, and are there at the start. */
+/** The retry budget accrues for at most this many requests, and starts full. */
 const savedRequestsMax = 100;
 
-/** What may tie a request or a connection to a replica. */
+/** The client attributes that affinity is based on. */
 export type Asker = { readonly address: string; readonly stays?: Stays | undefined };
 
 /**
- * Chooses among a backend's endpoints. First counts a cookie or the client's address, where that
- * was asked for; then the share of a canary; then the replica of a kept connection; then load.
+ * Chooses among a backend's endpoints. In order of precedence: cookie or address affinity if
+ * configured, the canary share, the replica that the connection is pinned to, and load.
  */
 export class Balancer<E extends Replica> {
   readonly #proven: Pool<E>;
@@ -26,7 +28,7 @@ export class Balancer<E extends Replica> {
   #byToken: ReadonlyMap<string, E> | undefined;
   #savedRequests = savedRequestsMax;
 
-  /** `start` is where the first turn begins; random, so that nodes do not all begin alike. */
+  /** `start` is the initial round-robin offset. It is random, so that nodes start differently. */
   constructor(endpoints: readonly E[], start: number) {
     this.#proven = new Pool(start);
     this.#canary = new Pool(start);
@@ -38,7 +40,7 @@ export class Balancer<E extends Replica> {
     return this.#endpoints.length;
   }
 
-  /** Of a backend whose clients stay by one. */
+  /** Defined if the backend uses cookie affinity. */
   get cookie(): StickyCookie | undefined {
     return this.#cookie;
   }
@@ -50,24 +52,24 @@ export class Balancer<E extends Replica> {
   replace(endpoints: readonly E[], backend?: Omit<Backend, "endpoints">): void {
     const { service = "", balancing = {} } = backend ?? {};
     const { canary, affinity } = balancing;
-    const { young = [], proven = [] } = Object.groupBy(endpoints, ({ taskId }) =>
-      canary?.taskIds.includes(taskId) ? "young" : "proven",
+    const { canaries = [], stable = [] } = Object.groupBy(endpoints, ({ taskId }) =>
+      canary?.taskIds.includes(taskId) ? "canaries" : "stable",
     );
     this.#endpoints = endpoints;
     this.#balancing = balancing;
-    this.#proven.replace(proven, balancing);
-    this.#canary.replace(young, balancing);
+    this.#proven.replace(stable, balancing);
+    this.#canary.replace(canaries, balancing);
     this.#canaryShare = canary?.share ?? 0;
     this.#cookie = affinity === "cookie" ? new StickyCookie(service) : undefined;
     this.#byToken = undefined;
   }
 
-  /** Whether any endpoint is known to be worth asking. */
+  /** Whether any endpoint is up. */
   isServing(nowMs: number): boolean {
     return this.#endpoints.some(({ health }) => !health.isDown(nowMs));
   }
 
-  /** The endpoint that a cookie names, unless it is gone. */
+  /** Returns the endpoint for a cookie token, unless it is unknown or down. */
   named(token: string | undefined, nowMs: number): E | undefined {
     if (token === undefined) return undefined;
     this.#byToken ??= new Map(this.#endpoints.map((each) => [tokenOf(each.taskId), each]));
@@ -75,7 +77,7 @@ export class Balancer<E extends Replica> {
     return endpoint?.health.isDown(nowMs) ? undefined : endpoint;
   }
 
-  /** The endpoint for the first attempt of a request. */
+  /** Picks the endpoint for a request's first attempt. */
   first(nowMs: number, asker: Asker, token?: string): E | undefined {
     if (this.#savedRequests < savedRequestsMax) this.#savedRequests += 1;
     const named = this.named(token, nowMs);
@@ -92,8 +94,8 @@ export class Balancer<E extends Replica> {
   }
 
   /**
-   * The endpoint to try next, none of `tried`. When all that are left are ejected, the one
-   * whose pause ends first: a last chance beats a certain refusal.
+   * Picks an endpoint that is not in `tried`. If all the rest are ejected, picks the one whose
+   * backoff ends first rather than fail outright.
    */
   next(nowMs: number, tried?: ReadonlySet<E>, asker?: Asker): E | undefined {
     const wanted =
@@ -103,13 +105,16 @@ export class Balancer<E extends Replica> {
     return wanted ?? this.#any(nowMs, tried);
   }
 
-  /** A request has ended up at another endpoint than its first: its connection follows. */
+  /** Pins the client's connection to the endpoint that a retry ended up at. */
   moved(asker: Asker, endpoint: E, nowMs: number): void {
     const pool = this.#canary.replicas.includes(endpoint) ? this.#canary : this.#proven;
     this.#staysOf(asker)?.keep(pool, endpoint, nowMs);
   }
 
-  /** At most half are set aside: where more fail, the cause is not theirs, and the rest would drown. */
+  /**
+   * Records a response for outlier detection. At most half of the endpoints are ejected: wider
+   * failures have a common cause, and the rest would be overloaded.
+   */
   answered({ health }: E, status: number, clock: { readonly nowMs: () => number }): void {
     const isError = status >= 500 && status <= 504 && status !== 501;
     if (!isError && health.isSound) return;
@@ -126,7 +131,7 @@ export class Balancer<E extends Replica> {
     if (out + 1 <= this.size / 2) health.setAside(nowMs);
   }
 
-  /** Takes one retry from the budget, if there is one. */
+  /** Takes one retry from the budget. Returns false if it is exhausted. */
   spendRetry(): boolean {
     const price = 1 / (this.#balancing.retryBudget ?? usualBalance.retryBudget);
     if (this.#savedRequests < price) return false;

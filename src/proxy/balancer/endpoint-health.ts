@@ -1,13 +1,15 @@
+// Passive health checking: ejects an endpoint after connection failures or error responses.
+
 import { backoffMs } from "../../lib/index.ts";
 
-/** First pause of an endpoint that refused; doubled with each further refusal. */
+/** Initial ejection time after a connection failure. Doubles with each further failure. */
 const ejectMinMs = 250;
 const ejectMaxMs = 5_000;
-/** The same of one that answers with errors: each try of it costs a client its answer. */
+/** Initial ejection time of an outlier. It is longer, since each failed probe fails a request. */
 const asideMinMs = 1_000;
 const asideMaxMs = 30_000;
 
-/** What connecting to one endpoint, and its answers, taught. Shared by all backends that contain it. */
+/** The health of one endpoint, shared by all backends that contain it. */
 export class EndpointHealth {
   #failures = 0;
   #skipUntilMs = 0;
@@ -20,7 +22,7 @@ export class EndpointHealth {
     this.#sinceMs = sinceMs;
   }
 
-  /** When it arrived, or came back. */
+  /** When the endpoint was added or last recovered. */
   get sinceMs(): number {
     return this.#sinceMs;
   }
@@ -33,7 +35,7 @@ export class EndpointHealth {
     return nowMs < this.#skipUntilMs || this.isAside(nowMs);
   }
 
-  /** Reason enough to take sessions from it, which one dropped connection is not. */
+  /** Whether it failed repeatedly. A single dropped connection must not break session affinity. */
   isDown(nowMs: number): boolean {
     return this.#failures > 1 && nowMs < this.#skipUntilMs;
   }
@@ -54,14 +56,14 @@ export class EndpointHealth {
   }
 
   /**
-   * Called when it is chosen. The first request after a pause is the probe: until that
-   * one has succeeded, the others go elsewhere for another pause.
+   * Records that the endpoint was picked. The first request after an ejection is a probe: others go
+   * elsewhere until it succeeds or another backoff has passed.
    */
   chosen(nowMs: number): void {
     if (this.#failures > 0) this.#skipUntilMs = nowMs + pauseMs(this.#failures - 1);
   }
 
-  /** Whether a good answer would be no news. */
+  /** Whether no failure is on record, so that a success changes nothing. */
   get isSound(): boolean {
     return this.#failures === 0 && this.#errors === 0;
   }
@@ -72,7 +74,7 @@ export class EndpointHealth {
     this.#timesAside = 0;
   }
 
-  /** Gives how many errors in a row these are. */
+  /** Returns the number of consecutive error responses. */
   answeredBadly(): number {
     this.#errors += 1;
     return this.#errors;

@@ -3,8 +3,8 @@ import type { Random } from "../../lib/index.ts";
 const goldenStep = (Math.sqrt(5) - 1) / 2;
 
 /**
- * Numbers that fill [0, 1) evenly from the first few on: a share of 5 % is five of a hundred
- * requests, give or take two. Unlike counting, it falls in step with no client's pattern.
+ * A low-discrepancy sequence in [0, 1) for traffic splits: a 5 % share gets 5 ± 2 of any 100
+ * requests. Unlike a counter, it does not synchronize with a client's request pattern.
  */
 export class EvenDraws implements Random {
   #last: number;

@@ -1,22 +1,24 @@
+// Picks among equivalent replicas by load, locality and slow start.
+
 import { type Random, randomBelow, seededRandom } from "../../lib/index.ts";
 import { type BalanceSpec, usualBalance } from "../../model/spec/network/balance-spec.ts";
 import type { EndpointHealth } from "./endpoint-health.ts";
 
-/** An endpoint, as far as choosing it goes. */
+/** The properties of an endpoint that load balancing uses. */
 export type Replica = {
   readonly taskId: string;
   readonly isLocal: boolean;
-  /** What this proxy has under way to it. */
+  /** Requests and connections in flight from this proxy. */
   readonly load: number;
   readonly health: EndpointHealth;
 };
 
-/** The part of its share with which a new replica begins. */
+/** The fraction of its share that a new replica starts with. */
 const coldest = 0.1;
 
 /**
- * Replicas that are each other's equals. The one whose turn it is is compared with one drawn by
- * chance, and a tie goes to the turn: without load, that is round robin.
+ * Implements power of two choices: compares the next replica in round-robin order with a random
+ * one. The former wins ties, so an idle pool is plain round robin.
  */
 export class Pool<E extends Replica> {
   readonly #random: Random;
@@ -49,14 +51,14 @@ export class Pool<E extends Replica> {
     return this.#members.has(replica);
   }
 
-  /** None of `tried`, and none that is ejected. */
+  /** Picks a replica that is neither ejected nor in `tried`. */
   pick(nowMs: number, tried?: ReadonlySet<E>): E | undefined {
     const count = this.#replicas.length;
     for (let i = 0; i < count; i += 1) {
       const index = (this.#cursor + i) % count;
       const turn = this.#usable(index, nowMs, tried);
       if (turn === undefined) continue;
-      // Behind this one, not the skipped one, so that its successor is not favoured.
+      // Advance past the candidate, so that the successor of a skipped replica is not favoured.
       this.#cursor = (index + 1) % count;
       const other = (index + 1 + randomBelow(this.#random, count - 1)) % count;
       const chosen = this.#better(turn, this.#usable(other, nowMs, tried) ?? turn, nowMs);
@@ -66,7 +68,7 @@ export class Pool<E extends Replica> {
     return undefined;
   }
 
-  /** Of ejected ones, the one whose pause ends first. */
+  /** Picks the untried replica whose ejection ends first. */
   lastChance(tried?: ReadonlySet<E>): E | undefined {
     const count = this.#replicas.length;
     let best: E | undefined;
@@ -85,7 +87,7 @@ export class Pool<E extends Replica> {
 
   #better(turn: E, rival: E, nowMs: number): E {
     const { slowStartMs, strategy } = this.#spec;
-    // Only on request does an idle replica lose turns: who has just scaled up expects to see it.
+    // Slow start affects idle replicas only if configured: users expect new ones to get traffic.
     if (slowStartMs !== undefined) {
       const ratio = this.#warmth(turn, nowMs) / this.#warmth(rival, nowMs);
       if (this.#random.next() >= Math.min(ratio, 1 / ratio)) return ratio < 1 ? rival : turn;

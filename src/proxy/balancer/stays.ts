@@ -1,14 +1,16 @@
+// Pins a keep-alive client connection to one replica of each service.
+
 import type { Pool, Replica } from "./pool.ts";
 
-/** Services that one connection may ask in turn without losing its replica of any. */
+/** Maximum number of services for which one connection keeps a pin. */
 const staysMax = 16;
 const reviewMs = 1_000;
-/** Less time between its requests makes a connection a busy one. */
+/** A connection is busy if its requests are less than this apart on average. */
 const busyGapMs = 200;
 
 type Stay = {
   replica: Replica;
-  /** Replicas that arrive after this had no fair chance at the connection. */
+  /** Replicas added after this time had no fair chance to get the connection. */
   readonly beganMs: number;
   chosenMs: number;
   reviewedMs: number;
@@ -16,14 +18,14 @@ type Stay = {
 };
 
 /**
- * The replicas with which one kept connection stays. It leaves one that works only for the sake of
- * newcomers: while these warm up and once after, a connection that is busy, or whose replica is,
- * is balanced anew each second.
+ * The pins of one connection. It leaves a healthy replica only to give new replicas their share:
+ * during their slow start and once after it, the connection is rebalanced every second if it or its
+ * replica is busy.
  */
 export class Stays {
   #all: readonly Stay[] = [];
 
-  /** Undefined when the connection has to be balanced. */
+  /** Returns the pinned replica, or undefined if the connection must be balanced. */
   find<E extends Replica>(pool: Pool<E>, nowMs: number): E | undefined {
     for (const stay of this.#all) {
       const { replica } = stay;
@@ -41,14 +43,14 @@ export class Stays {
       stay.replica = replica;
       return;
     }
-    // One that is warm by now was favoured over those that have only just come.
+    // A replica past its slow start was favoured over those that had just been added.
     const beganMs = Math.min(nowMs, replica.health.sinceMs + pool.slowStartMs);
     const added = { replica, beganMs, chosenMs: nowMs, reviewedMs: nowMs, requests: 0 };
     this.#all = this.#all.length === 0 ? [added] : this.#all.slice(1 - staysMax).concat(added);
   }
 }
 
-/** Whether it is to be balanced anew. */
+/** Starts a new review period, and returns whether to rebalance the connection. */
 function review<E extends Replica>(stay: Stay, pool: Pool<E>, nowMs: number): boolean {
   const isBusy = stay.replica.load > 0 || stay.requests * busyGapMs > nowMs - stay.reviewedMs;
   stay.reviewedMs = nowMs;

@@ -11,8 +11,8 @@ import {
 } from "../../model/state/index.ts";
 
 /**
- * Of services that roll out: the tasks of the newest revision that this node does not know to
- * serve. The leader relies on a new task when no node awaits it any more.
+ * Lists the new tasks of rollouts in progress that this node has not seen serving. The leader
+ * relies on a new task only once no node awaits it.
  */
 export function awaitedTasks(state: ClusterState, observations: Observations): readonly TaskId[] {
   const awaited: TaskId[] = [];
@@ -27,7 +27,7 @@ export function awaitedTasks(state: ClusterState, observations: Observations): r
   return awaited;
 }
 
-/** Whether the leader waits for this node to say that it knows of a new task. */
+/** Whether the leader is waiting for this node to acknowledge a new task. */
 export function isAwaitedHere(state: ClusterState, routesIndex: number): boolean {
   for (const task of newestOfRolling(state)) {
     if ((task.createdAtIndex ?? 0) > routesIndex) return true;

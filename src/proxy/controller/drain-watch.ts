@@ -1,3 +1,5 @@
+// Connection draining: detects when a stopping task no longer has traffic.
+
 import {
   type Abortable,
   Cell,
@@ -15,34 +17,34 @@ type DrainWatchOptions = {
   readonly self: NodeId;
   readonly state: ReadableCell<ClusterState>;
   readonly observations: ReadableCell<Observations>;
-  /** How many requests are under way at each of these tasks on this node. */
+  /** Counts the in-flight requests of each of these local tasks. */
   readonly inUse: (
     tasks: readonly TaskId[],
     options: Abortable,
   ) => Promise<ReadonlyMap<TaskId, number>>;
-  /** Absent where all traffic passes the proxy. */
+  /** Absent if all traffic passes through the proxy. */
   readonly readCallers?: ReadCallers;
   readonly clock: Clock;
   readonly logger: Logger;
 };
 
 export type DrainWatch = AsyncDisposable & {
-  /** Tasks of this node that should stop and that no request can reach any more. */
+  /** Local tasks that should stop and that no request can reach any more. */
   readonly drained: ReadableCell<ReadonlySet<TaskId>>;
 };
 
-/** How often the proxy is asked while something drains. */
+/** Interval for polling the proxy while a task drains. */
 const pollMs = 100;
 const idleMs = 60_000;
 
 /**
- * Says when a task may be stopped without dropping a request: every live node's proxy has
- * confirmed routes without it, and the requests that were under way have ended.
+ * Reports when a task can be stopped without dropping a request: every live node's proxy has
+ * confirmed routes without it, and its in-flight requests have finished.
  */
 export function startDrainWatch(options: DrainWatchOptions): DrainWatch {
   const { self, state, observations, inUse, readCallers, clock, logger } = options;
   const drained = new Cell<ReadonlySet<TaskId>>(new Set());
-  /** Since when nothing new reaches a task, monotonic, ms. */
+  /** Monotonic time at which each task stopped receiving new traffic. */
   let sinceMs: ReadonlyMap<TaskId, number> = new Map();
 
   async function unusedOf(tasks: readonly Task[], signal: AbortSignal): Promise<Set<TaskId>> {
@@ -78,7 +80,7 @@ export function startDrainWatch(options: DrainWatchOptions): DrainWatch {
     reconcile,
     resyncMs: idleMs,
     retryMaxMs: 1_000,
-    failureMessage: "requests under way not known",
+    failureMessage: "failed to count in-flight requests",
     clock,
     logger,
   });
@@ -89,8 +91,8 @@ export function startDrainWatch(options: DrainWatchOptions): DrainWatch {
 }
 
 /**
- * Whether every node that may still send traffic has confirmed routes without the task. The
- * proxy of one whose daemon is down cannot; where it asks for the task it gets another one.
+ * Whether every live node has confirmed routes without the task. A proxy whose daemon is down
+ * cannot confirm, but its tunnels to the task fall back to another replica.
  */
 function isConfirmed(task: Task, { members, reports }: Observations): boolean {
   const stoppedAt = task.stoppedAtIndex ?? 0;

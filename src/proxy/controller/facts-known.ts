@@ -1,20 +1,22 @@
+// Decides when a daemon that has just started knows enough to replace its proxy's route table.
+
 import { Cell, type Clock, type NodeId, type ReadableCell } from "../../lib/index.ts";
 import type { ClusterState, Observations } from "../../model/state/index.ts";
 
-/** A member that never answers must not keep this node from routing. */
+/** An unresponsive member must not block routing on this node. */
 const atMostMs = 3_000;
 
 /**
- * Becomes true once this node has heard from its own agent and from every other member, or
- * after {@link atMostMs}. A proxy that outlived the last daemon goes on with its table until
- * then, and also while that was made from more than this node knows to be agreed.
+ * Becomes true once the local agent and every other member have reported, or after {@link
+ * maxWaitMs}. A proxy that outlived the previous daemon keeps its table until then, and also while
+ * that table is newer than this node's committed state.
  */
 export function watchFactsKnown(options: {
   readonly self: NodeId;
   readonly state: ReadableCell<ClusterState>;
   readonly observations: ReadableCell<Observations>;
   readonly isSettled: ReadableCell<boolean>;
-  /** Index of the agreed state from which the proxy's present table was made. */
+  /** Index of the cluster state that the proxy's current table was planned from. */
   readonly tableIndex: number;
   readonly clock: Clock;
   readonly signal: AbortSignal;
@@ -50,7 +52,7 @@ function areKnown(self: NodeId, state: ClusterState, { members, reports }: Obser
     const status = members.get(node)?.status;
     if (status !== "failed" && status !== "left" && !reports.has(node)) return false;
   }
-  // A container that is checked counts as starting until this daemon has asked it once.
+  // A container with a health check counts as starting until this daemon has probed it once.
   const own = reports.get(self)?.tasks.filter(({ health }) => health !== "starting");
   const said = new Set(own?.map(({ taskId }) => taskId));
   for (const task of state.tasks.values()) {

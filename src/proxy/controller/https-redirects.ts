@@ -3,7 +3,7 @@ import { ingressRules } from "../../model/state/certificates/wanted.ts";
 import type { ClusterState } from "../../model/state/index.ts";
 import type { RoutePlan } from "../index.ts";
 
-/** Marks the routes whose clients are sent on to HTTPS. */
+/** Marks the routes that redirect HTTP requests to HTTPS. */
 export function withRedirects(plan: RoutePlan, state: ClusterState, nowMs: number): RoutePlan {
   const rules = ingressRules(state).filter((rule) => redirectsToHttps(state, rule, nowMs));
   if (rules.length === 0) return plan;
@@ -14,7 +14,7 @@ export function withRedirects(plan: RoutePlan, state: ClusterState, nowMs: numbe
   return { ...plan, hostRoutes };
 }
 
-/** All that this follows from besides the services: a redirect ends with its certificate. */
+/** Returns the inputs of redirects other than services. A redirect expires with its certificate. */
 export function redirectFacts({ https }: ClusterState, nowMs: number): readonly unknown[] {
   let valid = 0;
   for (const { record } of https?.hosts.values() ?? []) {

@@ -1,3 +1,5 @@
+// Decides whether a draining task still has requests or service connections to wait for.
+
 import {
   autoscaleOf,
   type ClusterState,
@@ -11,26 +13,26 @@ import {
   type Task,
 } from "../../model/state/index.ts";
 
-/** The open TCP connections to listeners in the network of a process. */
+/** Lists the inbound TCP connections in the network namespace of a process. */
 export type ReadCallers = (
   pid: number,
 ) => Promise<readonly { readonly peer: string; readonly port: number }[]>;
 
 type Facts = { readonly state: ClusterState; readonly observations: Observations };
 
-/** For calls under way, where it would do harm to wait until their connections are closed. */
+/** Grace period for service connections when waiting for them to close would prolong an outage. */
 const shortWaitMs = 1_000;
 
 /**
- * Whether a task that gets nothing new is still waited for. Calls of other services may pass no
- * proxy, so the kernel is asked for them. It cannot tell an idle pool from work: where nobody else
- * serves, each moment of waiting is one in which the service is away.
+ * Whether to keep waiting for a task that gets no new traffic. Service connections may bypass the
+ * proxy, so they are read from the kernel, where an idle pool looks like active work. They get only
+ * a short wait if no other replica serves, since the service is down in the meantime.
  */
 export async function isStillUsed(
   task: Task,
   facts: Facts,
   use: {
-    /** What the proxy counts: requests from outside, and calls where the task has no address. */
+    /** The proxy's count: external requests, and service connections if the task has no address. */
     readonly proxied: number;
     readonly waitedMs: number;
     readonly readCallers: ReadCallers | undefined;
@@ -54,7 +56,10 @@ export async function isStillUsed(
   return requests > 0 || (calls > 0 && mayWait());
 }
 
-/** Then a call has come at the last moment and is no idle pool; later ones are held, not refused. */
+/**
+ * Whether the service is scaling to zero. An open connection is then a late arrival rather than an
+ * idle pool, and later ones are held instead of refused.
+ */
 function hasFallenAsleep(task: Task, { state }: Facts): boolean {
   const service = state.services.get(task.service);
   return (

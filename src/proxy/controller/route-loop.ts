@@ -1,3 +1,5 @@
+// The reconcile loop that plans this node's route table and pushes it to the proxy process.
+
 import type { ContainerRuntime } from "../../agent/runtime/index.ts";
 import {
   type Abortable,
@@ -17,15 +19,15 @@ import { awaitedTasks } from "./awaited-tasks.ts";
 import { redirectFacts, withRedirects } from "./https-redirects.ts";
 import type { StartGate } from "./start-gate.ts";
 
-/** The daemon's end of the proxy process. */
+/** The daemon's client of the proxy process. */
 interface RouteSink {
   setTable(
     table: RoutePlan,
     options: Abortable,
   ): Promise<{ readonly problems: readonly PortProblem[] }>;
-  /** Ports that cannot be served at the moment, as far as the proxy tells. */
+  /** Returns the ports that the proxy currently cannot serve. */
   problems(options: Abortable): Promise<readonly PortProblem[]>;
-  /** What it did before this daemon fed it. */
+  /** The plan that the proxy was serving before this daemon sent one. */
   readonly found?: RoutePlan | undefined;
 }
 
@@ -37,27 +39,27 @@ type RouteLoopOptions = {
   readonly observations: ReadableCell<Observations>;
   readonly proxy: RouteSink;
   readonly engineDns?: ContainerRuntime["dns"];
-  /** Until it is true the proxy keeps the table that it has. */
+  /** The proxy keeps its existing table until this is true. */
   readonly isReady: ReadableCell<boolean>;
-  /** Told when the proxy expects the containers that are about to start. */
+  /** Notified when the proxy is ready for the containers that are about to start. */
   readonly gate?: Pick<StartGate, "starting" | "confirmed">;
   readonly clock: Clock;
   readonly logger: Logger;
 };
 
-/** The proxy retries a port within this time, after which its problem may be gone. */
+/** The proxy retries a failed bind within this time, so the problem is checked again after it. */
 const problemMs = 1_500;
 
 export type RouteLoop = AsyncDisposable & {
-  /** Index of the agreed state whose routes this node's proxy has confirmed. */
+  /** Index of the cluster state whose routes this node's proxy has confirmed. */
   readonly routesIndex: ReadableCell<number>;
-  /** Tasks that a roll-out waits for and that the confirmed table does not know to serve. */
+  /** New tasks of rollouts that are not serving as of the confirmed table. */
   readonly awaited: ReadableCell<readonly TaskId[]>;
-  /** Why ports of this node do not answer. */
+  /** The ports that this node cannot serve, with the cause. */
   readonly problems: ReadableCell<readonly PortProblem[]>;
 };
 
-/** Keeps the proxy's route table as the facts say. */
+/** Keeps the proxy's route table in sync with desired and observed state. */
 export function startRouteLoop(options: RouteLoopOptions): RouteLoop {
   const { self, httpPort, state, observations, proxy, isReady, gate, clock, logger } = options;
   const routesIndex = new Cell(0);
@@ -68,11 +70,11 @@ export function startRouteLoop(options: RouteLoopOptions): RouteLoop {
   const setProblems = (found: readonly PortProblem[]) => {
     if (!sameValue(found, problems.get())) problems.set(found);
   };
-  /** What the confirmed table was planned from. */
+  /** The inputs of the confirmed table. */
   let confirmedFrom: readonly unknown[] = [];
 
   async function reconcile({ signal }: Abortable): Promise<void> {
-    // After a failure the proxy may hold any table.
+    // After a failure, the proxy's table is unknown.
     if (controller.failure !== undefined) confirmed = undefined;
     if (!isReady.get()) return;
     const { found } = proxy;
@@ -93,7 +95,7 @@ export function startRouteLoop(options: RouteLoopOptions): RouteLoop {
       ...routedFacts(facts),
       ...redirectFacts(facts.state, nowMs),
     ];
-    // Most changes are of no route: with many nodes, planning for each would cost the most.
+    // Most changes affect no route. Replanning on each would dominate CPU time in a large cluster.
     const isSame = confirmed !== undefined && areIdentical(from, confirmedFrom);
     if (isSame && problems.get().length === 0) {
       routesIndex.set(facts.state.index);
@@ -109,7 +111,7 @@ export function startRouteLoop(options: RouteLoopOptions): RouteLoop {
       setProblems(answer.problems);
       confirmed = routes;
     } else if (problems.get().length > 0) {
-      // The proxy tries again by itself; a port that answers by now is no problem any more.
+      // The proxy retries by itself, so the port may be bound by now.
       setProblems(await proxy.problems({ signal }));
     }
     if (problems.get().length > 0) controller.wakeAfter(problemMs);
@@ -125,7 +127,7 @@ export function startRouteLoop(options: RouteLoopOptions): RouteLoop {
     reconcile,
     resyncMs: 10_000,
     retryMaxMs: 2_000,
-    failureMessage: "routes not set",
+    failureMessage: "failed to update the route table",
     clock,
     logger,
   });
@@ -143,7 +145,7 @@ function expecting(plan: RoutePlan, starting: ReadonlySet<TaskId>): RoutePlan {
   return expects ? { ...plan, names: { ...names, expects } } : plan;
 }
 
-/** All that routes follow from, as it is held: none of it changes in place. */
+/** Lists the inputs of route planning. They are immutable, so they can be compared by identity. */
 function routedFacts({
   state: { services, tasks, nodes, removedNodes, addresses },
   observations: { members, reports },

@@ -1,3 +1,5 @@
+// Delays each container start until the proxy's firewall rules are ready for it.
+
 import type { ContainerRequest, ContainerRuntime } from "../../agent/runtime/index.ts";
 import {
   type Abortable,
@@ -15,7 +17,7 @@ import {
 } from "../../model/state/index.ts";
 import { askerDomain, type NamesStatus } from "../discovery/index.ts";
 
-/** A container of which no address is reported so long after its start has ended again. */
+/** A container that reports no address within this time is assumed to have exited. */
 const reportedWithinMs = 5_000;
 
 type Starting = ReadonlySet<TaskId>;
@@ -29,16 +31,16 @@ type StartGateOptions = {
 };
 
 /**
- * Starts no container before the proxy is ready for it. Its address is known only once it runs: so
- * the machine's rules have to expect it, or it would be under none for its first moments.
+ * A container's address is known only once it runs. The host's rules must therefore restrict
+ * unknown addresses first, or the container would briefly run without network isolation.
  */
 export class StartGate {
-  /** Tasks that start a container, until its address is reported. */
+  /** Tasks that are starting a container whose address has not been reported yet. */
   readonly starting = new Cell<Starting>(new Set());
-  /** The same as the proxy has last confirmed it. */
+  /** The value of `starting` that the proxy last confirmed. */
   readonly confirmed = new Cell<Starting>(new Set());
   readonly #options: StartGateOptions;
-  /** The next container of a task may start before the last one is done with. */
+  /** Tracked per request, since the container starts of one task can overlap. */
   readonly #requests = new Set<ContainerRequest>();
 
   constructor(options: StartGateOptions) {
@@ -58,7 +60,7 @@ export class StartGate {
     this.#change(() => this.#requests.add(request));
     leaving.defer(() => this.#change(() => this.#requests.delete(request)));
     const mayStart = () => whenCell(this.confirmed, (tasks) => tasks.has(task.id), { signal });
-    // Where the resolver is known already, the engine creates the container while the rules change.
+    // If the resolver is already known, the engine creates the container while the rules change.
     if (status.get()?.resolver === undefined) await mayStart();
 
     const resolver = status.get()?.resolver;
@@ -85,7 +87,7 @@ export class StartGate {
     this.starting.set(new Set(this.#requests.values().map(({ taskId }) => taskId)));
   }
 
-  /** In the very turn of the report: then one change of the rules tells of both. */
+  /** Releases synchronously with the report, so that a single rule update covers both. */
   #leaveWhen(isReported: (seen: Observations) => boolean, leaving: DisposableStack): void {
     const { observations, clock } = this.#options;
     const leave = () => leaving.dispose();

@@ -1,10 +1,10 @@
 import type { TaskId } from "../../lib/index.ts";
 import type { NodeRoute, Protocol } from "./name-table.ts";
 
-/** What one node asks of another for a connection, or for a flow of datagrams. */
+/** A request from one node to another to open a TCP connection or UDP flow to a task. */
 export type Call = {
   readonly protocol: Protocol;
-  /** The fixed address that was called, its port, and the task that was chosen. */
+  /** The virtual IP and port that the client connected to, and the task chosen for it. */
   readonly to: string;
   readonly port: number;
   readonly task: TaskId;
@@ -12,18 +12,18 @@ export type Call = {
 };
 
 export type Caller =
-  /** With its fixed address. */
+  /** A task, with its virtual IP. */
   | { readonly kind: "task"; readonly task: TaskId; readonly address: string }
-  /** A program of the calling machine. */
+  /** A process on the source node's host. */
   | { readonly kind: "machine" }
-  /** Anybody, at a published port. */
+  /** An external client of a published port. */
   | { readonly kind: "outside" };
 
-/** Where a call ends, on the machine of the task that takes it. */
+/** The real address of a task's port on its own node. */
 export type Destination = {
   readonly address: string;
   readonly port: number;
-  /** The address to connect from, which the task sees; absent: the machine's own. */
+  /** The source address that the task sees. Defaults to the host's. */
   readonly from?: string | undefined;
 };
 
@@ -32,9 +32,9 @@ export type Way =
   | { readonly kind: "node"; readonly node: NodeRoute; readonly call: Call };
 
 export type CallFailure =
-  /** A rule forbids it. */
+  /** A network policy forbids the connection. */
   | "refused"
-  /** The task is not there, or takes no connection. */
+  /** The task does not exist or does not accept connections. */
   | "absent"
-  /** Its node does not answer. */
+  /** The task's node does not respond. */
   | "unreachable";

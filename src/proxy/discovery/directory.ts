@@ -1,3 +1,6 @@
+// Indexes the discovery table by virtual IP, name and task, and selects the tasks behind an
+// address.
+
 import { type NodeId, splitServiceKey, type TaskId } from "../../lib/index.ts";
 import { type AddressRange, rangeOf } from "../../model/state/index.ts";
 import {
@@ -11,7 +14,7 @@ import {
 import { isPublished } from "./openings.ts";
 import { type Barrier, barrierBetween } from "./reach.ts";
 
-/** What a fixed address stands for: a service, or one of its places. */
+/** The target of a virtual IP: a service or one of its slots. */
 export type Entry = {
   readonly address: string;
   readonly service: NamedService;
@@ -21,23 +24,23 @@ export type Entry = {
 
 export type Party = { readonly task: NamedTask; readonly service: NamedService };
 
-/** A name table, sorted for the questions that are put to it with every call. */
+/** A discovery table, indexed for the lookups that each connection needs. */
 export class Directory {
   readonly table: NameTable;
   readonly range: AddressRange;
-  /** By fixed address. */
+  /** By virtual IP. */
   readonly entries = new Map<string, Entry>();
   readonly tasks = new Map<TaskId, Party>();
-  /** Those of this node, by their address on the bridge. */
+  /** Local tasks by bridge address. */
   readonly containers = new Map<string, Party>();
   readonly nodes: ReadonlyMap<NodeId, NodeRoute>;
-  /** By own name, and by any other that they have on some network. */
+  /** Services by name and by alias on any network. */
   readonly named = new Map<string, NamedService[]>();
-  /** By the host name that an engine made up, or a template. */
+  /** Tasks by the host name that the engine or a template assigned. */
   readonly hosts = new Map<string, Party[]>();
   /** By `NAMESPACE/NAME`. */
   readonly externals = new Map<string, string>();
-  /** Services that have a task without a network of its own, by its node. */
+  /** By node: the services with a task that uses the host network. */
   readonly #onMachine = new Map<NodeId, Set<NamedService>>();
 
   constructor(table: NameTable) {
@@ -52,8 +55,9 @@ export class Directory {
   }
 
   /**
-   * Programs of a machine reach containers, as they do with the engine alone. They cannot be told
-   * from tasks that share the machine's network: so a list of who is allowed lets in all or none.
+   * Returns why processes on a node's host may not reach `to`. By default they may, as with plain
+   * Docker. They are indistinguishable from host network tasks, so an allow list admits all or
+   * none.
    */
   barrierForMachine(node: NodeId, to: NamedService): Barrier | undefined {
     if (to.allow === undefined) return undefined;
@@ -98,21 +102,21 @@ export class Directory {
   }
 }
 
-/** Those of its tasks that may get calls at all. */
+/** Lists the tasks that may receive connections. */
 export function callable({ tasks, place }: Entry): readonly NamedTask[] {
   return tasks.filter(
     ({ rank }) => rank !== undefined && (place !== undefined || rank < ranks.unhealthy),
   );
 }
 
-/** Those that get the calls to one of its ports. */
+/** Selects the best-ranked tasks that listen on a port. */
 export function takers(entry: Entry, protocol: Protocol, port: number): readonly NamedTask[] {
   return best(listeners(entry, protocol, port));
 }
 
 /**
- * Those that are seen to listen there. A published port that nobody is seen at may be anybody's:
- * servers for media and FTP open one for each client, who calls it the next moment.
+ * Lists the tasks that are known to listen on a port. For a published port without any, lists all
+ * eligible tasks: media and FTP servers open a port just before the client connects.
  */
 export function listeners(entry: Entry, protocol: Protocol, port: number): readonly NamedTask[] {
   const tasks = callable(entry);

@@ -2,7 +2,7 @@ import type { TaskId } from "../../lib/index.ts";
 import type { NameTable } from "./name-table.ts";
 import { barrierBetween } from "./reach.ts";
 
-/** How containers that are not known have to be treated while these tasks start one. */
+/** Decides how to isolate containers with unknown addresses while the given tasks are starting. */
 export function expectationOf(
   { services, self }: NameTable,
   starting: ReadonlySet<TaskId>,

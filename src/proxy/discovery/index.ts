@@ -1,4 +1,4 @@
-/** Who is called what, at which fixed address, and who may reach whom. */
+/** Service discovery: DNS names, virtual IPs and the network policy between services. */
 export type { Call, Caller, CallFailure, Destination, Way } from "./call.ts";
 export { callable, Directory, type Entry, takers } from "./directory.ts";
 export { expectationOf } from "./expectation.ts";

@@ -1,25 +1,29 @@
+// Compiles a NAT plan into iptables chains.
+
 import { sealedSubnets, type Wiring } from "./wiring.ts";
 
-/** In the order in which they are written: a new container has its doors before it is refused any. */
+/**
+ * In write order: a new container gets its NAT rules before the filter rules that would reject it.
+ */
 export const tables = ["mangle", "nat", "filter"] as const;
 export type Table = (typeof tables)[number];
 
-/** Rules by the name of their chain. */
+/** Rules by chain name. */
 export type Chains = ReadonlyMap<string, readonly string[]>;
 export type Ruleset = Readonly<Record<Table, Chains>>;
 
 /**
- * The chain of each table that all daemons of a machine share. It leads to the `FIRST` chain of
- * each, and then to the `LAST` of each: those deal with what no daemon has claimed.
+ * The chain in each table that all daemons on a host share. It jumps to every daemon's `FIRST`
+ * chain, then to every `LAST` chain, which handles packets that no daemon claimed.
  */
 export const sharedChain = "SKEIN";
 
-/** A name has room for 28 characters: six are left for the part. */
+/** Chain names are limited to 28 characters, which leaves six for `part`. */
 export function chainName(resolver: string, part: string): string {
   return `${sharedChain}-${resolver}-${part}`;
 }
 
-/** The resolver address after which a chain is named. */
+/** Extracts the resolver address from a chain name. */
 export function ownerOf(chain: string): string | undefined {
   return /^SKEIN-([\d.]+)-\w+$/.exec(chain)?.[1];
 }
@@ -30,7 +34,7 @@ type Namer = (part: string) => string;
 const isNew = "-m conntrack ! --ctstate ESTABLISHED,RELATED";
 const isUntranslated = `${isNew},DNAT`;
 
-/** The chains of one daemon. They let nothing in that the machine's own firewall keeps out. */
+/** Builds one daemon's chains. They never admit traffic that the host's own firewall blocks. */
 export function iptablesRules(wiring: Wiring): Ruleset {
   const chain: Namer = (part) => chainName(wiring.resolver, part);
   const named = (parts: Parts) =>
@@ -42,7 +46,10 @@ export function iptablesRules(wiring: Wiring): Ruleset {
   };
 }
 
-/** Only what may pass is translated: a reset that is sent after a translation reaches nobody. */
+/**
+ * Builds the `nat` chains. Only allowed traffic is translated, since a reset sent after translation
+ * would not reach the client.
+ */
 function translating({ range, resolver, bridges, doors, circles }: Wiring, chain: Namer): Parts {
   const served = new Set(doors.map(({ address }) => address));
   const toDoors = (address: string) => `-d ${address} -j ${chain("DOORS")}`;
@@ -62,12 +69,12 @@ function translating({ range, resolver, bridges, doors, circles }: Wiring, chain
       ({ address, protocol, port, listener }) =>
         `-d ${address} -p ${protocol} --dport ${port} -j DNAT --to-destination :${listener}`,
     ),
-    // Docker would take the range for addresses of the machine, at which it publishes ports.
+    // Docker would treat the range as host addresses and apply its published ports to it.
     LAST: [`-d ${range} -j ACCEPT`],
   };
 }
 
-/** What comes to the machine itself. */
+/** Builds the `filter` chains for traffic to the host itself. */
 function refusing(wiring: Wiring, chain: Namer): Parts {
   const { range, bridges, doors, containers } = wiring;
   const refuse = `-j ${chain("REFUSE")}`;
@@ -90,21 +97,24 @@ function refusing(wiring: Wiring, chain: Namer): Parts {
     ],
     RANGE: [`-d ${range} ${refuse}`],
     REFUSE: [
-      // A stray packet of a connection must not bring a reset on it.
+      // A stray packet must not reset its connection.
       "-m conntrack --ctstate INVALID -j RETURN",
       "-p tcp -j REJECT --reject-with tcp-reset",
       "-j REJECT",
     ],
     LAST: [
-      // People try a name with `ping`.
+      // Users test names with `ping`.
       ...["lo", ...bridges].map((inside) => `-i ${inside} -p icmp -j RETURN`),
-      // A container that is not known yet sends its first packet again.
+      // Drop rather than reject, so that a container that is not known yet retransmits.
       `-d ${range} ${isUntranslated} -j DROP`,
     ],
   };
 }
 
-/** What passes through the machine. Not in `filter`, where Docker puts itself first at each start. */
+/**
+ * Builds the chains for forwarded traffic. They are in `mangle`, because Docker puts its rules
+ * first in `filter` at each start.
+ */
 function separating(wiring: Wiring, chain: Namer): Parts {
   const { bridges, subnets, containers, circles, expects } = wiring;
   const internal = new Set(
@@ -130,7 +140,7 @@ function separating(wiring: Wiring, chain: Namer): Parts {
     ],
     ...Object.fromEntries(ofCircles),
     APART: [
-      // A port that Docker publishes is open to all.
+      // Ports published by Docker are open to all.
       "-m conntrack --ctstate DNAT -j RETURN",
       ...containers.map(({ address }) => `-d ${address} -j DROP`),
       ...(expects === undefined ? [] : subnets.map((subnet) => `-d ${subnet} ${isNew} -j DROP`)),
@@ -139,7 +149,7 @@ function separating(wiring: Wiring, chain: Namer): Parts {
   };
 }
 
-/** Members do not come back for the rules that follow. */
+/** Dispatches by source with `-g`, so that group members skip the rules that follow. */
 function byCircle(circles: Wiring["circles"], chain: Namer): readonly string[] {
   return circles.flatMap(({ members }, index) =>
     members.map((member) => `-s ${member} -g ${chain(`C${index}`)}`),

@@ -8,9 +8,9 @@ import {
   tables,
 } from "./iptables-rules.ts";
 
-/** What `iptables-save` says, and what to tell `iptables-restore --noflush`. */
+/** Parses `iptables-save` output and generates scripts for `iptables-restore --noflush`. */
 
-/** The kernel's chains whose first rule leads to the shared one. */
+/** The built-in chains whose first rule jumps to the shared chain. */
 const hooks = { mangle: ["FORWARD"], nat: ["PREROUTING", "OUTPUT"], filter: ["INPUT"] } as const;
 const toShared = `-j ${sharedChain}`;
 
@@ -34,7 +34,7 @@ export function resolversIn(found: Ruleset): readonly string[] {
   return [...new Set(chains.flatMap((chain) => ownerOf(chain) ?? []))];
 }
 
-/** Rules come back in other words than they were given, so they are counted. */
+/** Whether the rules are installed. Compares counts, since iptables normalizes the rule text. */
 export function isInForce(resolver: string, wanted: Ruleset, found: Ruleset): boolean {
   return tables.every((table) => {
     const chains = found[table];
@@ -46,14 +46,15 @@ export function isInForce(resolver: string, wanted: Ruleset, found: Ruleset): bo
   });
 }
 
-/** Puts the rules of a resolver in the place of whatever it has, and before those of other programs. */
+/** Returns a script that replaces a resolver's rules and puts them before other programs' rules. */
 export function writing(resolver: string, wanted: Ruleset, found: Ruleset): string {
   const [first, last] = linksOf(resolver);
   return script((table) => {
     const chains = found[table];
     const stale = ownChains(resolver, chains).filter((name) => !wanted[table].has(name));
     return [
-      // Declaring it would empty it, should another daemon have made it meanwhile. This fails then.
+      // Declaring the chain would flush it if another daemon has just created it. `-N` fails
+      // instead.
       ...(chains.has(sharedChain) ? [] : [`-N ${sharedChain}`]),
       ...deleting(chains, sharedChain, [first, last]),
       ...replacing([...wanted[table]], stale),
@@ -66,7 +67,7 @@ export function writing(resolver: string, wanted: Ruleset, found: Ruleset): stri
   });
 }
 
-/** Only the chains that differ; empty where none does. */
+/** Returns a script that rewrites only the changed chains. It is empty if there are none. */
 export function changing(written: Ruleset, wanted: Ruleset): string {
   return script((table) =>
     replacing(
@@ -78,7 +79,7 @@ export function changing(written: Ruleset, wanted: Ruleset): string {
   );
 }
 
-/** The last to go takes the shared chain along. */
+/** Returns a script that removes a resolver's chains, and the shared chain if no other uses it. */
 export function removing(resolver: string, found: Ruleset): string {
   return script((table) => {
     const chains = found[table];
@@ -103,7 +104,7 @@ function deleting(chains: Chains, chain: string, rules: readonly string[]): read
   return present.map((rule) => `-D ${chain} ${rule}`);
 }
 
-/** To declare a chain makes it, or empties it. */
+/** Declaring a chain creates or flushes it. */
 function replacing(
   chains: readonly (readonly [string, readonly string[]])[],
   stale: readonly string[],

@@ -1,3 +1,5 @@
+// Enforces network policy on service connections that arrive from other nodes.
+
 import type { NodeId } from "../../lib/index.ts";
 import type { Call, Destination } from "./call.ts";
 import { type Directory, takers } from "./directory.ts";
@@ -9,24 +11,24 @@ import { barrierBetween } from "./reach.ts";
 export type Verdict =
   | { readonly kind: "admitted"; readonly task: NamedTask; readonly destination: Destination }
   | { readonly kind: "absent" }
-  /** `unheard`: for now. The calling node may know of a task a moment before this one does. */
-  | ({ readonly kind: "refused" | "unheard" } & Omit<Refusal, "count">);
+  /** `unknownSource` is provisional: the source node may learn of a task before this one does. */
+  | ({ readonly kind: "refused" | "unknownSource" } & Omit<Refusal, "count">);
 
 type Circumstances = {
-  /** The nodes that the caller's certificate names. */
+  /** The nodes that the peer's certificate identifies. */
   readonly nodes: readonly NodeId[];
-  /** No daemon keeps the table up to date. */
+  /** No daemon is keeping the table up to date. */
   readonly isUnattended: boolean;
 };
 
-/** The called end's own look at a call: it takes the calling node's word for nothing. */
+/** Authorizes a connection against the local table, without trusting the source node's claims. */
 export function judgeCall(directory: Directory, call: Call, circumstances: Circumstances): Verdict {
   const { protocol, port } = call;
   const entry = directory.entries.get(call.to);
   if (entry === undefined) return { kind: "absent" };
   const refusal = refusalOf(directory, call, entry.service, circumstances);
   if (refusal !== undefined) return refusal;
-  // A proxy whose daemon is away asks for tasks that were replaced meanwhile.
+  // A proxy whose daemon is down may request a task that has since been replaced.
   const task =
     entry.tasks.find(({ id }) => id === call.task) ??
     takers(entry, protocol, port).find(({ here }) => here !== undefined);
@@ -49,7 +51,7 @@ function refusalOf(
       const isLetIn = nodes.some((node) => directory.barrierForMachine(node, to) === undefined);
       return isLetIn
         ? undefined
-        : { kind: "unheard", from: "machine", to: to.key, why: "not_allowed" };
+        : { kind: "unknownSource", from: "machine", to: to.key, why: "not_allowed" };
     }
     case "task": {
       const known = directory.tasks.get(caller.task);
@@ -59,14 +61,14 @@ function refusalOf(
         return refused(service.key, isProven ? barrierBetween(service, to) : "unproven");
       }
       const from = directory.entries.get(caller.address)?.service;
-      // Without a daemon no new task is ever heard of; the address of its place is as it was.
+      // Without a daemon, new tasks never reach the table. The slot's address is still valid.
       if (isUnattended && from !== undefined) return refused(from.key, barrierBetween(from, to));
-      return { kind: "unheard", from: from?.key ?? "machine", to: to.key, why: "unproven" };
+      return { kind: "unknownSource", from: from?.key ?? "machine", to: to.key, why: "unproven" };
     }
   }
 }
 
-/** Where a port of a task of this node is; undefined where it has none such. */
+/** Finds the real address of a local task's port. Undefined if it has no such port. */
 export function destinationOf(
   task: NamedTask,
   protocol: Protocol,

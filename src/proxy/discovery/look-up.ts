@@ -1,3 +1,5 @@
+// Resolves cluster DNS names, including their Compose and Swarm forms, for a given client.
+
 import { splitServiceKey, taskId } from "../../lib/index.ts";
 import { addressNumber, isInRange } from "../../model/state/index.ts";
 import { best, type Directory, type Party } from "./directory.ts";
@@ -6,32 +8,32 @@ import { plainName } from "./named-services.ts";
 import { commonNetworks } from "./reach.ts";
 import { askerZone, type Resolution, serviceZone } from "./resolution.ts";
 
-/** A fixed address outlives any cache; who is healthy does not. */
+/** Virtual IPs are stable, but the set of healthy tasks changes quickly. */
 const ttlSeconds = 5;
 const tasksTtlSeconds = 1;
 
-/** A service, or undefined for a program of the machine: that sees all, and is in no namespace. */
+/** The querying service. Undefined for a host process, which sees all and has no namespace. */
 export type Asker = NamedService | undefined;
 
-/** With the service that was meant, where only the lack of a common network hides it. */
+/** `hidden` is the service that would match if it shared a network with the client. */
 export type Found = Resolution & { readonly hidden?: NamedService };
 
 const none = { kind: "none" } as const;
 
-/** What a name means to one who asks. */
+/** Resolves a name as seen by `client`. */
 export function lookUp(directory: Directory, asker: Asker, question: string): Found {
   const name = plainName(question);
   const signed = withoutEnd(name, askerZone);
   if (signed !== undefined) return lookUpSigned(directory, asker, signed);
   const found = new Search(directory, asker).find(name);
   if (found !== undefined) return found;
-  // A question that leaves the cluster is a way out as well.
+  // A forwarded query would let an internal service reach outside the cluster.
   return asker?.isInternal ? none : { kind: "outside", servers: upstreamsOf(directory, asker) };
 }
 
 /**
- * To the only replica of a service, that service's short names mean its own container, as under
- * Compose: Kafka and its like are told to listen on them, which no program can on a fixed address.
+ * Resolves a name for a task. For a service's only replica, its short names resolve to its own
+ * container, as in Compose. Programs such as Kafka bind them, and cannot bind a virtual IP.
  */
 export function lookUpFrom(
   directory: Directory,
@@ -46,22 +48,22 @@ export function lookUpFrom(
   return isOwnName ? { ...found, addresses: [own] } : found;
 }
 
-/** `NAME.TASK`. What is not found is asked for again without the search domain. */
+/** Resolves `NAME.TASK`. After NXDOMAIN, the client retries without the search domain. */
 function lookUpSigned(directory: Directory, asker: Asker, signed: string): Found {
   const [name, task] = splitLast(signed, ".");
-  // Only who has no address of its own may say who it is.
+  // Only a client without its own address may identify itself this way.
   const service = asker ?? directory.tasks.get(taskId(task))?.service;
   if (service === undefined) return { kind: "failure" };
   return new Search(directory, service).find(name) ?? none;
 }
 
-/** Each step gives undefined for what is no name of the cluster, as far as it can tell. */
+/** One lookup. Each step returns undefined if it does not recognize the name. */
 class Search {
   readonly #directory: Directory;
   readonly #asker: Asker;
   readonly #namespace: string | undefined;
   #hidden: NamedService | undefined;
-  /** The namespaces in which the current pass looks for a name that includes none. */
+  /** The namespaces that the current pass searches for an unqualified name. */
   #unqualified: "own" | "all" = "own";
 
   constructor(directory: Directory, asker: Asker) {
@@ -79,9 +81,9 @@ class Search {
       this.#reverse(name) ?? this.#pass(name, full, "own") ?? this.#pass(name, full, "all");
     if (found !== undefined) return found;
     const hidden = this.#hidden;
-    // No name of the internet ends in a number.
+    // No public name ends in a number.
     const isOurs = full !== undefined || link !== undefined || /\.\d+$/.test(name);
-    // `shop.dev` may be a name of the internet too: no stranger's namespace takes that away.
+    // `shop.dev` may also be a public name, which an unrelated namespace must not shadow.
     if (hidden !== undefined && (isOurs || this.#isBeside(hidden))) return { ...none, hidden };
     return isOurs ? none : undefined;
   }
@@ -100,7 +102,7 @@ class Search {
     return this.#unqualified === "all" || this.#isBeside(service);
   }
 
-  /** A service's own name before those that are made of it. */
+  /** Resolves a short name. A service name wins over derived names such as `web.1`. */
   #short(name: string, namespace: string | undefined): Found | undefined {
     const services = this.#services(name, namespace);
     if (services.some((each) => this.#isBeside(each))) return addressesOf(services);
@@ -114,7 +116,7 @@ class Search {
     );
   }
 
-  /** Those of the asker's namespace before others, an own name before an alias. */
+  /** Finds visible services, preferring the client's namespace, then names over aliases. */
   #services(name: string, namespace: string | undefined): readonly NamedService[] {
     const asker = this.#asker;
     if (asker === undefined && namespace === undefined) return [];
@@ -163,7 +165,7 @@ class Search {
     const before = this.#hidden;
     const services = this.#services(name, namespace);
     const named = ({ places }: NamedService) => places.filter((each) => each.name === place);
-    // `db.example` is no place of a hidden `db`.
+    // `db.example` is not a slot of a hidden `db`.
     if (!isSlot && this.#hidden !== undefined && named(this.#hidden).length === 0)
       this.#hidden = before;
     return addressesOf(services.flatMap(named));
@@ -183,7 +185,7 @@ class Search {
     return { kind: "addresses", addresses, ttlSeconds: tasksTtlSeconds };
   }
 
-  /** `shop-web-1` and `shop_web_1`, as Compose calls containers; `shop_web`, as Swarm does services. */
+  /** Resolves Compose container names (`shop-web-1`, `shop_web_1`) and Swarm's `shop_web`. */
   #composeContainer(name: string): Found | undefined {
     for (const { 0: separator, index } of name.matchAll(/[-_]/g)) {
       const [namespace, rest] = [name.slice(0, index), name.slice(index + 1)];
@@ -195,7 +197,7 @@ class Search {
     return undefined;
   }
 
-  /** `web.shop_default`, as the engine's own resolver has it. */
+  /** Resolves `web.shop_default`, as the engine's resolver does. */
   #onNetwork(name: string, network: string): Found | undefined {
     const isOn = ({ networks }: NamedService) =>
       networks.some((each) => each.name.toLowerCase() === network);
@@ -203,25 +205,25 @@ class Search {
     return addressesOf(this.#services(name, undefined).filter(isOn));
   }
 
-  /** Programs that form a cluster of their own announce themselves by it. */
+  /** Resolves a task's host name, which clustered applications advertise to their peers. */
   #host(name: string): Found | undefined {
     const parties = this.#directory.hosts.get(name) ?? this.#swarmTask(name);
     const seen = parties.filter(
       ({ service }) => this.#sees(service) && this.#answersUnqualified(service),
     );
     const near = preferring(seen, ({ service }) => this.#isBeside(service));
-    // A task and its successor have one address.
+    // A task and its successor share an address.
     return addressesOf([...new Map(near.map(({ task }) => [task.address, task])).values()]);
   }
 
-  /** `shop_web.1.ID`, which `{{.Task.Name}}` gives. */
+  /** Finds the task for `shop_web.1.ID`, the value of `{{.Task.Name}}`. */
   #swarmTask(name: string): readonly Party[] {
     const party = this.#directory.tasks.get(taskId(splitLast(name, ".")[1]));
     const service = party?.service.key.replace("/", "_").toLowerCase();
     return party && name.startsWith(`${service}.`) ? [party] : [];
   }
 
-  /** `shop_web`, as Swarm calls services. */
+  /** Finds the services for a Swarm name such as `shop_web`. */
   #swarmServices(name: string): readonly NamedService[] {
     return [...name.matchAll(/_/g)].flatMap(({ index }) =>
       this.#services(name.slice(index + 1), name.slice(0, index)),
@@ -265,7 +267,7 @@ function withoutEnd(name: string, zone: string): string | undefined {
   return name.endsWith(`.${zone}`) ? name.slice(0, -zone.length - 1) : undefined;
 }
 
-/** Without the separator the first part is empty. */
+/** Splits at the last separator. If there is none, the first part is empty. */
 function splitLast(name: string, separator: string): readonly [string, string] {
   const at = name.lastIndexOf(separator);
   return [name.slice(0, Math.max(at, 0)), name.slice(at + 1)];

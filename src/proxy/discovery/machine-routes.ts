@@ -1,9 +1,11 @@
+// Finds container bridges and address conflicts in the host's routing table.
+
 import { type AddressRange, addressText, isInRange } from "../../model/state/index.ts";
 
-/** A network that the machine has a route to. */
+/** A network that the host has a route to. */
 export type MachineRoute = AddressRange & { readonly device: string; readonly isDirect: boolean };
 
-/** Reads `/proc/net/route`, whose addresses are hexadecimal with the lowest octet first. */
+/** Parses `/proc/net/route`, whose addresses are little-endian hexadecimal. */
 export function readRoutes(text: string): readonly MachineRoute[] {
   const numberOf = (hex = "") => Number.parseInt(hex.match(/../g)?.reverse().join("") ?? "", 16);
   return text
@@ -20,7 +22,9 @@ export function readRoutes(text: string): readonly MachineRoute[] {
 const engineBridge = /^(?:docker0|br-[0-9a-f]{12}|(?:cni-)?podman\d+)$/;
 const defaultBridge = /^(?:docker|(?:cni-)?podman)0$/;
 
-/** Networks of containers: those that engines name, and any other in which one of these is. */
+/**
+ * Finds container bridges: by the names that engines use, or because one of `containers` is in it.
+ */
 export function bridgesOf(
   routes: readonly MachineRoute[],
   containers: readonly string[],
@@ -37,8 +41,8 @@ export function bridgesOf(
 }
 
 /**
- * Where this node's next container may be. Which bridge a network chosen by name has, only the
- * containers tell that are there already.
+ * Lists the subnets in which this node's next container may appear. The bridge of a named network
+ * can only be inferred from the containers already on it.
  */
 export function subnetsOf(
   bridges: readonly MachineRoute[],
@@ -55,10 +59,10 @@ function textOf({ first, size }: AddressRange): string {
   return `${addressText(first)}/${32 - Math.log2(size)}`;
 }
 
-/** A wider route is a way to everywhere, as the two halves that a VPN takes. */
+/** Wider routes act as default routes, such as the two /1 routes of a VPN. */
 const widestNetwork = 2 ** 24;
 
-/** A network that the machine would lose if the range became its own, in words. */
+/** Describes a network that the host could no longer reach if `range` became local. */
 export function clashWith(
   routes: readonly MachineRoute[],
   range: AddressRange,

@@ -1,12 +1,12 @@
 import { z } from "zod";
 import type { NodeId, ServiceKey, TaskId } from "../../lib/index.ts";
 
-/** All that a node's proxy needs to know of names and addresses. It is a part of its route table. */
+/** The service discovery part of a route table. Its keys are part of the control protocol. */
 
 const text = z.string();
 const texts = z.array(text).readonly();
 const stringMap = z.record(text, text);
-// Addresses and ports are written into the rules of a firewall.
+// Validated strictly, since addresses and ports are interpolated into firewall rules.
 const address = z.ipv4();
 const port = z.int().min(1).max(65_535);
 const ports = z.array(port).readonly();
@@ -17,17 +17,20 @@ const id = <Id extends string>() => z.custom<Id>((value) => typeof value === "st
 const taskSchema = z.object({
   id: id<TaskId>(),
   nodeId: id<NodeId>(),
-  /** The fixed address of its place. */
+  /** The virtual IP of its slot. */
   address,
-  /** Of those that listen on a port, the lowest get the calls: see `ranks`. Absent: it gets none. */
+  /**
+   * The lowest-ranked tasks that listen on a port get its connections: see `ranks`. A task without
+   * a rank gets none.
+   */
   rank: z.int().optional(),
   tcp: ports,
   udp: ports,
-  /** The host name that its engine has made up for it. */
+  /** The host name that the engine assigned. */
   hostname: text.optional(),
-  /** It has no network of its own: its calls are those of its machine. */
+  /** It uses the host network, so its connections appear to come from the host. */
   isOnMachine: optionalTrue,
-  /** Of a task of this node: where it really is. */
+  /** The real addresses of a local task. */
   here: z
     .object({
       address: address.optional(),
@@ -40,7 +43,7 @@ const taskSchema = z.object({
     .optional(),
 });
 
-/** `count` published ports in a row, on one address or on all. */
+/** `count` consecutive published ports, on one address or on all. */
 const openingSchema = z.object({
   protocol,
   address: text.optional(),
@@ -52,29 +55,31 @@ const openingSchema = z.object({
 const serviceSchema = z.object({
   key: id<ServiceKey>(),
   address,
-  /** By what the whole cluster calls them; with the other names that it has there, in lower case. */
+  /** Its networks by cluster-wide name, with its lower-case aliases on each. */
   networks: z.array(z.object({ name: text, aliases: texts })).readonly(),
-  /** None of its networks leads out of the cluster. */
+  /** All of its networks are internal, so it has no egress. */
   isInternal: optionalTrue,
-  /** It has no name any more; its last tasks may still call others. */
+  /** The name no longer resolves, but its remaining tasks may still connect to others. */
   isRemoved: optionalTrue,
   allow: z.array(id<ServiceKey>()).readonly().optional(),
   links: stringMap.optional(),
   externals: stringMap.optional(),
-  /** Whom it wants to have asked for names outside. */
+  /** Its upstream DNS servers. */
   dnsServers: texts.optional(),
-  /** UDP ports that answer on every node. */
+  /** UDP ports published on every node. */
   published: z
     .array(z.object({ port, target: port }))
     .readonly()
     .optional(),
-  /** Those on one address, and long ranges. Apart, so that an older proxy opens none of them. */
+  /**
+   * Address-specific ports and large ranges. Separate, so that an older proxy opens none of them.
+   */
   openings: z.array(openingSchema).readonly().optional(),
-  /** It scales by its calls: all pass the proxy, which counts them. */
+  /** It autoscales on load, so all its connections pass through the proxy to be counted. */
   isMetered: optionalTrue,
-  /** It may sleep: calls to these ports wait for a task that listens there. */
+  /** It can scale to zero. Connections to these ports are held until a task listens. */
   wakesAt: z.object({ tcp: ports, udp: ports }).optional(),
-  /** Named by slot, or by node. */
+  /** Its slots, named by number or by node. */
   places: z.array(z.object({ name: text, address })).readonly(),
   tasks: z.array(taskSchema).readonly(),
 });
@@ -83,7 +88,7 @@ const nodeSchema = z.object({
   nodeId: id<NodeId>(),
   host: text,
   port,
-  /** It cannot be connected to: by way of the daemons. */
+  /** The node cannot be dialled, so the daemons relay connections to it. */
   isDetour: z.boolean().optional(),
   proxyPid: z.number().optional(),
 });
@@ -92,13 +97,13 @@ export const nameTableSchema = z.object({
   range: z.cidrv4(),
   self: id<NodeId>(),
   services: z.array(serviceSchema).readonly(),
-  /** The engine's upstream DNS servers, for services that name none. Absent: the host's. */
+  /** The engine's upstream DNS servers, for services that name none. Defaults to the host's. */
   dnsServers: texts.optional(),
-  /** The others that run tasks. */
+  /** The other nodes that run tasks. */
   nodes: z.array(nodeSchema).readonly(),
   /**
-   * A container is about to start, at an address that nobody knows yet. Meanwhile containers that
-   * are not known are reached by no other, and reach none (`apart`) or nothing at all (`internal`).
+   * Set while a container is starting and its address is unknown. Other containers then cannot
+   * reach unknown ones, which in turn reach no container (`apart`) or nothing at all (`internal`).
    */
   expects: z.enum(["apart", "internal"]).optional(),
 });
@@ -110,15 +115,15 @@ export type NamedService = Readonly<z.infer<typeof serviceSchema>>;
 export type NodeRoute = Readonly<z.infer<typeof nodeSchema>>;
 export type NameTable = Readonly<z.infer<typeof nameTableSchema>>;
 
-/** What speaks against a task adds up to its rank. */
+/** Penalties that add up to a task's rank. Lower is better. */
 export const ranks = {
-  /** Its node's daemon does not run; its containers and its proxy go on. */
+  /** Its node's daemon is down, but the containers and the proxy still run. */
   unattended: 1,
   suspect: 2,
-  /** Its revision gets no traffic now. */
+  /** Its revision currently receives no traffic. */
   standby: 4,
-  /** It may need calls to become healthy, if only those of its own check. */
+  /** It may need connections to become healthy, if only from its own health check. */
   starting: 8,
-  /** Only who asks for this very place gets it. */
+  /** It is reachable only through its slot's address. */
   unhealthy: 16,
 } as const;

@@ -1,3 +1,5 @@
+// Derives each service's aliases, networks and allow list from the desired state.
+
 import { type ServiceKey, serviceKey, splitServiceKey } from "../../lib/index.ts";
 import {
   holdsSwarmTemplate,
@@ -11,17 +13,17 @@ import { type ClusterState, withRealAddresses } from "../../model/state/index.ts
 import type { NamedService } from "./name-table.ts";
 import { planOpenings } from "./openings.ts";
 
-/** What is agreed of a service's names and networks. */
+/** The part of a service's discovery entry that comes from its spec. */
 export type Described = Omit<NamedService, "address" | "places" | "tasks">;
 
-/** All services that have an address, those that were just removed among them. */
+/** Describes every service that has an address, including those just removed. */
 export function describeServices(state: ClusterState): readonly Described[] {
   const all = [...(state.addresses?.services ?? [])].map(([key, { left }]) => {
     const spec = state.services.get(key)?.spec;
     const network = spec?.network ?? left ?? {};
     return { key, spec, network, attachments: attachmentsOf(key, network, spec) };
   });
-  // Who joins a network that another file describes does not say again that it is internal.
+  // A service that joins an external network does not repeat that the network is internal.
   const internal = new Set(
     all.flatMap(({ attachments }) => attachments.flatMap((on) => (on.isInternal ? on.name : []))),
   );
@@ -29,7 +31,7 @@ export function describeServices(state: ClusterState): readonly Described[] {
     const origin = spec && originOf(spec);
     return origin && serviceKey(splitServiceKey(key).namespace, origin);
   });
-  /** A one-off may call whom the service that it was made of may, which includes that service. */
+  /** A one-off task may reach whatever its origin service may, including that service. */
   const callersOf = (key: ServiceKey, allow: readonly string[]) => {
     const named = allow.map((name) => keyBeside(key, name));
     const theirs = [key, ...named].flatMap((each) => oneOffs.get(each) ?? []);
@@ -56,7 +58,7 @@ export function describeServices(state: ClusterState): readonly Described[] {
   );
 }
 
-/** As names are compared: neither the case of letters nor a dot at the end counts. */
+/** Normalizes a DNS name for comparison: lower case, without a trailing dot. */
 export function plainName(name: string): string {
   return name.toLowerCase().replace(/\.$/, "");
 }
@@ -74,7 +76,7 @@ function attachmentsOf(key: ServiceKey, network: NetworkSpec, spec: ServiceSpec 
   }));
 }
 
-/** Its host name, and the services of its file that were folded into its pod. */
+/** Lists the host name, and the names of the Compose services that were merged into the pod. */
 function namesOfContainers(spec: ServiceSpec | undefined): readonly string[] {
   if (spec === undefined) return [];
   const { hostname, engine, pod } = spec.template;
@@ -98,7 +100,7 @@ function ofSpec(
 ): Pick<Described, "dnsServers" | "published" | "openings"> {
   const { template, ports } = spec;
   const told = template.engine?.dnsServers && withRealAddresses(state, spec, template);
-  // Those mean the container itself, or the resolver of its engine; the proxy would ask the machine.
+  // Loopback means the container or the engine's resolver, but the proxy would query the host.
   const dnsServers = told?.engine?.dnsServers?.filter((server) => !server.startsWith("127.")) ?? [];
   return {
     ...(dnsServers.length > 0 && { dnsServers }),

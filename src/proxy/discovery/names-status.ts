@@ -1,37 +1,39 @@
+// The service discovery status and the policy denials that a proxy reports to its daemon.
+
 import { z } from "zod";
 
-/** How calls to fixed addresses come to the proxy, the best way first. */
+/** The backends that redirect virtual IP traffic to the proxy, in order of preference. */
 export const nameWays = ["nftables", "iptables", "route", "off"] as const;
 export type NameWay = (typeof nameWays)[number];
 
 export const namesStatusSchema = z.object({
   way: z.enum(nameWays),
-  /** Whom containers are to ask for names; absent while they are off. */
+  /** The DNS server address for containers. Absent while service discovery is off. */
   resolver: z.string().optional(),
-  /** Why not a better way, as a part of a sentence, */
+  /** Why no better backend is in use, as a sentence fragment. */
   reason: z.string().optional(),
-  /** and the command that gives it. */
+  /** The command that enables a better backend. */
   remedy: z.string().optional(),
-  /** What does not work although the way is in use, in sentences. */
+  /** Problems with the active backend, as full sentences. */
   problems: z.array(z.string()).readonly(),
 });
 
-/** What a proxy has made of its machine. */
+/** The state of service discovery on a host. `way` is the active backend. */
 export type NamesStatus = Readonly<z.infer<typeof namesStatusSchema>>;
 
 export const refusalsSchema = z
   .array(
     z.object({
-      /** The key of a service, or `machine` for a program of a machine. */
+      /** A service key, or `machine` for a host process. */
       from: z.string(),
-      /** The key of a service. */
+      /** A service key. */
       to: z.string(),
-      /** `unproven`: the calling node does not run the task that it named. */
+      /** `unproven`: the source node does not run the task that it claimed. */
       why: z.enum(["no_common_network", "not_allowed", "unproven"]),
       count: z.int(),
     }),
   )
   .readonly();
 
-/** Connections, and questions for a name, that a rule has refused. */
+/** A count of connections and DNS queries that network policy denied. */
 export type Refusal = Readonly<z.infer<typeof refusalsSchema>[number]>;

@@ -1,21 +1,24 @@
+// Compiles a NAT plan into nftables tables. Object names are fixed by earlier releases: `doors` are
+// the proxy's listeners, `calls` are service connections, and `fixed` addresses are virtual IPs.
+
 import { addressText, defaultAddressRange, rangeOf } from "../../model/state/index.ts";
 import type { NftChain, NftSet, NftTable } from "./nft-script.ts";
 import { type Circle, type Shortcut, sealedSubnets, type Wiring } from "./wiring.ts";
 
 const usualResolver = addressText(rangeOf(defaultAddressRange).first + 1);
 
-/** Daemons that share a machine have a resolver and a table each. */
+/** Returns a resolver's table name. Each daemon on a host has its own resolver and table. */
 export function tableNameOf(resolver: string): string {
   return resolver === usualResolver ? "skein" : `skein_${word(resolver)}`;
 }
 
-/** Undefined for somebody else's table. */
+/** Extracts the resolver address from a table name. Undefined for another program's table. */
 export function resolverOfTable(name: string): string | undefined {
   if (name === "skein") return usualResolver;
   return /^skein_(\d+(?:_\d+){3})$/.exec(name)?.[1]?.replaceAll("_", ".");
 }
 
-/** Filled by the kernel: container and fixed address, with a count of packets. */
+/** A dynamic set in which the kernel counts denied packets by container and virtual IP. */
 export const refusedSet = "refused";
 
 type Part = {
@@ -24,18 +27,21 @@ type Part = {
 };
 
 /**
- * The kernel would lead a call to a container that has gone for two minutes, and with it each later
- * one from the same port. Forgotten after a second, it is placed anew when the caller repeats its SYN.
+ * Short conntrack timeouts. By default, a connection attempt to a vanished container stays mapped
+ * for two minutes, as does any later one from the same port. With one second, the retransmitted SYN
+ * is balanced again.
  *
- * A call that has ended is forgotten as soon. When a container stops, the engine lists all that the
- * kernel remembers of it, and then deletes them one by one, by their callers' ports: with thousands,
- * some of those ports carry a new call by then, which loses its translation and hangs.
+ * Closed connections expire equally fast. When a container stops, the engine lists its conntrack
+ * entries and deletes them one by one. With thousands of entries, some source ports have been
+ * reused by then, and those new connections lose their translation and hang.
  */
 const timeouts = {
   brief: "protocol tcp; l3proto ip; policy = { syn_sent: 1, time_wait: 1, close: 1 }",
 };
 
-/** Leads calls to the proxy or straight to a container, and refuses all others. */
+/**
+ * Builds the table that sends connections to the proxy or a local container, and rejects the rest.
+ */
 export function ipTable(wiring: Wiring, { hasTimeouts = true } = {}): NftTable {
   const table = tableOf(`ip ${tableNameOf(wiring.resolver)}`, [
     doors(wiring),
@@ -50,9 +56,9 @@ export function ipTable(wiring: Wiring, { hasTimeouts = true } = {}): NftTable {
   return hasTimeouts ? { ...table, timeouts } : table;
 }
 
-/** Frames between containers of one bridge need not pass the rules for IP. */
+/** Builds the bridge table, since frames within one bridge can bypass the IP rules. */
 export function bridgeTable(wiring: Wiring): NftTable {
-  // Connections are not followed here: of TCP only the first packet is judged, so that answers pass.
+  // There is no conntrack here. Only the first TCP packet is filtered, so that replies pass.
   const rules = [
     "tcp flags & (syn | ack) != syn accept",
     "ip daddr @containers goto between",
@@ -72,7 +78,7 @@ function tableOf(name: string, parts: readonly Part[]): NftTable {
   };
 }
 
-/** Only the port is moved: the proxy reads from the address who was called. */
+/** Rewrites only the port, since the proxy identifies the service by the destination address. */
 function doors({ doors: all }: Wiring): Part {
   const mapOf = (protocol: string): NftSet => ({
     type: "ipv4_addr . inet_service : inet_service",
@@ -91,11 +97,11 @@ function doors({ doors: all }: Wiring): Part {
 }
 
 function callers({ range, resolver, circles }: Wiring): Part {
-  // The engine, at -100, takes the range for addresses of the machine and would serve its own
-  // published ports there. A translation to the same address ends the search before it.
+  // The engine's chain at priority -100 would apply its published ports to the range, which is
+  // local. An identity translation ends NAT processing before that.
   const untouched = [`ip daddr ${range} dnat to ip daddr`];
-  // A flow that began while this table was gone is remembered untranslated, for as long as its
-  // socket sends. In a zone of their own, datagrams do not meet that memory.
+  // A flow that started while this table was missing stays untranslated in conntrack for as long as
+  // it sends. A separate zone avoids those stale entries.
   const apart = [`ip daddr ${range} meta l4proto udp ct original zone set 7946`];
   return {
     sets: {
@@ -119,7 +125,7 @@ function callers({ range, resolver, circles }: Wiring): Part {
   };
 }
 
-/** What may not pass stays as it is, for `guard`: a reset after a translation would not arrive. */
+/** Leaves denied traffic untranslated for `guard`: a reset after translation would not arrive. */
 function callsOfCircle(circle: Circle): Part {
   const name = nameOf(circle, "calls");
   const rules = [
@@ -134,7 +140,7 @@ function shortcuts({ containers, shortcuts: all, soleTargets = [] }: Wiring): Pa
     of === 1 ? "single" : "shared",
   );
   const chainOf = ({ address, port }: Shortcut) => `share_${word(address)}_${port}`;
-  // A turn that names no container falls through to the proxy.
+  // A counter value that maps to no container falls through to the proxy.
   const turnsOf = ({ targets, of }: Shortcut): NftChain => ({
     rules: [
       `dnat to numgen inc mod ${of} map { ${targets.map((to, i) => `${i} : ${to}`).join(", ")} }`,
@@ -149,7 +155,7 @@ function shortcuts({ containers, shortcuts: all, soleTargets = [] }: Wiring): Pa
           `${address} . ${service}`,
         ]),
       },
-      // A port that was opened a moment ago works too; the container itself refuses the others.
+      // Covers ports that were only just opened. The container itself refuses closed ones.
       sole: {
         type: "ipv4_addr : ipv4_addr",
         elements: soleTargets.map(({ address, target }) => `${address} : ${target}`),
@@ -180,7 +186,10 @@ function shortcuts({ containers, shortcuts: all, soleTargets = [] }: Wiring): Pa
   };
 }
 
-/** The server sees who calls, and its answer comes back this way and not over the bridge. */
+/**
+ * SNAT to the client's virtual IP identifies it, and keeps replies from crossing the bridge
+ * directly.
+ */
 function sources({ range, containers }: Wiring, hasTimeouts: boolean): Part {
   const elements = containers.map(({ address, fixed }) => `${address} : ${fixed}`);
   const timeout = hasTimeouts ? 'ct timeout set "brief" ' : "";
@@ -204,7 +213,7 @@ function guard(wiring: Wiring): Part {
     },
     chains: {
       refuse: { rules: ["meta l4proto tcp reject with tcp reset", "reject"] },
-      // The range is local: any neighbour who routes it here would be served.
+      // The range is local, so any neighbouring host that routed it here would be served.
       outside: {
         hook: "filter hook prerouting priority -150",
         rules: [`ip daddr ${range} iifname != @bridges iif != lo drop`],
@@ -220,7 +229,7 @@ function guard(wiring: Wiring): Part {
           `ip daddr ${range} iif lo goto refuse`,
         ],
       },
-      // A container that has only just started is known by the time it tries again.
+      // A container that has just started is known by the time it retransmits.
       strangers: {
         hook: "filter hook input priority -9",
         rules: [`ip daddr != ${range} accept`, ...unjudged, "drop"],
@@ -229,7 +238,7 @@ function guard(wiring: Wiring): Part {
   };
 }
 
-/** The chain `between`, for what goes to a container's own address. */
+/** Builds the `between` chain, which filters traffic to containers' bridge addresses. */
 function neighbours({ containers, circles, expects }: Wiring, refusal: string): readonly Part[] {
   const ofCircle = (circle: Circle): Part => {
     const name = nameOf(circle, "neighbours");
@@ -246,12 +255,12 @@ function neighbours({ containers, circles, expects }: Wiring, refusal: string): 
   return [all, ...circles.map(ofCircle)];
 }
 
-/** Behind the rule for those that are known: any other address there may be the new container's. */
+/** Must follow the rule for known containers: any other address may be the starting container's. */
 function toExpected({ expects, subnets }: Wiring, rest: string): readonly string[] {
   return expects ? subnets.map((subnet) => `ip daddr ${subnet} ${rest}`) : [];
 }
 
-/** One that is to have no way out has none before it is known either. */
+/** Blocks egress from a starting internal container before its address is known. */
 function fromExpected(wiring: Wiring): readonly string[] {
   return sealedSubnets(wiring).map(
     (subnet) => `iifname @bridges ip saddr ${subnet} ip saddr != @containers drop`,
@@ -266,7 +275,7 @@ function forwarding(wiring: Wiring): Part {
     "iifname != @bridges accept",
     "ip daddr @containers goto between",
     "ip saddr @internal goto refuse",
-    // A port that the engine publishes is open to all.
+    // Ports published by the engine are open to all.
     ...toExpected(wiring, "ct status & dnat == 0 drop"),
     ...fromExpected(wiring),
   ];

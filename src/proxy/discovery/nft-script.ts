@@ -1,27 +1,27 @@
-/** A table of nftables as data, so that only what differs has to be written. */
+/** An nftables table as data, so that two versions can be diffed into a minimal script. */
 export type NftTable = {
   /** Family and name, as in `ip skein`. */
   readonly name: string;
   readonly sets: ReadonlyMap<string, NftSet>;
   readonly chains: ReadonlyMap<string, NftChain>;
-  /** How long connections are remembered, by name. They are made with the table, and never changed. */
+  /** Conntrack timeout policies by name. They are created with the table and never updated. */
   readonly timeouts?: Readonly<Record<string, string>>;
 };
 
-/** A map, where its type and each of its elements have a value after ` : `. */
+/** A set, or a map if its type and elements have a value after ` : `. */
 export type NftSet = { readonly type: string; readonly elements: readonly string[] };
 export type NftChain = { readonly hook?: string; readonly rules: readonly string[] };
 
 const valueMark = " : ";
 
-/** Succeeds whether or not there is such a table. */
+/** Returns commands that delete a table, and succeed even if it does not exist. */
 export function removalOf(table: string): readonly string[] {
   return [`add table ${table}`, `delete table ${table}`];
 }
 
 /**
- * The lines of one transaction that makes `after` of `before`; without that, of whatever is there.
- * Things are made before anything refers to them, and removed after.
+ * Returns one transaction that turns `before` into `after`, or recreates the table if `before` is
+ * undefined. Objects are added before their first reference and deleted after their last.
  */
 export function scriptOf(before: NftTable | undefined, after: NftTable): readonly string[] {
   const table = after.name;
@@ -62,7 +62,9 @@ function onlyIn<T>(one: ReadonlyMap<string, T>, other: ReadonlyMap<string, T>) {
   return [...one].filter(([name]) => !other.has(name));
 }
 
-/** To remove a rule takes three times as long as to add one: `nft` waits until no packet is in it. */
+/**
+ * Appends if possible. Deleting a rule is three times slower: `nft` waits for packets to leave it.
+ */
 function ruleChanges(chain: string, before: readonly string[], after: readonly string[]) {
   const added = after.map((rule) => `add rule ${chain} ${rule}`);
   const isKept = before.every((rule, i) => rule === after[i]);

@@ -4,7 +4,7 @@ import type { NamedService, Opening, Protocol } from "./name-table.ts";
 
 type Published = Pick<NamedService, "published" | "openings">;
 
-/** The published ports whose traffic travels as calls do: datagrams, and long ranges. */
+/** Plans the published ports that are forwarded like service connections: UDP and large ranges. */
 export function planOpenings(ports: readonly PortSpec[]): Published {
   const all = ports.flatMap(({ mode, protocol, address, published: port, target, count }) =>
     mode === "ingress" && port !== undefined && (protocol === "udp" || count !== undefined)
@@ -27,14 +27,14 @@ export function openingsOf({ published = [], openings = [] }: Published): readon
   ];
 }
 
-/** Whether a published port leads to this one of the container. */
+/** Whether a published port maps to this container port. */
 export function isPublished(service: Published, protocol: Protocol, port: number): boolean {
   return openingsOf(service).some(
     (each) => each.protocol === protocol && each.target <= port && port < each.target + each.count,
   );
 }
 
-/** Whether binding has failed since the machine does not have the address, or no IPv6 at all. */
+/** Whether a bind failed because the host lacks the address, or lacks IPv6. */
 export function isAbsentAddress(error: unknown): boolean {
   return ["EADDRNOTAVAIL", "EAFNOSUPPORT"].includes(codeOf(error) ?? "");
 }

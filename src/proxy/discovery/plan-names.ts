@@ -1,3 +1,5 @@
+// Computes a node's service discovery table from desired and observed state.
+
 import { type NodeId, nodeId, type TaskId } from "../../lib/index.ts";
 import { filledText, holdsSwarmTemplate } from "../../model/spec/index.ts";
 import {
@@ -28,15 +30,15 @@ export type NamingFacts = {
   readonly state: ClusterState;
   readonly observations: Observations;
   readonly self: NodeId;
-  /** What the proxy went by when this daemon found it: it counts for nodes not heard from since. */
+  /** The proxy's table when this daemon started. Used for nodes that have not reported since. */
   readonly found?: NameTable | undefined;
   /** The `dns` setting of this node's engine. */
   readonly dnsServers?: readonly string[] | undefined;
 };
 
 /**
- * Names and addresses from what is agreed, and who is behind them from what is observed.
- * Undefined until all machines are upgraded. The same facts give the same table.
+ * Plans names and virtual IPs from the desired state, and their tasks from the observed state.
+ * Deterministic. Returns undefined until all nodes are upgraded.
  */
 export function planNames(facts: NamingFacts): NameTable | undefined {
   const { state, self } = facts;
@@ -84,7 +86,7 @@ export function planNames(facts: NamingFacts): NameTable | undefined {
   };
 }
 
-/** Where a template gives each task a host name of its own. */
+/** Expands a host name template for one task. */
 function filledHostname(task: Task, { state, observations }: NamingFacts) {
   const written = state.services.get(task.service)?.templates.get(task.revision)?.hostname;
   if (written === undefined || !holdsSwarmTemplate(written)) return undefined;
@@ -92,13 +94,13 @@ function filledHostname(task: Task, { state, observations }: NamingFacts) {
   return facts && { hostname: plainName(filledText(written, () => facts)) };
 }
 
-/** A slot that was scaled away keeps its address for later, and has no name meanwhile. */
+/** Lists the slots in use. After a scale-down, a slot keeps its address but does not resolve. */
 function placesInUse(
   entry: ServiceAddresses,
   tasks: readonly Task[],
   service: Service | undefined,
 ) {
-  // Who calls the first replica wakes it too.
+  // Connecting to the first slot also wakes the service.
   const replicas = service === undefined ? 0 : isAsleep(service) ? 1 : replicasOf(service);
   const taken = new Set(tasks.map((task) => placeOf(entry, task)));
   return Object.entries(entry.places).filter(
@@ -155,12 +157,12 @@ function rankOf(
   { state, observations, self }: NamingFacts,
 ): number | undefined {
   const service = state.services.get(task.service);
-  // A node that the others cannot see still serves its own replicas.
+  // A partitioned node still serves its own replicas.
   const standing =
     task.nodeId === self ? "alive" : standingOf(observations.members.get(task.nodeId));
   if (service === undefined || standing === undefined || task.desired !== "running")
     return undefined;
-  // The main container of a pod runs while its task still starts.
+  // A pod's main container already runs while the task is starting.
   if (phase !== "running" && phase !== "starting") return undefined;
   return (
     standingRanks[standing] +

@@ -1,3 +1,5 @@
+// Plans the listeners, NAT rules and network isolation that a discovery table needs on this host.
+
 import { callable, type Directory, type Entry, type Party, takers } from "./directory.ts";
 import type { NamedService, NamedTask, NameTable } from "./name-table.ts";
 import { barrierBetween } from "./reach.ts";
@@ -6,7 +8,7 @@ import type { Circle, Door, Shortcut, Wiring } from "./wiring.ts";
 export const dnsPort = 53;
 const protocols = ["tcp", "udp"] as const;
 
-/** Every port at which a call finds somebody. All others are refused without the proxy. */
+/** Lists every port with a task or the resolver behind it. The kernel rejects all others. */
 export function planDoors(directory: Directory, resolver: string): readonly Door[] {
   const ofResolver = protocols.map((protocol) => ({ protocol, address: resolver, port: dnsPort }));
   return [...ofResolver, ...directory.entries.values().flatMap(doorsOf)];
@@ -45,7 +47,10 @@ export function planWiring(
   };
 }
 
-/** Most services of a project may call the same: so rules grow with projects, not with pairs. */
+/**
+ * Groups containers by policy. Most services of a project share one, so the number of rules grows
+ * with projects rather than with pairs of services.
+ */
 function circlesOf({ containers, table: { services } }: Directory): readonly Circle[] {
   const singledOut = new Set(services.flatMap(({ key, allow }) => (allow ? [key, ...allow] : [])));
   const likeness = ({ key, networks }: NamedService) =>
@@ -64,7 +69,9 @@ function circlesOf({ containers, table: { services } }: Directory): readonly Cir
   return [...circles.values()];
 }
 
-/** Not for UDP: the kernel would keep sending a flow to a replica that is gone. */
+/**
+ * Plans in-kernel forwarding. Not for UDP, where a flow would stay mapped to a vanished replica.
+ */
 function shortcutOf(directory: Directory, { protocol, address, port }: Door): Shortcut | undefined {
   const entry = directory.entries.get(address);
   if (entry === undefined || protocol !== "tcp" || entry.service.isMetered) return undefined;
@@ -77,12 +84,12 @@ function bridgeAddresses(tasks: readonly NamedTask[]): readonly string[] {
   return tasks.flatMap(({ here }) => here?.address ?? []);
 }
 
-/** A bridge sends no frame back to where it came from: what may lead to the caller is the proxy's. */
+/** Bridges do not hairpin, so connections that may lead back to their source use the proxy. */
 export function mayTakeShortcut({ task, service }: Party, address: string): boolean {
   return address !== task.address && address !== service.address;
 }
 
-/** Whether containers of this machine would reach more without its rules than they may. */
+/** Whether removing the rules would let local containers reach more than they are allowed to. */
 export function keepsApart(directory: Directory): boolean {
   const { containers } = directory;
   return (
@@ -91,7 +98,7 @@ export function keepsApart(directory: Directory): boolean {
   );
 }
 
-/** The same table, in which these tasks are nowhere and get no calls. */
+/** Returns the table with the matching tasks stripped of their ports, rank and real address. */
 export function withoutTasks(table: NameTable, isGone: (task: NamedTask) => boolean): NameTable {
   if (!table.services.some(({ tasks }) => tasks.some(isGone))) return table;
   const rid = (task: NamedTask): NamedTask => {

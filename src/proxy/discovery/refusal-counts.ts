@@ -1,9 +1,11 @@
+// Counts network policy denials until the daemon collects them.
+
 import type { Refusal } from "./names-status.ts";
 
-/** Nobody takes them while the daemon is away. */
+/** Bounds memory while the daemon is down. */
 const pairsMax = 256;
 
-/** Counts refusals by who, whom and why. */
+/** Counts refusals by source, destination and reason. */
 export class RefusalCounts {
   readonly #counts = new Map<string, Refusal>();
 

@@ -1,37 +1,37 @@
-/** What a name means to the one who asks, whichever type of record is wanted. */
+/** The result of resolving a DNS name for a client, independent of the record type. */
 export type Resolution =
-  /** It exists, also where there is no address at the moment. */
+  /** The name exists, even if it currently has no address. */
   | {
       readonly kind: "addresses";
       readonly addresses: readonly string[];
       readonly ttlSeconds: number;
     }
-  /** It is the reverse name of an address of the cluster. */
+  /** The reverse name of a cluster address. */
   | { readonly kind: "pointer"; readonly name: string; readonly ttlSeconds: number }
-  /** It stands for a name outside. */
+  /** An alias of an external name. */
   | ({ readonly kind: "alias"; readonly name: string; readonly ttlSeconds: number } & Outside)
-  /** It is none of the cluster's. */
+  /** Not a cluster name, so the query is forwarded. */
   | ({ readonly kind: "outside" } & Outside)
-  /** It does not exist. */
+  /** The name does not exist. */
   | { readonly kind: "none" }
-  /** It cannot be told at the moment. */
+  /** The name cannot be resolved at the moment. */
   | { readonly kind: "failure" }
-  /** Who asks gets no answer at all. */
+  /** The query is dropped without a response. */
   | { readonly kind: "ignored" };
 
 type Outside = {
-  /** Whom to ask, in order; absent: the machine's own resolvers. */
+  /** Upstream servers in order. Defaults to the host's resolvers. */
   readonly servers?: readonly string[] | undefined;
 };
 
-/** Full names of services end in it. */
+/** The zone of fully qualified service names. */
 export const serviceZone = "svc.cluster.local";
 
 export const askerZone = "task.cluster.local";
 
 /**
- * The search domain of a task that has no network of its own. Its address does not tell who asks;
- * with this at their end, its questions do.
+ * Returns the search domain of a host network task. Its source address does not identify it, so
+ * this suffix on its queries does.
  */
 export function askerDomain(task: string): string {
   return `${task}.${askerZone}`;

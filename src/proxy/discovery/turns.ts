@@ -1,3 +1,5 @@
+// Balances service connections across the tasks behind a virtual IP.
+
 import { type Random, randomBelow } from "../../lib/index.ts";
 import { type Entry, listeners, takers } from "./directory.ts";
 import { type NamedTask, type Protocol, ranks } from "./name-table.ts";
@@ -5,13 +7,13 @@ import { type NamedTask, type Protocol, ranks } from "./name-table.ts";
 export type Wanted = {
   readonly protocol: Protocol;
   readonly port: number;
-  /** The kernel has given the containers of this machine their share of such calls already. */
+  /** The kernel's fast path has already given local containers their share. */
   readonly isPastShortcut: boolean;
 };
 
 type Round = { readonly tasks: readonly NamedTask[]; turn: number };
 
-/** Gives calls to the tasks behind an address in turn. */
+/** Keeps a round-robin cursor for each address and port. */
 export class Turns {
   readonly #random: Random;
   readonly #rounds = new WeakMap<Entry, Map<string, Round>>();
@@ -20,7 +22,7 @@ export class Turns {
     this.#random = random;
   }
 
-  /** The one whose turn it is, and then those to try if it fails. */
+  /** Yields the next task, followed by the fallbacks to try if it fails. */
   *order(entry: Entry, wanted: Wanted): Iterable<NamedTask> {
     const round = this.#roundOf(entry, wanted);
     const { tasks, turn } = round;
@@ -28,7 +30,7 @@ export class Turns {
     if (first === undefined) return;
     round.turn += 1;
     yield first;
-    // Not from its successor on, which would get two shares.
+    // Start at random. Otherwise the failed task's successor would get a double share.
     const start = randomBelow(this.#random, tasks.length);
     const spare = listeners(entry, wanted.protocol, wanted.port).filter(
       (task) => (task.rank ?? 0) <= ((first.rank ?? 0) | ranks.unattended),

@@ -1,3 +1,5 @@
+// Decides which service connections are held while a service scales up from zero.
+
 import { isMetered, type Service } from "../../model/state/index.ts";
 import type { Entry } from "./directory.ts";
 import { type NamedService, ranks } from "./name-table.ts";
@@ -10,7 +12,7 @@ export function planWaking(service: Service): Pick<NamedService, "isMetered" | "
   return { isMetered: true, wakesAt: service.scaling?.slept?.ports ?? { tcp: [], udp: [] } };
 }
 
-/** Whether a call has to wait: a task that still starts may listen, and not be able to answer. */
+/** Whether a connection must still be held. A starting task may listen before it can respond. */
 export function isStillWaking({ service, tasks }: Entry, { protocol, port }: Door): boolean {
   if (service.wakesAt === undefined) return false;
   const serving = tasks.filter(({ rank }) => rank !== undefined && rank < ranks.starting);

@@ -1,19 +1,23 @@
+// The NAT and isolation rules that a host needs, independent of the firewall backend.
+
 import type { NameTable, Protocol } from "./name-table.ts";
 
-/** A port of a fixed address behind which somebody listens. */
+/** A port of a virtual IP that has a listener behind it. */
 export type Door = { readonly protocol: Protocol; readonly address: string; readonly port: number };
 
-/** Containers of this machine that may all call the same. */
+/** Local containers that share a network policy. */
 export type Circle = {
   /** Their addresses on the engine's bridge. */
   readonly members: readonly string[];
-  /** Fixed addresses that they may call. */
+  /** The virtual IPs that they may connect to. */
   readonly addresses: readonly string[];
-  /** Containers of this machine that they may call at their address on the bridge. */
+  /** The bridge addresses of the local containers that they may connect to. */
   readonly neighbours: readonly string[];
 };
 
-/** TCP that the kernel may hand from container to container: `targets.length` of `of` calls. */
+/**
+ * TCP that the kernel forwards between local containers: `targets.length` of `total` connections.
+ */
 export type Shortcut = {
   readonly address: string;
   readonly port: number;
@@ -21,33 +25,32 @@ export type Shortcut = {
   readonly of: number;
 };
 
-/** What the firewall of a machine has to do, in words of no particular one. */
 export type Wiring = {
   readonly range: string;
-  /** Everybody inside may use its doors. */
+  /** The resolver's address, open to all local clients. */
   readonly resolver: string;
-  /** Interfaces behind which containers are. Besides them only `lo` may use the range. */
+  /** The container bridges. Only they and `lo` may use the range. */
   readonly bridges: readonly string[];
-  /** Networks on these in which a container that is expected may turn up. */
+  /** The subnets in which a starting container may appear. */
   readonly subnets: readonly string[];
-  /** With the port at which the proxy listens for each. All TCP doors of one port have the same. */
+  /** Each service port with the proxy port that serves it. Equal TCP ports share a listener. */
   readonly doors: readonly (Door & { readonly listener: number })[];
-  /** This node's containers: the address on the bridge, and the fixed ones of place and service. */
+  /** Local containers: the bridge address, and the virtual IPs of the slot and the service. */
   readonly containers: readonly {
     readonly address: string;
     readonly fixed: string;
     readonly service: string;
     readonly isInternal: boolean;
   }[];
-  /** Each container is a member of one. */
+  /** Each container is in exactly one group. */
   readonly circles: readonly Circle[];
   readonly shortcuts: readonly Shortcut[];
-  /** Fixed addresses with one container behind them, and that one here: it gets TCP to any port. */
+  /** Virtual IPs whose only container is local. It receives TCP on every port. */
   readonly soleTargets?: readonly { readonly address: string; readonly target: string }[];
   readonly expects: NameTable["expects"];
 };
 
-/** Those from which containers that are not known may reach nothing. */
+/** Returns the subnets whose unknown containers may reach nothing. */
 export function sealedSubnets({ expects, subnets }: Wiring): readonly string[] {
   return expects === "internal" ? subnets : [];
 }

@@ -1,10 +1,12 @@
+// An incremental parser for HTTP/1.1 chunked transfer coding.
+
 import { mayTrail } from "./known-fields.ts";
 import { isFieldText, isToken } from "./octets.ts";
 
-/** Longest chunk extension and longest trailer section. */
+/** Size limits of a chunk extension and of the trailer section. */
 const extensionMaxBytes = 256;
 const trailersMaxBytes = 8192;
-/** 12 hexadecimal digits stay exact in a number. */
+/** Twelve hexadecimal digits fit in a safe integer. */
 const sizeMaxDigits = 12;
 
 const lineFeed = 10;
@@ -39,9 +41,8 @@ const beforeTrailers: ReadonlySet<State> = new Set<State>([
 ]);
 
 /**
- * Follows the framing of a chunked body through any cuts. The bytes may be passed on as
- * they are, so nothing is copied; trailers are held back to be checked, and so the caller
- * writes `ending` once `isDone`.
+ * Tracks the framing of a chunked body across arbitrary read boundaries, without copying. Trailers
+ * are held back for filtering, so the caller writes `ending` once `isDone`.
  */
 export class ChunkedScanner {
   #state: State = "size-first";
@@ -51,14 +52,17 @@ export class ChunkedScanner {
   #trailerBytes = 0;
   #consumed = 0;
   #trailers = "";
-  readonly #takesPadding: boolean;
+  readonly #allowsPadding: boolean;
 
-  /** `takesPadding`: blanks may follow a size. Only for who passes on the contents alone. */
-  constructor({ takesPadding = false } = {}) {
-    this.#takesPadding = takesPadding;
+  /**
+   * `allowsPadding` accepts whitespace after a size. It is safe only if the caller reframes the
+   * data.
+   */
+  constructor({ allowsPadding = false } = {}) {
+    this.#allowsPadding = allowsPadding;
   }
 
-  /** What follows the last chunk's line: the trailers that may travel on, and the blank line. */
+  /** The text after the last chunk's line: the allowed trailers and the blank line. */
   get ending(): string {
     if (this.#trailers === "") return "\r\n";
     const kept = this.#trailers.split("\n").filter((line) => mayTrail(line));
@@ -69,14 +73,14 @@ export class ChunkedScanner {
     return this.#state === "done";
   }
 
-  /** Position behind the last octet of the body that the last scan has used up. */
+  /** The offset after the last body byte that the latest scan consumed. */
   get consumed(): number {
     return this.#consumed;
   }
 
   /**
-   * The position up to which the bytes may be passed on; -1 when the framing is broken.
-   * `onData` is told where the chunks' contents lie.
+   * Returns the offset up to which bytes may be forwarded, or -1 if the framing is invalid. Calls
+   * `onData` with the range of each chunk's data.
    */
   scan(
     bytes: Uint8Array,
@@ -97,14 +101,14 @@ export class ChunkedScanner {
         if (!this.#takeOctet(bytes[position] ?? 0)) return -1;
         position += 1;
       }
-      // The last chunk's own line (`0` and CRLF) still counts; what comes behind does not.
+      // The last chunk's line (`0` and CRLF) is forwarded, but nothing after it.
       if (beforeTrailers.has(this.#state) || this.#isAtTrailers) forward = position;
     }
     this.#consumed = position;
     return forward;
   }
 
-  /** Whether the octet just taken ended the last chunk's line. */
+  /** Whether the previous byte ended the last chunk's line. */
   get #isAtTrailers(): boolean {
     return this.#state === "trailer-start" && this.#trailerBytes === 0;
   }
@@ -158,7 +162,7 @@ export class ChunkedScanner {
   }
 
   #takeSizeEnd(octet: number): boolean {
-    if (this.#takesPadding && (octet === space || octet === tab)) {
+    if (this.#allowsPadding && (octet === space || octet === tab)) {
       this.#extensionBytes += 1;
       return this.#extensionBytes <= extensionMaxBytes && this.#go("padding");
     }

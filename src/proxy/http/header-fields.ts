@@ -1,3 +1,5 @@
+// A strict parser for HTTP/1 header fields that also marks the fields to strip before forwarding.
+
 import { claimPrefix, type FieldAction, knownField, protectedFields } from "./known-fields.ts";
 import {
   bytesOf,
@@ -13,7 +15,7 @@ export const requestFieldsMax = 100;
 export const responseFieldsMax = 200;
 
 export type Incomplete = { readonly kind: "incomplete" };
-/** `status` is what a client is told. */
+/** `status` is the HTTP status to send to the client. */
 export type Malformed = { readonly kind: "malformed"; readonly status: number };
 
 export const incomplete: Incomplete = { kind: "incomplete" };
@@ -34,7 +36,7 @@ const space = 32;
 const colon = 58;
 const zero = 48;
 
-/** Reads the fields of one head; holds what it has learnt of them. */
+/** Parses the fields of one message head and holds the results. */
 export class HeaderFields {
   readonly #bytes: Buffer;
   readonly #isRequest: boolean;
@@ -43,14 +45,14 @@ export class HeaderFields {
   asksClose = false;
   asksKeepAlive = false;
   expectsContinue = false;
-  /** Of the value of Host; both 0 without one. */
+  /** Offsets of the Host value. Both are 0 if there is none. */
   hostStart = 0;
   hostEnd = 0;
   dropped: number[] = [];
   #asksUpgrade = false;
   #upgrade: string | undefined;
   #transferEncodings = 0;
-  /** Further fields that Connection names. */
+  /** Additional hop-by-hop fields that Connection lists. */
   readonly #named: string[] = [];
 
   constructor(bytes: Buffer, isRequest: boolean) {
@@ -62,7 +64,7 @@ export class HeaderFields {
     return this.#asksUpgrade ? this.#upgrade : undefined;
   }
 
-  /** The position behind the blank line, or why there is none. */
+  /** Returns the offset after the blank line, or why parsing stopped. */
   read(start: number, end: number, isHttp10: boolean): number | Incomplete | Malformed {
     const bytes = this.#bytes;
     const fieldsMax = this.#isRequest ? requestFieldsMax : responseFieldsMax;
@@ -80,7 +82,7 @@ export class HeaderFields {
       position = next;
     }
     const hasEncoding = this.#transferEncodings > 0;
-    // Two ways to tell the length are how requests are smuggled: neither is believed.
+    // Ambiguous framing enables request smuggling.
     if (hasEncoding && (this.contentLength >= 0 || isHttp10)) return malformed(400);
     if (this.#named.length > 0) this.#dropNamed(start, position);
     return position + 2;
@@ -90,7 +92,7 @@ export class HeaderFields {
     const bytes = this.#bytes;
     let position = endOfRun(isToken, bytes, start, end);
     if (position >= end) return incomplete;
-    // Also catches folded lines, a blank before the colon, an empty name, and a bare LF.
+    // Also rejects folded lines, whitespace before the colon, an empty name and a bare LF.
     if (bytes[position] !== colon || position === start) return malformed(400);
     const nameLength = position - start;
     position += 1;
@@ -143,7 +145,7 @@ export class HeaderFields {
         return this.#noteConnection(valueStart, valueEnd);
       case "upgrade":
         this.#drop(lineStart, lineEnd);
-        // Two of them are not joined: an upgrade that is unclear does not happen.
+        // Duplicates are not merged: an ambiguous upgrade is ignored.
         this.#upgrade =
           this.#upgrade === undefined ? this.#bytes.toString("latin1", valueStart, valueEnd) : "";
         return undefined;
@@ -165,7 +167,7 @@ export class HeaderFields {
   }
 
   #noteLength(start: number, end: number): Malformed | undefined {
-    // 15 digits stay exact in a number. A second field is refused even when it agrees.
+    // Fifteen digits fit in a safe integer. A duplicate field is rejected even if it is equal.
     if (this.contentLength >= 0 || start === end || end - start > 15) return malformed(400);
     let length = 0;
     for (let i = start; i < end; i += 1) {
@@ -212,13 +214,13 @@ export class HeaderFields {
 
   #drop(start: number, end: number): void {
     const { dropped } = this;
-    // A first push would make room for seventeen.
+    // A first `push` would allocate 17 elements.
     if (dropped.length === 0) this.dropped = [start, end];
     else if (dropped.at(-1) === start) dropped[dropped.length - 1] = end;
     else dropped.push(start, end);
   }
 
-  /** Adds the lines whose name Connection gave. Rare, so it walks the lines a second time. */
+  /** Drops the fields that Connection lists. This is rare enough for a second pass. */
   #dropNamed(start: number, end: number): void {
     const already = [...this.dropped];
     this.dropped.length = 0;

@@ -1,3 +1,5 @@
+// Strict parsers for HTTP/1 request and response heads.
+
 import {
   HeaderFields,
   type Incomplete,
@@ -7,22 +9,24 @@ import {
 } from "./header-fields.ts";
 import { bytesOf, isFieldText, isTargetText, isToken, standsAt } from "./octets.ts";
 
-/** Largest request head, request line included. */
+/** Includes the request line. */
 export const requestHeadMaxBytes = 16_384;
-/** Largest response head: applications set large cookies and policies. */
+/** Larger than for requests, since applications set large cookies and policies. */
 export const responseHeadMaxBytes = 65_536;
 
-/** How safe it is to send a request twice. */
+/** Classifies methods by how safe they are to retry. */
 export type MethodKind = "get" | "head" | "idempotent" | "other";
 
-/** What both directions share: framing, connection options, and the fields to leave out. */
+/** The parts common to requests and responses: framing, connection options and fields to strip. */
 export type MessageHead = {
-  /** The octets up to `end`, a character for each. Made once: a slice of it costs no call into Node. */
+  /**
+   * The bytes up to `end` as Latin-1. Decoded once, since slicing a string needs no native call.
+   */
   readonly text: string;
   readonly isHttp10: boolean;
-  /** Where the first field begins, behind the start line. */
+  /** Offset of the first field. */
   readonly fieldsStart: number;
-  /** Behind the blank line: where the body begins. */
+  /** Offset of the body, after the blank line. */
   readonly end: number;
   /** -1 when the field is absent. */
   readonly contentLength: number;
@@ -31,14 +35,14 @@ export type MessageHead = {
   readonly asksKeepAlive: boolean;
   /** The Upgrade field's value, when Connection also names `upgrade`. */
   readonly upgrade: string | undefined;
-  /** Pairs of positions, ascending: hop-by-hop and forwarding fields that must not travel on. */
+  /** Ascending start and end offsets of the hop-by-hop and forwarding fields to strip. */
   readonly dropped: readonly number[];
 };
 
 export type RequestHead = MessageHead & {
   readonly kind: "request";
   readonly method: MethodKind;
-  /** The start line as it goes on, CRLF included, always in origin-form. */
+  /** The request line to forward, in origin-form and with its CRLF. */
   readonly startLine: string;
   readonly target: string;
   /** Empty in HTTP/1.0 without a Host field. */
@@ -48,10 +52,7 @@ export type RequestHead = MessageHead & {
 
 export type ResponseHead = MessageHead & { readonly kind: "response"; readonly status: number };
 
-/**
- * Reads a request head, strictly: whatever two programs could read in two ways is refused,
- * for the containers behind are unknown.
- */
+/** Parses a request head. Rejects anything ambiguous, since the upstream's parser is unknown. */
 export function parseRequestHead(
   bytes: Buffer,
   start: number,
@@ -85,7 +86,7 @@ export function parseRequestHead(
     target,
     host,
     expectsContinue: fields.expectsContinue,
-    // Written out, here and below: a spread would cost more than reading the head does.
+    // Spelled out here and below, since a spread would cost more than parsing the head.
     isHttp10: line.isHttp10,
     fieldsStart: line.end,
     end: headEnd,
@@ -98,7 +99,7 @@ export function parseRequestHead(
   };
 }
 
-/** Reads a response head, as strictly; what is refused may yet be mended. */
+/** Parses a response head. `repairResponse` may still salvage one that is rejected here. */
 export function parseResponseHead(
   bytes: Buffer,
   start: number,
@@ -129,12 +130,12 @@ export function parseResponseHead(
   };
 }
 
-/** Whether who sent it will use the connection again. */
+/** Whether the sender intends to reuse the connection. */
 export function isKeptAlive(head: MessageHead): boolean {
   return !head.asksClose && (!head.isHttp10 || head.asksKeepAlive);
 }
 
-/** The field lines that travel on, without the blank line. */
+/** Returns the field lines to forward, without the blank line. */
 export function keptFields(head: MessageHead, start = head.fieldsStart): string {
   const end = head.end - 2;
   const { text, dropped } = head;
@@ -180,7 +181,7 @@ function readRequestLine(
   if (position - targetStart > requestHeadMaxBytes) return malformed(414);
   if (position >= end) return incomplete;
   if (bytes[position] !== space || position === targetStart) return malformed(400);
-  // What follows is ` HTTP/1.1` and CRLF: 11 octets, all of which are fixed but one.
+  // The rest is ` HTTP/1.1` and CRLF: 11 bytes, of which only the minor version varies.
   if (end - position < 11) return incomplete;
   if (!standsAt(bytes, position, versionBytes)) return malformed(400);
   const minor = (bytes[position + 8] ?? 0) - zero;
@@ -189,7 +190,7 @@ function readRequestLine(
   if (bytes[position + 9] !== carriageReturn || bytes[position + 10] !== lineFeed) {
     return malformed(400);
   }
-  // A tunnel to wherever the client likes is not what this proxy is for.
+  // This is not a forward proxy.
   if (standsAt(bytes, start, connectBytes)) return malformed(405);
   return {
     kind: "line",
@@ -200,12 +201,12 @@ function readRequestLine(
   };
 }
 
-/** The target as an origin server takes it; undefined when it is in no form that is accepted. */
+/** Converts a target to origin-form. Returns undefined if its form is not accepted. */
 function originForm(target: string, host: string, method: string): string | undefined {
   if (target.startsWith("/")) return target;
   if (target === "*") return method === "OPTIONS" ? target : undefined;
   const authority = /^http:\/\/([^/?]+)/i.exec(target);
-  // An authority that differs from Host would be routed one way and served another.
+  // If the authority differed from Host, the proxy and the upstream would disagree on the host.
   if (authority?.[1]?.toLowerCase() !== host.toLowerCase()) return undefined;
   const rest = target.slice(authority[0].length);
   return rest.startsWith("/") ? rest : `/${rest}`;

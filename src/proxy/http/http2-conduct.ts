@@ -1,26 +1,28 @@
-/** What a client may have the proxy do in vain at once, and how much of it is forgiven each second. */
+// Detects HTTP/2 floods, such as rapid reset and floods of SETTINGS, PING or tiny DATA frames.
+
+/** Token bucket for streams that end without a response: burst size and refill rate. */
 export const vainBurst = 1_000;
 export const vainPerSecond = 200;
-/** In streams that end unanswered: new settings touch every stream, and nobody needs many. */
+/** Cost of a SETTINGS frame in wasted streams. It touches every stream, and clients need few. */
 const settingsCost = 10;
-/** A DATA frame with less holds no message of gRPC or WebSocket: it counts as a stream in vain. */
+/** A smaller DATA frame holds no gRPC or WebSocket message, and counts as a wasted stream. */
 const crumbBytes = 5;
-/** Streams in one turn of the loop. Twice what may be open: half were reset as they were sent. */
+/** New streams per event loop turn. At twice the concurrency limit, half were reset immediately. */
 const streamsAtOnceMax = 256;
-/** Of these, reset before the next one was sent: nobody changes his mind so often in a moment. */
+/** Streams per turn that were reset before the next was opened. No real client cancels so often. */
 const stillbornMax = 32;
-/** With the preface, before the server has said anything: four for each stream that may be open. */
+/** Frames sent with the preface, before the server responds: four per allowed stream. */
 const firstFramesMax = 512;
 const prefaceBytes = 24;
-/** Between two looks: frames that neither carry a message nor answer one. */
+/** Bytes allowed between two checks in frames that neither carry nor acknowledge a message. */
 const idleBytesMax = 131_072;
-/** What each piece of a message excuses: its frame's head, updates of windows, a ping. */
+/** Overhead allowed per message chunk: its frame header, window updates and a ping. */
 const framingBytes = 128;
 const frameHeadBytes = 9;
 
 /**
- * Tells a busy client of HTTP/2 from one that floods. Streams count however they were ended: a client
- * can have the server reset them, too. Pings, priorities and unknown frames count by their octets.
+ * Distinguishes a busy client from a flood. Streams count whoever ended them, since a client can
+ * provoke server resets. Pings, priorities and unknown frames count by size.
  */
 export class Conduct {
   #allowance = vainBurst;
@@ -51,7 +53,10 @@ export class Conduct {
     if (count > streamsAtOnceMax || stillborn > stillbornMax) this.#allowance = -1;
   }
 
-  /** One of many in its stream. It is passed on with others, so its head is excused here. */
+  /**
+   * Records one of many small frames. They are forwarded in batches, so the header is credited
+   * here.
+   */
   smallFrameCame(bytes: number): void {
     this.#excusedBytes += frameHeadBytes;
     if (bytes < crumbBytes) this.#allowance -= 1;
@@ -61,12 +66,12 @@ export class Conduct {
     this.#allowance -= settingsCost;
   }
 
-  /** So many octets of a message have passed, either way, or may be on their way. */
+  /** Credits message bytes that were transferred in either direction, or may be in flight. */
   carried(bytes: number): void {
     this.#excusedBytes += bytes + framingBytes;
   }
 
-  /** `readBytes`: all that came on the connection. `heldBytes` of them wait in streams. */
+  /** `readBytes` is the connection's total input, of which `heldBytes` are buffered in streams. */
   look(
     nowMs: number,
     { readBytes, heldBytes }: { readonly readBytes: number; readonly heldBytes: number },
@@ -77,7 +82,7 @@ export class Conduct {
     this.#allowance = isFlooding ? -1 : Math.min(vainBurst, this.#allowance + forgiven);
     this.#lookedAtMs = nowMs;
     this.#readBytes = readBytes;
-    // What was announced may arrive late, but cannot be saved up.
+    // Unused credit decays: announced bytes may arrive late, but credit must not accumulate.
     this.#excusedBytes = Math.max(0, -unexcusedBytes) / 2;
   }
 }

@@ -1,12 +1,12 @@
 /**
- * Within the proxy a message is the text of HTTP/1.1, whatever its two ends speak: one parser judges
- * all requests, and rules know one form. Here heads are turned into that text, and back.
+ * Converts between HTTP/2 header lists and HTTP/1.1 text. Inside the proxy every message is
+ * HTTP/1.1 text, so that one parser validates all requests and middleware handles one format.
  */
 
-/** Names and values in turn, as `node:http2` has them. */
+/** Alternating names and values, as in `node:http2` raw headers. */
 export type FieldList = readonly string[];
 
-/** They describe a connection of HTTP/1, and are an error in HTTP/2 (RFC 9113 §8.2.2). */
+/** Connection-specific fields, which are an error in HTTP/2 (RFC 9113 §8.2.2). */
 const ofConnection = new Set([
   "connection",
   "http2-settings",
@@ -18,24 +18,24 @@ const ofConnection = new Set([
   "upgrade",
 ]);
 
-/** `node:http2` throws at any other name. */
+/** `node:http2` throws on any other name. */
 const token = /^[\w!#$%&'*+.^`|~-]+$/;
 
 export const chunkedLine = "transfer-encoding: chunked\r\n";
 
-/** gRPC-Web is not meant: it is at home in HTTP/1. */
+/** Excludes gRPC-Web, which works over HTTP/1. */
 export function isGrpcType(contentType: string | undefined): boolean {
   return contentType !== undefined && /^application\/grpc(?:$|[+;])/.test(contentType);
 }
 
-/** Field lines, without what the caller says itself: pseudo-fields, host and length. */
+/** Formats field lines, except pseudo-headers, host and length, which the caller writes. */
 export function linesOf(fields: FieldList): string {
   let text = "";
   let cookies = "";
   for (let i = 0; i < fields.length; i += 2) {
     const name = fields[i] ?? "";
     if (name[0] === ":" || name === "host" || name === "content-length") continue;
-    // Clients cut them apart, to compress better (RFC 9113 §8.2.3).
+    // Clients split cookies for better compression (RFC 9113 §8.2.3).
     if (name === "cookie") cookies += `${cookies === "" ? "" : "; "}${fields[i + 1]}`;
     else text += `${name}: ${fields[i + 1]}\r\n`;
   }
@@ -46,13 +46,13 @@ export type ReadFields = {
   readonly fields: string[];
   readonly host: string | undefined;
   readonly isChunked: boolean;
-  /** -1 when it is not told. */
+  /** -1 if absent. */
   readonly contentLength: number;
-  /** Behind the blank line. */
+  /** Offset after the blank line. */
   readonly end: number;
 };
 
-/** Reads lines that the proxy has checked or written, from `start` to the blank one. */
+/** Parses already validated field lines, from `start` to the blank line. */
 export function readLines(text: string, start: number): ReadFields {
   const fields: string[] = [];
   let host: string | undefined;
@@ -72,7 +72,7 @@ export function readLines(text: string, start: number): ReadFields {
   return { fields, host, isChunked, contentLength, end: at + 2 };
 }
 
-/** `trim` would take the octet 0xA0 as well, with which a character of UTF-8 may end. */
+/** `trim` would also strip 0xA0, which can be the last byte of a UTF-8 character. */
 function withoutBlanks(text: string, start: number, end: number): string {
   let from = start;
   let to = end;
@@ -81,7 +81,7 @@ function withoutBlanks(text: string, start: number, end: number): string {
   return text.slice(from, to);
 }
 
-/** For those calls of `node:http2` that take no list. */
+/** Groups fields by name, for the `node:http2` methods that do not accept a list. */
 export function byName(fields: FieldList): Record<string, string[]> {
   const named: Record<string, string[]> = Object.create(null);
   for (let i = 0; i < fields.length; i += 2) {

@@ -1,3 +1,5 @@
+// Translates an HTTP/2 request head into HTTP/1.1 text.
+
 import { chunkedLine, type FieldList, isGrpcType, linesOf } from "./http2-fields.ts";
 
 type Named = {
@@ -12,8 +14,8 @@ type Named = {
 } & { readonly ":protocol"?: unknown };
 
 /**
- * How HTTP/1 tells the end of what follows a head of HTTP/2. Only chunks can have trailers, so a
- * length counts only where none are to be expected.
+ * Returns the HTTP/1 framing header for an HTTP/2 body. Only chunked bodies can have trailers, so
+ * Content-Length is used only if none are expected.
  */
 export function framingLine(
   named: Pick<Named, "content-length" | "content-type" | "trailer">,
@@ -27,11 +29,11 @@ type Request = {
   readonly named: Named;
   readonly fields: FieldList;
   readonly hasBody: boolean;
-  /** HTTP/2 has no need of one (RFC 8441 §5), but the replica has. */
+  /** HTTP/2 WebSockets have no key (RFC 8441 §5), but the HTTP/1 upstream needs one. */
   readonly makeSocketKey: () => string;
 };
 
-/** The head as HTTP/1 has it. What is wrong with it is left for the parser to find. */
+/** Formats the head without validating it. The HTTP/1 parser does that. */
 export function requestHeadText({ named, fields, hasBody, makeSocketKey }: Request): string {
   const { ":method": method, ":path": path = "/", host } = named;
   const authority = named[":authority"] ?? host ?? "";
@@ -41,7 +43,7 @@ export function requestHeadText({ named, fields, hasBody, makeSocketKey }: Reque
     return `GET${rest}connection: upgrade\r\nupgrade: websocket\r\nsec-websocket-key: ${makeSocketKey()}\r\n\r\n`;
   }
   if (hasBody) return `${method}${rest}${framingLine(named)}\r\n`;
-  // Some servers insist on a length where a body is usual.
+  // Some servers require a length for methods that usually have a body.
   const isUsual = method === "POST" || method === "PUT" || method === "PATCH";
   return `${method}${rest}${isUsual ? "content-length: 0\r\n" : ""}\r\n`;
 }

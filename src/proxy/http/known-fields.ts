@@ -1,21 +1,22 @@
+// The header fields that the proxy interprets or strips, with a fast lookup by name.
+
 import { bytesOf, equalsFolded } from "./octets.ts";
 
 /**
- * Fields by which a request could say where it comes from. The proxy says so itself, in
- * X-Forwarded-For, -Proto and -Host; what applications read in its place, without being told
- * to, would be the client's own word, and does not travel on.
+ * Fields with which a client could spoof its origin. Some applications trust them by default, so
+ * they are stripped. The proxy sets X-Forwarded-For, -Proto and -Host itself.
  */
 const claims: readonly string[] = [
   "forwarded",
   "forwarded-for",
   "x-forwarded",
   "x-original-forwarded-for",
-  // Other words for the scheme, and for a path that no rule has seen.
+  // These override the scheme, or the path that middleware has checked.
   "front-end-https",
   "x-url-scheme",
   "x-original-url",
   "x-rewrite-url",
-  // Middleware for Go and Node, Rails, and what is copied from answer to answer for PHP and Java.
+  // Read by Go and Node.js middleware, Rails, and widely copied PHP and Java snippets.
   "client-ip",
   "http-client-ip",
   "http-x-forwarded-for",
@@ -28,7 +29,7 @@ const claims: readonly string[] = [
   "x-real-ip",
   "x-remote-addr",
   "x-remote-ip",
-  // What the entrances of some providers write, and libraries believe wherever they run.
+  // Set by some providers' edges, and trusted by libraries wherever they run.
   "appengine-user-ip",
   "cf-connecting-ip",
   "cf-connecting-ipv6",
@@ -39,11 +40,11 @@ const claims: readonly string[] = [
   "x-appengine-user-ip",
   "x-azure-clientip",
   "x-envoy-external-address",
-  // CGI programs would take it for the proxy of their own requests, which HTTP_PROXY names.
+  // httpoxy: CGI programs would see it as HTTP_PROXY and use it for their own requests.
   "proxy",
 ];
 
-/** So does every field whose name begins like this. */
+/** Every field with this prefix is stripped as well. */
 export const claimPrefix = bytesOf("x-forwarded-");
 
 export type FieldAction =
@@ -57,9 +58,8 @@ export type FieldAction =
   | "upgrade";
 
 /**
- * The fields that mean something to the proxy; all others are copied unread. Each of them may
- * mean the same to an application when it is written with other separators (`X_Forwarded_For`),
- * which no honest client does: a request loses those.
+ * The fields that the proxy acts on. All others are copied unread. Variants with other separators
+ * (`X_Forwarded_For`) are stripped from requests, since applications may treat them as equal.
  */
 const knownFields: Readonly<Record<string, FieldAction>> = {
   host: "host",
@@ -79,7 +79,7 @@ const knownFields: Readonly<Record<string, FieldAction>> = {
 
 type KnownField = { readonly name: Uint8Array; readonly action: FieldAction };
 
-/** By the length of a name and its first letter, so that most fields cost one look-up. */
+/** Hashes a name by length and first letter, so that most fields cost one lookup. */
 function slotOf(length: number, first = 0): number {
   return ((length & 31) << 5) | (first & 31);
 }
@@ -91,7 +91,7 @@ for (const [text, action] of Object.entries(knownFields)) {
   slots[slot] = [...(slots[slot] ?? []), { name, action }];
 }
 
-/** The field that a program which folds names would take the one at `start` for. */
+/** Finds the known field that the name at `start` equals, ignoring case and separators. */
 export function knownField(
   bytes: Uint8Array,
   start: number,
@@ -122,8 +122,8 @@ export const protectedFields = new Set([
 ]);
 
 /**
- * Whether a line may stand behind a body. Some servers add trailers to the head, where they would
- * say what was checked or removed there.
+ * Whether a trailer line may be forwarded. Some servers merge trailers into the headers, which
+ * would reintroduce fields that were checked or stripped.
  */
 export function mayTrail(line: string): boolean {
   const name = /^[\w.-]+(?=:)/.exec(line)?.[0].toLowerCase().replace(/[_.]/g, "-");

@@ -1,11 +1,13 @@
+// Repairs upstream response heads that are non-conforming but unambiguous.
+
 import { responseFieldsMax } from "./header-fields.ts";
 import { parseResponseHead, responseHeadMaxBytes } from "./http-head.ts";
 import { protectedFields } from "./known-fields.ts";
 
 type Mended =
   | { readonly kind: "incomplete" }
-  | { readonly kind: "mended"; readonly bytes: Buffer }
-  /** `fault` quotes no value of the answer: clients and logs get to read it. */
+  | { readonly kind: "repaired"; readonly bytes: Buffer }
+  /** `fault` never quotes a header value, since clients and logs see it. */
   | { readonly kind: "broken"; readonly fault: string };
 
 type Field = { readonly name: string; readonly value: string };
@@ -16,8 +18,8 @@ const statusLine = /^(HTTP\/1\.[01]) +([1-9]\d\d)(?: ([\t -~\x80-\xff]*))?$/;
 const rewritten = new Set(["content-length", "transfer-encoding", "connection"]);
 
 /**
- * For an answer that the strict parser has refused: the same answer with a proper head, where that
- * can mean one thing only. The proxy then reads the very octets that its client will.
+ * Rewrites a head that the strict parser rejected, if it has only one interpretation. The proxy
+ * then parses exactly the bytes that the client will receive.
  */
 export function mendAnswer(answer: Buffer): Mended {
   const text = answer.toString("latin1", 0, responseHeadMaxBytes);
@@ -28,7 +30,7 @@ export function mendAnswer(answer: Buffer): Mended {
   const blankLine = /\r?\n\r?\n/.exec(text.slice(start));
   if (blankLine === null) {
     if (answer.length < responseHeadMaxBytes) return { kind: "incomplete" };
-    return broken(`its head is longer than ${responseHeadMaxBytes} bytes`);
+    return broken(`its headers exceed ${responseHeadMaxBytes} bytes`);
   }
   const end = start + blankLine.index;
   return mendHead(text.slice(start, end), answer.subarray(end + blankLine[0].length));
@@ -58,7 +60,7 @@ function mendHead(head: string, rest: Buffer): Mended {
   ];
   const bytes = Buffer.concat([Buffer.from(proper.join("\r\n"), "latin1"), rest]);
   const isProper = parseResponseHead(bytes, 0, bytes.length).kind === "response";
-  return isProper ? { kind: "mended", bytes } : broken("its head is too large");
+  return isProper ? { kind: "repaired", bytes } : broken("its headers are too large");
 }
 
 function toField(line: string): Field {
@@ -76,8 +78,8 @@ function listed(fields: readonly Field[], wanted: string): readonly string[] {
 function faultOfFields(fields: readonly Field[]): string | undefined {
   if (fields.length > responseFieldsMax) return `it has more than ${responseFieldsMax} headers`;
   for (const [place, { name, value }] of fields.entries()) {
-    if (!token.test(name)) return `header ${place + 1} has no valid name and colon`;
-    if (!fieldText.test(value)) return `its ${name.slice(0, 64)} holds a control character`;
+    if (!token.test(name)) return `header ${place + 1} has an invalid name or no colon`;
+    if (!fieldText.test(value)) return `its ${name.slice(0, 64)} header contains a control character`;
   }
   return undefined;
 }
@@ -88,12 +90,12 @@ function faultOfFraming(
   codings: readonly string[],
 ): string | undefined {
   if (lengths.some((length) => !/^\d{1,15}$/.test(length)))
-    return "its Content-Length is no number";
-  if (lengths.length > 1) return "it has different values of Content-Length";
+    return "its Content-Length is not a number";
+  if (lengths.length > 1) return "it has conflicting Content-Length values";
   if (codings.length === 0) return undefined;
   if (lengths.length > 0) return "it has both Content-Length and Transfer-Encoding";
   if (version === "HTTP/1.0") return "it has Transfer-Encoding in HTTP/1.0";
-  return codings.join() === "chunked" ? undefined : "its Transfer-Encoding is not just chunked";
+  return codings.join() === "chunked" ? undefined : "it has a Transfer-Encoding other than chunked";
 }
 
 function broken(fault: string): Mended {

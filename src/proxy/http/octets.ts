@@ -1,4 +1,6 @@
-/** Tables of octets by the grammar of RFC 9110 and 9112: 1 where the octet is allowed. */
+/**
+ * Byte lookup tables for the grammar of RFC 9110 and 9112 (1 means allowed), and byte comparisons.
+ */
 
 const alphanumeric = "0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz";
 
@@ -8,10 +10,10 @@ export const isToken = tableOf(`!#$%&'*+-.^_\`|~${alphanumeric}`);
 /** Host and port, IPv6 literals and percent-encoding included. */
 export const isHostText = tableOf(`-._~!$&'()*+,;=:[]%${alphanumeric}`);
 
-/** Field values: visible, blank, tab, and the upper half, which is opaque. */
+/** Field values: visible ASCII, space, tab and opaque bytes above 127. */
 export const isFieldText = rangeTable((octet) => octet === 9 || (octet >= 32 && octet !== 127));
 
-/** Request targets: visible ASCII; `#` never travels. */
+/** Request targets: visible ASCII except `#`, since fragments are never sent. */
 export const isTargetText = rangeTable((octet) => octet > 32 && octet < 127 && octet !== 35);
 
 function tableOf(allowed: string): Uint8Array {
@@ -22,7 +24,7 @@ function rangeTable(isAllowed: (octet: number) => boolean): Uint8Array {
   return Uint8Array.from({ length: 256 }, (_, octet) => (isAllowed(octet) ? 1 : 0));
 }
 
-/** Where the first octet stands that is not allowed; `end` when all are. */
+/** Returns the offset of the first byte that is not allowed, or `end`. */
 export function endOfRun(
   allowed: Uint8Array,
   bytes: Uint8Array,
@@ -43,14 +45,14 @@ export function standsAt(bytes: Uint8Array, start: number, expected: Uint8Array)
   return true;
 }
 
-/** Whether `expected` (lower-case) stands at `start`. Only for octets that passed a table. */
+/** Compares the bytes at `start` with lower-case `expected`. They must have been validated. */
 export function equalsIgnoringCase(
   bytes: Uint8Array,
   start: number,
   expected: Uint8Array,
 ): boolean {
   for (let i = 0; i < expected.length; i += 1) {
-    // Bit 5 turns upper into lower case, and leaves digits and the hyphen as they are.
+    // Setting bit 5 lower-cases a letter, and leaves digits and the hyphen unchanged.
     if (((bytes[start + i] ?? 0) | 0x20) !== expected[i]) return false;
   }
   return true;
@@ -58,13 +60,13 @@ export function equalsIgnoringCase(
 
 const hyphen = 45;
 
-/** Octets as CGI and its successors see them in a field name: without case, one separator. */
+/** Folds field name bytes as CGI and its successors do: one case and one separator. */
 const folded = Uint8Array.from({ length: 256 }, (_, octet) => {
   const character = String.fromCharCode(octet);
   return /[a-z\d]/i.test(character) ? character.toLowerCase().charCodeAt(0) : hyphen;
 });
 
-/** Whether a program that folds names would take the one at `start` for `expected`. */
+/** Whether the name at `start` equals `expected` after folding. */
 export function equalsFolded(bytes: Uint8Array, start: number, expected: Uint8Array): boolean {
   for (let i = 0; i < expected.length; i += 1) {
     if (folded[bytes[start + i] ?? 0] !== expected[i]) return false;

@@ -1,13 +1,15 @@
 import { readAddress } from "../../model/spec/network/port-address.ts";
 import { parseIp } from "../ip-address.ts";
 
-/** The header of HAProxy's PROXY protocol, by which a relay says whose connection it passes on. */
+/**
+ * Reads and writes PROXY protocol headers (v1 and v2), which carry the original client's address.
+ */
 
 type End = { readonly address: string; readonly port: number };
 export type Ends = { readonly source: End; readonly destination: End };
 
 type ProxyHeader =
-  /** Without `ends` the relay speaks for itself, as in a health check. */
+  /** `addresses` is absent for the sender's own connections, such as health checks. */
   | { readonly kind: "header"; readonly length: number; readonly ends?: Ends }
   | { readonly kind: "incomplete" | "malformed" };
 
@@ -15,7 +17,7 @@ const textStart = Buffer.from("PROXY ");
 const textMaxBytes = 107;
 const binaryStart = Buffer.from("\r\n\r\n\0\r\nQUIT\n");
 const binaryFixedBytes = 16;
-/** With the extensions of any balancer, which are skipped. */
+/** Large enough for any load balancer's TLV extensions, which are skipped. */
 const binaryMaxBytes = 4_096;
 const commands = { local: 0x20, proxy: 0x21 };
 const families = { tcp4: 0x11, tcp6: 0x21 };

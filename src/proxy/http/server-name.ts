@@ -1,11 +1,13 @@
-/** Of a ClientHello: whom it wants, and the first protocol that it offers (RFC 7301). */
+// Reads the SNI name and ALPN protocol from a TLS ClientHello, and normalizes host names.
+
+/** The requested server name and the first ALPN protocol offered (RFC 7301). */
 export type Hello = { readonly serverName?: string; readonly protocol?: string };
 
-/** What the first octets of a TLS client say of whom it wants (RFC 8446 §4.1.2, RFC 6066 §3). */
+/** The result of parsing a TLS client's first bytes (RFC 8446 §4.1.2, RFC 6066 §3). */
 export type Greeting =
-  /** Nothing can be told before so many octets are there. */
+  /** At least `needsBytes` are required in total. */
   | { readonly kind: "incomplete"; readonly needsBytes: number }
-  /** Without `hello` where it is none. */
+  /** `hello` is absent if the input is not a ClientHello. */
   | { readonly kind: "read"; readonly hello?: Hello };
 
 const handshakeRecord = 0x16;
@@ -13,7 +15,7 @@ const clientHello = 1;
 const nameExtension = 0;
 const protocolsExtension = 16;
 const recordHeadBytes = 5;
-/** With the largest keys a ClientHello has some 3,000 octets, in one record or a few. */
+/** Even with the largest keys, a ClientHello is about 3,000 bytes in a few records. */
 const helloMaxBytes = 32_768;
 const recordsMax = 64;
 
@@ -36,7 +38,7 @@ export function readGreeting(bytes: Buffer): Greeting {
 
 function readHello(hello: Buffer): Hello {
   const found: { serverName?: string; protocol?: string } = {};
-  // Type, length, version and random; then session, cipher suites and compressions.
+  // Skip type, length, version and random, then session id, cipher suites and compression methods.
   const extensions = endOf(hello, endOf(hello, endOf(hello, 38, 1), 2), 1);
   for (let at = extensions + 2; at + 4 <= hello.length; at = endOf(hello, at + 2, 2)) {
     const type = hello.readUInt16BE(at);
@@ -50,18 +52,18 @@ function readHello(hello: Buffer): Hello {
   return found;
 }
 
-/** Of a field that begins with its length; beyond all where not even that is there. */
+/** Returns the end offset of a length-prefixed field, or Infinity if the prefix is cut off. */
 function endOf(bytes: Buffer, at: number, lengthBytes: number): number {
   const start = at + lengthBytes;
   return start > bytes.length ? Infinity : start + bytes.readUIntBE(at, lengthBytes);
 }
 
-/** The wildcard that stands for a name: for its first label, and no more. */
+/** Returns the wildcard that covers a name, by replacing its first label. */
 export function wildcardOf(name: string): string {
   return name.replace(/^[^.]+/, "*");
 }
 
-/** Lower-case, without port and without the root's dot. */
+/** Normalizes a host: lower case, without port and trailing dot. */
 export function hostName(host: string): string {
   const lower = host.toLowerCase();
   const colon = lower.startsWith("[") ? lower.indexOf("]:") + 1 : lower.indexOf(":");

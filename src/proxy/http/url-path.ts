@@ -1,6 +1,6 @@
-/** The ways in which a path is read: by the standard, and by applications that go beyond it. */
+/** Normalizes URL paths, both by the standard and as lenient applications do. */
 
-/** Without these a path means to everybody what it says, but for its case. */
+/** A path without these patterns is unambiguous, except for case. */
 const oddity = /[%;\\]|\/[./]/;
 
 export function isPlain(path: string): boolean {
@@ -12,7 +12,7 @@ export function pathOf(target: string): string {
   return query < 0 ? target : target.slice(0, query);
 }
 
-/** Without `.` and `..` (RFC 3986, 5.2.4), and with no beginning that reads as a host's name. */
+/** Removes `.` and `..` (RFC 3986 §5.2.4), and leading slashes that would read as a host name. */
 export function resolved(path: string): string {
   const kept: string[] = [];
   let endsInDots = false;
@@ -25,7 +25,7 @@ export function resolved(path: string): string {
   return `/${kept.join("/")}${endsInDots ? "/" : ""}`.replace(/^\/+/, "/");
 }
 
-/** The same for all ways to escape a path. Its segments stay as many. */
+/** Canonicalizes percent-encoding without changing the number of segments. */
 export function meaningOf(path: string): string {
   return path.replace(/%[\da-f]{2}/gi, (code) =>
     /%2[5f]/i.test(code) ? code.toUpperCase() : decoded(code),
@@ -33,8 +33,8 @@ export function meaningOf(path: string): string {
 }
 
 /**
- * What the most lenient application makes of a path, with a slash behind each segment: it decodes
- * twice, takes `\` for `/`, and minds neither case, blanks, empty segments nor `;parameters`.
+ * Normalizes a path as the most lenient application would: decodes twice, treats `\` as `/`, and
+ * ignores case, whitespace, empty segments and `;parameters`. Every segment ends with a slash.
  */
 export function loosely(path: string): string {
   const segments = decoded(decoded(path))
@@ -45,17 +45,17 @@ export function loosely(path: string): string {
   return ["", ...segments, ""].join("/");
 }
 
-/** Parameters end at the next slash; programs differ in whether an escaped one counts. */
+/** Lists the lenient forms. Programs differ on whether an encoded slash ends a `;parameter`. */
 export function looseReadings(path: string): readonly string[] {
   return (path.includes(";") ? [path, path.replace(/;[^/]*/g, "")] : [path]).map(loosely);
 }
 
-/** A character for each octet. */
+/** Percent-decodes to one character per byte. */
 function decoded(text: string): string {
   return text.replace(/%([\da-f]{2})/gi, (_, hex) => String.fromCharCode(Number.parseInt(hex, 16)));
 }
 
-/** By whole segments. */
+/** Compares whole segments. */
 export function isPrefix(prefix: string, path: string): boolean {
   if (!path.startsWith(prefix)) return false;
   return prefix.endsWith("/") || path.length === prefix.length || path[prefix.length] === "/";
@@ -65,10 +65,10 @@ export function withoutLastSlash(path: string): string {
   return path.endsWith("/") ? path.slice(0, -1) : path;
 }
 
-/** A target that begins with `prefix`, with a path or URL in the place of that. */
+/** Replaces the `prefix` of a target with `base`, which is a path or a URL. */
 export function rebased(target: string, prefix: string, base: string): string {
   const rest = target.slice(withoutLastSlash(prefix).length);
   if (!rest.startsWith("/")) return base + rest;
-  // Two slashes in front would name another host.
+  // Two leading slashes would name another host.
   return withoutLastSlash(base) + rest.replace(/^\/+/, "/");
 }

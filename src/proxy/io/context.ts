@@ -1,3 +1,5 @@
+// The dependencies that all connections of a proxy worker share.
+
 import type { FailureLog } from "./failure-log.ts";
 import type { KeyRing } from "./listeners/key-ring.ts";
 import type { Quota } from "./quota.ts";
@@ -5,23 +7,22 @@ import type { Gate } from "./rules/gate.ts";
 import type { Dialer } from "./upstream/dialer.ts";
 import type { LocalUsage } from "./upstream/local-usage.ts";
 
-/** What the proxy has done since it started. */
+/** Totals since the proxy started. */
 export type Counters = { requests: number; retries: number; refusals: number };
 
-/** What every connection needs of the process. */
 export type ProxyContext = {
-  /** Milliseconds of a clock that never goes back. */
+  /** A monotonic clock. */
   readonly nowMs: () => number;
   readonly dialer: Dialer;
   readonly failures: FailureLog;
   readonly usage: LocalUsage;
   readonly counters: Counters;
-  /** Of HTTP/2, each of which may take a connection to a replica. */
+  /** Limits HTTP/2 streams, each of which may use an upstream connection. */
   readonly streams: Quota;
   readonly gate: Gate;
-  /** It has handed over: each answer tells its client to connect anew. */
+  /** Set after a hot restart. Every response then closes its connection. */
   isRetired?: boolean;
   readonly keys: KeyRing;
-  /** Where this machine serves a Host over TLS; undefined when it does not. */
+  /** Returns the port on which this node serves a host over TLS, if any. */
   readonly httpsPortOf: (host: string) => number | undefined;
 };

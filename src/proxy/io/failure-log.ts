@@ -3,9 +3,9 @@ import { failureKindsMax, failureLogIntervalMs } from "./limits.ts";
 
 type Kind = { readonly sinceMs: number; repeats: number };
 
-const otherReasons = "Other reasons than those above.";
+const otherReasons = "Other reasons, omitted to limit the log size.";
 
-/** Why requests failed: each reason at once, and then how often it came again, once an interval. */
+/** A rate-limited log of failed requests: each reason once, then its repeat count per interval. */
 export class FailureLog {
   readonly #logger: Logger;
   readonly #kinds = new Map<string, Kind>();

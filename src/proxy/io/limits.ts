@@ -1,170 +1,173 @@
-/** Bounds of the proxy process. But for the first, each of its workers has them for itself. */
+/** Limits and timeouts of the proxy process. All but the first apply per worker. */
 
-/** Connections of clients at a time, over all ports; fewer where files would run out for replicas. */
+/** Concurrent client connections on all ports. Reduced to leave file descriptors for upstreams. */
 export const clientConnectionsMax = 50_000;
 export const clientsShareOfFiles = 0.8;
-/** Beyond that, the longest idle of so many is closed for a new one; if none is idle, the new one. */
+/** At the limit, the longest idle of this many connections is evicted, or else the new one. */
 export const evictionChoices = 64;
-/** Those that a daemon keeps waiting while it has no proxy. */
+/** Connections that a daemon holds while its proxy restarts. */
 export const heldConnectionsMax = 10_000;
-/** Connections on the one port that have not yet shown what they are. */
+/** Cluster port connections whose protocol is not identified yet. */
 export const unclassifiedMax = 512;
-/** The same of one source address: members need a place for milliseconds only. */
+/** The same per source address. Cluster members hold a permit for only milliseconds. */
 export const unclassifiedPerSourceMax = 64;
 /**
- * Connections handed to the daemon's libp2p that are younger than what it gives a stranger to
- * prove itself. Fewer than libp2p takes at a time, so that its own limit is never reached.
+ * Connections passed to libp2p that are still within its authentication timeout. Kept below
+ * libp2p's own limit, so that it is never reached.
  */
 export const youngPeersMax = 160;
 export const youngPeersPerSourceMax = 48;
 export const youngPeerMs = 3_000;
-/** TLS connections to the API, whose clients show who they are only with each request. */
+/** TLS connections to the API, whose clients authenticate only per request. */
 export const apiConnectionsMax = 1_024;
 export const apiConnectionsPerSourceMax = 128;
-/** How long a connection on the one port may take to show it, and to finish its handshake. */
+/** Timeouts on the cluster port for the first byte and for the TLS handshake. */
 export const classifyTimeoutMs = 2_000;
 export const handshakeTimeoutMs = 5_000;
 
-/** On the HTTPS port: until the ClientHello, and from there to the handshake's end. */
+/** Timeout on the HTTPS port for the ClientHello, and again for the rest of the handshake. */
 export const clientHandshakeTimeoutMs = 10_000;
-/** Handshakes under way; the oldest gives way to another. */
+/** Concurrent handshakes. The oldest is evicted for a new one. */
 export const clientHandshakesMax = 2_048;
-/** Who is silent there for so long belongs to the service that publishes the port. */
+/** A client that is silent this long goes to the service that publishes the HTTPS port. */
 export const helloSilenceMs = 2_000;
 
-/** Ports at which all workers listen; any further are the first one's alone. */
+/** Ports on which all workers listen. Only the main thread serves further ones. */
 export const sharedPortsMax = 64;
-/** Of a second, for which the first worker must be busy before the others are started unasked. */
+/** Utilization of the main thread over one second at which on-demand workers start. */
 export const busyShare = 0.6;
-/** Between two starts of workers, where one has failed. */
+/** Delay before workers are started again after one has failed. */
 export const workerRetryMs = 60_000;
 
-/** From a request's first octet to the end of its head. */
+/** From a request's first byte to the end of its head. */
 export const headTimeoutMs = 10_000;
-/** A client's connection between two requests. */
+/** Keep-alive timeout between two requests. */
 export const clientIdleTimeoutMs = 60_000;
-/** Pauses within a request's body, and of a client that does not read. */
+/** Timeouts for a stalled request body, and for a client that does not read. */
 export const bodyStallTimeoutMs = 60_000;
 export const slowReaderTimeoutMs = 120_000;
-/** A replica that takes nothing of a body, or does not ask for one that waits for `100 Continue`. */
+/**
+ * Timeout for a replica that does not read the body, or does not send an expected `100 Continue`.
+ */
 export const replicaStallTimeoutMs = 300_000;
-/** A replica's silence, after which a client that ended its side within the answer counts as gone. */
+/** A client that half-closed mid-response counts as gone once the replica is silent this long. */
 export const leftSilenceMs = 1_000;
-/** A client's silence after the last answer, once that has left; who still sends is read. */
+/** Lingering close: how long a client may be silent after the last response was flushed. */
 export const lingerTimeoutMs = 5_000;
-/** The same where only octets are passed on: from the end of what there was to send. */
+/** Lingering close of a TCP relay, counted from the end of its output. */
 export const relayLingerTimeoutMs = 2_000;
-/** For the request that follows an answer which could not say any more that it is the last. */
+/** Wait for one more request when a drain began too late to send `Connection: close`. */
 export const lastRequestTimeoutMs = 1_000;
-/** A removed port's connections, before they are cut. */
+/** Drain timeout for the connections of a removed port. */
 export const drainTimeoutMs = 60_000;
-/** All that is open when the process is told to end, and what nobody sends anything on. */
+/** Drain timeouts at shutdown, for all connections and for silent ones. */
 export const lastDrainTimeoutMs = 10_000;
 export const lastSilenceMs = 1_000;
-/** After a proxy has handed over: until it closes connections without a request, and until it cuts all. */
+/** After a hot restart: when the old proxy closes idle connections, and when it closes all. */
 export const retiredIdleMs = 10_000;
 export const retiredMaxMs = 600_000;
-/** Kept of what a client sends ahead of its turn, before it is made to wait. */
+/** Pipelined input that is buffered before reading pauses. */
 export const pipelinedMaxBytes = 65_536;
-/** Messages up to this size are put together in one piece. */
+/** Messages up to this size are coalesced into one write. */
 export const singleWriteMaxBytes = 12_288;
 export const readMaxBytes = 131_072;
-/** Reasons of failed requests that are logged in an interval, each once and then with its count. */
+/** Distinct failure reasons logged per interval. */
 export const failureKindsMax = 10;
 export const failureLogIntervalMs = 60_000;
 
-/** Streams at a time on one connection of HTTP/2. */
+/** Concurrent streams per HTTP/2 connection. */
 export const streamsPerSessionMax = 128;
-/** Each client may have as many as a browser opens connections; all share the rest. */
+/**
+ * Each client is guaranteed as many streams as a browser opens connections. The rest are shared.
+ */
 export const fairStreams = 6;
 export const sharedStreamsMax = 10_000;
-/** What the other side may send ahead, on one stream and on all of a connection. */
+/** HTTP/2 flow control windows, per stream and per connection. */
 export const streamWindowBytes = 262_144;
 export const sessionWindowBytes = 4 * streamWindowBytes;
-/** Kept of a request's body, for the case that a replica refuses its stream. */
+/** Request body bytes kept for a replay, in case a replica refuses the stream. */
 export const replayMaxBytes = 65_536;
 
 export const connectTimeoutMs = 1_000;
-/** TCP, TLS and the owner's answer together. */
+/** Covers TCP, TLS and the remote proxy's status byte. */
 export const tunnelTimeoutMs = 3_000;
 /**
- * Requests that connect at a time to one endpoint of another machine, and how many more may for each
- * that is under way there: those that last, as WebSockets do, free no connection.
+ * Concurrent dials to one remote endpoint, and the increase per request in flight there. Long-lived
+ * requests, such as WebSockets, free no connection for reuse.
  */
 export const dialsAtFirst = 4;
 export const dialsPerUse = 0.25;
-/** No more may after one that took so long, and twice as long as the quickest: they queue there. */
+/**
+ * A dial this slow, and twice as slow as the fastest, signals congestion and stops the increase.
+ */
 export const crowdedDialMs = 500;
-/** All attempts to find an endpoint for one request; but so many are tried, however slow each is. */
+/** Total time to find an endpoint for a request, and the number that are tried regardless. */
 export const findEndpointTimeoutMs = 5_000;
 export const triedEndpointsMin = 3;
-/** Pauses between rounds over all endpoints, while the next table may be on its way. */
+/** Delays between rounds over all endpoints, during which a newer table may arrive. */
 export const roundPausesMs: readonly number[] = [100, 300, 600];
-/** The list of removed nodes, as proxies tell it each other. */
+/** Size limit of a removal notice between proxies. */
 export const noticeMaxBytes = 1_048_576;
-/** How often a request that got no answer may be sent again. */
+/** Retries of a request that got no response. */
 export const resendsMax = 3;
-/** A process that ends may close its connections so long before its listener. */
+/** An exiting process may close its connections this long before its listener. */
 export const dyingMs = 100;
 
-/** Requests and connections that wait for one service to wake. */
+/** Requests and connections held for one service while it wakes. */
 export const heldPerServiceMax = 1_000;
-/** They go on in groups that the shortest usual backlog of a listener, five, has room for. */
+/** They are released in batches that fit the smallest common listen backlog, which is five. */
 export const letThroughAtOnce = 4;
 export const letThroughEveryMs = 20;
-/** Of these, so many connect at a time: hundreds of handshakes at once would all be late. */
+/** Concurrent dials of released requests. Hundreds of handshakes at once would all time out. */
 export const letThroughDialsMax = 16;
-/** The daemon's question who is waited for stays open so long: less than it waits for an answer. */
+/** Duration of the daemon's long poll for held traffic. Less than its response timeout. */
 export const wantedPollMs = 8_000;
 
 /** Idle connections kept per endpoint, and for how long. */
 export const idlePerEndpointMax = 128;
 export const upstreamIdleTimeoutMs = 20_000;
-/** A request that must not be sent twice only takes a connection that was busy just now. */
+/** A request that cannot be retried reuses only a connection that was active this recently. */
 export const freshIdleMs = 1_000;
-/** `100 Continue` and its like before one final answer. */
+/** Interim (1xx) responses before a final one. */
 export const interimAnswersMax = 32;
 
-/** What an `auto` port waits for the client's first octets, before the server may speak. */
+/** How long an `auto` port waits for the client's first bytes before the server may speak first. */
 export const sniffTimeoutMs = 100;
-/** A server that closes a silent connection of such a port within this time refuses the client. */
+/** On such a port, a server that closes a silent connection this fast is refusing the client. */
 export const refusalMs = 1_000;
-/**
- * How often connections are checked against their deadlines, and ports that could not be bound are
- * tried again.
- */
+/** Interval for checking connection deadlines and retrying failed binds. */
 export const sweepIntervalMs = 1_000;
-/** Connections that are checked in one turn of the loop. */
+/** Connections checked per event loop turn. */
 export const sweptAtOnce = 256;
-/** Clients whose leaving is acted on at once in one turn of the loop. */
+/** Client disconnects handled immediately per event loop turn. */
 export const endsAtOnce = 16;
-/** Of those beyond that. Each takes some 50 µs. */
+/** Rate for the remaining disconnects. Each takes about 50 µs. */
 export const endsPerMs = 4;
 
-/** Calls at a time on one link, the connection that a node's calls to another share. */
+/** Concurrent streams on a mesh link, which carries all service connections to one node. */
 export const streamsPerLinkMax = 10_000;
-/** What the windows of all streams may grow by. */
+/** Total growth allowance of all stream windows. */
 export const windowBudgetBytes = 64 * 1_048_576;
-/** With more than this waiting to leave on a link, streams take turns and datagrams are dropped. */
+/** Above this send backlog on a link, streams are scheduled in turn and datagrams are dropped. */
 export const linkBacklogBytes = 524_288;
-/** Frames that wait: more than all streams have to say, so the other side asks and never reads. */
+/** More queued frames than all streams could need, which means that the peer is not reading. */
 export const linkBacklogFramesMax = 25 * streamsPerLinkMax;
-/** Datagrams of one flow that wait for room in the kernel. */
+/** Datagrams per flow that wait for space in the kernel's buffer. */
 export const queuedDatagramsMax = 64;
-/** A call without an answer for so long: is it the task that is slow, or the node that is gone? */
+/** If a stream is not acknowledged by then, a ping distinguishes a slow task from a dead node. */
 export const slowAnswerMs = 200;
-/** Further connect timeouts for an answer that is held up behind the data of other calls. */
+/** Extra connect timeouts granted to a reply that is queued behind other streams' data. */
 export const lagTimeoutsMax = 4;
-/** A link's silence before it is asked for a word, and before it is given up. */
+/** How long a link may be silent before it is pinged, and before it is closed. */
 export const linkPingMs = 5_000;
 export const linkSilenceMaxMs = 60_000;
-/** For that word, once its node counts as lost. */
+/** Timeout for the pong once the link's node is considered lost. */
 export const linkDoubtMs = 2_000;
-/** A node that nobody calls for so long is neither probed nor kept connected. */
+/** A peer that is unused this long is no longer probed or kept connected. */
 export const peerIdleMs = 60_000;
-/** Pauses between the probes of a node that does not answer, and how many may be under way. */
+/** Backoff between probes of an unresponsive node, and the number of concurrent probes. */
 export const probePauseMs = 25;
 export const probePauseMaxMs = 250;
 export const probesMax = 5;
-/** Streams at a time that stay with their connection's replica. */
+/** Concurrent HTTP/2 streams that stay pinned to their connection's replica. */
 export const stayingStreamsMax = 8;

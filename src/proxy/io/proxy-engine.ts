@@ -1,4 +1,6 @@
-// The global one is a getter, which each request would call several times.
+// The proxy's data plane: applies the configuration and route tables to listeners and backends.
+
+// The global `performance` is a getter, which each request would call several times.
 
 import { performance } from "node:perf_hooks";
 import {
@@ -41,23 +43,23 @@ import { LiveBackends } from "./upstream/live-backends.ts";
 import { LocalUsage } from "./upstream/local-usage.ts";
 import type { Team } from "./workers/team.ts";
 
-/** Whether another proxy is going to be started, or serves already. */
+/** Whether another proxy will be started (`isReplaced`) or is already serving (`hasHandedOver`). */
 export type Closing = { readonly isReplaced: boolean; readonly hasHandedOver?: boolean };
 
 export type ProxyEngineOptions = {
   readonly random: Random;
-  /** Whether a daemon is there to take connections to it. */
+  /** Whether a daemon is attached and can accept connections. */
   readonly isDaemonAttached: () => boolean;
   readonly logger?: Logger;
   readonly team?: Team;
   readonly connectionsMax?: number;
-  /** Ports that are open already. */
+  /** Listeners that are already open. */
   readonly inherited?: Map<string, InheritedPort>;
 };
 
 /**
- * Everything that the proxy process does with traffic. It is given a configuration and route
- * tables, and changes its ports and routes in place: connections that are open stay open.
+ * Handles all traffic of one proxy thread. Ports and routes are updated in place, so open
+ * connections survive every change.
  */
 export class ProxyEngine implements AsyncDisposable {
   readonly calls: ServiceCalls;
@@ -79,7 +81,7 @@ export class ProxyEngine implements AsyncDisposable {
   #configuration: ProxyConfiguration | undefined;
   #edge: Edge | undefined;
   #table: RouteTable = emptyRouteTable;
-  /** Those of which the daemon has told. */
+  /** The removed nodes that the daemon has reported. */
   #removedNodes: ReadonlySet<NodeId> = new Set();
   readonly #backends: LiveBackends;
   #local = new Map<string, RouteTable["local"][number]>();
@@ -115,7 +117,7 @@ export class ProxyEngine implements AsyncDisposable {
     return this.#table.version;
   }
 
-  /** Undefined before the first one. */
+  /** Undefined until the first table is applied. */
   get table(): RouteTable | undefined {
     return this.#table.version === 0 ? undefined : this.#table;
   }
@@ -129,7 +131,7 @@ export class ProxyEngine implements AsyncDisposable {
   }
 
   async configure(configuration: ProxyConfiguration): Promise<void> {
-    // Throws when the key or a certificate is unusable, before anything has changed.
+    // Throws on an unusable key or certificate, before anything has changed.
     this.#dialer.configure(tlsIdentity(configuration.tls), configuration.detourSocketPath);
     this.#configuration = configuration;
     this.#context.gate.configure(configuration);
@@ -157,7 +159,7 @@ export class ProxyEngine implements AsyncDisposable {
     this.#context.keys.replace(keys);
   }
 
-  /** Takes over a table; one that is not newer than the present one is ignored. */
+  /** Applies a table, unless it is no newer than the current one. */
   async apply(table: RouteTable): Promise<void> {
     if (table.version <= this.#table.version) return;
     this.#removedNodes = new Set(table.removedNodes);
@@ -167,15 +169,15 @@ export class ProxyEngine implements AsyncDisposable {
   }
 
   /**
-   * A daemon knows better than any single node, whose word counts only without one. Of those that
-   * are removed, the word of all counts whom the daemon did not know as such: who is one of them
-   * and accuses the others first gains nothing by it.
+   * Handles a peer's removal notice, which counts only while no daemon is attached. Senders are
+   * checked against the daemon's last list rather than earlier notices, so a removed node gains
+   * nothing by reporting the others first.
    */
   async #hearOfRemovals(
     removedNodes: readonly NodeId[],
     tellers: readonly NodeId[],
   ): Promise<void> {
-    if (tellers.some((node) => this.#removedNodes.has(node))) throw new Error("It was removed.");
+    if (tellers.some((node) => this.#removedNodes.has(node))) throw new Error("The sender of the notice was removed from the cluster.");
     if (!this.#options.isDaemonAttached())
       await this.#goBy(withoutNodes(this.#table, removedNodes));
   }
@@ -205,7 +207,7 @@ export class ProxyEngine implements AsyncDisposable {
     return this.#backends.takeTraffic();
   }
 
-  /** Lets go of all ports; `ended` resolves when what is under way has ended, or is given up. */
+  /** Releases all ports. `ended` resolves once in-flight traffic has finished or timed out. */
   async close(how: Closing = { isReplaced: false }): Promise<{ readonly ended: Promise<unknown> }> {
     this.demands.close();
     const patience = how.hasHandedOver ? timeoutSignal(retiredMaxMs) : undefined;
@@ -234,7 +236,7 @@ export class ProxyEngine implements AsyncDisposable {
       : undefined;
   }
 
-  /** Opens and closes ports, as they are wanted now. */
+  /** Opens and closes ports to match the configuration and the table. */
   async listen(): Promise<void> {
     const configuration = this.#configuration;
     if (configuration === undefined) return;
@@ -256,14 +258,15 @@ export class ProxyEngine implements AsyncDisposable {
       use: "the cluster",
       serve: edge.serve,
     };
-    // Who is refused tries another machine; who is told that nothing is there does not.
+    // Keep ports closed until there is a table: a refused client tries another node, but not after
+    // a 404.
     const others =
       this.table === undefined ? [] : this.#entrances.listeners(configuration, this.#https.port);
     const own = this.#options.team?.listenersOf(cluster, others) ?? [cluster, ...others];
     return own.map((each) => ({ ...each, serve: this.calls.before(each.serve) }));
   }
 
-  /** All that has to be seen to from time to time, at once: each time wakes an idle machine. */
+  /** Runs all periodic work together, since each timer wakes an idle host. */
   sweep(nowMs = performance.now()): void {
     this.#listeners.checkDeadlines(nowMs);
     this.#backends.sweep(nowMs);

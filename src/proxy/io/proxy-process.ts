@@ -1,3 +1,5 @@
+// The main function of the proxy process: runs the workers and serves the control socket.
+
 import { existsSync } from "node:fs";
 import { pino } from "pino";
 import { type Logger, messageOf } from "../../lib/index.ts";
@@ -18,18 +20,18 @@ import { isSuccessor, startSuccessor, succeed } from "./control/succession.ts";
 import { type InheritedPort, inheritPorts } from "./listeners/inherited-ports.ts";
 import { Crew } from "./workers/crew.ts";
 
-/** How often a proxy without a daemon looks whether one could still find it. */
+/** How often a detached proxy checks that a daemon could still find its socket. */
 const orphanCheckIntervalMs = 5_000;
 
 export type ProxyProcessOptions = {
   readonly socketPath: string;
-  /** Default: JSON lines on standard output, which the daemon sends to a file. */
+  /** Defaults to JSON lines on standard output, which the daemon redirects to a file. */
   readonly logger?: Logger;
 };
 
 /**
- * The proxy as a process of its own. Resolves when it was told to stop, by its control socket
- * or by SIGTERM. It outlives daemons: it goes on with what the last one told it.
+ * Runs the proxy until it is stopped through its control socket or by a signal. It outlives its
+ * daemon, and keeps serving the last configuration and table.
  */
 export async function runProxyProcess({ socketPath, logger }: ProxyProcessOptions): Promise<void> {
   const levels = new LevelSwitch("info");
@@ -49,17 +51,17 @@ export async function runProxyProcess({ socketPath, logger }: ProxyProcessOption
 
 type ProxyServer = AsyncDisposable & {
   readonly requestStop: () => void;
-  /** Resolves when a stop was requested; disposing does the stopping. */
+  /** Resolves when a stop is requested. Disposing performs the stop. */
   readonly stopped: Promise<void>;
 };
 
 type ProxyServerOptions = Required<ProxyProcessOptions> & {
-  /** What `logger` goes by. */
+  /** Controls the level of `logger`. */
   readonly levels?: LevelSwitch;
   readonly inherited?: Map<string, InheritedPort>;
 };
 
-/** Engine and control socket together. */
+/** Starts the worker pool and the control socket. */
 export async function startProxyServer({
   socketPath,
   logger,
@@ -70,7 +72,7 @@ export async function startProxyServer({
   let attached = 0;
   let isReplaced = false;
   let hasHandedOver = false;
-  // A daemon that is attached, and does not ask for the stop itself, starts another proxy.
+  // An attached daemon that did not request the stop will start another proxy.
   const stopAskedBy = (connections: number) => () => {
     isReplaced = attached > connections;
     resolve();
@@ -98,7 +100,7 @@ export async function startProxyServer({
       path: socketPath,
       answer: obey,
       onAttached: (count) => {
-        if (count === 0) logger.info({}, "no daemon attached, going on alone");
+        if (count === 0) logger.info({}, "daemon detached, serving the last route table");
         attached = count;
       },
     });
@@ -108,9 +110,9 @@ export async function startProxyServer({
     throw error;
   });
   const orphanCheck = setInterval(() => {
-    // Without its socket no daemon can ever find this process, but its ports would be taken.
+    // Without its socket, no daemon can find this process, which would hold the ports forever.
     if (attached === 0 && !control.isReachable()) requestStop();
-    // Its successor was stopped, and with that all traffic through this node is to end.
+    // The successor was stopped, so all traffic through this node must end.
     if (hasHandedOver && attached === 0 && !existsSync(socketPath)) process.exit(0);
   }, orphanCheckIntervalMs);
   return {
@@ -161,7 +163,7 @@ async function answer(
       try {
         await crew.configure(request.configuration);
       } catch (error) {
-        logger.error({ error: messageOf(error) }, "configuration not usable");
+        logger.error({ error: messageOf(error) }, "failed to apply the configuration");
         throw error;
       }
       return { kind: "configure", problems: engine.problems };
@@ -202,7 +204,7 @@ async function answer(
       await handOver(request.command);
       return { kind: "handOver" };
     case "stop":
-      // After the answer is on its way.
+      // Send the response first.
       setImmediate(requestStop);
       return { kind: "stop" };
   }

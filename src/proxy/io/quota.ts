@@ -1,4 +1,4 @@
-/** Counts what is open, up to a bound. */
+/** A counting semaphore that fails at its limit instead of waiting. */
 export class Quota {
   readonly #max: number;
   #open = 0;

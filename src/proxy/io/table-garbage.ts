@@ -1,15 +1,16 @@
+// Forces a garbage collection after a burst of large route tables, to return memory to the OS.
+
 import type { NameTable } from "../discovery/index.ts";
 
-/** Tables with so many tasks in all leave some ten megabytes. */
+/** Tables with this many tasks in total leave about 10 MB of garbage. */
 const tasksWorthAPause = 3_000;
 const quietMs = 4_000;
-/** A collection stops all traffic for some 50 ms. */
+/** A collection pauses all traffic for about 50 ms. */
 const apartMs = 60_000;
 
 /**
- * Each table leaves the one before as garbage, and V8 keeps the room that a run of large ones has
- * made it take. So that is given back once the run is over. Smaller bounds of the heap would do the
- * same, at the price of slower requests all the time.
+ * Each table turns the previous one into garbage, and V8 keeps the heap that a burst made it grow.
+ * Lower heap limits would also prevent that, but would slow down every request.
  */
 export class TableGarbage {
   #tasks = 0;

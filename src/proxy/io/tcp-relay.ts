@@ -1,3 +1,5 @@
+// Relays a client's TCP connection to one endpoint of a backend.
+
 import type { Socket } from "node:net";
 import { writeProxyHeader } from "../http/proxy-header.ts";
 import type { ProxyContext } from "./context.ts";
@@ -15,13 +17,13 @@ import {
 
 type RelayOptions = {
   readonly context: ProxyContext;
-  /** What was already read from the client. */
+  /** Bytes already read from the client. */
   readonly first?: Buffer | undefined;
-  /** The endpoint, when one is connected already. */
+  /** An endpoint that is already connected. */
   readonly found?: FoundEndpoint | undefined;
 };
 
-/** A client's connection that is passed on byte by byte to one endpoint. */
+/** A client connection that is forwarded without being parsed. */
 export class RelayedConnection implements ServedConnection {
   readonly #socket: Socket;
 
@@ -31,9 +33,9 @@ export class RelayedConnection implements ServedConnection {
     void this.#run(backend(), options);
   }
 
-  /** It ends when its two ends say so, or when the port's time to drain is over. */
+  /** The connection ends when both sides close it, or at the port's drain timeout. */
   drain(): void {
-    // Nothing here knows where the protocol inside could be interrupted.
+    // An opaque protocol has no known point at which it is safe to close.
   }
 
   drainSoon(): void {
@@ -45,7 +47,7 @@ export class RelayedConnection implements ServedConnection {
   }
 
   checkDeadline(): void {
-    // A silent connection may be a healthy one; the kernel's keep-alive finds dead peers.
+    // An idle connection may be healthy. TCP keep-alive detects dead peers.
   }
 
   async #run(
@@ -68,7 +70,7 @@ export class RelayedConnection implements ServedConnection {
   }
 }
 
-/** Joins a client with an endpoint, which is in use until its connection has closed. */
+/** Relays between a client and an endpoint, which counts as in use until the connection closes. */
 export async function relayTo(
   { endpoint, socket: upstream }: FoundEndpoint,
   client: Socket,

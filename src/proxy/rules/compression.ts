@@ -1,12 +1,14 @@
+// Decides whether and how a response is compressed, and adjusts its headers.
+
 import { fieldReader } from "./field-lines.ts";
 
-/** The better one first. */
+/** In order of preference. */
 const codings = ["br", "gzip"] as const;
 export type Coding = (typeof codings)[number];
 
-/** Less fits a packet anyway. */
+/** Smaller bodies fit in one packet anyway. */
 const worthwhileBytes = 1_024;
-/** Not event streams: each would hold the memory of a compressor for hours. */
+/** Excludes event streams, each of which would hold a compressor's memory for hours. */
 const textTypes =
   /^(?:text\/(?!event-stream)|font\/[ot]tf|image\/svg|application\/(?!grpc)(?:[\w.-]+\+|x-)?(?:json|ndjson|xml|javascript|yaml|wasm)\b)/i;
 
@@ -19,7 +21,7 @@ const read = {
   vary: fieldReader("vary"),
 };
 
-/** The one that the fields of a request like best. */
+/** Picks the coding that the request's Accept-Encoding prefers. */
 export function acceptedCoding(lines: string): Coding | undefined {
   const weights = new Map<string, number>();
   for (const item of read.accepted(lines)?.toLowerCase().split(",") ?? []) {
@@ -38,14 +40,14 @@ export function isCompressible(status: number, head: string): boolean {
   return length >= worthwhileBytes && textTypes.test(read.type(head) ?? "");
 }
 
-/** Also of an answer that goes as it is: a cache must not give it to all. */
+/** Adds `Vary`. Uncompressed variants need it too, or a cache would serve them to every client. */
 export function withVary(head: string): string {
   return /accept-encoding|\*/i.test(read.vary(head) ?? "")
     ? head
     : `${head}Vary: Accept-Encoding\r\n`;
 }
 
-/** Without what held only for the octets as they were. */
+/** Rewrites a head for compression, dropping the fields that described the original bytes. */
 export function compressedHead(head: string, coding: Coding): string {
   const kept = head
     .replace(

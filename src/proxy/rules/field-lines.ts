@@ -1,9 +1,9 @@
-/** Fields as text that a parser has passed: lines of `Name: value`, each with its CRLF. */
+/** Reads and rewrites header fields in validated text: `Name: value` lines, each with its CRLF. */
 
-/** An empty value stands for no field. */
+/** An empty value removes the field. */
 export type Field = { readonly name: string; readonly value: string };
 
-/** Makes a reader of one field, which joins several lines as a list. */
+/** Creates a reader for one field, which joins repeated lines with commas. */
 export function fieldReader(name: string): (lines: string) => string | undefined {
   const pattern = new RegExp(`^${RegExp.escape(name)}:.*`, "gim");
   return (lines) =>
@@ -13,7 +13,9 @@ export function fieldReader(name: string): (lines: string) => string | undefined
       .join(", ");
 }
 
-/** Makes a function that puts these in the place of all that CGI would take for the same. */
+/**
+ * Creates a function that sets these fields, replacing every name that CGI would treat as equal.
+ */
 export function fieldWriter(fields: readonly Field[]): (lines: string) => string {
   if (fields.length === 0) return (lines) => lines;
   const names = fields.map(({ name }) => name.replace(/[^a-z\d]/gi, "[^a-z\\d:\\s]"));

@@ -1,14 +1,16 @@
+// Determines the original client behind trusted proxies, and writes the X-Forwarded headers.
+
 import { readAddress } from "../../model/spec/network/port-address.ts";
 import { fieldReader } from "./field-lines.ts";
 
-/** Who asks for what, as the first proxy on the way saw it. */
+/** The client and its request, as the first trusted proxy saw them. */
 export type Caller = {
   readonly address: string;
   readonly isTls: boolean;
   readonly host: string;
-  /** What proxies have taken from the front of the path. */
+  /** The path prefix that earlier proxies stripped. */
   readonly prefix?: string | undefined;
-  /** Further lines of a trusted proxy; absent where there is none. */
+  /** Further header lines from a trusted proxy. Absent for a direct client. */
   readonly vouched?: string;
 };
 
@@ -30,8 +32,8 @@ const passedLines =
 const addressNames = /^(?:x-real-ip|cf-connecting-ip|true-client-ip)(?=:)/gim;
 
 /**
- * What `peer`, a trusted proxy, says in these fields. Each proxy adds to what it was told, so the
- * client is the last one that is not trusted: all before it is that one's own word.
+ * Reads the forwarding headers from `peer`, a trusted proxy. Each proxy appends to the list, so the
+ * client is the last untrusted hop. Earlier entries are the client's own claims.
  */
 export function callerBehind(
   peer: Caller,
@@ -51,7 +53,7 @@ export function callerBehind(
   const isTls = scheme === undefined ? peer.isTls : /^(?:https|wss)\b/i.test(scheme);
   const said = (read.host(lines) ?? first.host)?.split(",").at(-1)?.trim() ?? "";
   const host = /^[\w.:[\]-]+$/.test(said) ? said : peer.host;
-  // A proxy that writes one of these may pass the others on from its client: all say the same.
+  // A proxy that sets one of these may pass on spoofed values of the others, so overwrite them all.
   const vouched = [
     ...(lines.match(passedLines) ?? []),
     ...[...new Set(lines.match(addressNames))].map((name) => `${name}: ${address}\r\n`),
@@ -60,7 +62,7 @@ export function callerBehind(
   return { address, isTls, host, prefix: read.prefix(lines), vouched: vouched.join("") };
 }
 
-/** What a replica is told of it. */
+/** Formats the X-Forwarded headers for a replica. */
 export function forwardingLines(
   { address, isTls }: Pick<Caller, "address" | "isTls">,
   host: string,
@@ -74,7 +76,7 @@ function standardLine({ address, isTls, host }: Caller): string {
 }
 
 function hopsIn(lines: string): Hop[] {
-  // Quotes are not minded: one that a client leaves open would swallow what the proxy has added.
+  // Ignore quoting: a client's unterminated quote would swallow what the proxy appended.
   const items = (list: string | undefined) => list?.split(",").slice(-hopsMax);
   return (
     items(read.for(lines))?.map((item) => ({ for: item.trim() })) ??
@@ -82,13 +84,13 @@ function hopsIn(lines: string): Hop[] {
   );
 }
 
-/** `for="[2001:db8::1]:4711";proto=https`, of RFC 7239. */
+/** Parses an RFC 7239 element, such as `for="[2001:db8::1]:4711";proto=https`. */
 function standardHop(element: string): Hop {
   const pairs = element.matchAll(/(?:^|;)\s*(for|proto|host)="?([^";\s]*)/gi);
   return Object.fromEntries(pairs.map(([, name = "", value]) => [name.toLowerCase(), value]));
 }
 
-/** Without brackets and port; undefined for `unknown` and the like. */
+/** Strips brackets and port. Returns undefined for `unknown` and other non-addresses. */
 function addressOf(node: string): string | undefined {
   return readAddress(node.replace(/^(\[.*\]|[\d.]+):\w+$/, "$1")) || undefined;
 }

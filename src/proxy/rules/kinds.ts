@@ -1,6 +1,8 @@
+// Classifies a route's options by the kind of middleware that they need.
+
 import type { RouteOptions } from "../../model/spec/network/ingress-spec.ts";
 
-/** Whether somebody would gain by reaching the replica without these rules. */
+/** Whether a client would gain anything by bypassing the route's middleware. */
 export function isGuarded(options: RouteOptions): boolean {
   const { users, rateLimit, maxBodyBytes, isInMaintenance, requestHeaders } = options;
   return (users ?? rateLimit ?? maxBodyBytes ?? isInMaintenance ?? requestHeaders) !== undefined;
@@ -10,13 +12,13 @@ export function movesPath({ stripsPrefix, rewrite, redirect }: RouteOptions): bo
   return (stripsPrefix ?? rewrite ?? redirect) !== undefined;
 }
 
-/** Whether they look on while the exchange is under way. */
+/** Whether any middleware acts while the exchange is in progress. */
 export function isWatched(options: RouteOptions): boolean {
   const { users, maxBodyBytes, timeoutMs, idleTimeoutMs, compresses } = options;
   return (users ?? maxBodyBytes ?? timeoutMs ?? idleTimeoutMs ?? compresses) !== undefined;
 }
 
-/** The other options are about certificates and the choice of a replica. */
+/** Whether the route has any middleware. Its other options concern certificates and balancing. */
 export function hasRules(options: RouteOptions): boolean {
   const { responseHeaders, hsts, trustedProxies, maintenancePage } = options;
   const other = responseHeaders ?? hsts ?? trustedProxies ?? maintenancePage;

@@ -1,15 +1,17 @@
+// Per-client rate limiting with token buckets.
+
 import type { RouteOptions } from "../../model/spec/network/ingress-spec.ts";
 import { ipv6Network } from "../ip-address.ts";
 
-/** A client is remembered until at least so many others have come since its last request. */
+/** A client's bucket is kept until at least this many other clients have been seen. */
 export const rememberedClients = 32_768;
 
-/** Who has one address of IPv6 has all of its /64. */
+/** Groups IPv6 clients by /64, since one client controls the whole prefix. */
 export function clientKey(address: string): string {
   return address.includes(":") ? ipv6Network(address) : address;
 }
 
-/** Buckets of tokens, each kept as one number: when it is full again. 0 for an unknown one. */
+/** Token buckets, each stored as the time at which it is full again. An unknown one is 0. */
 export interface Buckets {
   update(key: string, change: (fullAtMs: number) => number): void;
 }
@@ -25,12 +27,12 @@ class RecentBuckets implements Buckets {
   }
 }
 
-/** A bucket for each client. */
+/** Limits the requests of each client to one route. */
 export class RateLimiter {
   readonly #intervalMs: number;
   readonly #aheadMs: number;
   readonly #own = new RecentBuckets();
-  /** Tells its buckets among those of all routes. */
+  /** Namespaces this route's keys in the shared buckets. */
   readonly #prefix: string;
 
   constructor({ requests, perMs, burst }: NonNullable<RouteOptions["rateLimit"]>, route = "") {
@@ -39,12 +41,12 @@ export class RateLimiter {
     this.#prefix = `${route} ${this.#intervalMs} ${burst} `;
   }
 
-  /** 0 when the request may pass, else the milliseconds until one may. */
+  /** Takes a token and returns 0, or returns the milliseconds until one is available. */
   take(address: string, nowMs: number, shared?: Buckets): number {
     let waitMs = 0;
     (shared ?? this.#own).update((shared ? this.#prefix : "") + clientKey(address), (knownMs) => {
       const fullAtMs = Math.max(nowMs, knownMs);
-      // To the microsecond: sums of fractions must not cost the last request of a burst.
+      // Round to microseconds, so that floating point error cannot reject a burst's last request.
       waitMs = Math.max(0, Math.round((fullAtMs - nowMs - this.#aheadMs) * 1_000) / 1_000);
       return waitMs > 0 ? fullAtMs : fullAtMs + this.#intervalMs;
     });

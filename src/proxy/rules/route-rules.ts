@@ -5,7 +5,7 @@ import { fieldWriter } from "./field-lines.ts";
 import { type Caller, forwardingLines } from "./forwarded.ts";
 import { RateLimiter } from "./rate-limiter.ts";
 
-/** The options of a route, made ready for its requests. It outlives tables that leave them alone. */
+/** A route's options, compiled into middleware. It is reused while the options stay the same. */
 export class RouteRules {
   readonly options: RouteOptions;
   readonly trustedProxies: AddressRanges | undefined;
@@ -26,13 +26,13 @@ export class RouteRules {
     this.#ofSecureAnswer = fieldWriter([...responseHeaders, ...(hsts ? [hstsField(hsts)] : [])]);
   }
 
-  /** What the replica is asked for. */
+  /** Returns the request target to send upstream. */
   targetFor(target: string): string {
     const { stripsPrefix, rewrite = stripsPrefix && "/" } = this.options;
     return rewrite === undefined ? target : rebased(target, this.#path, rewrite);
   }
 
-  /** Where the client is sent instead, if it is. */
+  /** Returns the redirect location, if the route redirects. */
   locationFor(target: string): string | undefined {
     const { redirect } = this.options;
     if (redirect === undefined) return undefined;
@@ -40,7 +40,7 @@ export class RouteRules {
     return dropsPath || /[?#]/.test(to) ? to : rebased(target, this.#path, to);
   }
 
-  /** Why a request is not redirected: it is where the redirect leads, and would come back for ever. */
+  /** Returns an error message if the request is already at the redirect's target and would loop. */
   loopAt(target: string, { host, isTls }: Pick<Caller, "host" | "isTls">): string | undefined {
     const { redirect } = this.options;
     const here = redirect && URL.parse(`${isTls ? "https" : "http"}://${host}`);
@@ -48,7 +48,7 @@ export class RouteRules {
     if (!to || to.origin !== here.origin) return undefined;
     if (!(isPrefix(this.#path, to.pathname) && isPrefix(to.pathname, pathOf(target))))
       return undefined;
-    return `The route of ${this.#path} redirects to ${to.pathname}, which needs a route without a redirect.`;
+    return `Redirect loop: the route for ${this.#path} redirects to ${to.pathname}, which needs a route without a redirect.`;
   }
 
   requestLines(kept: string, caller: Caller): string {
@@ -63,7 +63,9 @@ export class RouteRules {
   }
 }
 
-/** A service may get certificates of its own, and its issuer asks in plain HTTP. */
+/**
+ * Whether the target is an ACME challenge. A service may run its own ACME client over plain HTTP.
+ */
 export function isChallenge(target: string): boolean {
   return /^\/\.well-known\/acme-challenge\/[\w-]+$/.test(pathOf(target));
 }

@@ -1,3 +1,6 @@
+// Relays proxy-to-proxy connections through the daemons to nodes that accept no inbound
+// connections.
+
 import { rm } from "node:fs/promises";
 import { connect, createServer, type Socket } from "node:net";
 import { type Logger, messageOf, type NodeId, nodeId, raceAbort } from "../../../lib/index.ts";
@@ -12,26 +15,25 @@ import {
 } from "../../../transport/index.ts";
 
 export const detourProtocol: DuplexProtocol = { id: "/skein/detour/1", openTimeoutMs: 3_000 };
-/** At a time, in each direction; what is over it is closed at once. */
+/** Maximum concurrent relayed connections. Further ones are closed immediately. */
 const maxDetours = 512;
-/** The line with the node's id, and how long it may take. */
+/** Size and time limits for the first line, which holds the node id. */
 const maxLineBytes = 160;
 const lineMs = 2_000;
 
 type DetourOptions = {
   readonly network: PeerNetwork;
-  /** Where this node's proxy asks for detours. */
+  /** The unix socket on which the local proxy requests relays. */
   readonly socketPath: string;
-  /** This node's own one port. */
+  /** This node's cluster port. */
   readonly edge: { readonly host: string; readonly port: number };
   readonly logger: Logger;
 };
 
 /**
- * The way to nodes that nobody can connect to: over a connection of the peer network that
- * such a node has opened itself. The proxy writes the node's id and a line feed, then what
- * it would have sent to the node's one port; there it arrives as a connection to that port.
- * It is TLS from proxy to proxy as everywhere: the daemons in between only carry it.
+ * Serves relays over the peer connection that a dial-out-only node opened itself. The proxy writes
+ * the node id and a line feed, then the bytes meant for that node's cluster port, where the remote
+ * daemon delivers them. TLS is end to end between the proxies.
  */
 export async function startDetours(options: DetourOptions): Promise<AsyncDisposable> {
   const { network, socketPath, edge, logger } = options;
@@ -45,7 +47,7 @@ export async function startDetours(options: DetourOptions): Promise<AsyncDisposa
   };
 
   serveDuplex({ network, clock }, detourProtocol, async (stream) => {
-    if (sockets.size >= maxDetours) throw new Error("Too many detours end here.");
+    if (sockets.size >= maxDetours) throw new Error("This node has reached its limit of relayed connections.");
     const socket = connect({ ...edge, allowHalfOpen: true, noDelay: true });
     track(socket);
     await join(socket, stream, signal);
@@ -53,7 +55,7 @@ export async function startDetours(options: DetourOptions): Promise<AsyncDisposa
 
   async function serve(socket: Socket): Promise<void> {
     const node = await readNode(socket);
-    // To connect now would be in vain: it is the node itself that connects.
+    // Dialing would fail: only the remote node can open the connection.
     if (node === undefined || !network.connected.get().has(node)) {
       socket.destroy();
       return;
@@ -62,7 +64,7 @@ export async function startDetours(options: DetourOptions): Promise<AsyncDisposa
       const stream = await openDuplex({ network, clock }, detourProtocol, node, { signal });
       await join(socket, stream, signal);
     } catch (error) {
-      logger.debug({ peer: node, error: messageOf(error) }, "no detour");
+      logger.debug({ peer: node, error: messageOf(error) }, "failed to open relay stream");
       socket.destroy();
     }
   }
@@ -85,7 +87,7 @@ export async function startDetours(options: DetourOptions): Promise<AsyncDisposa
   };
 }
 
-/** The id in the first line; undefined when none comes in time. What follows it stays. */
+/** Reads the node id from the first line and leaves the rest unread. Undefined on timeout. */
 async function readNode(socket: Socket): Promise<NodeId | undefined> {
   const { promise, resolve } = Promise.withResolvers<NodeId | undefined>();
   let bytes = Buffer.alloc(0);
@@ -108,7 +110,7 @@ async function readNode(socket: Socket): Promise<NodeId | undefined> {
   });
 }
 
-/** Carries both directions, each with its own end and its own back-pressure. Never rejects. */
+/** Pipes both directions, each with its own half-close and backpressure. Never rejects. */
 async function join(socket: Socket, stream: PeerStream, closing: AbortSignal): Promise<void> {
   const gone = new AbortController();
   socket.once("close", () => gone.abort(new Error("the connection was closed")));

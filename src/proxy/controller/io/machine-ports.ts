@@ -1,3 +1,5 @@
+// Probes which ports and publish addresses are available on this host.
+
 import { createSocket } from "node:dgram";
 import { once } from "node:events";
 import { createServer, isIPv6 } from "node:net";
@@ -18,7 +20,7 @@ const lookAgainMs = 2_000;
 
 type Place = Pick<PortSpec, "address" | "published" | "protocol">;
 
-/** The code with which the kernel refuses a port; undefined when it could be had. */
+/** Tries to bind a port. Returns the error code, or undefined on success. */
 async function refusalOf({ address = "0.0.0.0", published = 0, protocol }: Place) {
   const socket =
     protocol === "tcp"
@@ -33,7 +35,10 @@ export async function isPortTaken(port: Place): Promise<boolean> {
   return (await refusalOf(port)) === "EADDRINUSE";
 }
 
-/** The proxy has the HTTP port, and hands the task what no host name claims. */
+/**
+ * Drops the HTTP port from a container's host ports. The proxy owns it, and forwards requests that
+ * match no ingress host to the task.
+ */
 export function withoutHttpPort(request: ContainerRequest, httpPort: number): ContainerRequest {
   const hostPorts = request.template.hostPorts.filter((port) => !isHttpPort(port, httpPort));
   return { ...request, template: { ...request.template, hostPorts } };
@@ -42,8 +47,8 @@ export function withoutHttpPort(request: ContainerRequest, httpPort: number): Co
 type Addresses = Readonly<Record<string, boolean>>;
 
 /**
- * Which of the addresses that services publish on this machine has; undefined while they name none.
- * It is tried: the list of interfaces lacks those without a link, as a bridge without containers.
+ * Tracks which publish addresses this host has. Undefined while no service names one. It probes by
+ * binding, since the interface list omits those without a link, such as an empty bridge.
  */
 export function watchPortAddresses(
   state: ReadableCell<ClusterState>,
@@ -66,12 +71,12 @@ export function watchPortAddresses(
     watch: [selectChanges(state, ({ services }) => [services])],
     reconcile,
     retryMaxMs: lookAgainMs,
-    failureMessage: "publish addresses not checked",
+    failureMessage: "failed to check publish addresses",
   });
   return known;
 }
 
-/** But for the loopback of IPv4, which every machine has. */
+/** Lists the publish addresses of all services, except IPv4 loopback, which every host has. */
 function addressesOf(services: ClusterState["services"]): ReadonlySet<string> {
   const ports = services
     .values()

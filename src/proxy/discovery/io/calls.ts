@@ -1,3 +1,5 @@
+// Routes local service connections to tasks, and authorizes those from other nodes.
+
 import type { Socket } from "node:net";
 import type { NodeId, Random, ReadableCell, ServiceKey, TaskId } from "../../../lib/index.ts";
 import type { Caller, CallFailure, Way } from "../call.ts";
@@ -14,13 +16,13 @@ import type { Admit, Carrier, Flow, FlowListener } from "./carrier.ts";
 import { hasEnded, untilKnown } from "./dns/known-names.ts";
 import type { OpenFlow } from "./netfilter/flows.ts";
 
-/** For the news of a task that calls; less than its node waits for an answer. */
+/** How long to wait for an unknown source task to appear. Less than the peer's connect timeout. */
 const unheardMs = 700;
 const attemptsMax = 8;
 
 export type Origin = Party | "machine" | "outside";
 
-/** Counts the calls of a service that scales by them, and holds them while it wakes. */
+/** Counts the connections of an autoscaled service, and holds them while it wakes. */
 interface Demand {
   count(change: number): void;
   reach(
@@ -32,7 +34,7 @@ interface Demand {
 export type CallsOptions = {
   readonly carrier: Carrier;
   readonly random: Random;
-  /** Counts the connections of tasks, so that none is stopped under them. */
+  /** Counts connections per task, for draining. */
   readonly usage: { begin(task: TaskId): void; end(task: TaskId): void };
   readonly demands?: { of(service: ServiceKey): Demand | undefined };
   readonly isDaemonAttached: () => boolean;
@@ -41,13 +43,12 @@ export type CallsOptions = {
 type Surroundings = {
   readonly directory: ReadableCell<Directory | undefined>;
   readonly refusals: RefusalCounts;
-  /** Undefined while the range is not this machine's. */
+  /** Returns undefined until the range is routed on this host. */
   readonly machine: () => { readonly resolver: string; readonly hasShortcuts: boolean } | undefined;
 };
 
 type Attempt = (way: Way, task: NamedTask) => Promise<CallFailure | undefined>;
 
-/** Finds a task for each call of this machine, and lets in those of others. */
 export class Calls {
   readonly #options: CallsOptions & Surroundings;
   readonly #turns: Turns;
@@ -57,7 +58,9 @@ export class Calls {
     this.#turns = new Turns(options.random);
   }
 
-  /** Resolves with whether a task has taken the connection; then `onEnd` follows. */
+  /**
+   * Resolves with whether a task accepted the connection. If so, `onEnd` is called when it closes.
+   */
   connect(socket: Socket, origin: Origin, door: Door, onEnd: () => void): Promise<boolean> {
     return this.#reach(origin, door, async (way, task) => {
       const endTaskUse = this.#beginUse(task);
@@ -105,8 +108,8 @@ export class Calls {
         ? { kind: "absent" }
         : judgeCall(by, call, { nodes, isUnattended: !isDaemonAttached() });
     let verdict = judge(directory.get());
-    if (verdict.kind === "unheard" || directory.get() === undefined) {
-      await untilKnown(directory, (next) => judge(next).kind !== "unheard", unheardMs);
+    if (verdict.kind === "unknownSource" || directory.get() === undefined) {
+      await untilKnown(directory, (next) => judge(next).kind !== "unknownSource", unheardMs);
       verdict = judge(directory.get());
     }
     if (verdict.kind === "absent") return "absent";
@@ -120,7 +123,7 @@ export class Calls {
     return { ...destination, from: this.#sourceOf(call.caller, destination.address), onEnd };
   };
 
-  /** What replicas ask of each other, or their checks of themselves, is no demand. */
+  /** Connections within a service, including its own health checks, do not count as demand. */
   #demandAt(origin: Origin, { address }: Door): Demand | undefined {
     const service = this.#options.directory.get()?.entries.get(address)?.service;
     if (!service?.isMetered) return undefined;
@@ -128,7 +131,7 @@ export class Calls {
     return isOwn ? undefined : this.#options.demands?.of(service.key);
   }
 
-  /** Places a call, if need be when its service has woken. Who may not call it wakes nothing. */
+  /** Routes a connection, first waking the service if needed. A denied client wakes nothing. */
   async #reach(origin: Origin, door: Door, attempt: Attempt): Promise<boolean> {
     const demand = this.#demandAt(origin, door);
     if (demand === undefined) return await this.#place(origin, door, attempt);
@@ -143,7 +146,7 @@ export class Calls {
     return (await demand.reach(isReady, place)) ?? false;
   }
 
-  /** Nothing of the caller's has been sent before an attempt succeeds: so any call may be repeated. */
+  /** Tries tasks in order. Retrying is safe, since no data is sent until an attempt succeeds. */
   async #place(origin: Origin, door: Door, attempt: Attempt): Promise<boolean> {
     const directory = this.#options.directory.get();
     const entry = directory?.entries.get(door.address);
@@ -203,7 +206,7 @@ export class Calls {
     );
   }
 
-  /** The range is local on every machine: so a task sees the address that leads back to its caller. */
+  /** The range is local on every host, so the task can be shown the client's virtual IP. */
   #sourceOf(caller: Caller, destination: string): string | undefined {
     const machine = this.#options.machine();
     if (machine === undefined || caller.kind === "outside" || destination.includes(":"))
@@ -211,7 +214,7 @@ export class Calls {
     return caller.kind === "task" ? caller.address : machine.resolver;
   }
 
-  /** Whether both ends of a flow are what they were, and may still talk. */
+  /** Whether both ends of a flow are unchanged and still allowed to communicate. */
   #isCurrent(origin: Origin, door: Door, before: NamedTask): boolean {
     const directory = this.#options.directory.get();
     const entry = directory?.entries.get(door.address);
@@ -223,7 +226,9 @@ export class Calls {
     return !isWorse && caller !== undefined && this.#isAllowed(directory, caller, entry);
   }
 
-  /** The connections of a container are counted in its own network, the kernel's among them. */
+  /**
+   * Counts only host network tasks. Other tasks' connections are read from their network namespace.
+   */
   #beginUse(task: NamedTask | undefined): () => void {
     const { usage } = this.#options;
     if (task?.here === undefined || !task.isOnMachine) return () => undefined;

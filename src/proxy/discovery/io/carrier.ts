@@ -1,37 +1,40 @@
+// The interface between service discovery, which routes connections, and the mesh, which carries
+// them.
+
 import type { Socket } from "node:net";
 import type { NodeId } from "../../../lib/index.ts";
 import type { Call, CallFailure, Destination, Way } from "../call.ts";
 
-/** Datagrams between one socket of a caller and one task. */
+/** A UDP flow between one client socket and one task. */
 export interface Flow {
-  /** Drops what there is no room for. */
+  /** Drops the datagram if the buffer is full. */
   send(datagram: Uint8Array): void;
   close(): void;
 }
 
 export type FlowListener = {
   readonly onDatagram: (datagram: Uint8Array) => void;
-  /** Once, whoever has ended it. */
+  /** Called once, whichever side closed the flow. */
   readonly onClose: () => void;
 };
 
-/** Moves the bytes of calls. Where they go, and whether they may, is decided elsewhere. */
+/** Carries the bytes of service connections. Routing and policy are decided elsewhere. */
 export interface Carrier {
   /**
-   * Joins a caller's connection, which was accepted paused and half-open, with a task. Within one
-   * connect timeout it resolves: with a failure, and then nothing has been read from the caller
-   * and another way may be tried; or with nothing, and `onEnd` follows when both ends have closed.
-   * It takes longer only while the node is heard from and the line to it is full.
+   * Connects a client socket, accepted paused and half-open, to a task. On failure nothing has been
+   * read from the client, so another route can be tried. On success it resolves with undefined and
+   * calls `onEnd` once both ends have closed. It takes longer than one connect timeout only while
+   * the link to a responsive node is congested.
    */
   connect(caller: Socket, way: Way, onEnd: () => void): Promise<CallFailure | undefined>;
-  /** After a failure the listener hears nothing. */
+  /** The listener is never called after a failure. */
   openFlow(way: Way, listener: FlowListener): Promise<Flow | CallFailure>;
 }
 
-/** A call that is let in. `onEnd` is called once: when it has ended, or could not be connected. */
+/** An authorized connection. `onEnd` is called once, when it closes or fails to connect. */
 export type Admitted = Destination & { readonly onEnd: () => void };
 
-/** Judges a call of another node; `callers` are the nodes that its certificate names. */
+/** Authorizes a connection from a peer whose certificate identifies `peers`. */
 export type Admit = (
   call: Call,
   callers: readonly NodeId[],

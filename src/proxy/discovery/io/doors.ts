@@ -1,3 +1,5 @@
+// The sockets on which the proxy accepts traffic for virtual IPs.
+
 import type { Socket as DatagramSocket, RemoteInfo } from "node:dgram";
 import type { AddressInfo, Server, Socket } from "node:net";
 import { codeOf, messageOf } from "../../../lib/index.ts";
@@ -6,12 +8,12 @@ import { listenTcp, listenUdp } from "./listen.ts";
 import { seatPort } from "./seat.ts";
 
 /**
- * Above those that the kernel gives to outgoing connections. No try gives a door its own number:
- * that would be no translation, and the rules would refuse it.
+ * Above the ephemeral range. No attempt maps a port to itself, since the rules reject traffic that
+ * was not translated.
  */
 const listenerPorts = { first: seatPort + 1, count: 997, tries: 16 };
 
-/** Where the ports that the proxy needs for calls between services begin, and where they are over. */
+/** The port range that the proxy uses for service connections. `end` is exclusive. */
 export const doorPorts = { first: seatPort, end: listenerPorts.first + listenerPorts.count };
 
 export type Datagram = {
@@ -21,7 +23,7 @@ export type Datagram = {
 };
 
 export type DoorKeeper = {
-  /** The address that was called is the socket's own. */
+  /** The socket's local address is the virtual IP that the client connected to. */
   readonly onConnection: (socket: Socket, port: number) => void;
   readonly onDatagram: (datagram: Datagram, door: Door) => void;
 };
@@ -35,17 +37,16 @@ export type Opened = {
     readonly reason: string;
     readonly error: unknown;
   }[];
-  /** Closes those that are wanted no more: once no rule leads to them. */
+  /** Closes the listeners that are no longer needed. Call it once no rule points to them. */
   readonly closeOthers: () => void;
 };
 
-/** The sockets at which the proxy takes calls. */
 export class Doors implements Disposable {
   readonly #keeper: DoorKeeper;
   readonly #areMoved: boolean;
   readonly #listeners = new Map<string, Listener>();
 
-  /** `areMoved`: a firewall moves the port of each call. Else the very port is listened on. */
+  /** `isRedirected`: the firewall rewrites destination ports. Otherwise the real port is bound. */
   constructor(keeper: DoorKeeper, { areMoved }: { readonly areMoved: boolean }) {
     this.#keeper = keeper;
     this.#areMoved = areMoved;
@@ -81,14 +82,14 @@ export class Doors implements Disposable {
     }
   }
 
-  /** A connection tells which address was called, so one listener does for all. A datagram does not. */
+  /** One TCP listener serves all addresses. Datagrams do not reveal their destination address. */
   #hostOf({ protocol, address }: Door): string {
     return this.#areMoved && protocol === "tcp" ? "0.0.0.0" : address;
   }
 
   /**
-   * The same port as before a restart: the kernel remembers where it has moved a flow of datagrams
-   * to, for as long as its caller goes on sending.
+   * Picks the same port as before a restart, since conntrack keeps a UDP flow's translation for as
+   * long as the client sends.
    */
   async #listen(door: Door): Promise<Listener> {
     if (!this.#areMoved) return await this.#listenAt(door, door.port);
@@ -121,6 +122,6 @@ export class Doors implements Disposable {
 
 function reasonOf(error: unknown): string {
   const code = codeOf(error);
-  if (code === "EADDRINUSE") return "another program of the machine has that port";
-  return code === "EACCES" ? "only root may listen on that port" : messageOf(error);
+  if (code === "EADDRINUSE") return "another program on this host is using the port";
+  return code === "EACCES" ? "only root may bind the port" : messageOf(error);
 }

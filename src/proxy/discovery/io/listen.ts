@@ -1,20 +1,24 @@
+// Binds TCP and UDP sockets for service discovery, reusing those inherited in a hot restart.
+
 import { createSocket, type Socket as DatagramSocket } from "node:dgram";
 import { once } from "node:events";
 import { createServer, isIPv6, type Server } from "node:net";
 import { takeSocket } from "../../../lib/io/listening.ts";
 
 /**
- * Room for datagrams while the proxy is busy, as far as `net.core.rmem_max` allows. The usual holds
- * 256 questions, and who has lost one asks again only after seconds.
+ * UDP receive buffer, capped by `net.core.rmem_max`. The default holds only 256 queries, and a
+ * client takes seconds to retry a lost one.
  */
 const waitingBytes = 1 << 20;
 
-/** Errors that follow are of one connection or datagram, or of a moment without descriptors. */
+/**
+ * Ignores errors after binding: they affect one connection or datagram, or are transient (EMFILE).
+ */
 export function ignore(): void {
   // The next one may succeed.
 }
 
-/** Rejects when the port cannot be had. Its connections come paused and half-open. */
+/** Rejects if the port cannot be bound. Connections are accepted paused and half-open. */
 export async function listenTcp(host: string, port: number): Promise<Server> {
   const server = createServer({ pauseOnConnect: true, allowHalfOpen: true, noDelay: true });
   const where = takeSocket({ protocol: "tcp", host, port }) ?? { host, port };

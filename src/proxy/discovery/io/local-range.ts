@@ -1,3 +1,5 @@
+// Routes the virtual IP range to this host, and probes that it reaches the proxy.
+
 import { readFileSync } from "node:fs";
 import { connect } from "node:net";
 import { runTool } from "../../../lib/io/run-tool.ts";
@@ -15,7 +17,7 @@ export function routeCommand(verb: "replace" | "del", range: string): readonly s
   return ["route", verb, "local", range, "dev", "lo"];
 }
 
-/** Makes every address of the range one of this machine, unless an administrator has. */
+/** Adds a local route for the range. Tolerates failure if an administrator has already added it. */
 export async function routeRange(range: string): Promise<void> {
   try {
     await runTool("ip", routeCommand("replace", range));
@@ -32,14 +34,14 @@ export async function unrouteRange(range: string): Promise<void> {
   await runTool("ip", routeCommand("del", range));
 }
 
-/** Nobody else calls from it. */
+/** Returns the source address that is reserved for probes. */
 export function knockerOf(range: string): string {
   return addressText(rangeOf(range).first);
 }
 
 /**
- * Whether route and rules still lead to this proxy, which greets who calls its resolver from
- * {@link knockerOf}. It costs no process, and without the route no packet leaves the machine.
+ * Checks that the route and rules still lead to this proxy, whose resolver greets connections from
+ * {@link probeSourceAddress}. It spawns no process, and no packet leaves the host.
  */
 export function knock(range: string, resolver: string): Promise<boolean> {
   const { promise, resolve } = Promise.withResolvers<boolean>();
@@ -50,7 +52,7 @@ export function knock(range: string, resolver: string): Promise<boolean> {
     timeout: knockTimeoutMs,
   });
   socket.once("data", () => resolve(true));
-  // After a pause of the whole process the greeting may wait in the same turn as the timer.
+  // After a process pause, the greeting may be pending in the same event loop turn as the timeout.
   for (const end of ["error", "close", "timeout"])
     socket.on(end, () => setImmediate(resolve, false));
   return promise.finally(() => socket.destroy());

@@ -1,3 +1,6 @@
+// Sets up the local route, firewall rules and listeners that bring service connections to the
+// proxy.
+
 import { messageOf } from "../../../lib/index.ts";
 import { isInRange, rangeOf } from "../../../model/state/index.ts";
 import type { Directory } from "../directory.ts";
@@ -17,23 +20,22 @@ const problemsMax = 5;
 
 type PlumbingOptions = {
   readonly range: string;
-  /** The best way that may be tried. */
+  /** The most capable backend to try. */
   readonly way: NameWay;
   readonly seat: Parameters<typeof takeSeat>[1];
   readonly keeper: DoorKeeper;
 };
 
 export type Surroundings = {
-  /** TCP ports on which the proxy listens at every address anyway, and hands over what is a call. */
+  /**
+   * TCP ports that the proxy already binds on all addresses. They hand over service connections.
+   */
   readonly ownPorts: ReadonlySet<number>;
   /** Containers are not on the engine's default bridge. */
   readonly hasChosenNetwork?: boolean | undefined;
 };
 
-/**
- * What brings calls to this proxy: the route, the rules of a firewall, and listeners. It is asked
- * one thing at a time.
- */
+/** The host's network setup for one address range. Callers must serialize its operations. */
 export class Plumbing {
   readonly #options: PlumbingOptions;
   readonly #seat: Seat;
@@ -44,13 +46,13 @@ export class Plumbing {
   #problems: readonly string[] = [];
   #refusesAny = false;
 
-  /** Rejects, with a part of a sentence, where there is no way at all. */
+  /** Rejects if no backend works. The error message is a sentence fragment. */
   static async open(options: PlumbingOptions): Promise<Plumbing> {
     const { range, way } = options;
     const clash = clashWith(machineRoutes(), rangeOf(range));
     if (clash !== undefined) {
       throw new Error(
-        `the cluster's range ${range} overlaps ${clash}; a new cluster can be given another with --address-range`,
+        `the cluster's range ${range} overlaps ${clash}; choose another with --address-range when creating a cluster`,
       );
     }
     await routeRange(range);
@@ -90,17 +92,17 @@ export class Plumbing {
     return { ...way, resolver: this.resolver, problems: problems.slice(0, problemsMax) };
   }
 
-  /** The usual one also while an engine that starts has not made it yet. */
+  /** Always includes `docker0`, which a starting engine may not have created yet. */
   get #devices(): readonly string[] {
     return [...new Set(["docker0", ...this.#bridges.map(({ device }) => device)])];
   }
 
-  /** To be repeated: the machine's own firewall may be switched on, or loaded anew, at any time. */
+  /** Call periodically, since the host's own firewall may be enabled or reloaded at any time. */
   async permit(bridges = this.#devices): Promise<void> {
     if (this.hasFirewall) await permitInput(this.#options.range, bridges).catch(() => undefined);
   }
 
-  /** Whether it may be that of a container. */
+  /** Whether the address could be a container's. */
   isOnBridge(address: string): boolean {
     return this.#bridges.some((bridge) => isInRange(bridge, address));
   }
@@ -109,7 +111,7 @@ export class Plumbing {
     return range === this.#options.range && way === this.#options.way;
   }
 
-  /** Whether a better way than the one in use has come to be. */
+  /** Whether a better backend has become available. */
   async isOutdone(): Promise<boolean> {
     const { way } = this.#choice;
     if (way === this.#options.way) return false;
@@ -117,7 +119,7 @@ export class Plumbing {
     return now.way !== way && now.firewall !== undefined;
   }
 
-  /** Rejects when not even the resolver can be had. */
+  /** Rejects if the resolver cannot listen. */
   async apply(directory: Directory, { ownPorts, hasChosenNetwork }: Surroundings): Promise<void> {
     const { firewall } = this.#choice;
     const { resolver } = this;
@@ -143,14 +145,14 @@ export class Plumbing {
       opened.closeOthers();
     } catch (error) {
       this.#problems = [
-        `The rules for calls between services are not up to date: ${messageOf(error)}.`,
+        `Failed to update the firewall rules for service connections: ${messageOf(error)}.`,
       ];
     }
-    // Last: the machine's rules, and requests that were held for a new container, are waited for.
+    // Done last, since the host's rules and requests held for a new container are more urgent.
     this.#embedded.follow(directory);
   }
 
-  /** Whether all is as the last table wanted it. If not, the next one makes it anew. */
+  /** Whether the host still matches the last table. If not, the next `apply` rebuilds the rules. */
   async isInPlace(): Promise<boolean> {
     const { range } = this.#options;
     const { firewall } = this.#choice;
@@ -167,17 +169,17 @@ export class Plumbing {
     return (this.#refusesAny && (await this.#choice.firewall?.takeRefused())) || [];
   }
 
-  /** Lets go of the ports. The rules stay for the next proxy, and calls within the machine go on. */
+  /** Releases the ports. The rules stay for the next proxy, so local connections keep working. */
   close(): void {
     this.#embedded[Symbol.dispose]();
     this.#doors[Symbol.dispose]();
     this.#seat[Symbol.dispose]();
   }
 
-  /** Leaves the machine as it was, unless containers that run on would then reach more than they may. */
+  /** Removes the rules and route, unless running containers rely on them for isolation. */
   async dismantle(directory: Directory): Promise<void> {
     const { firewall } = this.#choice;
-    // Without a firewall the route may be an administrator's.
+    // Without a firewall, the route may have been added by an administrator.
     if (firewall === undefined || keepsApart(directory)) return;
     await firewall.remove(this.resolver);
     const { range } = this.#options;
@@ -187,8 +189,8 @@ export class Plumbing {
   }
 
   /**
-   * Removes the rules of proxies that are gone: they would take new containers for old ones.
-   * Resolves with the resolvers of those that run.
+   * Removes the rules of dead proxies, which would mistake new containers for old ones. Resolves
+   * with the resolver addresses of the live proxies.
    */
   async #sweepOthers(): Promise<readonly string[]> {
     const { firewall } = this.#choice;
@@ -205,7 +207,7 @@ export class Plumbing {
 function problemsOf({ failures }: Opened, { entries }: Directory): readonly string[] {
   const sentences = failures.map(
     ({ door: { address, port, protocol }, reason }) =>
-      `Port ${port}/${protocol} of ${entries.get(address)?.service.key} cannot be called from this machine: ${reason}.`,
+      `Port ${port}/${protocol} of ${entries.get(address)?.service.key} is unreachable from this node: ${reason}.`,
   );
   return [...new Set(sentences)];
 }

@@ -1,3 +1,5 @@
+// Binds published UDP ports and large port ranges, within the file descriptor limit.
+
 import { readFile } from "node:fs/promises";
 import { networkInterfaces } from "node:os";
 import type { PortProblem } from "../../../model/state/index.ts";
@@ -7,10 +9,10 @@ import { openingsOf } from "../openings.ts";
 import { doorPorts } from "./doors.ts";
 import { type PublishedKeeper, PublishedRow, problemOf, type Row } from "./published-row.ts";
 
-/** Of the files that the process may have open; the rest is for connections. */
+/** Share of the file descriptor limit that listeners may use. The rest is for connections. */
 const socketShare = 3 / 4;
 
-/** Published ports of UDP, and long ranges of both kinds. They need neither route nor rules. */
+/** These listeners need neither the local route nor firewall rules. */
 export class PublishedDoors implements Disposable {
   readonly #keeper: PublishedKeeper;
   readonly #open = new Map<string, PublishedRow>();
@@ -25,18 +27,18 @@ export class PublishedDoors implements Disposable {
     return this.#problems;
   }
 
-  /** Called again, it follows the addresses of the machine and tries what could not be bound. */
+  /** Each call picks up changed host addresses and retries failed binds. */
   async apply(directory: Directory, host: string | undefined): Promise<void> {
     const wanted = new Map(rowsOf(directory, host).map((row) => [JSON.stringify(row), row]));
     this.#filesMax ??= await openFilesMax();
     let room = this.#filesMax * socketShare;
-    // First: a port that moves to another address may be in its own way.
+    // Close first, since a port that moves to another address may conflict with its old socket.
     for (const [key, open] of this.#open) {
       room -= wanted.get(key)?.count ?? 0;
       if (!wanted.has(key) && this.#open.delete(key)) open[Symbol.dispose]();
     }
     const noRoom = {
-      cause: `the proxy may open only ${this.#filesMax} files`,
+      cause: `the proxy is limited to ${this.#filesMax} open files`,
       remedy: "Raise LimitNOFILE, or publish fewer ports.",
     };
     const problems = new Map<string, PortProblem>();
@@ -62,8 +64,8 @@ function rowsOf({ table }: Directory, listenHost: string | undefined): readonly 
   const hostsOf = ({ address, count }: Opening, { port }: Opening): readonly string[] => {
     if (address !== undefined) return [address];
     addresses ??= addressesFor(listenHost);
-    // One socket for all addresses answers from whichever the kernel likes best, and keeps the port
-    // from the doors of services. A long range has to put up with the first, or takes too many.
+    // A wildcard socket replies from whichever address the kernel picks, and blocks the port for
+    // service listeners. Large ranges accept the former, or they would need too many sockets.
     if (count === 1 || (doorPorts.first <= port && port < doorPorts.end)) return addresses;
     return [listenHost ?? (addresses.includes("::1") ? "::" : "0.0.0.0")];
   };
@@ -81,7 +83,7 @@ function rowsOf({ table }: Directory, listenHost: string | undefined): readonly 
   );
 }
 
-/** The parts of a range below, among and above the ports of doors. */
+/** Splits a range into the parts below, within and above the service listener ports. */
 function cutAtDoors(opening: Opening): readonly Opening[] {
   const { port: first, target, count } = opening;
   const end = first + count;

@@ -1,3 +1,5 @@
+// Listens on a range of consecutive published ports at one address.
+
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { nodeWarning } from "../../../model/reasons/warning.ts";
 import { portsText } from "../../../model/spec/network/port-address.ts";
@@ -8,19 +10,18 @@ import type { Door } from "../wiring.ts";
 import { Doors, type Opened } from "./doors.ts";
 import type { Reception } from "./reception.ts";
 
-/** So many are bound in one turn: traffic goes on in between. */
+/** Ports bound per event loop turn, so that traffic continues in between. */
 const batchSize = 256;
 
 export type PublishedKeeper = Pick<Reception, "onPublished" | "onPublishedConnection">;
 
-/** Published ports, the host that they are bound on, and the service behind them with its address. */
+/** A published range, its bind address, and the target service with its virtual IP. */
 export type Row = Opening & {
   readonly host: string;
   readonly service: string;
   readonly to: string;
 };
 
-/** The sockets of ports that follow each other. */
 export class PublishedRow implements Disposable {
   readonly #row: Row;
   readonly #doors: Doors;
@@ -44,7 +45,7 @@ export class PublishedRow implements Disposable {
     );
   }
 
-  /** Binds those that are not bound yet. An address that the machine lacks is no problem. */
+  /** Binds the ports that are still unbound. An address that the host lacks is not an error. */
   async open(): Promise<PortProblem | undefined> {
     const failures: Opened["failures"][number][] = [];
     for (let at = 0; at < this.#closed.length; at += batchSize) {
@@ -59,8 +60,8 @@ export class PublishedRow implements Disposable {
     this.#closed = failures.map(({ door }) => door);
     const [first, ...more] = failures;
     if (first === undefined) return undefined;
-    const others = more.length === 0 ? "" : `. Nor can ${more.length} more of its range`;
-    const why = { cause: `${first.reason}${others}`, remedy: "Free it, or publish another." };
+    const others = more.length === 0 ? "" : `. Binding also failed for ${more.length} more of its range`;
+    const why = { cause: `${first.reason}${others}`, remedy: "Free the port, or publish a different one." };
     return problemOf({ ...this.#row, port: first.door.port, count: 1 }, why);
   }
 

@@ -1,3 +1,6 @@
+// Identifies the source of incoming traffic, then sends DNS queries to the resolver and forwards
+// service connections.
+
 import type { Socket } from "node:net";
 import { Cell, type ReadableCell } from "../../../lib/index.ts";
 import { isInRange } from "../../../model/state/index.ts";
@@ -15,28 +18,27 @@ import { knockerOf } from "./local-range.ts";
 import { Flows } from "./netfilter/flows.ts";
 import type { Plumbing } from "./plumbing.ts";
 
-/** A container runs before its engine says where. Resolvers wait five seconds for an answer. */
+/** A container runs before the engine reports its address. DNS clients wait five seconds. */
 const newcomerMs = 4_000;
-/** Each takes two descriptors at the most; no single caller takes all. */
+/** Each connection uses at most two file descriptors. No single source may use them all. */
 const connectionsMax = 20_000;
 const connectionsPerCallerMax = 10_000;
 
 type ReceptionOptions = {
   readonly calls: Calls;
-  /** The table by which the machine's rules go: who has got an answer can call at once. */
+  /** The table that the firewall rules reflect, so that a resolved address is usable at once. */
   readonly wired: ReadableCell<Directory | undefined>;
   readonly refusals: RefusalCounts;
   readonly machine: () => Pick<Plumbing, "resolver" | "isOnBridge"> | undefined;
 };
 
-/** Finds out who has come to a door, and hands questions to the resolver and calls on. */
 export class Reception implements DoorKeeper, Disposable {
-  /** How many are open. */
+  /** The number of open connections. */
   readonly connections = new Cell(0);
   readonly #options: ReceptionOptions;
   readonly #bySource = new Map<string, number>();
   readonly #flows = new Flows();
-  /** Apart, so that no flood from outside ends those between services. */
+  /** Separate, so that an external flood cannot evict flows between services. */
   readonly #publishedFlows = new Flows();
   readonly #dns: DnsServer;
 
@@ -52,7 +54,7 @@ export class Reception implements DoorKeeper, Disposable {
     socket.on("error", ignore);
     const [address, source] = [plain(socket.localAddress), plain(socket.remoteAddress)];
     const directory = this.#options.wired.get();
-    // Before that, the rules of an earlier proxy may have led it to the listener of another port.
+    // Until a table is applied, an earlier proxy's rules may point to the wrong listener.
     if (directory === undefined || !this.#isInside(directory, source)) socket.resetAndDestroy();
     else if (address !== this.#options.machine()?.resolver)
       void this.#connect(socket, source, { protocol: "tcp", address, port });
@@ -81,12 +83,12 @@ export class Reception implements DoorKeeper, Disposable {
     );
   };
 
-  /** All from outside count as one caller: they leave room for the calls between services. */
+  /** All external clients count as one source, which reserves capacity for service connections. */
   readonly onPublishedConnection = (socket: Socket, door: Door): void => {
     void this.#connect(socket.on("error", ignore), "outside", door);
   };
 
-  /** Whether a connection to any port of the proxy was meant for a service. */
+  /** Whether a connection to one of the proxy's ports was addressed to a virtual IP. */
   isCall({ localAddress }: Socket): boolean {
     const directory = this.#options.wired.get();
     return directory !== undefined && isInRange(directory.range, plain(localAddress));
@@ -141,7 +143,7 @@ export class Reception implements DoorKeeper, Disposable {
     const { wired, refusals } = this.#options;
     const origin = await this.#originOf(plain(source));
     const directory = wired.get();
-    // A container that is still not known asks again; an error would be final for many programs.
+    // A container that is still unknown will retry. Many programs treat an error as final.
     if (origin === undefined || directory === undefined) return { kind: "ignored" };
     const asker = origin === "machine" ? undefined : origin.service;
     let found =
@@ -157,7 +159,7 @@ export class Reception implements DoorKeeper, Disposable {
   }
 }
 
-/** A listener of IPv6 shows those of IPv4 in its own form. */
+/** Strips the prefix that an IPv6 listener adds to IPv4 addresses. */
 function plain(address = ""): string {
   return address.startsWith("::ffff:") ? address.slice("::ffff:".length) : address;
 }

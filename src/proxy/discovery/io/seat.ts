@@ -1,3 +1,5 @@
+// Claims a resolver address, so that several proxies can share a host.
+
 import { readFile } from "node:fs/promises";
 import type { Server } from "node:net";
 import { codeOf } from "../../../lib/index.ts";
@@ -10,15 +12,15 @@ import {
 } from "../../../model/state/index.ts";
 import { listenTcp } from "./listen.ts";
 
-/** Who listens on it at a resolver's address has that address. The kernel frees it with its holder. */
+/** Listening on this port locks a resolver address. The kernel releases it if the process dies. */
 export const seatPort = 61_000;
 
-/** The address at which one proxy of a machine is the resolver. */
+/** One proxy's lock on its resolver address. */
 export type Seat = Disposable & { readonly resolver: string };
 
 /**
- * Containers keep their resolver for life, so it is the one noted in the file. Else it is the first
- * free one from `first` on: several daemons may share a machine.
+ * Locks the address stored at `path`, since containers keep their resolver for life. Otherwise
+ * locks the first free address from `first` on.
  */
 export async function takeSeat(
   range: string,
@@ -33,7 +35,7 @@ export async function takeSeat(
     const resolver = addressText(base + 1 + ((start - 1 + i) % seats));
     const server = await hold(resolver);
     if (server === undefined) continue;
-    // Unnoted, as on a full disk, it is most likely found again the same way.
+    // If the write fails, as on a full disk, the next search most likely finds the same address.
     if (resolver !== noted) await writeFileAtomic(path, `${resolver}\n`).catch(() => undefined);
     return { resolver, [Symbol.dispose]: () => server.close() };
   }
@@ -48,9 +50,9 @@ export function notedResolver(path: string): Promise<string | undefined> {
   );
 }
 
-/** Whether a proxy that runs has it. */
+/** Whether a running proxy holds the address. */
 export async function isSeatTaken(resolver: string): Promise<boolean> {
-  // Where the range is not routed any more, nobody can have it.
+  // If the range is no longer routed, no proxy can hold the address.
   return await hold(resolver).then(
     (server) => server?.close() === undefined,
     () => false,

@@ -1,3 +1,6 @@
+// Runs service discovery in the proxy process: reconciles the host's network with the discovery
+// table.
+
 import type { Socket } from "node:net";
 import {
   backoffMs,
@@ -25,26 +28,26 @@ import { PublishedDoors } from "./published-doors.ts";
 import { Reception } from "./reception.ts";
 import { notedResolver } from "./seat.ts";
 
-/** Between two looks at route and rules; doubled while each finds something to mend. */
+/** Interval between checks of the route and rules. Doubles while the checks keep failing. */
 const checkBackoff = { initialMs: 1_500, maxMs: 12_000 };
-/** Between two tries of a way that was not to be had. */
+/** Interval between attempts to use an unavailable backend. */
 const retryMs = 15_000;
-/** For the calls that are under way when the proxy is told to end. */
+/** Grace period for open connections at shutdown. */
 const lastCallsMs = 1_000;
 
 export type SwitchboardSettings = Surroundings & {
-  /** The best way that may be tried. */
+  /** The most capable backend to try. */
   readonly way: NameWay;
   readonly seatPath: string;
-  /** Where published ports answer; undefined: everywhere. */
+  /** The bind address of published ports. Undefined means all addresses. */
   readonly host: string | undefined;
 };
 
 type SwitchboardOptions = CallsOptions & { readonly logger: Logger };
 
-/** Names and calls between services in the proxy process: keeps the machine as the table says. */
+/** Owns the resolver, the listeners and the host network setup. */
 export class Switchboard {
-  /** Judges the calls of other nodes. */
+  /** Authorizes connections from other nodes. */
   readonly admit: Admit;
   readonly #options: SwitchboardOptions;
   readonly #directory = new Cell<Directory | undefined>(undefined);
@@ -54,9 +57,9 @@ export class Switchboard {
   readonly #published: PublishedDoors;
   #settings: SwitchboardSettings | undefined;
   #plumbing: Plumbing | undefined;
-  /** Why there is no plumbing. */
+  /** The status while there is no host network setup. */
   #off: NamesStatus | undefined;
-  /** The machine is changed by one step at a time. */
+  /** Serializes changes to the host. */
   #steps: Promise<unknown> = Promise.resolve();
   #isClosed = false;
   #isChecking = false;
@@ -82,7 +85,7 @@ export class Switchboard {
     return this.#published.problems;
   }
 
-  /** Resolves when the machine goes by the table, or the status says why not. */
+  /** Resolves once the table is applied or `status` explains why it is not. */
   async apply(table: NameTable, settings: SwitchboardSettings): Promise<void> {
     if (settings.way !== this.#settings?.way) this.#off = undefined;
     this.#settings = settings;
@@ -90,7 +93,9 @@ export class Switchboard {
     await this.#inTurn(() => this.#wire());
   }
 
-  /** Takes a connection to one of the proxy's own ports, if it was meant for a service. */
+  /**
+   * Takes over a connection to one of the proxy's own ports if it was addressed to a virtual IP.
+   */
   take(socket: Socket): boolean {
     if (!this.takesAtOwnPorts || !this.#reception.isCall(socket)) return false;
     this.#reception.onConnection(socket.pause(), socket.localPort ?? 0);
@@ -114,7 +119,7 @@ export class Switchboard {
     return this.#refusals.take();
   }
 
-  /** To be called every second. */
+  /** Must be called every second. */
   sweep(nowMs: number): void {
     this.#reception.sweep(nowMs);
     const table = this.#directory.get()?.table;
@@ -128,13 +133,13 @@ export class Switchboard {
     });
   }
 
-  /** Lets go of all ports; `ended` resolves when short calls have. */
+  /** Releases all ports. `ended` resolves once the connections have closed or timed out. */
   async close({
     isReplaced,
     patience,
   }: {
     readonly isReplaced: boolean;
-    /** Ends the wait for calls, where that is to be longer. */
+    /** Ends the wait for connections, in place of the default grace period. */
     readonly patience?: AbortSignal | undefined;
   }): Promise<{ readonly ended: Promise<unknown> }> {
     await this.#inTurn(async () => {
@@ -156,12 +161,12 @@ export class Switchboard {
     this.#reception.sweep(performance.now());
   }
 
-  /** Never rejects: what a step has left undone, the next check finds. */
+  /** Queues a step. Never rejects, since the next check detects unfinished work. */
   #inTurn(step: () => Promise<void>): Promise<unknown> {
     this.#steps = this.#steps
       .then(() => (this.#isClosed ? undefined : step()))
       .catch((error: unknown) =>
-        this.#options.logger.warn({ error: messageOf(error) }, "names not seen to"),
+        this.#options.logger.warn({ error: messageOf(error) }, "failed to reconcile service discovery"),
       );
     return this.#steps;
   }
@@ -173,7 +178,8 @@ export class Switchboard {
     if (this.#plumbing?.isFor({ range, way: settings.way }) === false) this.#unplumb();
     try {
       if (this.#off === undefined) this.#plumbing ??= await this.#plumb(range, settings);
-      // The rules of the proxy that hands over stand, and calls come as soon as a door is taken.
+      // In a hot restart the old rules are active, so traffic arrives as soon as a socket is
+      // adopted.
       if (areSocketsOffered()) this.#wired.set(directory);
       await this.#plumbing?.apply(directory, settings);
     } catch (error) {
@@ -195,7 +201,7 @@ export class Switchboard {
       if (resolver !== undefined) await removeOtherWays(way, resolver);
       return undefined;
     }
-    // Daemons on loopback come in groups, and leave the first address to the machine's own.
+    // Daemons on loopback run in groups, and leave the first address to the host's main daemon.
     const first = host?.startsWith("127.")
       ? 2 + randomBelow(this.#options.random, reservedAddresses - 2)
       : 1;

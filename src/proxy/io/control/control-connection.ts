@@ -1,3 +1,5 @@
+// The daemon's end of the proxy control socket, which matches responses to requests.
+
 import { connect, type Socket } from "node:net";
 import { Cell, onAbort, type ReadableCell } from "../../../lib/index.ts";
 import { ControlFrameReader, encodeControlFrame } from "../../control-frames.ts";
@@ -9,37 +11,39 @@ import {
 import { ProxyError } from "../../errors.ts";
 import { absorbErrors } from "../sockets/connect-tcp.ts";
 
-/** Longer than binding many ports takes; a proxy that needs more is stuck. */
+/** Long enough to bind many ports. A slower proxy is considered hung. */
 const answerTimeoutMs = 10_000;
 
 type Waiting = PromiseWithResolvers<ControlAnswer>;
 
 type RequestOptions = {
   readonly signal: AbortSignal;
-  /** Less than the usual time. */
+  /** Shortens the default timeout. */
   readonly withinMs?: number | undefined;
-  /** With it the request outlasts its time, until the proxy answers or ends. */
+  /**
+   * If set, it is called on timeout, and the request stays pending until the proxy responds or
+   * exits.
+   */
   readonly onLate?: () => void;
 };
 
-/** The daemon's end of a control connection. */
 export class ControlConnection implements Disposable {
   readonly #socket: Socket;
   readonly #waiting = new Map<number, Waiting>();
-  /** Resolves when the proxy has gone, or this end was closed. */
+  /** Resolves when either side closes the connection. */
   readonly closed: Promise<void>;
   readonly #isSilent = new Cell(false);
-  /** Whether a request has gone unanswered, and nothing was heard since. */
+  /** Whether a request has timed out and nothing has been received since. */
   readonly isSilent: ReadableCell<boolean> = this.#isSilent;
   #lastId = 0;
 
-  /** @throws ProxyError `proxy_unreachable` when nobody answers on the socket. */
+  /** @throws ProxyError `proxy_unreachable` if nothing listens on the socket. */
   static async open(path: string): Promise<ControlConnection> {
     const { promise, resolve, reject } = Promise.withResolvers<void>();
     const socket = connect({ path });
     socket.once("connect", resolve);
     socket.once("error", (cause) => {
-      reject(new ProxyError("proxy_unreachable", `No proxy answers at ${path}.`, { cause }));
+      reject(new ProxyError("proxy_unreachable", `Cannot connect to the proxy at ${path}.`, { cause }));
     });
     await promise;
     return new ControlConnection(socket);
@@ -68,9 +72,9 @@ export class ControlConnection implements Disposable {
   }
 
   /**
-   * One answer to one request.
-   * @throws ProxyError `proxy_refused` with the proxy's reason; `proxy_unreachable` when it is
-   * gone or says nothing.
+   * Sends a request and waits for its response.
+   * @throws ProxyError `proxy_refused` with the proxy's reason, or `proxy_unreachable` on
+   * disconnect or timeout.
    */
   async request<K extends ControlRequest["kind"]>(
     request: Extract<ControlRequest, { readonly kind: K }>,
@@ -114,5 +118,5 @@ function isAnswerTo<K extends ControlRequest["kind"]>(
 }
 
 function gone(): ProxyError {
-  return new ProxyError("proxy_unreachable", "The proxy process does not answer.");
+  return new ProxyError("proxy_unreachable", "The proxy process is not responding.");
 }

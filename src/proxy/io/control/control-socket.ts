@@ -1,3 +1,5 @@
+// The proxy's control server: a private unix socket whose requests are handled in order.
+
 import { statSync, unlinkSync } from "node:fs";
 import { connect, createServer, type Server, type Socket } from "node:net";
 import { messageOf } from "../../../lib/index.ts";
@@ -11,7 +13,7 @@ import {
 import { ProxyError } from "../../errors.ts";
 import { absorbErrors } from "../sockets/connect-tcp.ts";
 
-/** Daemons attached at a time: one, and one that is being replaced, and somebody looking. */
+/** Enough for a daemon, its replacement and diagnostic clients. */
 const controlConnectionsMax = 8;
 
 export type AnswerControl = (request: ControlRequest) => Promise<ControlAnswer>;
@@ -19,18 +21,17 @@ export type AnswerControl = (request: ControlRequest) => Promise<ControlAnswer>;
 type ControlSocketOptions = {
   readonly path: string;
   readonly answer: AnswerControl;
-  /** Told with the number of attached daemons whenever it changes. */
+  /** Called with the number of attached daemons whenever it changes. */
   readonly onAttached: (count: number) => void;
 };
 
-/** The unix socket on which the proxy process takes orders, in order, from this machine's user. */
 export class ControlSocket implements AsyncDisposable {
   readonly #path: string;
   readonly #server: Server;
   readonly #connections = new Set<Socket>();
   #inode: number | undefined;
 
-  /** @throws ProxyError `already_running` when another process answers on this socket. */
+  /** @throws ProxyError `already_running` if another process listens on this socket. */
   static async open(options: ControlSocketOptions): Promise<ControlSocket> {
     if (await isAnswering(options.path)) {
       throw new ProxyError(
@@ -68,14 +69,14 @@ export class ControlSocket implements AsyncDisposable {
     return this.#server.listening && inodeOf(this.#path) === this.#inode;
   }
 
-  /** Frees the path for another process. Who is attached stays so. */
+  /** Frees the path for another process. Existing connections stay open. */
   stopListening(): void {
     this.#server.close();
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
     const { promise, resolve } = Promise.withResolvers<void>();
-    // Closing removes the file by its name, which may be another process's socket by now.
+    // Closing unlinks the path, which may by now be another process's socket.
     if (this.isReachable()) this.#server.close(() => resolve());
     else resolve();
     this.#server.unref();
@@ -91,11 +92,11 @@ function serve(socket: Socket, answer: AnswerControl): void {
     const request = controlRequestSchema.safeParse(body);
     const answering = request.success
       ? answer(request.data).catch((error: unknown) => refused(messageOf(error)))
-      : Promise.resolve(refused("The proxy does not understand this request."));
+      : Promise.resolve(refused("The proxy does not support this control request."));
     const sent = answering.then((result) => {
       if (!socket.destroyed) socket.write(encodeControlFrame({ id, body: result }));
     });
-    // That one waits for a client, and no table must wait behind it.
+    // The long poll must not block the tables behind it.
     if (request.data?.kind !== "wanted") await sent;
   };
   socket.on("data", (chunk: Buffer) => {
@@ -104,7 +105,7 @@ function serve(socket: Socket, answer: AnswerControl): void {
         previous = previous.then(() => respond(id, body));
       }
     } catch {
-      // Not our protocol: there is no way to find the next frame.
+      // The stream cannot be resynchronized after a malformed frame.
       socket.destroy();
     }
   });

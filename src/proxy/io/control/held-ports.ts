@@ -1,3 +1,5 @@
+// Keeps a crashed proxy's ports open in the daemon, and passes them to the next proxy.
+
 import type { ChildProcess } from "node:child_process";
 import { once } from "node:events";
 import { createServer, type Server, type Socket } from "node:net";
@@ -8,37 +10,34 @@ import type { Asked, Binding } from "../listeners/bindings.ts";
 import { bind } from "../sockets/bind.ts";
 import { absorbErrors } from "../sockets/connect-tcp.ts";
 
-/** The kernel may need a moment to let go of the ports of a process that was killed. */
+/** The kernel may take a moment to release the ports of a killed process. */
 const bindTries = 20;
 const bindPauseMs = 2;
 
-/** What accompanies each handle; `done` ends them. */
+/** The IPC message sent with each handle. `done` ends the sequence. */
 export type Handover =
   | ({ readonly kind: "listener" | "connection" } & Asked)
   | { readonly kind: "done" };
 
-/**
- * The ports of a proxy that died, kept open until the next one takes them over: clients who
- * connect meanwhile wait, and are not refused.
- */
+/** Accepts and holds connections between two proxies, so that clients wait instead of failing. */
 export class HeldPorts implements Disposable {
   readonly #servers = new Map<Asked, Server>();
   readonly #waiting = new Map<Socket, Asked>();
 
-  /** Resolves when all ports are held that can be. */
+  /** Resolves once every port that can be bound is held. */
   async hold(ports: readonly Binding[]): Promise<void> {
     await Promise.all(ports.map((port) => this.#hold(port)));
   }
 
-  /** Resolves when the new proxy has all of them; rejects when `signal` ends the wait. */
+  /** Resolves once the new proxy has all listeners and connections. Rejects on abort. */
   async handOver(proxy: ChildProcess, { signal }: Abortable): Promise<void> {
-    // Each message that is sent would let this process end before the answer.
+    // Otherwise sending a message would let this process exit before the reply.
     proxy.channel?.ref();
-    // It says so once it listens to messages.
+    // The proxy sends a message once it is ready to receive.
     await once(proxy, "message", { signal });
     for (const [port, server] of this.#servers) {
       await send(proxy, { kind: "listener", ...port }, server);
-      // Shared by now: what comes next is the new proxy's to accept.
+      // The socket is now shared. Leave further connections to the new proxy.
       server.close();
     }
     for (const [socket, port] of this.#waiting) {

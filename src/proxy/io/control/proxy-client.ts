@@ -1,3 +1,5 @@
+// Supervises the proxy process from the daemon, and sends it configuration, keys and routes.
+
 import {
   type Abortable,
   backoffMs,
@@ -41,14 +43,13 @@ import { TableFeed } from "./table-feed.ts";
 
 export { stopProxyAt };
 
-/** Pause before a proxy that died is started again; doubled with each failure. */
+/** Initial delay before a crashed proxy is restarted. Doubles with each failure. */
 const respawnMinMs = 100;
 const respawnMaxMs = 5_000;
 
 /**
- * A daemon's hold on its proxy process: attaches to the one that runs or starts one, starts
- * it again when it dies, and tells it again what it has to know. Disposing lets go of it and
- * leaves it running.
+ * Attaches to the running proxy or starts one. If the proxy dies, restarts it and replays its
+ * state. Disposing detaches and leaves the proxy running.
  */
 export class ProxyClient implements AsyncDisposable {
   readonly #options: ProxyClientOptions;
@@ -65,9 +66,9 @@ export class ProxyClient implements AsyncDisposable {
   #done: Promise<void> = Promise.resolve();
 
   /**
-   * Also resolves beside a proxy that hangs: only a daemon that runs can tell anybody of it.
-   * @throws ProxyError `proxy_unreachable` when it can neither be attached to nor started,
-   *   `port_taken` when the cluster's port is another process's.
+   * Resolves even if the proxy is hung, since only a running daemon can report that.
+   * @throws ProxyError `proxy_unreachable` if the proxy can be neither attached to nor started, or
+   * `port_taken` if another process has the cluster port.
    */
   static async start(options: ProxyClientOptions): Promise<ProxyClient> {
     const client = new ProxyClient(options);
@@ -112,56 +113,58 @@ export class ProxyClient implements AsyncDisposable {
     });
   }
 
-  /** Whether the process was started by this client, and not found running. */
+  /** Whether this client started the process, as opposed to finding it running. */
   get hasStarted(): boolean {
     return this.#sessions.hasStarted;
   }
 
-  /** The routes of the process that was found running, if there was one that had any. */
+  /** The table of the proxy that was already running, if any. */
   get found(): RouteTable | undefined {
     return this.#found;
   }
 
-  /** What a person has to look at: when connections may be cut is not for a daemon to choose. */
+  /**
+   * Warns about an outdated proxy. Replacing it drops connections, so the operator chooses when.
+   */
   warnings(): readonly NodeWarning[] {
     const revision = this.#session.get()?.revision ?? proxyRevision;
     if (revision >= proxyRevision) return [];
-    const lack = revision < httpsRevision ? "serves no HTTPS" : "lacks what that has mended";
+    const lack = revision < httpsRevision ? "does not serve HTTPS" : "lacks the new version's fixes";
     const closed = [...hostsClosedAt(revision, this.#tables.newest)].join(", ");
     const summary = (node = "this machine") =>
-      `the proxy of ${node} runs since before the upgrade, and ${lack}${closed && `. It answers 503 for ${closed}, whose rules it does not know`}`;
-    const remedy = "Have it replaced, which closes its ports for a moment";
+      `the proxy of ${node} runs since before the upgrade, and ${lack}${closed && `. It returns 503 for ${closed}, whose middleware it does not support`}`;
+    const remedy = "Restart the proxy, which briefly closes its ports";
     return [
       nodeWarning("proxy_old", summary, { remedy, command: toStopProxy(this.#options.socketPath) }),
     ];
   }
 
-  /** For a person, while the process hangs or none can be started. */
+  /** The node warning while the proxy is hung or cannot be started. */
   get trouble(): ReadableCell<NodeWarning | undefined> {
     return this.#trouble.warning;
   }
 
-  /** Of the process that was attached to last. */
+  /** The pid of the most recently attached process. */
   get pid(): ReadableCell<number> {
     return this.#pid;
   }
 
-  /** Whether the process answers at the moment. */
+  /** Whether a control session is open. */
   get isAttached(): boolean {
     return this.#session.get() !== undefined;
   }
 
   /**
-   * Resolves when the proxy acts by this table or by a newer one. Tables that were overtaken
-   * by a newer one are never sent. Waits through a restart of the proxy.
+   * Resolves once the proxy has applied this table or a newer one, waiting across proxy restarts.
+   * Superseded tables are never sent.
    */
   async setTable(plan: RoutePlan, { signal }: Abortable): Promise<TableAck> {
     return await this.#tables.set(plan, signal);
   }
 
   /**
-   * Resolves when the proxy serves with these keys or newer ones, as each later process will; with
-   * false where it is older than HTTPS. Waits through a restart of the proxy.
+   * Resolves once the proxy serves these keys or newer ones, waiting across restarts. Later
+   * processes receive them too. Resolves with false if the proxy predates HTTPS.
    */
   async setKeys(keys: ServingKeys, options: Abortable): Promise<boolean> {
     this.#keys = keys;
@@ -188,7 +191,7 @@ export class ProxyClient implements AsyncDisposable {
     await connection.request({ kind: "configure", configuration }, { signal });
   }
 
-  /** How many requests, relays and tunnels are under way at each of these local tasks. */
+  /** Counts the in-flight requests, relays and tunnels of each of these local tasks. */
   async inUse(
     taskIds: readonly TaskId[],
     { signal }: Abortable,
@@ -207,7 +210,7 @@ export class ProxyClient implements AsyncDisposable {
     return await this.#attached().connection.request({ kind: "traffic" }, options);
   }
 
-  /** Waits some seconds for anything to be held for one of these, and says for which. */
+  /** Long-polls until traffic is held for any of `services`, and returns those services. */
   async wanted(services: readonly ServiceKey[], options: Abortable) {
     const { connection } = this.#attached();
     return (await connection.request({ kind: "wanted", services }, options)).services;
@@ -221,12 +224,12 @@ export class ProxyClient implements AsyncDisposable {
     return stats;
   }
 
-  /** How much the process logs, after the change if there is one. */
+  /** Returns the proxy's log level, after applying `change` if given. */
   async logLevel(change: LevelChange | undefined, options: Abortable) {
     return await this.#attached().connection.request({ kind: "logLevel", change }, options);
   }
 
-  /** Ports that cannot be served at the moment; the proxy tries them again by itself. */
+  /** Returns the ports that cannot be served at the moment. The proxy keeps retrying them. */
   async problems(options: Abortable): Promise<readonly PortProblem[]> {
     return this.#withUnknown(this.#attached(), (await this.stats(options)).problems ?? []);
   }
@@ -235,12 +238,12 @@ export class ProxyClient implements AsyncDisposable {
     return [...told, ...portsUnknownTo({ ...this.#options, revision }, this.#tables.newest)];
   }
 
-  /** Undefined until it has a table with names; for ever, where it is older than they are. */
+  /** Undefined until the proxy has a discovery table, and always for one that predates them. */
   get names(): ReadableCell<NamesStatus | undefined> {
     return this.#names;
   }
 
-  /** Calls between services that were refused since this was last asked. Renews {@link names}. */
+  /** Returns the policy denials since the last call, and refreshes {@link discovery}. */
   async takeRefusals(options: Abortable): Promise<readonly Refusal[]> {
     if (this.#names.get() === undefined) return [];
     const { connection } = this.#attached();
@@ -253,16 +256,16 @@ export class ProxyClient implements AsyncDisposable {
     if (status !== undefined && !sameValue(status, this.#names.get())) this.#names.set(status);
   }
 
-  /** Lets go of the proxy, which goes on with what it knows. */
+  /** Detaches from the proxy, which keeps serving its last table. */
   async detach(): Promise<void> {
-    this.#stopping.abort(new ProxyError("proxy_unreachable", "This daemon let go of its proxy."));
+    this.#stopping.abort(new ProxyError("proxy_unreachable", "The daemon detached from its proxy."));
     this.#session.get()?.connection[Symbol.dispose]();
     await this.#done;
   }
 
-  /** Ends the proxy process, and with it all traffic through this node. */
+  /** Stops the proxy process, and with it all traffic through this node. */
   async stop(): Promise<void> {
-    // First let go, so that its end is not mistaken for a death.
+    // Detach first, so that the exit is not treated as a crash.
     await this.detach();
     await stopProxyAt(this.#options.socketPath);
   }
@@ -271,7 +274,7 @@ export class ProxyClient implements AsyncDisposable {
     return this.detach();
   }
 
-  /** Holds on to the proxy until this client is told to let go. Never rejects. */
+  /** Keeps a proxy running until this client detaches. Never rejects. */
   async #keep(first: Session | undefined): Promise<void> {
     const { logger, clock } = this.#options;
     const { signal } = this.#stopping;
@@ -289,7 +292,7 @@ export class ProxyClient implements AsyncDisposable {
         this.#session.set(undefined);
         if (signal.aborted) return;
         held = await this.#holdPorts();
-        logger.warn({}, "proxy gone");
+        logger.warn({}, "lost the connection to the proxy");
         session = undefined;
       }
       const pauseMs = backoffMs(failures, { initialMs: respawnMinMs, maxMs: respawnMaxMs });
@@ -310,11 +313,11 @@ export class ProxyClient implements AsyncDisposable {
 
   #noteFailure(error: unknown): undefined {
     if (this.#stopping.signal.aborted) return;
-    this.#options.logger.error({ error: messageOf(error) }, "proxy does not start");
+    this.#options.logger.error({ error: messageOf(error) }, "failed to start the proxy");
     this.#trouble.failed(error);
   }
 
-  /** Clients wait for the next proxy instead of being refused. */
+  /** Holds the ports, so that clients wait for the next proxy instead of being refused. */
   async #holdPorts(): Promise<HeldPorts> {
     const held = new HeldPorts();
     await held.hold(allBindings(this.#configuration, this.#tables.newest));
@@ -324,7 +327,7 @@ export class ProxyClient implements AsyncDisposable {
   #attached(): Session {
     const session = this.#session.get();
     if (session !== undefined) return session;
-    throw new ProxyError("proxy_unreachable", "The proxy process is being started.");
+    throw new ProxyError("proxy_unreachable", "The proxy process is starting. Try again shortly.");
   }
 }
 

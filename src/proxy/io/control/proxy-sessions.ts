@@ -1,3 +1,5 @@
+// Spawns, attaches to and stops the proxy process.
+
 import { type Clock, type Logger, messageOf } from "../../../lib/index.ts";
 import { spawnDetached } from "../../../lib/io/spawn-detached.ts";
 import { timeoutSignal } from "../../../lib/io/system.ts";
@@ -8,10 +10,10 @@ import type { PortProblem, ProxyConfiguration, RouteTable } from "../../index.ts
 import { ControlConnection } from "./control-connection.ts";
 import { HeldPorts } from "./held-ports.ts";
 
-/** From starting the process until it answers, on a busy machine. */
+/** Time for a new process to respond, even on a busy host. */
 const startTimeoutMs = 15_000;
 const startPollMs = 50;
-/** For a word from a process that is known to have hung. */
+/** A shorter response timeout for a process that is known to have hung. */
 const secondChanceMs = 500;
 const stopTimeoutMs = 10_000;
 
@@ -20,7 +22,7 @@ export type ProxyClientOptions = {
   readonly socketPath: string;
   /** Program and arguments that run `runProxyProcess` on that socket. */
   readonly command: readonly string[];
-  /** Takes what the process prints. Default: beside the socket. */
+  /** The file for the process's output. Defaults to one beside the socket. */
   readonly logPath?: string;
   readonly configuration: ProxyConfiguration;
   readonly logger: Logger;
@@ -31,11 +33,11 @@ export type Session = {
   readonly connection: ControlConnection;
   version: number;
   readonly pid: number;
-  /** Ports of the configuration that could not be bound at once. */
+  /** Configured ports that could not be bound immediately. */
   readonly problems: readonly PortProblem[];
-  /** What it went by when it was attached to. */
+  /** The proxy's table at the time of attaching. */
   readonly table: RouteTable | undefined;
-  /** Lower than this release's, where it was started before an upgrade. */
+  /** Lower than `proxyRevision` if the process predates an upgrade. */
   readonly revision: number;
 };
 
@@ -43,12 +45,15 @@ type Holder = {
   readonly configuration: () => ProxyConfiguration;
   readonly sendKeys: (session: Session) => Promise<unknown>;
   readonly hasHung: () => boolean;
-  /** A process has the socket and says nothing. No other can start, so it is waited for. */
+  /**
+   * Called if a process holds the socket but does not respond. The wait goes on, as no other can
+   * start.
+   */
   readonly onHung: () => void;
   readonly signal: AbortSignal;
 };
 
-/** Opens sessions with the proxy process, which it starts where none answers. */
+/** Opens control sessions, starting a proxy if none is listening. */
 export class ProxySessions {
   readonly #options: ProxyClientOptions;
   readonly #holder: Holder;
@@ -75,7 +80,7 @@ export class ProxySessions {
     const log = logPath ?? `${socketPath}.log`;
     const child = await spawnDetached(command, log).catch((cause: unknown) => {
       const program = command[0] ?? "";
-      const message = `The proxy cannot be started with ${program}: ${messageOf(cause)}.`;
+      const message = `Cannot start the proxy with ${program}: ${messageOf(cause)}.`;
       throw new ProxyError("proxy_unreachable", message, { cause });
     });
     this.#hasStarted = true;
@@ -83,9 +88,9 @@ export class ProxySessions {
     try {
       await held.handOver(child, { signal });
     } catch (error) {
-      // It binds them itself.
+      // The proxy will bind the ports itself.
       held[Symbol.dispose]();
-      logger.warn({ error: messageOf(error) }, "the ports could not be handed over");
+      logger.warn({ error: messageOf(error) }, "failed to hand over the held ports");
     } finally {
       if (child.connected) child.disconnect();
     }
@@ -100,14 +105,14 @@ export class ProxySessions {
       if (session !== undefined) return session;
       if (clock.monotonic() > giveUpAtMs) {
         const log = logPath ?? `${socketPath}.log`;
-        const message = `The proxy did not answer at ${socketPath} within ${formatSeconds(startTimeoutMs)}. Its log is ${log}.`;
+        const message = `The proxy did not respond at ${socketPath} within ${formatSeconds(startTimeoutMs)}. See its log at ${log}.`;
         throw new ProxyError("proxy_unreachable", message);
       }
       await clock.sleep(startPollMs, { signal: this.#holder.signal });
     }
   }
 
-  /** A session with a proxy that runs, speaks this protocol and has the configuration. */
+  /** Attaches to the running proxy and configures it. Stops it if its protocol is incompatible. */
   async #attach(withinMs?: number): Promise<Session | undefined> {
     const { signal, onHung } = this.#holder;
     const { socketPath, logger } = this.#options;
@@ -135,7 +140,7 @@ export class ProxySessions {
       logger.info({ pid: hello.pid, tableVersion: hello.tableVersion }, "proxy attached");
       const { revision = 1, pid } = hello;
       const session = { connection, pid, version: hello.tableVersion, problems, table, revision };
-      // Before the first table, which lets in the clients that have waited.
+      // Keys go before the first table, which admits the waiting clients.
       await this.#holder.sendKeys(session);
       return session;
     } catch (error) {
@@ -145,14 +150,14 @@ export class ProxySessions {
   }
 }
 
-/** Ends the proxy process of a control socket, where one answers: with it all of its traffic. */
+/** Stops the proxy on a control socket, if one is listening. All its traffic ends. */
 export async function stopProxyAt(socketPath: string): Promise<void> {
   const connection = await ControlConnection.open(socketPath).catch(unlessUnreachable);
   if (connection === undefined) return;
   await stopProxy(connection).catch(unlessUnreachable);
 }
 
-/** Undefined when the proxy is older than the question. */
+/** Returns undefined if the proxy is too old for the request. */
 async function readTable(
   connection: ControlConnection,
   signal: AbortSignal,
@@ -165,7 +170,7 @@ async function readTable(
   }
 }
 
-/** Asks a proxy to end and waits until it has let go of its ports and then of its connection. */
+/** Asks a proxy to stop, and waits until it has released its ports and closed the connection. */
 export async function stopProxy(
   connection: ControlConnection,
   signal = timeoutSignal(stopTimeoutMs),

@@ -1,3 +1,5 @@
+// Raises a node warning while the proxy process is hung or cannot be started.
+
 import { existsSync, rmSync, writeFileSync } from "node:fs";
 import { Cell, messageOf, type ReadableCell } from "../../../lib/index.ts";
 import type { NodeWarning } from "../../../model/reasons/schemas.ts";
@@ -5,17 +7,18 @@ import { nodeWarning } from "../../../model/reasons/warning.ts";
 import type { ProxyClientOptions, Session } from "./proxy-sessions.ts";
 import { ownerOfSocket } from "./socket-owner.ts";
 
-/** Leaves room for the remedy in a report. */
+/** Leaves space for the remedy in a node report. */
 const maxReasonLength = 300;
 
-/** Why no port of this machine answers, for a person. */
 export class ProxyTrouble {
   readonly #options: ProxyClientOptions;
   readonly #warning = new Cell<NodeWarning | undefined>(undefined);
   readonly warning: ReadableCell<NodeWarning | undefined> = this.#warning;
-  /** Counts what was learnt, so that a search for the process does not undo later news. */
+  /** Incremented on each update, so that a slow pid lookup cannot overwrite a newer status. */
   #news = 0;
-  /** There while the proxy hangs: people restart the daemon then, and the next must not wait. */
+  /**
+   * A marker file for a hung proxy. Operators then restart the daemon, which must not block on it.
+   */
   readonly #markPath: string;
 
   constructor(options: ProxyClientOptions) {
@@ -23,12 +26,12 @@ export class ProxyTrouble {
     this.#markPath = `${options.socketPath}.hangs`;
   }
 
-  /** As this daemon or the one before it found last. */
+  /** Whether this daemon or the previous one last found the proxy hung. */
   get hasHung(): boolean {
     return existsSync(this.#markPath);
   }
 
-  /** All is well while this one answers. */
+  /** Watches a session, and clears the warning while it responds. */
   attached({ connection, pid }: Session): void {
     const look = () => (connection.isSilent.get() ? this.#hangs(pid) : this.#set(undefined));
     const stop = connection.isSilent.subscribe(look);
@@ -36,22 +39,22 @@ export class ProxyTrouble {
     look();
   }
 
-  /** A process does not even say which it is. Never rejects. */
+  /** Reports a proxy that hung before sending its pid. Never rejects. */
   async foundHung(): Promise<void> {
     const news = this.#news;
     const pid = await ownerOfSocket(this.#options.socketPath);
     if (news === this.#news) this.#hangs(pid);
   }
 
-  /** No process could be attached to, or started. */
+  /** Reports that no proxy could be attached to or started. */
   failed(error: unknown): void {
     const reason = messageOf(error).slice(0, maxReasonLength).replace(/\.$/, "");
     this.#set(
       nodeWarning(
         "proxy_down",
         (node = "this machine") =>
-          `the proxy of ${node} does not start, and its ports are closed. ${reason}`,
-        { remedy: (node = "this machine") => `Mend that on ${node}; the daemon keeps trying` },
+          `the proxy of ${node} does not start, so its ports are closed. ${reason}`,
+        { remedy: (node = "this machine") => `Fix the cause on ${node}; the daemon keeps retrying` },
       ),
     );
   }
@@ -60,11 +63,11 @@ export class ProxyTrouble {
     const { socketPath, logger } = this.#options;
     const advice =
       pid === undefined
-        ? { remedy: `End the process that listens on ${socketPath}, and the daemon starts another` }
-        : { remedy: "End it, and the daemon starts another", command: `sudo kill -9 ${pid}` };
-    logger.error(advice, "proxy hangs");
+        ? { remedy: `Kill the process that listens on ${socketPath}, and the daemon will start a new one` }
+        : { remedy: "Kill it, and the daemon will start a new one", command: `sudo kill -9 ${pid}` };
+    logger.error(advice, "proxy is unresponsive");
     const summary = (node = "this machine") =>
-      `the proxy of ${node} hangs, and no port of it answers`;
+      `the proxy of ${node} hangs, and none of its ports respond`;
     this.#set(nodeWarning("proxy_down", summary, advice), {
       hangs: true,
     });
@@ -77,7 +80,7 @@ export class ProxyTrouble {
       if (hangs) writeFileSync(this.#markPath, "");
       else rmSync(this.#markPath, { force: true });
     } catch (error) {
-      this.#options.logger.warn({ error: messageOf(error) }, "the proxy's state is not noted");
+      this.#options.logger.warn({ error: messageOf(error) }, "failed to update the hung proxy marker");
     }
   }
 }

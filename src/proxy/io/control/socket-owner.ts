@@ -1,11 +1,13 @@
+// Finds the process that listens on a unix socket, using /proc.
+
 import { readdir, readFile, readlink } from "node:fs/promises";
 
-/** `Num RefCount Protocol Flags Type St Inode Path`, with the flag of one that listens. */
+/** Matches listening sockets in `Num RefCount Protocol Flags Type St Inode Path`. */
 const listenerRow = /^\S+ \S+ \S+ 00010000 \S+ \S+ +(\d+) (.*)$/gm;
 
 /**
- * The process that was started to listen on a unix socket, for when it cannot be asked. Undefined
- * unless /proc shows exactly one: a person will end it.
+ * Returns the pid of the listener that has `path` in its command line. Returns undefined if the
+ * socket is ambiguous, since the operator will be advised to kill the result.
  */
 export async function ownerOfSocket(path: string): Promise<number | undefined> {
   const sockets = (await textOf("/proc/net/unix"))
@@ -23,7 +25,7 @@ export async function ownerOfSocket(path: string): Promise<number | undefined> {
   return undefined;
 }
 
-/** Processes end while they are looked at, and some are other users'. */
+/** Ignores errors: processes exit during the scan, and some belong to other users. */
 function textOf(file: string): Promise<string> {
   return readFile(file, "utf8").catch(() => "");
 }

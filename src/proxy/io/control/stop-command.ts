@@ -1,12 +1,14 @@
+// Implements `skein proxy --stop`, which is needed because a proxy outlives its daemon.
+
 import { codeOf } from "../../../lib/index.ts";
 import { toStopProxy } from "../../older-proxy.ts";
 import { ControlConnection } from "./control-connection.ts";
 import { stopProxy, unlessUnreachable } from "./proxy-sessions.ts";
 
-/** As for every command that lacks a right. */
+/** The CLI's exit status for a permission error. */
 const notAllowed = 8;
 
-/** `skein proxy --stop`: a proxy outlives its daemon. Resolves with the exit status. */
+/** Resolves with the exit status. */
 export async function stopCommand(socketPath: string): Promise<number> {
   let connection: ControlConnection;
   try {
@@ -16,7 +18,7 @@ export async function stopCommand(socketPath: string): Promise<number> {
     process.stderr.write(
       isRefused
         ? `skein: Only the daemon's user may stop its proxy. Run: ${toStopProxy(socketPath)}\n`
-        : `No proxy answers at ${socketPath}: nothing to stop.\n`,
+        : `No proxy is listening at ${socketPath}: nothing to stop.\n`,
     );
     return isRefused ? notAllowed : 0;
   }

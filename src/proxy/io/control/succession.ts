@@ -5,23 +5,24 @@ import { ControlFrameReader, encodeControlFrame } from "../../control-frames.ts"
 import { type ControlRequest, controlRequestSchema } from "../../control-protocol.ts";
 
 /**
- * How a proxy hands over to one of another version: it starts that with its own listening sockets
- * and tells it all that it was told. For a moment both serve, so no port is ever closed.
+ * Hot restart: a proxy spawns its successor with its listening sockets, and replays its control
+ * requests to it. Both serve briefly, so no port ever closes. The messages cross releases and must
+ * not change.
  */
 
-/** In the successor's environment: the version of what is said here. */
+/** Set in the successor's environment to the version of this protocol. */
 const variable = "SKEIN_SUCCESSION";
-/** Less than a daemon waits for an answer. */
+/** Less than the daemon's response timeout. */
 const successionTimeoutMs = 9_000;
 
-/** `orders`: control frames in base64, for the channel carries JSON. */
+/** `orders` holds the control frames to replay, in base64 because the IPC channel carries JSON. */
 type Legacy = { readonly sockets: readonly Listening[]; readonly orders: string };
 
-/** Resolves when the successor has the control socket. Where it rejects, there is no successor. */
+/** Resolves once the successor has the control socket. On rejection, no successor is running. */
 export async function startSuccessor(options: {
   readonly command: readonly string[];
   readonly orders: readonly ControlRequest[];
-  /** The successor serves, and wants the control socket. */
+  /** Called when the successor is serving and needs the control socket. */
   readonly onServing: () => void;
 }): Promise<void> {
   const [program = "", ...args] = options.command;
@@ -35,22 +36,22 @@ export async function startSuccessor(options: {
   const failed = new AbortController();
   child.on("error", (error) => failed.abort(error));
   child.once("exit", (status, signal) =>
-    failed.abort(new Error(`it ended with ${signal ?? `status ${status}`}`)),
+    failed.abort(new Error(`it exited with ${signal ?? `status ${status}`}`)),
   );
   const timer = setTimeout(
-    () => failed.abort(new Error("it did not begin to serve")),
+    () => failed.abort(new Error("it did not start serving in time")),
     successionTimeoutMs,
   );
-  const word = () => once(child, "message", { signal: failed.signal });
+  const nextMessage = () => once(child, "message", { signal: failed.signal });
   try {
-    await word();
+    await nextMessage();
     const sockets = own.map((socket, at) => ({ ...socket, fd: usual.length + at }));
     const frames = options.orders.map((body, id) => encodeControlFrame({ id, body }));
     child.send({ sockets, orders: Buffer.concat(frames).toString("base64") } satisfies Legacy);
-    await word();
+    await nextMessage();
     options.onServing();
     child.send("yours");
-    await word();
+    await nextMessage();
     child.disconnect();
     child.unref();
   } catch (error) {
@@ -65,7 +66,7 @@ export function isSuccessor(): boolean {
   return process.env[variable] === "1";
 }
 
-/** The successor's half. */
+/** Runs the successor's side of a hot restart. */
 export async function succeed<Control>(
   obey: (order: ControlRequest) => Promise<unknown>,
   openControl: () => Promise<Control>,

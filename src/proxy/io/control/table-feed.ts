@@ -1,22 +1,23 @@
+// Assigns versions to route tables and sends the newest to the current proxy process.
+
 import { Cell, type Logger, messageOf, type ReadableCell, whenCell } from "../../../lib/index.ts";
 import type { NamesStatus } from "../../discovery/index.ts";
 import type { PortProblem, RoutePlan, TableAck } from "../../index.ts";
 import { planFor } from "../../older-proxy.ts";
 import type { Session } from "./proxy-sessions.ts";
 
-/** A table that was sent, by its place in the order of `set` calls. */
+/** The acknowledgement of a table, with the sequence number of its `set` call. */
 type Acknowledged = { readonly sequence: number; readonly ack: TableAck };
 
 type FeedOptions = {
   readonly session: ReadableCell<Session | undefined>;
   readonly onNames: (status: NamesStatus | undefined) => void;
-  /** All problems, given those that the proxy has told. */
+  /** Extends the port problems that the proxy reported. */
   readonly problemsOf: (session: Session, told: readonly PortProblem[]) => readonly PortProblem[];
   readonly logger: Logger;
   readonly signal: AbortSignal;
 };
 
-/** Numbers route tables, and brings the newest to whichever proxy process is there. */
 export class TableFeed {
   readonly #options: FeedOptions;
   readonly #acknowledged = new Cell<Acknowledged | undefined>(undefined);
@@ -42,14 +43,14 @@ export class TableFeed {
     return acknowledged?.ack ?? { version: 0, problems: [] };
   }
 
-  /** Sends the newest table, one at a time. */
+  /** Sends the newest table. At most one is in flight. */
   send(): void {
     const session = this.#options.session.get();
     if (this.#isSending || session === undefined || this.#wanted === undefined) return;
     this.#isSending = true;
     void this.#sendNewest(session).finally(() => {
       this.#isSending = false;
-      // The session ended while a table was on its way: the next one sends it again.
+      // The session ended with a table in flight, so resend it on the next one.
       if (this.#options.session.get() !== session) this.send();
     });
   }
@@ -74,8 +75,8 @@ export class TableFeed {
       }
     } catch (error) {
       if (this.#options.signal.aborted) return;
-      this.#options.logger.warn({ error: messageOf(error) }, "routes not delivered");
-      // A session on which a table fails is not trusted any more; the next one starts afresh.
+      this.#options.logger.warn({ error: messageOf(error) }, "failed to send the route table");
+      // Drop the session, whose state is now unknown. The next one starts from scratch.
       session.connection[Symbol.dispose]();
     }
   }

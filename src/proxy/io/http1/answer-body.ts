@@ -1,18 +1,22 @@
+// Streams HTTP/1 response bodies from an upstream connection to the client.
+
 import { ChunkedScanner } from "../../http/chunked.ts";
 import { singleWriteMaxBytes } from "../limits.ts";
 import type { Exchange, ExchangeClient } from "../upstream/exchange.ts";
 
-/** `overrun`: it has ended, and more came behind it. `broken`: nothing of these octets went on. */
+/**
+ * `overrun`: extra bytes followed the body. `broken`: invalid framing, and nothing was forwarded.
+ */
 type Progress = "open" | "client-is-slow" | "ended" | "overrun" | "broken";
 
-/** Finds the end of one answer's body after another, and passes each read on in one write. */
+/** Tracks the framing of successive response bodies, and forwards each read in one write. */
 export class AnswerBody {
   #leftBytes = 0;
   #chunks: ChunkedScanner | undefined;
 
-  /** Infinity: until the connection ends. */
+  /** Starts a body. A length of Infinity means that it ends when the connection closes. */
   begin(length: number | "chunked"): void {
-    this.#chunks = length === "chunked" ? new ChunkedScanner({ takesPadding: true }) : undefined;
+    this.#chunks = length === "chunked" ? new ChunkedScanner({ allowsPadding: true }) : undefined;
     this.#leftBytes = length === "chunked" ? 0 : length;
   }
 
@@ -20,7 +24,7 @@ export class AnswerBody {
     return this.#leftBytes === Number.POSITIVE_INFINITY;
   }
 
-  /** `head` goes before the first octets; it is empty afterwards. */
+  /** Forwards one read. `head` precedes the first, and is empty afterwards. */
   pass(exchange: Exchange, head: string, lent: Buffer): Progress {
     if (this.#chunks !== undefined) return passChunks(this.#chunks, exchange, head, lent);
     const isOverrun = lent.length > this.#leftBytes;
@@ -32,7 +36,7 @@ export class AnswerBody {
   }
 }
 
-/** The contents of a read become one chunk with the proxy's own framing; for HTTP/1.0, with none. */
+/** Reframes the data of a read as one chunk, or unframed for an HTTP/1.0 client. */
 function passChunks(
   chunks: ChunkedScanner,
   exchange: Exchange,
@@ -56,7 +60,7 @@ function passChunks(
   return isOpen ? "open" : "client-is-slow";
 }
 
-/** Moves the contents together, in place. Undefined when the framing is broken. */
+/** Compacts the chunk data in place. Returns undefined if the framing is invalid. */
 function contentsOf(chunks: ChunkedScanner, lent: Buffer): Buffer | undefined {
   let first = 0;
   let length = 0;
@@ -68,7 +72,7 @@ function contentsOf(chunks: ChunkedScanner, lent: Buffer): Buffer | undefined {
   return scanned < 0 ? undefined : lent.subarray(first, first + length);
 }
 
-/** Gives lent octets to a client; a copy to one that may keep them. */
+/** Writes borrowed bytes to a client, copying them if the client may retain them. */
 export function lendTo(
   client: ExchangeClient,
   before: string,

@@ -1,19 +1,19 @@
 import { http } from "../../../lib/io/http.ts";
 
-/** What the proxy says in the place of a replica. */
+/** A response that the proxy generates itself, such as an error or a redirect. */
 export type OwnAnswer = {
   readonly status: number;
-  /** Follows status and title in a body of plain text. */
+  /** Appended to the status and reason phrase in a plain text body. */
   readonly message?: string | undefined;
-  /** In the place of that body. */
+  /** Replaces the plain text body. */
   readonly page?: { readonly type: string; readonly text: string } | undefined;
-  /** Further lines of the head, each with its CRLF. */
+  /** Extra header lines, each with its CRLF. */
   readonly fields?: string | undefined;
 };
 
 type Asked = { readonly keepsAlive: boolean; readonly isHttp10: boolean; readonly isHead: boolean };
 
-/** An answer in plain text with which the connection ends. */
+/** Formats a plain text response that closes the connection. */
 export function answerText(status: number, message?: string, fields?: string): string {
   return ownAnswerText(
     { status, message, fields },
@@ -21,7 +21,7 @@ export function answerText(status: number, message?: string, fields?: string): s
   );
 }
 
-/** Head and body, a character for each octet. */
+/** Formats head and body as a Latin-1 string of their bytes. */
 export function ownAnswerText(answer: OwnAnswer, asked: Asked): string {
   const { status, message, page, fields = "" } = answer;
   const title = http.STATUS_CODES[status] ?? "Error";
@@ -34,7 +34,7 @@ export function ownAnswerText(answer: OwnAnswer, asked: Asked): string {
   );
 }
 
-/** What becomes of the connection, where that needs saying, and the blank line. */
+/** Formats the Connection header, if one is needed, and the blank line. */
 export function endOfHead({ keepsAlive, isHttp10 }: Asked): string {
   if (!keepsAlive) return "Connection: close\r\n\r\n";
   return isHttp10 ? "Connection: keep-alive\r\n\r\n" : "\r\n";

@@ -11,7 +11,7 @@ import { type Phase, patienceOf } from "./client-patience.ts";
 import { type Arrival, dispatch } from "./dispatch.ts";
 import { RequestBody, sendLent } from "./request-body.ts";
 
-/** A client's HTTP/1 connection: one request after another, each sent where its route leads. */
+/** Serves a client's HTTP/1 connection: parses one request at a time and dispatches it. */
 export class ClientConnection implements ExchangeClient, ServedConnection {
   readonly #socket: Socket;
   readonly #wire: ClientWire;
@@ -19,10 +19,10 @@ export class ClientConnection implements ExchangeClient, ServedConnection {
   #phase: Phase = "new";
   #exchange: ClientExchange | undefined;
   #body: RequestBody | undefined;
-  /** The client has said that nothing follows this head. */
+  /** The client declared that nothing follows this head. */
   #isLastHead = false;
   #isDraining = false;
-  /** When the phase began, or last got on. */
+  /** When the current phase began or last made progress. */
   #sinceMs: number;
 
   constructor(socket: Socket, arrival: Arrival) {
@@ -35,7 +35,7 @@ export class ClientConnection implements ExchangeClient, ServedConnection {
     socket.on("close", () => this.#onClose());
   }
 
-  /** Begins with what was already read from the socket. */
+  /** Starts reading. `first` holds bytes that were already read from the socket. */
   start(first?: Buffer): void {
     this.#wire.read(this);
     if (first !== undefined) this.onData(first);
@@ -68,7 +68,7 @@ export class ClientConnection implements ExchangeClient, ServedConnection {
       if (waitedMs >= slowReaderTimeoutMs) this.#wire.reset();
       return;
     }
-    if (this.#phase === "answer" && this.#wire.hasLeft(waitedMs)) this.#wire.reset();
+    if (this.#phase === "response" && this.#wire.hasLeft(waitedMs)) this.#wire.reset();
     const { ms, refusal } = patienceOf(this.#phase, this.#body);
     if (waitedMs < ms) return;
     if (refusal?.status === 504) this.#arrival.context.failures.note(refusal.message, nowMs);
@@ -116,7 +116,7 @@ export class ClientConnection implements ExchangeClient, ServedConnection {
     else if (this.#wire.needsDrain) this.#enter("queued");
     else if (this.#wire.isHolding) {
       this.#enter("queued");
-      // Requests that were sent ahead take turns with those of other clients.
+      // Yield, so that pipelined requests do not starve other clients.
       setImmediate(() => this.#awaitRequest());
     } else this.#awaitRequest();
   }
@@ -129,7 +129,7 @@ export class ClientConnection implements ExchangeClient, ServedConnection {
     fields,
   }: ExchangeFailure): void {
     this.#exchange = undefined;
-    // Half an answer must not look like a whole one.
+    // A truncated response must not look complete.
     if (endsAtClose) this.#wire.reset();
     else if (hasAnswered) this.#close();
     else this.#refuse(status, message, fields);
@@ -144,7 +144,7 @@ export class ClientConnection implements ExchangeClient, ServedConnection {
         this.#readHead(this.#wire.take(lent));
         break;
       case "body":
-      case "answer":
+      case "response":
       case "queued":
         if (this.#body?.waitsFor === "client") this.#readBody(this.#body, lent);
         else this.#wire.hold(lent);
@@ -168,12 +168,12 @@ export class ClientConnection implements ExchangeClient, ServedConnection {
   }
 
   #awaitRequest(): void {
-    // Who was not told of the end may be sending the next request by now: that one is told.
+    // The client got no `Connection: close` and may be sending a request. That one will get it.
     this.#enter(this.#isDraining ? "last" : "idle");
     if (!this.#wire.isDestroyed) this.#readOn();
   }
 
-  /** Turns to the input that had to wait, and to its end. */
+  /** Resumes reading, starting with buffered input and a pending EOF. */
   #readOn(): void {
     this.#gotOn();
     this.#wire.resume();
@@ -182,7 +182,7 @@ export class ClientConnection implements ExchangeClient, ServedConnection {
   }
 
   #readHead(bytes: Buffer): void {
-    // Some clients end a body with a CRLF too many (RFC 9112, 2.2).
+    // Some clients send an extra CRLF after a body (RFC 9112 §2.2).
     const start = bytes[0] === 13 && bytes[1] === 10 ? 2 : 0;
     const head = parseRequestHead(bytes, start, bytes.length);
     if (head.kind === "request") this.#startRequest(head, bytes);
@@ -202,7 +202,7 @@ export class ClientConnection implements ExchangeClient, ServedConnection {
     if (restStart < bytes.length) this.#wire.hold(bytes.subarray(restStart));
     this.#exchange = exchange;
     this.#isLastHead = isWhole && head.contentLength < 0 && !isKeptAlive(head);
-    this.#enter(isWhole ? "answer" : "body");
+    this.#enter(isWhole ? "response" : "body");
     if (!isWhole) this.#body = new RequestBody(head, exchange);
     exchange.start();
   }
@@ -210,11 +210,11 @@ export class ClientConnection implements ExchangeClient, ServedConnection {
   #readBody(body: RequestBody, lent: Buffer): void {
     this.#gotOn();
     const end = body.pass(lent);
-    // The exchange may have ended over these octets.
+    // Forwarding these bytes may have ended the exchange.
     if (this.#body !== body) return;
     if (end === "broken") this.#refuse(400, "The request's chunked body is malformed.");
     else if (end !== "open") {
-      this.#enter("answer");
+      this.#enter("response");
       if (end < lent.length) this.#wire.hold(lent.subarray(end));
       this.#exchange?.requestSent();
     } else if (body.waitsFor === "replica") this.#wire.pause();
@@ -241,12 +241,14 @@ export class ClientConnection implements ExchangeClient, ServedConnection {
     const phase = this.#phase;
     if (phase === "tunnel") this.#exchange?.endTunnel();
     else if (phase === "body") {
-      // Else the rest of it may be held here.
+      // Buffered input may still complete the body.
       if (!this.#wire.isHolding) this.destroy();
-    } else if (phase !== "answer" && phase !== "queued" && phase !== "closing") this.#close();
+    } else if (phase !== "response" && phase !== "queued" && phase !== "closing") this.#close();
   }
 
-  /** Answers in the place of a replica, or cuts the answer that has begun. The connection ends. */
+  /**
+   * Sends an error response, or resets the connection if a response has started. Then closes it.
+   */
   #refuse(status: number, message?: string, fields?: string): void {
     this.#arrival.context.counters.refusals += 1;
     this.#exchange?.abort(status);
@@ -257,12 +259,12 @@ export class ClientConnection implements ExchangeClient, ServedConnection {
   }
 
   /**
-   * Ends the connection, but goes on reading where more may come: closing while the client still
-   * sends would reset the connection and could destroy the answer on its way.
+   * Closes the connection, lingering if more input may come. Closing with unread input would send a
+   * reset, which could destroy the response in transit.
    */
   #close(): void {
     const isAllRead =
-      this.#wire.take().length === 0 && this.#isLastHead && this.#phase === "answer";
+      this.#wire.take().length === 0 && this.#isLastHead && this.#phase === "response";
     this.#enter("closing");
     this.#gotOn();
     if (!isAllRead || this.#arrival.origin.isTls) this.#linger();

@@ -1,3 +1,5 @@
+// The phases of an HTTP/1 client connection, and the inactivity timeout of each.
+
 import { formatSeconds } from "../../../lib/units.ts";
 import {
   bodyStallTimeoutMs,
@@ -10,10 +12,13 @@ import {
 import type { RequestBody } from "./request-body.ts";
 
 /**
- * - `new`, `idle`: waiting for the first request, or a further one; `last` where the port goes away.
- * - `head`: reading a request's head. - `body`: passing its body on. - `answer`: all is sent.
- * - `queued`: the next request waits for its turn. - `tunnel`: upgraded.
- * - `closing`: the last answer is going out; input is discarded.
+ * - `new`, `idle`: waiting for the first or next request. `last`: the same while draining.
+ * - `head`: reading a request head.
+ * - `body`: forwarding the request body.
+ * - `response`: the request is fully sent.
+ * - `queued`: the next request waits for its turn.
+ * - `tunnel`: the connection was upgraded.
+ * - `closing`: flushing the last response and discarding input.
  */
 export type Phase =
   | "new"
@@ -21,12 +26,12 @@ export type Phase =
   | "last"
   | "head"
   | "body"
-  | "answer"
+  | "response"
   | "queued"
   | "tunnel"
   | "closing";
 
-/** How long nothing may happen, and what the client is told then, if anything. */
+/** An inactivity timeout, and the error response to send when it expires, if any. */
 type Patience = {
   readonly ms: number;
   readonly refusal?: { readonly status: number; readonly message: string };
@@ -40,16 +45,16 @@ const byPhase: Readonly<Record<Phase, Patience>> = {
   last: { ms: lastRequestTimeoutMs },
   head: {
     ms: headTimeoutMs,
-    refusal: { status: 408, message: "The request's head did not arrive in time." },
+    refusal: { status: 408, message: "Timed out waiting for the request headers." },
   },
   body: {
     ms: bodyStallTimeoutMs,
     refusal: {
       status: 408,
-      message: `Nothing of the request's body came for ${formatSeconds(bodyStallTimeoutMs)}.`,
+      message: `Timed out waiting for the request body: no data for ${formatSeconds(bodyStallTimeoutMs)}.`,
     },
   },
-  answer: endless,
+  response: endless,
   queued: endless,
   tunnel: endless,
   closing: { ms: lingerTimeoutMs },
@@ -59,11 +64,11 @@ const withReplica: Patience = {
   ms: replicaStallTimeoutMs,
   refusal: {
     status: 504,
-    message: `The replica took nothing of the request's body for ${formatSeconds(replicaStallTimeoutMs)}.`,
+    message: `The replica did not read the request body for ${formatSeconds(replicaStallTimeoutMs)}.`,
   },
 };
 
-/** Time counts only against who is waited for. */
+/** Selects the timeout of whichever side the connection is waiting for. */
 export function patienceOf(phase: Phase, body: RequestBody | undefined): Patience {
   if (body === undefined) return byPhase[phase];
   if (body.waitsFor === "exchange") return endless;

@@ -1,3 +1,5 @@
+// Routes a parsed request through middleware to a replica, or answers it locally.
+
 import type { RequestHead } from "../../http/http-head.ts";
 import { isWatched } from "../../rules/kinds.ts";
 import type { ProxyContext } from "../context.ts";
@@ -13,17 +15,17 @@ import { type ForwardedRequest, HttpExchange } from "./http-exchange.ts";
 import type { Origin } from "./origin.ts";
 import { OwnExchange } from "./own-exchange.ts";
 
-/** A route of the present table. */
+/** A route of the current table. */
 export type LiveRoute = Demands & {
   readonly backend: LiveBackend;
-  /** Where it is only the first of several that share the requests. */
+  /** Set if this is the first of several weighted routes that share the requests. */
   readonly split?: RouteSplit<LiveRoute>;
 };
 
-/** What a request leads to; undefined when nothing is published there. */
+/** Finds the route for a request, or undefined if none matches. */
 export type RouteRequest = (host: string, target: string) => LiveRoute | undefined;
 
-/** What the requests of one connection have in common. */
+/** The state that all requests of one client connection share. */
 export type Arrival = {
   readonly origin: Origin;
   readonly route: RouteRequest;
@@ -31,8 +33,8 @@ export type Arrival = {
 };
 
 /**
- * Decides who answers a request: a replica, or the proxy itself. The client hears nothing before it
- * starts the exchange. `bytes` holds the head and what came with it, and is only lent for this call.
+ * Creates the exchange for a request. `client` gets no callback until it starts the exchange.
+ * `bytes` holds the head and any data read with it, and is valid only during this call.
  */
 export function dispatch(
   head: RequestHead,
@@ -51,7 +53,7 @@ export function dispatch(
   const found = share === undefined ? first : { ...share, reading: first?.reading };
   if (found === undefined) {
     const place = head.host === "" ? "a request without a host" : head.host;
-    const message = `Nothing is published here for ${place} and this path.`;
+    const message = `No route matches ${place} and this path.`;
     return new OwnExchange({ status: 404, message }, { head, bytes, context, client });
   }
   if (!isUnruled(found, arrival)) return dispatchByRules(found, { head, bytes, arrival, client });
@@ -89,11 +91,11 @@ function dispatchByRules(
     : send({ ...request, onAnswer: (_status, lines) => ruled.answerHead(lines) }, client);
 }
 
-/** The answer while there is nobody to ask. */
+/** Returns the response for a backend without replicas, unless requests can be held for it. */
 function absenceAt({ backend, rules }: LiveRoute): OwnAnswer | undefined {
   if (backend.balancer.size > 0 || backend.demand?.holdMs !== undefined) return undefined;
   if (rules?.options.maintenancePage !== undefined) return maintenance(rules.options);
-  const message = `Service ${backend.service} has no replica that can take requests now.`;
+  const message = `Service ${backend.service} has no available replica.`;
   return { status: 503, message };
 }
 

@@ -5,8 +5,8 @@ import type { ForwardedRequest } from "./http-exchange.ts";
 import type { Origin } from "./origin.ts";
 
 /**
- * A request as the replica gets it. A short body that is already here goes with the head;
- * any other follows piece by piece. `lines`: its start line and fields.
+ * Builds the request to send upstream. A short body that has fully arrived goes with the head, and
+ * any other is streamed. `lines` holds the request line and the header fields.
  */
 export function forwardRequest(
   head: RequestHead,
@@ -32,7 +32,7 @@ export function forwardRequest(
   };
 }
 
-/** Start line and fields of a request that no rule changes. */
+/** Formats the request line and fields of a request without middleware. */
 function plainHead(head: RequestHead, origin: Origin): string {
   return head.startLine + keptFields(head) + forwardingLines(origin, head.host);
 }
@@ -42,7 +42,7 @@ function lastLines(head: RequestHead, asksUpgrade: boolean): string {
   return head.isHttp10 ? "Connection: close\r\n\r\n" : "\r\n";
 }
 
-/** h2c is left out: it would let a client speak to the replica past all these checks. */
+/** Excludes h2c upgrades, which would let a client bypass the proxy's checks (h2c smuggling). */
 function isUpgrade({ upgrade, isHttp10 }: RequestHead): boolean {
   if (upgrade === undefined || upgrade === "" || isHttp10) return false;
   return !/h2c/i.test(upgrade);

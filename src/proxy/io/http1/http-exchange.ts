@@ -1,3 +1,5 @@
+// Proxies one HTTP request to a replica, with retries.
+
 import { tickAt, ticksBetween } from "../../../lib/stats/index.ts";
 import { tokenOf } from "../../balancer/affinity.ts";
 import type { ProxyContext } from "../context.ts";
@@ -20,29 +22,28 @@ import { lendTo } from "./answer-body.ts";
 import type { Origin } from "./origin.ts";
 import { sendLent } from "./request-body.ts";
 
-/** A request in the form in which it travels on. */
+/** A request as it is sent upstream. */
 export type ForwardedRequest = {
-  /** Head, and body where it is short and already here: then it is the whole request. */
+  /** The head, plus the body if it is short and has fully arrived. */
   readonly text: string;
   readonly origin: Origin;
   readonly isWhole: boolean;
-  /** Sending it twice is the same as sending it once. */
   readonly isIdempotent: boolean;
   readonly isHead: boolean;
   readonly isHttp10: boolean;
   readonly asksUpgrade: boolean;
   readonly keepsAlive: boolean;
   readonly onAnswer?: AnswerHook | undefined;
-  /** Lines for the head of the answer that tells of a failure. */
+  /** Returns extra header lines for an error response that the proxy generates. */
   readonly ownFields?: (() => string) | undefined;
 };
 
-/** As nginx has it: the client did not wait for the answer. */
+/** nginx's status for a client that closed the connection before the response. */
 const clientLeft = 499;
 
 /**
- * One request and its answer: finds an endpoint, sends, and sends again when that is safe
- * and no answer has begun.
+ * One request and its response. Picks an endpoint and sends the request, and retries if that is
+ * safe and no response has started.
  */
 export class HttpExchange implements Exchange, ClientExchange {
   readonly isHead: boolean;
@@ -52,7 +53,7 @@ export class HttpExchange implements Exchange, ClientExchange {
   place = 0;
   readonly #text: string;
   readonly #origin: Origin;
-  /** Of the cookie by which it asks for a replica. */
+  /** The token from the affinity cookie. */
   readonly #token: string | undefined;
   readonly #onAnswer: AnswerHook | undefined;
   readonly #ownFields: ForwardedRequest["ownFields"];
@@ -64,9 +65,9 @@ export class HttpExchange implements Exchange, ClientExchange {
   #search: UpstreamSearch | undefined;
   #isSent: boolean;
   #resends = 0;
-  /** Negative before the start. */
+  /** Negative until the exchange starts. */
   #startTick = -1;
-  /** With which it was counted; 0 until then. */
+  /** The status recorded in the metrics, or 0 before that. */
   #status = 0;
   #wasDropped = false;
   #isOver = false;
@@ -89,14 +90,14 @@ export class HttpExchange implements Exchange, ClientExchange {
     this.#ownFields = request.ownFields;
     this.#isSent = request.isWhole;
     this.#isRepeatable = request.isWhole && request.isIdempotent;
-    // Few servers take WebSockets by HTTP/2, and most that speak it speak HTTP/1 as well.
+    // Few servers support WebSockets over HTTP/2, and most h2c servers also accept HTTP/1.
     this.#isH2c = (backend.isH2c ?? request.origin.isGrpc) === true && !request.asksUpgrade;
     this.#backend = backend;
     this.#context = context;
     this.#client = client;
   }
 
-  /** Sends the request; calls `upstreamReady` when it could, perhaps before it returns. */
+  /** Sends the request, then calls `upstreamReady`, possibly synchronously. */
   start(): void {
     this.#context.counters.requests += 1;
     const nowMs = this.#context.nowMs();
@@ -105,7 +106,7 @@ export class HttpExchange implements Exchange, ClientExchange {
     if (!(endpoint && this.#takeFree(endpoint, nowMs))) this.#searching().queueFor(endpoint);
   }
 
-  /** Sends more of the body. `false`: wait for `upstreamDrained`. */
+  /** Sends more of the body. Returns false if the caller must wait for `upstreamDrained`. */
   write(data: string | Buffer): boolean {
     this.#endpoint?.vigil?.asked(this.#endpoint);
     return this.#upstream?.write(data) ?? true;
@@ -116,10 +117,10 @@ export class HttpExchange implements Exchange, ClientExchange {
     return this.#upstream === undefined || sendLent(this.#upstream, lent);
   }
 
-  /** The body has been sent completely. */
+  /** Marks the body as fully sent. */
   requestSent(): void {
     this.#isSent = true;
-    // HTTP/1 has told the end within the body.
+    // In HTTP/1, the body's own framing marks its end.
     if (this.#isH2c) this.#upstream?.endTunnel();
   }
 
@@ -127,22 +128,24 @@ export class HttpExchange implements Exchange, ClientExchange {
     return this.#isSent;
   }
 
-  /** The client's connection ends with this exchange, if its answer can still say so. */
+  /**
+   * Closes the client's connection after this exchange, unless the response head is already sent.
+   */
   endsConnection(): void {
     if (this.#upstream?.hasAnswered !== true) this.keepsAlive = false;
   }
 
-  /** The client can take more of the answer. */
+  /** Resumes the response once the client can accept more. */
   clientDrained(): void {
     this.#upstream?.resume();
   }
 
-  /** The client ended its side of a tunnel. */
+  /** Forwards the client's half-close of a tunnel. */
   endTunnel(): void {
     this.#upstream?.endTunnel();
   }
 
-  /** The client is gone, or its request was broken: no answer is wanted. */
+  /** Cancels the exchange because the client left or its request was invalid. */
   abort(status = clientLeft): void {
     this.#count(status);
     this.#isOver = true;
@@ -189,7 +192,7 @@ export class HttpExchange implements Exchange, ClientExchange {
     const upstream = this.#upstream;
     this.#upstream = undefined;
     this.#isOver = true;
-    // An answer that came before the end of the request leaves neither side usable.
+    // After an early response, neither connection can be reused.
     if (isReusable && this.#isSent) upstream?.release(this.#context.nowMs());
     else upstream?.destroy();
     this.#client.exchangeEnded({ keepsAlive: this.keepsAlive && this.#isSent });
@@ -224,10 +227,13 @@ export class HttpExchange implements Exchange, ClientExchange {
     if (upstream === undefined) return;
     const { hasAnswered, endsAtClose } = upstream;
     upstream.destroy();
-    this.upstreamFailed({ kind: "mute", hasAnswered, endsAtClose, wasReused: false });
+    this.upstreamFailed({ kind: "unreachable", hasAnswered, endsAtClose, wasReused: false });
   }
 
-  /** Once is free, and so is each time that a replica has died: the budget is against storms. */
+  /**
+   * Retries the request. The budget guards against retry storms, so the first retry and those after
+   * a replica has died are free.
+   */
   async #resend(endpoint: UpstreamEndpoint, wasReused: boolean): Promise<void> {
     const { balancer, service } = this.#backend;
     const isAllowed =
@@ -237,14 +243,15 @@ export class HttpExchange implements Exchange, ClientExchange {
       (await hasDied(endpoint, this.#context));
     if (this.#isOver) return;
     if (!isAllowed) {
-      const message = `Replicas of ${service} close connections before they answer, too often to try again.`;
+      const message = `Replicas of ${service} keep closing connections without a response, and the retry budget is exhausted.`;
       this.#fail({ hasAnswered: false, endsAtClose: false, message });
       return;
     }
     this.#resends += 1;
     this.#context.counters.retries += 1;
     const search = this.#searching();
-    // A kept connection may just have timed out, which ends no session; a new one that dies says more.
+    // A pooled connection may simply have timed out, so affinity is kept. A new one failing is a
+    // fault.
     if (wasReused) return await search.connect(endpoint.isRetired ? undefined : endpoint);
     this.#wasDropped = true;
     search.avoid(endpoint);
@@ -259,7 +266,7 @@ export class HttpExchange implements Exchange, ClientExchange {
     return free !== undefined;
   }
 
-  /** Most requests need none. */
+  /** Creates the search lazily, since most requests reuse an idle connection. */
   #searching(): UpstreamSearch {
     this.#search ??= new UpstreamSearch(this.#backend, this.#context, {
       asker: this.#origin,
@@ -280,7 +287,9 @@ export class HttpExchange implements Exchange, ClientExchange {
     this.#client.upstreamReady();
   }
 
-  /** Once, when its answer begins: a download or a WebSocket may last for as long as it likes. */
+  /**
+   * Records the request once, at its response head: downloads and WebSockets can last indefinitely.
+   */
   #count(status: number): void {
     if (this.#status !== 0) return;
     this.#status = status;
@@ -292,7 +301,7 @@ export class HttpExchange implements Exchange, ClientExchange {
   #fail(failure: ExchangeFailure): void {
     this.#isOver = true;
     const { failures, nowMs } = this.#context;
-    // That is how every tunnel ends.
+    // Every tunnel ends this way, so it is not an error.
     const isTunnel = this.asksUpgrade && failure.hasAnswered;
     if (this.#status === 0) this.#count(failure.status ?? 502);
     else if (!isTunnel && this.#status < 500) this.#backend.tally.brokeOff();

@@ -2,24 +2,26 @@ import type { Socket } from "node:net";
 import { Stays } from "../../balancer/stays.ts";
 import type { Ends } from "../../http/proxy-header.ts";
 
-/** Where requests come from: one for each connection of a client, shared by all its requests. */
+/** Describes the client of a connection. All its requests share one instance. */
 export type Origin = {
   readonly address: string;
   readonly isTls: boolean;
-  /** The replicas that it has used. Absent: each request is balanced by itself. */
+  /**
+   * The replicas that the connection is pinned to. If absent, each request is balanced separately.
+   */
   readonly stays?: Stays | undefined;
-  /** Of one call of gRPC, which only HTTP/2 can carry on. */
+  /** Set for a gRPC call, which must be forwarded over HTTP/2. */
   readonly isGrpc?: boolean;
 };
 
-/** Of connections that came by a relay: those of its client's connection. */
+/** The original addresses of connections that began with a PROXY header. */
 const relayed = new WeakMap<Socket, Ends>();
 
 export function noteEnds(socket: Socket, ends: Ends): void {
   relayed.set(socket, ends);
 }
 
-/** Who called, and what. */
+/** Returns a connection's source and destination, taken from its PROXY header if it had one. */
 export function endsOf(socket: Socket): Ends {
   const end = (address = "0.0.0.0", port = 0) => ({ address: plainAddress(address), port });
   return (
@@ -38,7 +40,7 @@ export function originOf(socket: Socket, { isTls = false } = {}): Origin {
   };
 }
 
-/** An IPv4 address as such, also where the listener is an IPv6 one. */
+/** Strips the prefix that an IPv6 listener adds to IPv4 addresses. */
 function plainAddress(address: string): string {
   return address.startsWith("::ffff:") ? address.slice(7) : address;
 }

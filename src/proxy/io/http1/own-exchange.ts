@@ -10,7 +10,7 @@ type Request = {
   readonly client: ExchangeClient;
 };
 
-/** A request that the proxy answers itself. The connection lives on unless a body is still to come. */
+/** An exchange that the proxy answers itself. The connection stays open unless a body is unread. */
 export class OwnExchange implements ClientExchange {
   readonly isSent: boolean;
   readonly #answer: OwnAnswer;
@@ -38,7 +38,7 @@ export class OwnExchange implements ClientExchange {
     this.#keepsAlive = false;
   }
 
-  // It is over as soon as it has started.
+  // The exchange completes within `start`, so the remaining methods do nothing.
   readonly write = (): boolean => true;
   readonly requestSent = ignore;
   readonly clientDrained = ignore;
@@ -47,5 +47,5 @@ export class OwnExchange implements ClientExchange {
 }
 
 function ignore(): void {
-  // Nothing is under way.
+  // Nothing is in flight.
 }

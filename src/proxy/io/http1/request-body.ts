@@ -2,11 +2,11 @@ import { ChunkedScanner } from "../../http/chunked.ts";
 import type { RequestHead } from "../../http/http-head.ts";
 import type { ClientExchange } from "../upstream/exchange.ts";
 
-/** A request's body that follows its head piece by piece. */
+/** Streams a request body to the upstream and detects its end. */
 export class RequestBody {
-  /** Who has to act for it to go on. An `exchange` that looks for a replica has its own bounds. */
+  /** Which side must act next. An `exchange` that is finding a replica has its own timeouts. */
   waitsFor: "exchange" | "replica" | "client" = "exchange";
-  /** Its client sends nothing before it is asked to. */
+  /** The client is waiting for `100 Continue`. */
   awaitsContinue: boolean;
   readonly #exchange: ClientExchange;
   readonly #chunks: ChunkedScanner | undefined;
@@ -19,7 +19,7 @@ export class RequestBody {
     this.#leftBytes = head.contentLength;
   }
 
-  /** Where the body ended in these octets, if it did. */
+  /** Forwards one read. Returns the offset at which the body ended, if it did. */
   pass(lent: Buffer): number | "open" | "broken" {
     this.awaitsContinue = false;
     const chunks = this.#chunks;
@@ -36,7 +36,7 @@ export class RequestBody {
   }
 }
 
-/** Gives lent octets to the upstream's side; a copy to one that may keep them. */
+/** Writes borrowed bytes upstream, copying them if the receiver may retain them. */
 export function sendLent(to: Pick<ClientExchange, "write" | "writeLent">, lent: Buffer): boolean {
   return to.writeLent?.(lent) ?? to.write(Buffer.from(lent));
 }

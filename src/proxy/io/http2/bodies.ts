@@ -1,3 +1,5 @@
+// Converts message bodies between HTTP/1 framing and HTTP/2 streams.
+
 import type { Http2Stream } from "node:http2";
 import { ChunkedScanner } from "../../http/chunked.ts";
 import { byName, type FieldList, linesOf, readLines } from "../../http/http2-fields.ts";
@@ -16,7 +18,9 @@ export function lastChunk(trailers: FieldList): string {
   return ["0", ...kept, "\r\n"].join("\r\n");
 }
 
-/** Writes a body that is framed as in HTTP/1 to a stream, which waits for trailers if it is chunked. */
+/**
+ * Writes an HTTP/1-framed body to a stream. For a chunked body, the stream must wait for trailers.
+ */
 export class BodyWriter {
   readonly #stream: Http2Stream;
   readonly #chunks: ChunkedScanner | undefined;
@@ -30,19 +34,19 @@ export class BodyWriter {
     return this.#chunks !== undefined;
   }
 
-  /** `false`: wait for the stream to drain. */
+  /** Returns false if the caller must wait for the stream to drain. */
   write(data: string | Buffer): boolean {
     const stream = this.#stream;
     if (!stream.writable || data.length === 0) return true;
     if (this.#chunks === undefined) return stream.write(data, "latin1");
     const bytes = typeof data === "string" ? Buffer.from(data, "latin1") : data;
     const pass = (start: number, end: number) => stream.write(bytes.subarray(start, end));
-    // The framing was checked where the body came in.
+    // The framing was already validated on input.
     this.#chunks.scan(bytes, 0, bytes.length, pass);
     return !stream.writableNeedDrain;
   }
 
-  /** `instead` of the trailers that the body had. */
+  /** Ends the stream. `override` replaces the body's own trailers. */
   end(instead?: FieldList): void {
     const stream = this.#stream;
     if (!stream.writable) return;

@@ -1,3 +1,5 @@
+// Serves one HTTP/2 stream by translating it to HTTP/1 and dispatching it like any other request.
+
 import { randomBytes } from "node:crypto";
 import type { IncomingHttpHeaders, ServerHttp2Stream } from "node:http2";
 import { parseRequestHead, type RequestHead } from "../../http/http-head.ts";
@@ -19,7 +21,9 @@ import { StreamAnswer, type StreamKind } from "./stream-answer.ts";
 const makeSocketKey = () => randomBytes(16).toString("base64");
 
 export type Http2Arrival = Arrival & {
-  /** Browsers ask on one connection for all that its certificate names, also for what is another's. */
+  /**
+   * Browsers coalesce all hosts of a certificate onto one connection, even those served elsewhere.
+   */
   readonly isMisdirected?: ((host: string) => boolean) | undefined;
 };
 
@@ -28,7 +32,6 @@ function kindOf(named: IncomingHttpHeaders): StreamKind {
   return isGrpcType(named["content-type"]) ? "grpc" : "plain";
 }
 
-/** One request of an HTTP/2 client, which goes the same way as those of HTTP/1. */
 export class ClientStream implements ExchangeClient {
   readonly #stream: ServerHttp2Stream;
   readonly #arrival: Http2Arrival;
@@ -38,10 +41,10 @@ export class ClientStream implements ExchangeClient {
   readonly #answer: StreamAnswer;
   #exchange: ClientExchange | undefined;
   #trailers: FieldList = [];
-  /** How what the client still sends is passed on; undefined when it is not. */
+  /** How further client data is forwarded. Undefined if it is not. */
   #input: "length" | "chunked" | "tunnel" | undefined;
   #isReading = false;
-  /** Since when the client is waited for, as far as `checkDeadline` has seen. */
+  /** When `checkDeadline` first found the stream waiting for the client. */
   #stalledSinceMs: number | undefined;
 
   constructor(
@@ -66,7 +69,7 @@ export class ClientStream implements ExchangeClient {
     stream.once("trailers", (_named, _flags, trailers: FieldList = []) => {
       this.#trailers = trailers;
     });
-    // After a reset without an error Node keeps the stream until its body has been read.
+    // After a NO_ERROR reset, Node.js keeps the stream until its body has been read.
     stream.once("aborted", () => breakOff(stream));
   }
 
@@ -92,7 +95,7 @@ export class ClientStream implements ExchangeClient {
     else this.#dispatch(head, bytes);
   }
 
-  /** The stream has closed. */
+  /** Aborts the exchange, as when the stream has closed. */
   abort(): void {
     const exchange = this.#exchange;
     this.#exchange = undefined;
@@ -105,7 +108,7 @@ export class ClientStream implements ExchangeClient {
     this.#stalledSinceMs = patienceMs === undefined ? undefined : (this.#stalledSinceMs ?? nowMs);
     if (patienceMs === undefined || nowMs - (this.#stalledSinceMs ?? nowMs) < patienceMs) return;
     this.abort();
-    if (!this.hasAnswered) this.#refuse(408, "The request's body did not arrive in time.");
+    if (!this.hasAnswered) this.#refuse(408, "Timed out waiting for the request body.");
     else if (stream.state.localClose) dismiss(stream);
     else breakOff(stream);
   }
@@ -139,7 +142,7 @@ export class ClientStream implements ExchangeClient {
   }
 
   exchangeFailed({ message, status = 502, fields }: ExchangeFailure): void {
-    // That is how each tunnel ends.
+    // Every tunnel ends this way.
     if (this.#kind === "websocket" && this.#isReading) this.exchangeEnded();
     else this.#refuse(status, message, fields);
   }
@@ -164,7 +167,7 @@ export class ClientStream implements ExchangeClient {
     exchange.start();
   }
 
-  /** A channel of gRPC is one connection for life: each call is balanced as if it had its own. */
+  /** A gRPC channel is one long-lived connection, so its calls are balanced individually. */
   #ownArrival(): Arrival {
     const arrival = this.#arrival;
     if (this.#kind !== "grpc") return arrival;
@@ -192,21 +195,21 @@ export class ClientStream implements ExchangeClient {
   #onEnd(): void {
     const input = this.#input;
     this.#input = undefined;
-    // Node ends the body of a stream that was reset, too.
+    // Node.js also emits `end` on a stream that was reset.
     if (this.#stream.closed && input !== "tunnel") return;
     if (input === "chunked") this.#exchange?.write(lastChunk(this.#trailers));
     if (input === "tunnel") this.#exchange?.endTunnel();
     else this.#exchange?.requestSent();
   }
 
-  /** How long the client may keep the stream as it is now; undefined when it is not its turn. */
+  /** Returns how long the client may stall, or undefined if the stream is not waiting for it. */
   #patienceMs(): number | undefined {
     const stream = this.#stream;
     if (stream.writableLength > 0) return slowReaderTimeoutMs;
-    // Trailers wait for the client's window as data does.
+    // Trailers wait for the client's flow control window, like data.
     if (this.#exchange === undefined)
       return stream.state.localClose ? lingerTimeoutMs : slowReaderTimeoutMs;
-    // Calls and sockets may rest for hours.
+    // gRPC calls and WebSockets may be idle for hours.
     const isUploading = this.#kind === "plain" && this.#input !== undefined && !this.hasAnswered;
     return isUploading && stream.readableFlowing ? bodyStallTimeoutMs : undefined;
   }

@@ -3,7 +3,7 @@ import { readLines } from "../../http/http2-fields.ts";
 import { replayMaxBytes } from "../limits.ts";
 import { BodyWriter } from "./bodies.ts";
 
-/** The sending half of a request to a replica. While it is short, it can be sent once more. */
+/** The sending half of an h2c request to a replica. Short bodies are buffered for replay. */
 export class H2cRequest {
   readonly #fields: string[];
   readonly #isChunked: boolean;
@@ -13,11 +13,11 @@ export class H2cRequest {
   #keptBytes = 0;
   #hasEnded = false;
 
-  /** `text` is a head of HTTP/1, with its body when that is short. */
+  /** `text` is an HTTP/1 head, followed by the body if that is short. */
   constructor(text: string) {
     const [method = "", path = ""] = text.split(" ", 2);
     const { fields, host, isChunked, contentLength, end } = readLines(text, text.indexOf("\n") + 1);
-    // Servers of gRPC refuse who does not promise to pass trailers on.
+    // gRPC servers reject requests without `te: trailers`.
     fields.push(":method", method, ":path", path, "te", "trailers");
     if (host) fields.push(":authority", host);
     this.#fields = fields;
@@ -26,7 +26,7 @@ export class H2cRequest {
     if (end < text.length) this.write(text.slice(end));
   }
 
-  /** With all of the body that was written so far. */
+  /** Opens a stream and sends the body written so far. */
   sendOn(session: ClientHttp2Session): ClientHttp2Stream {
     const isChunked = this.#isChunked;
     const stream = session.request(this.#fields, {
@@ -39,7 +39,7 @@ export class H2cRequest {
     return stream;
   }
 
-  /** `false`: wait until it is sent on a stream, and that has drained. */
+  /** Returns false if the caller must wait until the request has a stream and it has drained. */
   write(data: string | Buffer): boolean {
     this.#kept?.push(data);
     this.#keptBytes += data.length;
@@ -53,7 +53,7 @@ export class H2cRequest {
     this.#body?.end();
   }
 
-  /** Takes it off its stream; false when it cannot be sent on another. */
+  /** Detaches the request from its stream. Returns whether it can be replayed. */
   takeBack(): boolean {
     this.#body = undefined;
     return this.#kept !== undefined;

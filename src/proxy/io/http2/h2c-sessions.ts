@@ -1,3 +1,5 @@
+// Pools cleartext HTTP/2 (h2c) connections to one replica.
+
 import type { ClientHttp2Session, ClientHttp2Stream } from "node:http2";
 import type { Socket } from "node:net";
 import { responseFieldsMax } from "../../http/header-fields.ts";
@@ -10,19 +12,19 @@ import {
 } from "../limits.ts";
 import { http2, sessionOptions, setUp } from "./sessions.ts";
 
-/** Numbers of streams end at 2^31, and a client has every other one. */
+/** Stream ids end at 2^31, and a client uses only the odd ones. */
 const streamsInLifeMax = 1_000_000_000;
 
-/** A connection to a replica that speaks HTTP/2 without TLS. */
+/** One h2c connection to a replica. */
 export class H2cSession {
   readonly session: ClientHttp2Session;
   readonly #socket: Socket;
-  /** What the replica takes at a time; undefined until it has said anything. */
+  /** The replica's concurrent stream limit. Undefined until its SETTINGS arrive. */
   #capacity: number | undefined;
   readonly #open = new Set<ClientHttp2Stream>();
   readonly #greeting = Promise.withResolvers<unknown>();
   #begun = 0;
-  /** When it was first asked since it had last said anything, and how much that was in all. */
+  /** When the first request since the replica's last data was sent, and the bytes read by then. */
   #asked: { readonly atMs: number; readonly bytesRead: number } | undefined;
   #idleSinceMs: number | undefined;
   #isRetired = false;
@@ -35,7 +37,7 @@ export class H2cSession {
       maxHeaderListPairs: responseFieldsMax,
       settings: { enablePush: false, initialWindowSize: streamWindowBytes },
     });
-    // Answers that are whole, and wait for a slow client, would be destroyed with the connection.
+    // Flush complete responses that wait for a slow client, or they would die with the connection.
     const handOver = () => {
       for (const stream of this.#open) while (stream.read() !== null);
     };
@@ -49,7 +51,7 @@ export class H2cSession {
     });
   }
 
-  /** Whether the replica has shown that it speaks HTTP/2. */
+  /** Whether the replica has sent its SETTINGS, which confirms that it speaks HTTP/2. */
   get isProven(): boolean {
     return this.#capacity !== undefined;
   }
@@ -59,19 +61,19 @@ export class H2cSession {
     return closed || destroyed || this.#socket.destroyed || this.#begun >= streamsInLifeMax;
   }
 
-  /** `likely` stands for its capacity until it has told that. */
+  /** `assumed` is the stream limit to use until the replica has sent its own. */
   hasRoom(likely: number): boolean {
     return !this.isSpent && this.#open.size < (this.#capacity ?? likely);
   }
 
-  /** Resolves when it has told its capacity, has closed, or is slow to do either. */
+  /** Resolves on the replica's SETTINGS, on close, or after a short timeout. */
   async untilProven(): Promise<void> {
     if (this.isProven || this.isSpent) return;
     using _deadline = setTimeout(this.#greeting.resolve, slowAnswerMs);
     await this.#greeting.promise;
   }
 
-  /** Is the replica slow, or its machine gone? A ping would tell, but servers of gRPC resent those. */
+  /** Whether the replica's node may be down. A PING would tell, but gRPC servers penalize those. */
   get isDoubtful(): boolean {
     const asked = this.#asked;
     if (asked === undefined || asked.bytesRead !== this.#socket.bytesRead) return false;
@@ -101,7 +103,7 @@ export class H2cSession {
     return nowMs - this.#idleSinceMs > upstreamIdleTimeoutMs;
   }
 
-  /** It ends with its last stream, also where the other side does not do its part. */
+  /** Closes the session after its last stream, forcibly if the peer does not cooperate. */
   retire(): void {
     this.#isRetired = true;
     if (this.#open.size > 0) return;
@@ -110,20 +112,22 @@ export class H2cSession {
   }
 }
 
-/** The connections to one endpoint, which its requests share. Another is opened when all are full. */
+/** The sessions that one endpoint's requests share. A new one is opened when all are full. */
 export class H2cSessions {
   readonly #all = new Set<H2cSession>();
-  /** As last told on any. Streams beyond it would be refused, or wait unseen for others to end. */
+  /** The latest stream limit of any session. Excess streams would be refused or silently queued. */
   #capacity = 1;
   #isRetired = false;
 
-  /** Who gets none connects, and finds another replica if that fails, with nothing sent yet. */
+  /**
+   * Returns a usable session. Without one the caller dials, and can fail over with nothing sent.
+   */
   take(): H2cSession | undefined {
     for (const each of this.#all) if (each.hasRoom(this.#capacity) && !each.isDoubtful) return each;
     return undefined;
   }
 
-  /** Of those that were opened at the same time, only as many are kept as are needed. */
+  /** Starts a session on `socket`, or closes it if a concurrent dial has already added capacity. */
   adopt(socket: Socket): H2cSession {
     for (const each of this.#all) each.clearDoubt();
     const known = this.take();
@@ -134,7 +138,7 @@ export class H2cSessions {
     const opened = new H2cSession(socket, (streams) => {
       this.#capacity = streams;
     });
-    // Once the request for which it was opened has entered.
+    // Retire it after the request that opened it has been added.
     if (this.#isRetired) setImmediate(() => opened.retire());
     else this.#all.add(opened);
     return opened;

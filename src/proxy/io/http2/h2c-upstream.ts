@@ -18,7 +18,9 @@ import { http2 } from "./sessions.ts";
 
 const endStreamFlag = 1;
 
-/** One exchange with a replica that speaks HTTP/2: to the exchange, a connection of its own. */
+/**
+ * Runs one exchange on an h2c stream, behind the same interface as an HTTP/1 upstream connection.
+ */
 export class H2cUpstream {
   readonly #endpoint: UpstreamEndpoint;
   readonly #dialer: Dialer;
@@ -26,15 +28,15 @@ export class H2cUpstream {
   #exchange: Exchange | undefined;
   #request: H2cRequest | undefined;
   #stream: ClientHttp2Stream | undefined;
-  /** How the client learns of the answer's end; undefined before its head. */
+  /** The framing of the response to the client. Undefined until its head arrives. */
   #framing: "length" | "chunked" | "until-close" | undefined;
-  /** Of the length that the replica has told; not a number without one. */
+  /** The remainder of the declared Content-Length, or NaN without one. */
   #leftBytes = Number.NaN;
   #trailers: FieldList = [];
   #interimAnswers = 0;
   #refusals = 0;
 
-  /** Undefined when no open connection has room. */
+  /** Returns undefined if no open session has capacity. */
   static take(endpoint: UpstreamEndpoint, dialer: Dialer): H2cUpstream | undefined {
     const session = endpoint.h2c.take();
     return session && new H2cUpstream(endpoint, dialer, session);
@@ -74,7 +76,7 @@ export class H2cUpstream {
     return this.#request?.write(data) ?? true;
   }
 
-  /** The request has ended. */
+  /** Ends the request body. */
   endTunnel(): void {
     this.#request?.end();
   }
@@ -87,7 +89,7 @@ export class H2cUpstream {
     this.destroy();
   }
 
-  /** Cancels what is left of it, without telling its exchange. */
+  /** Cancels the stream without notifying the exchange. */
   destroy(): void {
     if (this.#exchange !== undefined) this.#endpoint.endUse(this.#exchange);
     this.#exchange = undefined;
@@ -124,7 +126,7 @@ export class H2cUpstream {
     stream.on("close", () => this.#onClose(stream, request));
     stream.on("data", (data: Buffer) => this.#onData(data));
     stream.on("end", () => {
-      // Node ends the body of a stream that was reset, or whose connection is gone, too.
+      // Node.js also emits `end` after a reset or a lost connection.
       if (stream.destroyed || stream.rstCode) return;
       if (this.hasAnswered && !(this.#leftBytes > 0)) this.#onEnd();
       else this.#fail();
@@ -133,7 +135,7 @@ export class H2cUpstream {
 
   #onInterim(status: number, fields: FieldList): void {
     this.#interimAnswers += 1;
-    if (this.#interimAnswers > interimAnswersMax || this.hasAnswered) this.#fail("too many heads");
+    if (this.#interimAnswers > interimAnswersMax || this.hasAnswered) this.#fail("it sent too many header blocks");
     else if (this.#exchange?.isHttp10 === false)
       this.#exchange.respond(`${headOf(status, fields)}\r\n`);
   }
@@ -168,7 +170,7 @@ export class H2cUpstream {
     exchange?.responseEnded({ isReusable: false });
   }
 
-  /** A replica that takes leave of a connection refuses what was on its way, untouched (RFC 9113 §8.7). */
+  /** Replays streams that a GOAWAY refused, since they were not processed (RFC 9113 §8.7). */
   #onClose(stream: ClientHttp2Stream, request: H2cRequest): void {
     if (this.#exchange === undefined) return;
     const isRefused = stream.rstCode === http2().constants.NGHTTP2_REFUSED_STREAM;
@@ -177,7 +179,7 @@ export class H2cUpstream {
     this.#refusals += 1;
     if (isRefused && this.#refusals <= resendsMax && request.takeBack())
       void this.#sendAgain(request);
-    else this.#fail(isOtherProtocol ? "it does not speak HTTP/2 without TLS" : undefined);
+    else this.#fail(isOtherProtocol ? "it does not support cleartext HTTP/2 (h2c)" : undefined);
   }
 
   async #sendAgain(request: H2cRequest): Promise<void> {
@@ -194,7 +196,7 @@ export class H2cUpstream {
     this.#exchange.upstreamDrained();
   }
 
-  /** Without a `fault` the stream has just ended too early. */
+  /** Without `fault`, the stream just ended prematurely. */
   #fail(fault?: string): void {
     const kind = fault === undefined ? "closed" : "malformed";
     const exchange = this.#exchange;

@@ -1,3 +1,5 @@
+// Serves a client's HTTP/2 connection: stream limits, flood protection, timeouts and draining.
+
 import type { IncomingHttpHeaders, ServerHttp2Session, ServerHttp2Stream } from "node:http2";
 import type { Socket } from "node:net";
 import { requestHeadMaxBytes } from "../../http/http-head.ts";
@@ -23,7 +25,8 @@ import { gatherSmallFrames } from "./small-frames.ts";
 
 const options = {
   ...sessionOptions,
-  // Both wider than the parser's limits, which tells the client what is too large. Each cookie is a field.
+  // Both exceed the HTTP/1 parser's limits, which gives a better error. Each cookie counts as a
+  // field.
   maxHeaderListPairs: 512,
   settings: {
     maxHeaderListSize: 4 * requestHeadMaxBytes,
@@ -31,12 +34,13 @@ const options = {
     initialWindowSize: streamWindowBytes,
     enableConnectProtocol: true,
   },
-  // nghttp2 counts also those after a whole answer, with which some clients of gRPC end each call.
+  // nghttp2 also counts resets after a complete response, which some gRPC clients send on every
+  // call.
   streamResetBurst: 100 * vainBurst,
   streamResetRate: 100 * vainPerSecond,
 };
 
-/** A client's HTTP/2 connection. Frames are nghttp2's business; here it is bounded and ended. */
+/** Manages the session's limits and lifetime. nghttp2 handles the frames. */
 export class Http2Connection implements ServedConnection {
   readonly #socket: Socket;
   readonly #session: ServerHttp2Session;
@@ -44,7 +48,7 @@ export class Http2Connection implements ServedConnection {
   readonly #conduct: Conduct;
   readonly #streams = new Roster<ClientStream>();
   readonly #unstarted: ClientStream[] = [];
-  /** Of those, how many were reset before the next one came. */
+  /** The number of unstarted streams that were reset before the next one arrived. */
   #stillborn = 0;
   #restsSinceMs: number;
   #hasGreeted = false;
@@ -70,7 +74,7 @@ export class Http2Connection implements ServedConnection {
     this.#endFlood();
   }
 
-  /** Node goes through all that was read before the session, and tells of its streams only then. */
+  /** Checks buffered input first: Node.js processes all of it before emitting any stream. */
   #judgeFirstRead(): void {
     const socket = this.#socket;
     if (socket.readableLength === 0) return;
@@ -83,7 +87,9 @@ export class Http2Connection implements ServedConnection {
     return this.#streams.size === 0 ? this.#restsSinceMs : undefined;
   }
 
-  /** GOAWAY tells which streams will be answered; the client asks for the others elsewhere. */
+  /**
+   * Sends GOAWAY, which names the last accepted stream. The client retries later ones elsewhere.
+   */
   drain(): void {
     this.#session.close();
     this.#rest();
@@ -115,8 +121,8 @@ export class Http2Connection implements ServedConnection {
   }
 
   /**
-   * Once a session is closing, Node does not tell when nghttp2 gives it up and stops reading, and
-   * sends no pings. Settings are acknowledged as well.
+   * Probes a closing session with SETTINGS, which must be acknowledged. In that state Node.js sends
+   * no pings, and does not report when nghttp2 stops reading.
    */
   #askForWord(nowMs: number): void {
     this.#askedAtMs ??= nowMs;
@@ -130,7 +136,7 @@ export class Http2Connection implements ServedConnection {
     return this.#session.closed || this.#session.destroyed;
   }
 
-  /** One connection may carry more than one replica can take: that part is balanced. */
+  /** One connection can overload a replica, so streams above a threshold are not pinned. */
   #nextArrival(): Http2Arrival {
     const arrival = this.#arrival;
     if (this.#streams.size < stayingStreamsMax) return arrival;
@@ -156,12 +162,12 @@ export class Http2Connection implements ServedConnection {
       this.#onClosed(stream, request);
     });
     if (this.#unstarted.at(-1)?.isClosed) this.#stillborn += 1;
-    // After all that came with it: a short body travels with its head, and a reset reaches no replica.
+    // Start after this read, so that a short body goes with its head and reset streams go nowhere.
     if (this.#unstarted.push(request) === 1) setImmediate(this.#startAll);
     this.#conduct.streamsCameAtOnce(this.#unstarted.length, this.#stillborn);
     this.#endFlood();
-    // Only this makes Node stop within a read, which may hold thousands of streams more. It is safe
-    // while no stream can be waiting for its trailers.
+    // Only this stops Node.js within a read, which may hold thousands more streams. It is safe as
+    // long as no stream can be waiting for its trailers.
     if (this.#isSentAway && !this.#streams.all().some(({ hasAnswered }) => hasAnswered))
       this.#session.destroy(undefined, http2().constants.NGHTTP2_ENHANCE_YOUR_CALM);
   }
@@ -179,7 +185,7 @@ export class Http2Connection implements ServedConnection {
 
   #onClosed(stream: ServerHttp2Stream, { hasAnswered }: { readonly hasAnswered: boolean }): void {
     if (this.#streams.size === 0) this.#rest();
-    // A window of its body may have been on its way.
+    // Up to a window of its body may still be in flight.
     if (!stream.endAfterHeaders) this.#conduct.carried(streamWindowBytes);
     if (hasAnswered) return;
     this.#conduct.streamWasVain();
@@ -196,7 +202,7 @@ export class Http2Connection implements ServedConnection {
     stopReading(this.#socket);
     this.#arrival.context.counters.refusals += 1;
     const code = http2().constants.NGHTTP2_ENHANCE_YOUR_CALM;
-    // The rest is done a turn later, as resets are.
+    // Destroy on the next turn, for the reason given in `resets.ts`.
     if (!this.#session.destroyed) this.#session.goaway(code);
     setImmediate(() => {
       this.#session.destroy(undefined, code);

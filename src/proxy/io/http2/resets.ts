@@ -3,30 +3,31 @@ import { addAbortSignal } from "node:stream";
 import { http2 } from "./sessions.ts";
 
 /**
- * Streams are reset here and nowhere else, for two reasons. `close` ends the body first, and half a
- * message must not look like a whole one. And Node aborts the process when a stream that waits for
- * trailers is destroyed while its session reads, which is when most events are told: so, a turn later.
+ * Resets HTTP/2 streams safely. Use these helpers for every reset, for two reasons. `close` ends
+ * the body first, so a truncated message would look complete. And Node.js aborts the process if a
+ * stream that awaits trailers is destroyed during a session read, when most events fire, so resets
+ * are deferred by one turn.
  */
 
-const brokenOff = new Error("The message broke off.");
+const brokenOff = new Error("The HTTP/2 message was truncated.");
 const unwanted = AbortSignal.abort();
 
-/** `INTERNAL_ERROR` */
+/** Resets with `INTERNAL_ERROR`. */
 export function breakOff(stream: Http2Stream): void {
   setImmediate(() => stream.destroy(brokenOff));
 }
 
-/** `CANCEL` */
+/** Resets with `CANCEL`. */
 export function cancel(stream: Http2Stream): void {
   setImmediate(() => addAbortSignal(unwanted, stream));
 }
 
-/** `REFUSED_STREAM`, of one that nothing was done with: its client may ask again. */
+/** Resets an unprocessed stream with `REFUSED_STREAM`, so that the client may retry. */
 export function refuse(stream: Http2Stream): void {
   setImmediate(() => stream.close(http2().constants.NGHTTP2_REFUSED_STREAM));
 }
 
-/** `NO_ERROR`, after a whole answer: the rest of the request is not needed (RFC 9113 §8.1). */
+/** Resets with `NO_ERROR` after a complete response, to stop the request body (RFC 9113 §8.1). */
 export function dismiss(stream: Http2Stream): void {
   setImmediate(() => stream.close());
 }

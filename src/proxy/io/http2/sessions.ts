@@ -1,18 +1,19 @@
+// Session options and setup shared by the HTTP/2 server and the h2c client.
+
 import type { Http2Session } from "node:http2";
 import type { Socket } from "node:net";
 import { sessionWindowBytes } from "../limits.ts";
 import { absorbErrors } from "../sockets/connect-tcp.ts";
 
-/** Loaded by the first who speaks it: the daemon and many proxies never do. */
+/** Loads `node:http2` lazily, since the daemon and many proxies never need it. */
 export function http2(): typeof import("node:http2") {
   return process.getBuiltinModule("node:http2");
 }
 
-/** The same towards clients and replicas. */
 export const sessionOptions = {
-  // In megabytes. It counts what waits for a slow reader, which each stream bounds by itself.
+  // In megabytes. It includes output for slow readers, which each stream already limits.
   maxSessionMemory: 64,
-  // Two `Date` or `ETag` fields pass in HTTP/1 as well.
+  // Duplicate `Date` or `ETag` fields are allowed, as in HTTP/1.
   strictSingleValueFields: false,
 } as const;
 
@@ -21,6 +22,6 @@ export function setUp(session: Http2Session, socket: Socket): void {
   session.once("connect", () => {
     if (!session.destroyed) session.setLocalWindowSize(sessionWindowBytes);
   });
-  // Nothing goes on without the other side's acknowledgements.
+  // A half-closed session cannot progress, since it needs the peer's acknowledgements.
   socket.once("end", () => socket.destroy());
 }

@@ -1,14 +1,15 @@
+// Coalesces small HTTP/2 DATA frames, which would otherwise each cost an upstream write.
+
 import type { Readable } from "node:stream";
 
 const smallBytes = 1_024;
-/** So many of a stream go on at once: most bodies are over by then. */
+/** A stream's first small frames are forwarded immediately. Most bodies have no more. */
 const promptFrames = 8;
 
 /**
- * Has the small DATA frames of one turn of the loop read as one piece: a write to the replica for
- * each would let a few kilobytes hold up everybody. It takes them where Node hands them to the stream,
- * which is the one place that sees them while nobody reads. From the first that `admit` turns
- * down, all is dropped.
+ * Merges the small frames of each event loop turn, so that a few kilobytes cannot stall other
+ * clients. It wraps `push`, the only hook that sees frames while the stream is paused. Once `admit`
+ * rejects a frame, all further data is dropped.
  */
 export function gatherSmallFrames(stream: Readable, admit: (bytes: number) => boolean): void {
   const push = stream.push.bind(stream);
@@ -23,7 +24,7 @@ export function gatherSmallFrames(stream: Readable, admit: (bytes: number) => bo
     if (isSmall) count += 1;
     const isGathered = isSmall && count > promptFrames;
     hasGap ||= isGathered && !admit(data.length);
-    // Its end too: a part of a body must not look like the whole.
+    // Drop the end too, so that a partial body does not look complete.
     if (hasGap) return true;
     if (!isGathered) {
       flush();

@@ -1,15 +1,16 @@
+// Translates the HTTP/1 response that an exchange writes into HTTP/2 frames.
+
 import type { ServerHttp2Stream } from "node:http2";
 import { byName, readLines } from "../../http/http2-fields.ts";
 import { answerText } from "../http1/answers.ts";
 import { BodyWriter } from "./bodies.ts";
 import { breakOff } from "./resets.ts";
 
-/** `UNAVAILABLE`, with which clients of gRPC try again where they may. */
+/** gRPC status `UNAVAILABLE`, which clients may retry. */
 const grpcUnavailable = "14";
 
 export type StreamKind = "plain" | "grpc" | "websocket";
 
-/** Turns an answer, as an exchange writes it, into the frames of a stream. */
 export class StreamAnswer {
   readonly #stream: ServerHttp2Stream;
   readonly #kind: StreamKind;
@@ -24,7 +25,7 @@ export class StreamAnswer {
     return this.#body !== undefined;
   }
 
-  /** `false`: wait for the stream to drain. */
+  /** Returns false if the caller must wait for the stream to drain. */
   write(data: string | Buffer): boolean {
     if (this.#body !== undefined) return this.#body.write(data);
     if (this.#stream.closed || data.length === 0) return true;
@@ -37,7 +38,7 @@ export class StreamAnswer {
     this.#body?.end();
   }
 
-  /** In the place of the answer, or of its rest. */
+  /** Sends an error in place of the response, or of its remainder. */
   fail(status: number, message = "", fields?: string): void {
     const stream = this.#stream;
     if (stream.closed) return;
@@ -57,7 +58,7 @@ export class StreamAnswer {
     }
   }
 
-  /** Where in `text` it has ended. */
+  /** Sends the head and returns its end offset in `text`. */
   #writeHead(text: string): number {
     const status = Number(text.slice(9, 12));
     const { fields, isChunked, contentLength, end } = readLines(text, text.indexOf("\n") + 1);
@@ -66,14 +67,14 @@ export class StreamAnswer {
     } else if (status >= 100 && status < 200) {
       this.#stream.additionalHeaders({ ...byName(fields), ":status": status });
     } else if (status < 300 && this.#kind === "websocket") {
-      // To the client any such status says that the socket is open.
-      this.fail(502, `The replica answered with ${status}, and opened no WebSocket.`);
+      // The client would take any 2xx status as an open WebSocket.
+      this.fail(502, `The replica responded with status ${status} instead of opening a WebSocket.`);
     } else if (status >= 200 && status < 600) {
       const isEmpty =
         contentLength === 0 || status === 204 || status === 304 || !this.#stream.writable;
       this.#respond(status, fields, { isEmpty, isChunked: isChunked && !isEmpty });
     } else {
-      this.fail(502, `The replica answered with ${status}, which is no status of HTTP.`);
+      this.fail(502, `The replica responded with the invalid HTTP status ${status}.`);
     }
     return end;
   }

@@ -7,7 +7,7 @@ import { headTimeoutMs } from "../limits.ts";
 import { lendReads } from "../sockets/wire.ts";
 import type { ServedConnection } from "./tcp-listener.ts";
 
-/** A plain connection on which only HTTP is spoken: its first octets tell which version. */
+/** Serves a cleartext connection as HTTP/1 or HTTP/2, depending on its first bytes. */
 export class AnyHttp implements ServedConnection {
   readonly #socket: Socket;
   readonly #arrival: Arrival;
@@ -28,7 +28,7 @@ export class AnyHttp implements ServedConnection {
   }
 
   onData(first: Buffer): void {
-    // Either version takes the reading over; a session of HTTP/2 gives it back when it is over.
+    // Either version takes over the reads, but an HTTP/2 session returns them when it ends.
     if (this.#served !== undefined) return;
     const socket = this.#socket;
     if (isHttp2Preface(first)) {

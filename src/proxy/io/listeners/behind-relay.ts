@@ -6,8 +6,8 @@ import { headTimeoutMs } from "../limits.ts";
 import type { ServedConnection, ServeSocket } from "./tcp-listener.ts";
 
 /**
- * At the ports that are named for it, a trusted proxy must begin with a PROXY header. If it might
- * do without, its clients could send one of their own. Everybody else is served as ever.
+ * Requires a PROXY header from trusted proxies on the configured ports. If it were optional, their
+ * clients could forge one. Other sources are served normally.
  */
 export function behindRelay(port: number, serve: ServeSocket, context: ProxyContext): ServeSocket {
   const { gate } = context;
@@ -31,7 +31,7 @@ class AwaitedHeader implements ServedConnection {
       bytes = Buffer.concat([bytes, chunk]);
       const header = readProxyHeader(bytes);
       if (header.kind === "malformed") {
-        const message = `The trusted proxy ${originOf(socket).address} sent no PROXY header to port ${socket.localPort}. Have it send one, or take the port out of --proxy-protocol.`;
+        const message = `The trusted proxy ${originOf(socket).address} sent no PROXY header to port ${socket.localPort}. Configure it to send one, or remove the port from --proxy-protocol.`;
         failures.note(message, nowMs());
         socket.destroy();
       }
@@ -39,7 +39,7 @@ class AwaitedHeader implements ServedConnection {
       socket.off("data", onData).off("end", onEnd).pause().unshift(bytes.subarray(header.length));
       if (header.ends !== undefined) noteEnds(socket, header.ends);
       this.#served = serve(socket);
-      // Listening does not wake a socket that was paused.
+      // Adding a listener does not resume an explicitly paused socket.
       if (socket.listenerCount("data") > 0) socket.resume();
     };
     socket.on("data", onData).on("end", onEnd).resume();

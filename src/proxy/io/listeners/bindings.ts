@@ -1,11 +1,13 @@
+// Computes the addresses and ports that a proxy binds for a configuration and route table.
+
 import { atAddress } from "../../../model/spec/network/port-address.ts";
 import type { ProxyConfiguration } from "../../control-protocol.ts";
 import { type NarrowPort, portsOf, type RoutePlan } from "../../route-table.ts";
 import { everyAddress, type Sharing } from "../sockets/bind.ts";
 
-/** A port as services ask for it: on one address, or wherever the node listens. */
+/** A port as a service requests it: on one address, or on the node's listen address. */
 export type Asked = Pick<NarrowPort, "port" | "address">;
-/** With the host that is bound for it. */
+/** A requested port with the address that is bound for it. */
 export type Binding = Asked & { readonly host: string; readonly sharing?: Sharing | undefined };
 
 export function keyOfPort({ address, port }: Asked): string {
@@ -19,7 +21,7 @@ export function bindingOf(
   return { port, address, host: address ?? (isEverywhere === true ? everyAddress : listenAddress) };
 }
 
-/** Undefined while there is nothing to serve there. */
+/** Returns the HTTPS port, or undefined while no route uses TLS. */
 export function wantedHttpsPort(
   { httpsPort }: ProxyConfiguration,
   { hostRoutes }: RoutePlan,
@@ -27,7 +29,7 @@ export function wantedHttpsPort(
   return hostRoutes.some(({ hasNoTls }) => !hasNoTls) ? httpsPort : undefined;
 }
 
-/** Whether its connections arrive at a listener for host names, beside which it can have none. */
+/** Whether a published port overlaps an ingress listener, and so must be served through it. */
 export function sharesHostsPort(
   configuration: ProxyConfiguration,
   httpsPort: number | undefined,
@@ -39,7 +41,7 @@ export function sharesHostsPort(
   return host === "0.0.0.0" && !address.includes(":");
 }
 
-/** All that a proxy with these routes listens on. */
+/** Lists everything that a proxy with this plan listens on. */
 export function allBindings(
   configuration: ProxyConfiguration,
   plan: RoutePlan | undefined,

@@ -1,17 +1,19 @@
+// Peeks at a connection's TLS ClientHello to choose its handler by server name (SNI).
+
 import type { Socket } from "node:net";
 import { type Hello, readGreeting } from "../../http/server-name.ts";
 import { clientHandshakeTimeoutMs, helloSilenceMs } from "../limits.ts";
 import type { ServedConnection } from "./tcp-listener.ts";
 
 type Choice = {
-  /** Gets the socket paused, with nothing of it consumed; no `hello` where it is no TLS. */
+  /** Receives the socket paused, with no data consumed. `hello` is undefined if it is not TLS. */
   readonly serve: (hello: Hello | undefined) => ServedConnection;
-  /** A service has the port too, and may be one that speaks first. */
+  /** A service shares the port, and its protocol may be server-first. */
   readonly isShared: boolean;
   readonly sinceMs: number;
 };
 
-/** A connection until its client has said whom it wants. Who then gets it reads all from the start. */
+/** Holds a connection until its ClientHello is complete. The handler then reads from the start. */
 export class ByServerName implements ServedConnection {
   readonly #socket: Socket;
   readonly #choice: Choice;
@@ -68,7 +70,7 @@ export class ByServerName implements ServedConnection {
     socket.off("data", this.#onData).off("end", this.#onEnd).pause();
     if (read !== undefined) socket.unshift(read);
     this.#decided = this.#choice.serve(hello);
-    // Listening does not wake a socket that was paused.
+    // Adding a listener does not resume an explicitly paused socket.
     if (socket.listenerCount("data") > 0) socket.resume();
   }
 }

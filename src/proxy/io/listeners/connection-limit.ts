@@ -1,3 +1,5 @@
+// Limits client connections across all listeners and workers, evicting idle ones at the limit.
+
 import { readFileSync } from "node:fs";
 import { Roster } from "../../roster.ts";
 import { clientConnectionsMax, clientsShareOfFiles, evictionChoices } from "../limits.ts";
@@ -5,15 +7,14 @@ import { clientConnectionsMax, clientsShareOfFiles, evictionChoices } from "../l
 const sureShare = 0.01;
 
 export interface CountedConnection {
-  /** Since when it has had no request under way; undefined while closing it would cut one. */
+  /** When the connection became idle. Undefined while closing it would drop a request. */
   readonly idleSinceMs?: number | undefined;
   destroy(): void;
 }
 
-/** Open connections of each worker, and this one's place among them. */
+/** The open connections of each worker, in shared memory, and this worker's index. */
 export type Census = { readonly counts: Int32Array; readonly place: number };
 
-/** Counts connections over all listeners. When they are too many, idle ones make room for new ones. */
 export class ConnectionLimit {
   readonly #census: Census;
   readonly #max: number;
@@ -31,10 +32,10 @@ export class ConnectionLimit {
     return this.#open.size;
   }
 
-  /** Whether one more may enter. */
+  /** Returns whether another connection may be added, evicting an idle one if necessary. */
   makeRoom(): boolean {
     const total = this.#census.counts.reduce((sum, count) => sum + count);
-    // No worker can close those of another, so each is sure of a few.
+    // A worker cannot evict another's connections, so each is guaranteed a small share.
     if (total < this.#max || this.open < this.#max * sureShare) return true;
     const [longest] = this.#open
       .inTurn(evictionChoices)
@@ -46,7 +47,7 @@ export class ConnectionLimit {
     return true;
   }
 
-  /** Gives the place from which it leaves. */
+  /** Returns the index to pass to `remove`. */
   enter(connection: CountedConnection): number {
     this.#census.counts[this.#census.place] = this.open + 1;
     return this.#open.add(connection);
@@ -67,7 +68,7 @@ function filesAllowed(): number {
     const files = /^Max open files +(\d+)/m.exec(readFileSync("/proc/self/limits", "utf8"))?.[1];
     return Number(files ?? Number.POSITIVE_INFINITY);
   } catch {
-    // Only Linux tells.
+    // The file exists only on Linux.
     return Number.POSITIVE_INFINITY;
   }
 }

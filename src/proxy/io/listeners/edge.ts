@@ -1,3 +1,5 @@
+// Demultiplexes the cluster port into libp2p, the API, tunnels and mesh links.
+
 import type { Socket } from "node:net";
 import {
   createServer as createTlsServer,
@@ -37,45 +39,45 @@ import { linger } from "../sockets/linger.ts";
 import { relay } from "../sockets/relay.ts";
 import type { ServedConnection } from "./tcp-listener.ts";
 
-/** First octets: multistream's length of `/multistream/1.0.0`, and a TLS handshake record. */
+/** First bytes: the length prefix of `/multistream/1.0.0`, and a TLS handshake record. */
 const libp2pFirst = 0x13;
 const tlsFirst = 0x16;
 
 type EdgeOptions = {
   readonly targets: TunnelTargets;
-  /** Whether a daemon is there to be handed connections. */
+  /** Whether a daemon is attached and can accept connections. */
   readonly isDaemonAttached: () => boolean;
-  /** Some nodes were removed, says another one. Rejects when its word does not count. */
+  /** Handles a peer's removal notice. Rejects if the sender is not trusted. */
   readonly onRemovals: (
     removedNodes: readonly NodeId[],
     tellers: readonly NodeId[],
   ) => Promise<void>;
-  /** Takes the connection on which a node's calls come; `nodes` are those of its certificate. */
+  /** Takes over a peer's mesh link. `nodes` are those that its certificate identifies. */
   readonly serveCalls?: (socket: TLSSocket, nodes: readonly NodeId[]) => void;
 };
 
 /**
- * The node's one port. The first octet tells libp2p from TLS; within TLS the application
- * protocol tells the data path from the API. Strangers get a short answer and few resources.
+ * The first byte distinguishes libp2p from TLS, and ALPN then distinguishes the data path from the
+ * API. Unauthenticated peers get short timeouts and low limits.
  */
 export class Edge {
   readonly #options: EdgeOptions;
   readonly #tls: TlsServer;
   #configuration: ProxyConfiguration;
-  /** Connections that have not finished showing what they are. */
+  /** Limits connections whose protocol is not identified yet. */
   readonly #unclassified = new Newcomers({
     max: unclassifiedMax,
     maxPerSource: unclassifiedPerSourceMax,
   });
-  /** How each of them frees its place, by the addresses of its ends. */
+  /** The release function of each such connection, by remote address and port. */
   readonly #places = new Map<string, () => void>();
-  /** Connections that the daemon has not had the time to judge. */
+  /** Limits libp2p connections that the daemon may not have authenticated yet. */
   readonly #young = new Newcomers({ max: youngPeersMax, maxPerSource: youngPeersPerSourceMax });
   readonly #apiConnections = new Newcomers({
     max: apiConnectionsMax,
     maxPerSource: apiConnectionsPerSourceMax,
   });
-  /** Open tunnels of other nodes. */
+  /** Open tunnels and links from other nodes. */
   readonly #tunnels = new Map<TLSSocket, readonly NodeId[]>();
   #removedNodes: ReadonlySet<NodeId> = new Set();
 
@@ -87,7 +89,7 @@ export class Edge {
       ...configuration.tls,
       ...tlsSettings,
       requestCert: true,
-      // Clients of the API have no certificate; the data path looks at it itself.
+      // API clients have no certificate. The data path checks it separately.
       rejectUnauthorized: false,
       ALPNProtocols: [...dataProtocols, ...calls, noticeProtocol, "http/1.1"],
       handshakeTimeout: handshakeTimeoutMs,
@@ -101,13 +103,13 @@ export class Edge {
     this.#tls.setSecureContext({ ...configuration.tls, ...tlsSettings });
   }
 
-  /** Their certificates count for nothing any more, whatever they say. */
+  /** Rejects the certificates of removed nodes from now on, and closes their connections. */
   refuse(removedNodes: readonly NodeId[]): void {
     this.#removedNodes = new Set(removedNodes);
     for (const [socket, nodes] of this.#tunnels) if (this.#isRefused(nodes)) socket.destroy();
   }
 
-  /** Takes a connection that was just accepted. */
+  /** Serves a newly accepted connection. */
   readonly serve = (socket: Socket): ServedConnection => {
     const leave = this.#unclassified.enter(socket.remoteAddress);
     if (leave === undefined) socket.destroy();
@@ -158,7 +160,7 @@ export class Edge {
         this.#passToLibp2p(socket);
         break;
       default:
-        socket.end(answerText(400, "This port speaks TLS and libp2p only."));
+        socket.end(answerText(400, "This port accepts only TLS and libp2p."));
         linger(socket);
     }
   }
@@ -192,7 +194,7 @@ export class Edge {
 
   async #hearRemovals(socket: TLSSocket): Promise<void> {
     try {
-      if (!socket.authorized) throw new Error("Only members have a say.");
+      if (!socket.authorized) throw new Error("Only cluster members may send removal notices.");
       const tellers = nodesNamed(socket.getPeerCertificate());
       await this.#options.onRemovals(await hearRemovals(socket), tellers);
       confirmRemovals(socket);
@@ -217,7 +219,7 @@ export class Edge {
   #passToApi(socket: TLSSocket): void {
     const leave = this.#apiConnections.enter(socket.remoteAddress);
     if (leave === undefined) {
-      socket.end(answerText(503, "Too many connections to the API are open."));
+      socket.end(answerText(503, "Too many API connections are open. Try again later."));
       linger(socket);
       return;
     }
@@ -226,11 +228,11 @@ export class Edge {
       void this.#passToDaemon(socket, () => this.#connectToApi(socket));
       return;
     }
-    socket.end(answerText(503, "This node's daemon is not running at the moment."));
+    socket.end(answerText(503, "This node's daemon is not running."));
     linger(socket);
   }
 
-  /** The daemon is told who the client is, for its audit. */
+  /** Connects to the daemon's API, and passes the client's address for the audit log. */
   async #connectToApi(client: Socket): Promise<Socket> {
     const { apiSocketPath, clientsSocketPath } = this.#configuration;
     const { remoteAddress, remotePort = 0, localAddress, localPort = 0 } = client;
@@ -238,7 +240,7 @@ export class Edge {
       return await connectUnix(apiSocketPath);
     }
     const daemon = await connectUnix(clientsSocketPath);
-    // A link's own address comes with the name of its interface.
+    // Strip the zone of a link-local address.
     const bare = (address: string) => address.replace(/%.*/, "");
     const source = { address: bare(remoteAddress), port: remotePort };
     const destination = { address: bare(localAddress), port: localPort };
@@ -255,7 +257,7 @@ export class Edge {
   }
 }
 
-/** The same for a connection and for the TLS socket that is put on it. */
+/** Returns a key that is equal for a TCP socket and the TLS socket on top of it. */
 function peerKey(socket: Socket): string {
   return `${socket.remoteAddress} ${socket.remotePort}`;
 }

@@ -22,15 +22,18 @@ import { TlsTerminator } from "./tls-terminator.ts";
 
 type LivePort = NarrowPort & { readonly live: LiveBackend };
 
-/** Who gets a connection from outside: host names first, then the service that publishes the port. */
+/**
+ * Chooses the handler of each external connection: ingress hosts first, then the service that
+ * publishes the port.
+ */
 export class Entrances {
   readonly #context: ProxyContext;
   readonly #tls: TlsTerminator;
   #ports = new Map<string, LivePort>();
   readonly #hosts = new LiveHosts();
-  /** The routed host names, and whether the proxy ends their TLS. */
+  /** The routed host names, and whether the proxy terminates their TLS. */
   readonly #names = new Map<string, boolean>();
-  /** Numbers of the ports at which the address counts: asking for it costs a system call. */
+  /** Ports with address-specific routes. Reading the local address costs a system call. */
   #narrow: ReadonlySet<number> = new Set();
 
   constructor(context: ProxyContext) {
@@ -55,7 +58,7 @@ export class Entrances {
     this.#hosts.goBy(table, keep);
   }
 
-  /** `httpsPort` is undefined while host names are not served there. */
+  /** Lists the listeners to open. `httpsPort` is undefined while HTTPS is not served. */
   listeners(
     configuration: ProxyConfiguration,
     httpsPort: number | undefined,
@@ -124,9 +127,9 @@ export class Entrances {
 
   #endTls(socket: Socket, hello: Hello, isShared: boolean): ServedConnection | undefined {
     const proof = this.#tls.prove(socket, hello);
-    // Who asks for an address sends no name (RFC 6066 §3).
+    // A client that connects to an IP address sends no SNI (RFC 6066 §3).
     const serverName = hello.serverName ?? readAddress(socket.localAddress ?? "") ?? "";
-    // A certificate may have more names than are routed.
+    // A certificate may cover names that have no route.
     if (proof !== undefined || !this.endsTlsOf(serverName)) return proof;
     const origin = originOf(socket, { isTls: true });
     const route: RouteRequest = (host, target) => this.#hosts.find(host, target);
@@ -158,7 +161,7 @@ export class Entrances {
       return new UndecidedConnection(socket, rest, context, { route });
     }
     if (isHttpOnly) return new AnyHttp(socket, { origin: originOf(socket), route, context });
-    // Without host names the service would get HTTP/2 as it comes.
+    // Without ingress hosts, the service would receive this HTTP/2 connection unchanged.
     const http2Route: RouteRequest = (host, target) => {
       const found = route(host, target);
       if (found === undefined || found.backend !== rest()) return found;
@@ -168,7 +171,7 @@ export class Entrances {
     return new UndecidedConnection(socket, rest, context, { route, http2Route, hasHostRoutes });
   }
 
-  /** The listener has all addresses; the connection tells which was called. */
+  /** Finds the published port for a connection to a wildcard listener, by its local address. */
   #publishedAt(socket: Socket, port: number): LivePort | undefined {
     const own = this.#narrow.has(port) ? readAddress(socket.localAddress ?? "") : undefined;
     return (

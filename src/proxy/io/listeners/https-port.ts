@@ -8,22 +8,22 @@ import { wantedHttpsPort } from "./bindings.ts";
 import type { ListenerSet } from "./listener-set.ts";
 
 /**
- * Whether this machine serves HTTPS. Other ports are tried until they are free. This one, unless it
- * was asked for, is left for good to a program that has it: that is often the web server in front of
- * the HTTP port, which would lose it with its next restart, or the machine's.
+ * Decides whether this node serves HTTPS. Other ports are retried until they are free, but the
+ * default HTTPS port is ceded permanently to a program that holds it. That is often a web server in
+ * front of the HTTP port, which would otherwise lose the port on its next restart.
  */
 export class HttpsPort {
   readonly #logger: Logger;
   #port: number | undefined;
   #problem: PortProblem | undefined;
-  /** Then who has it now may be a container that is being stopped. */
+  /** If a service held the port, its current holder may be a container that is stopping. */
   #wasOfService = false;
 
   constructor(logger: Logger) {
     this.#logger = logger;
   }
 
-  /** Undefined while it is not to be listened on. */
+  /** Undefined while the port should not be bound. */
   get port(): number | undefined {
     return this.#port;
   }
@@ -41,15 +41,15 @@ export class HttpsPort {
       port === undefined || obstacle === undefined ? undefined : { port, ...obstacle };
   }
 
-  /** After a try to bind it: whether it was given up just now. */
+  /** Call after a bind attempt. Returns whether the port was just ceded. */
   async leaveIfTaken(
     { httpPort, httpsLeftPath }: ProxyConfiguration,
     listeners: ListenerSet,
   ): Promise<boolean> {
     if (this.#port === undefined || httpsLeftPath === undefined || this.#wasOfService) return false;
-    // It may have been a door for calls between services, which has made way by now.
+    // The holder may have been a service listener that has since closed.
     if (listeners.isTaken(this.#port)) await listeners.retry();
-    // A program that has both is in the way, and will be stopped.
+    // A program that holds both ports conflicts with the proxy and is expected to be stopped.
     if (!listeners.isTaken(this.#port) || !listeners.isOpen(httpPort)) return false;
     try {
       writeFileInPlaceSync(httpsLeftPath, `Port ${this.#port} is left to another program.\n`, {
@@ -57,7 +57,7 @@ export class HttpsPort {
       });
       return true;
     } catch (error) {
-      this.#logger.warn({ error: messageOf(error) }, "cannot note that the HTTPS port is taken");
+      this.#logger.warn({ error: messageOf(error) }, "failed to record that the HTTPS port is taken");
       return false;
     }
   }
@@ -72,16 +72,16 @@ function obstacleOf(
     reason,
     message: `Host names get no HTTPS here: port ${port} ${state}. ${remedy}.`,
     details: {
-      summary: `Host names get no HTTPS: port ${port} ${state}`,
+      summary: `HTTPS is unavailable: port ${port} ${state}`,
       remedy,
       service: httpsPortHolder,
     },
   });
   if (httpsPortHolder !== undefined) {
-    const remedy = "To share it, publish it in mode ingress and apart from a range";
+    const remedy = "To share it, publish it in mode ingress and not as part of a range";
     return warning("port_closed", `belongs to service ${httpsPortHolder}`, remedy);
   }
   if (httpsLeftPath === undefined || !existsSync(httpsLeftPath)) return undefined;
-  const remedy = `Start the daemon with --https-port off, or once it is free with --https-port ${httpsPort}`;
-  return warning("port_taken", "was found taken by another process, and is left to it", remedy);
+  const remedy = `Start the daemon with --https-port off, or free the port and start it with --https-port ${httpsPort}`;
+  return warning("port_taken", "was taken by another process, so the proxy no longer tries to bind it", remedy);
 }

@@ -1,22 +1,23 @@
+// Receives the listeners and connections that the daemon held while no proxy was running.
+
 import { Server, Socket } from "node:net";
 import type { Handover } from "../control/held-ports.ts";
 import { keyOfPort } from "./bindings.ts";
 
 const handoverTimeoutMs = 5_000;
 
-/** A port that was open before this process was. */
+/** A listener that predates this process, with the connections waiting on it. */
 export type InheritedPort = { readonly server: Server; readonly waiting: Socket[] };
 
 /**
- * Takes over the ports that a daemon has held since the last proxy died; none when no daemon
- * started this process. Resolves when there are no more to come.
+ * Resolves once the handover is complete. The result is empty if no daemon started this process.
  */
 export async function inheritPorts(): Promise<Map<string, InheritedPort>> {
   const ports = new Map<string, InheritedPort>();
   const { promise, resolve } = Promise.withResolvers<void>();
   const send = process.send?.bind(process);
   if (send === undefined) return ports;
-  // Who started this process and has no ports to give may not know the question.
+  // A parent with no ports to hand over may not implement this exchange.
   const timer = setTimeout(resolve, handoverTimeoutMs);
   const onMessage = (message: Handover, handle: unknown) => {
     if (message.kind === "done") {

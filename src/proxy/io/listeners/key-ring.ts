@@ -1,3 +1,5 @@
+// Holds the TLS certificates and ACME challenge responses of ingress hosts, in memory only.
+
 import { constants, hash } from "node:crypto";
 import { createSecureContext, type SecureContext } from "node:tls";
 import { type Logger, messageOf } from "../../../lib/index.ts";
@@ -7,7 +9,7 @@ import type { ServingKeys } from "../../serving-keys.ts";
 const challengePath = "/.well-known/acme-challenge/";
 const sessionSeconds = 86_400;
 
-/** Of TLS 1.2 only those with forward secrecy that HTTP/2 allows (RFC 9113 §9.2.2). */
+/** For TLS 1.2, only the forward-secret ciphers that HTTP/2 allows (RFC 9113 §9.2.2). */
 const ciphers = [
   "TLS_AES_128_GCM_SHA256",
   "TLS_AES_256_GCM_SHA384",
@@ -19,11 +21,10 @@ const ciphers = [
 type Entry = {
   readonly chainPem: string;
   readonly keyPem: string;
-  /** Made for the first client: a thousand at once would hold up all traffic. */
+  /** Created on first use, since creating a thousand at once would stall traffic. */
   context?: SecureContext | "unusable";
 };
 
-/** The certificates of host names and the answers to issuers, in memory only. */
 export class KeyRing {
   readonly #logger: Logger;
   #certificates = new Map<string, Entry>();
@@ -35,12 +36,12 @@ export class KeyRing {
     this.#logger = logger;
   }
 
-  /** Whether there is anything to show in a handshake. */
+  /** Whether there is any certificate to present. */
   get hasCertificates(): boolean {
     return this.#certificates.size + this.#proofs.size > 0;
   }
 
-  /** Counts from the next handshake; connections that are open stay so. */
+  /** Takes effect from the next handshake. Open connections are unaffected. */
   replace({ certificates, challenges, ticketKeys = Buffer.alloc(0) }: ServingKeys): void {
     const reusable = this.#ticketKeys.equals(ticketKeys) ? [...this.#certificates.values()] : [];
     const before = new Map(reusable.map((entry) => [entry.chainPem, entry]));
@@ -57,18 +58,21 @@ export class KeyRing {
     );
   }
 
-  /** That of the name itself before a wildcard. */
+  /** An exact name wins over a wildcard. */
   certificateFor(name: string): SecureContext | undefined {
     const all = this.#certificates;
     return this.#contextOf(name, all.get(name) ?? all.get(wildcardOf(name)));
   }
 
-  /** What an issuer is shown that asks by TLS-ALPN-01. */
+  /** Returns the certificate for a TLS-ALPN-01 challenge. */
   proofFor(name: string): SecureContext | undefined {
     return this.#contextOf(name, this.#proofs.get(name));
   }
 
-  /** The same by HTTP-01. Other tokens are left to services that order certificates themselves. */
+  /**
+   * Returns the response to an HTTP-01 challenge. Unknown tokens go to services with their own
+   * ACME.
+   */
   answerTo(target: string): string | undefined {
     return this.#answers.size === 0 ? undefined : this.#answers.get(target);
   }
@@ -84,19 +88,19 @@ export class KeyRing {
       return createSecureContext({
         cert: chainPem,
         key: keyPem,
-        // Or the public authorities would be loaded, to which no client is held.
+        // Avoids loading the public CAs, since clients are not verified.
         ca: [],
         minVersion: "TLSv1.2",
         ciphers,
         secureOptions: constants.SSL_OP_NO_RENEGOTIATION | constants.SSL_OP_PRIORITIZE_CHACHA,
         honorCipherOrder: true,
-        // A session is resumed only under the certificate that it began with.
+        // A session resumes only under the certificate that it started with.
         sessionIdContext: hash("sha256", chainPem).slice(0, 32),
         sessionTimeout: sessionSeconds,
         ...(this.#ticketKeys.length > 0 && { ticketKeys: this.#ticketKeys }),
       });
     } catch (error) {
-      this.#logger.error({ host: name, error: messageOf(error) }, "certificate not usable");
+      this.#logger.error({ host: name, error: messageOf(error) }, "failed to load certificate");
       return "unusable";
     }
   }

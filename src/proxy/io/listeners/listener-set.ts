@@ -1,3 +1,5 @@
+// Reconciles the proxy's open TCP listeners with the desired ones, and reports bind failures.
+
 import { setTimeout as sleep } from "node:timers/promises";
 import { codeOf, messageOf } from "../../../lib/index.ts";
 import { timeoutSignal } from "../../../lib/io/system.ts";
@@ -12,47 +14,46 @@ import type { ConnectionLimit } from "./connection-limit.ts";
 import type { InheritedPort } from "./inherited-ports.ts";
 import { type ServeSocket, TcpListener } from "./tcp-listener.ts";
 
-/** A port that should be open. `use` tells uses of one port apart and names it in problems. */
+/** A port that should be open. `use` identifies its purpose, and appears in problem messages. */
 export type WantedListener = Binding & {
   readonly use: string;
   /** The service that publishes the port, if one does. */
   readonly service?: string;
-  /** `serve` finds for each connection who has the port then: it stays open when its use changes. */
+  /**
+   * `serve` looks up the port's owner per connection, so the listener survives a change of `use`.
+   */
   readonly isShared?: boolean;
   readonly serve: ServeSocket;
 };
 
-/** The host that is bound, by the key of each port at which other workers may listen too. */
+/** The ports that other workers may also listen on: bound address by port key. */
 export type SharedPorts = ReadonlyMap<string, string>;
 
 export interface PortSharer {
-  /** Resolves when the other workers listen at these, and at no others. */
+  /** Resolves once the other workers listen on exactly these ports. */
   share?(ports: SharedPorts): Promise<void>;
 }
 
-/** How often it is looked whether the last connection has ended. */
+/** Interval for checking whether the last connection has closed. */
 const endPollMs = 50;
 
 type OpenListener = { readonly wanted: WantedListener; readonly listener: TcpListener };
 
-/**
- * Keeps exactly the wanted ports open. A port that cannot be bound is a problem to report and
- * to try again, never a reason to leave the others alone.
- */
+/** A port that cannot be bound is reported and retried, and never blocks the others. */
 export class ListenerSet implements AsyncDisposable {
   readonly #limit: ConnectionLimit;
   readonly #team: PortSharer | undefined;
   readonly #open = new Map<string, OpenListener>();
   readonly #draining = new Set<TcpListener>();
-  /** Addresses of published ports that this machine does not have, and may get. */
+  /** Publish addresses that this host does not have yet. */
   readonly #absent = new Set<string>();
-  /** Ports that another process had at the last try. */
+  /** Ports that another process held at the last attempt. */
   readonly #taken = new Set<string>();
   #wanted: readonly WantedListener[] = [];
   #problems: readonly PortProblem[] = [];
   #pass: Promise<void> = Promise.resolve();
 
-  /** Ports that were open before this process was, and that nobody has wanted yet. */
+  /** Inherited listeners that are not in use yet. */
   readonly #inherited: Map<string, InheritedPort>;
 
   constructor(
@@ -81,13 +82,13 @@ export class ListenerSet implements AsyncDisposable {
     return this.#taken.has(keyOfPort({ port }));
   }
 
-  /** Resolves once every wanted port is open or has a problem. */
+  /** Resolves once every desired port is open or has a problem. */
   apply(wanted: readonly WantedListener[]): Promise<void> {
     this.#wanted = wanted;
     return this.retry();
   }
 
-  /** Closes the inherited ports that are not wanted. */
+  /** Closes the unused inherited listeners. */
   dropInherited(): void {
     for (const { server, waiting } of this.#inherited.values()) {
       server.close();
@@ -96,13 +97,13 @@ export class ListenerSet implements AsyncDisposable {
     this.#inherited.clear();
   }
 
-  /** Another try at ports that had a problem. Passes never overlap. */
+  /** Reconciles again, which retries failed ports. Passes never overlap. */
   retry(): Promise<void> {
     this.#pass = this.#pass.then(() => this.#reconcile());
     return this.#pass;
   }
 
-  /** Has the other workers listen where this one does, and nowhere else. */
+  /** Syncs the other workers' listeners with this one's. */
   async share(): Promise<void> {
     const shared = this.#open.entries().filter(([, { wanted }]) => wanted.sharing === "first");
     await this.#team?.share?.(new Map(shared.map(([key, { listener }]) => [key, listener.host])));
@@ -117,8 +118,8 @@ export class ListenerSet implements AsyncDisposable {
   }
 
   /**
-   * Lets go of all ports; `ended` resolves when what came in by them has ended, which does not take
-   * longer than a silence or {@link lastDrainTimeoutMs}.
+   * Releases all ports. `ended` resolves once their connections have finished or fallen silent, or
+   * after {@link shutdownDrainTimeoutMs}.
    */
   async close(): Promise<{ readonly ended: Promise<void> }> {
     await this.apply([]);
@@ -127,7 +128,9 @@ export class ListenerSet implements AsyncDisposable {
     return { ended: this.#ended(timeoutSignal(lastDrainTimeoutMs)) };
   }
 
-  /** The same where another process has the ports: nothing is cut until `patience` ends. */
+  /**
+   * Releases all ports after a hot restart. Connections may continue until `drainSignal` aborts.
+   */
   async retire(patience: AbortSignal): Promise<{ readonly ended: Promise<void> }> {
     await this.#pass;
     for (const { listener } of this.#open.values()) {
@@ -166,7 +169,7 @@ export class ListenerSet implements AsyncDisposable {
       this.#draining.add(listener);
       listener.drain();
     }
-    // A port that is bound anew must have been left by all.
+    // All workers must release a port before it is bound again.
     await this.share();
     this.#absent.clear();
     this.#taken.clear();
@@ -200,7 +203,7 @@ export class ListenerSet implements AsyncDisposable {
 }
 
 function takenTwice({ port, use, service }: WantedListener, other: WantedListener): PortProblem {
-  const message = `Port ${port} is wanted by ${use}, but ${other.use} has it already.`;
+  const message = `Port ${port} is wanted by ${use}, but is already used by ${other.use}.`;
   return { port, ...nodeWarning("port_closed", message, { service: service ?? other.service }) };
 }
 
@@ -215,7 +218,7 @@ function explain({ host, port, use, service }: WantedListener, error: unknown): 
     case "EACCES":
       return nodeWarning("port_closed", `${place}, wanted by ${use}, may only be bound by root`, {
         service,
-        remedy: "Choose a port above 1023 or give the proxy the right.",
+        remedy: "Choose a port above 1023, or grant the proxy CAP_NET_BIND_SERVICE.",
       });
     default:
       return nodeWarning(

@@ -1,3 +1,5 @@
+// Serves connections to a published port, detecting whether they carry HTTP or raw TCP.
+
 import type { Socket } from "node:net";
 import {
   FirstLineWatch,
@@ -21,12 +23,12 @@ import {
 import type { ServedConnection } from "./tcp-listener.ts";
 
 type Beginning = {
-  /** What was already read from the socket. */
+  /** Bytes already read from the socket. */
   readonly first?: Buffer | undefined;
   readonly origin?: Origin | undefined;
 };
 
-/** Every request of a published port leads to its service. */
+/** Returns a router that sends every request to the port's service. */
 export function routeTo(current: () => LiveBackend | undefined): RouteRequest {
   return () => {
     const backend = current();
@@ -45,21 +47,22 @@ export function serveHttp(
   return connection;
 }
 
-/** Of a port that a service shares with host names, or on which HTTP/2 is read. */
+/** Routing for a port that is shared with ingress hosts, or that parses HTTP/2. */
 type Shared = {
   readonly route: RouteRequest;
   /**
-   * Of those who begin with HTTP/2; without it they are relayed. With it no replica is listened to:
-   * who is silent may yet ask for a host name, and servers of HTTP/2 do not wait to speak.
+   * Routes clients that send the HTTP/2 preface, which are otherwise relayed. It disables
+   * server-first detection: a silent client may still request an ingress host, and HTTP/2 servers
+   * speak at once.
    */
   readonly http2Route?: RouteRequest | undefined;
-  /** Their rules apply, so whatever a server could take for a request is read as one. */
+  /** Their middleware must apply, so anything that a server might accept as a request is parsed. */
   readonly hasHostRoutes?: boolean;
 };
 
 type FirstOctets = { readonly first?: Buffer | undefined; readonly mayBecomeHttp?: boolean };
 
-/** Hangs up on a client whose first line turns out to be that of a request while it is relayed. */
+/** Closes a relayed connection whose first line turns out to be an HTTP request line. */
 function refuseLateRequest(socket: Socket, first: Buffer): void {
   const watch = new FirstLineWatch();
   watch.becomesRequest(first);
@@ -71,10 +74,10 @@ function refuseLateRequest(socket: Socket, first: Buffer): void {
 }
 
 /**
- * A connection of an `auto` port, until somebody speaks. The client's first octets tell HTTP
- * from the rest. Where the server speaks first the client waits for it, so after a moment a
- * replica is connected and listened to as well. The client's silence alone decides nothing:
- * browsers and pools connect long before they ask.
+ * Holds a connection to an `auto` port until one side sends data. The client's first bytes
+ * distinguish HTTP from other protocols. To support server-first protocols, a replica is connected
+ * and watched after a short delay. Client silence alone decides nothing, since browsers and pools
+ * connect long before their first request.
  */
 export class UndecidedConnection implements ServedConnection {
   readonly #socket: Socket;
@@ -85,10 +88,12 @@ export class UndecidedConnection implements ServedConnection {
   readonly #sinceMs: number;
   #deadlineMs: number;
   readonly #listenTimer: NodeJS.Timeout | undefined;
-  /** The one that may speak first. Nothing was sent to it, so its task may stop at any time. */
+  /**
+   * The replica that is watched for a greeting. Nothing was sent to it, so it may stop at any time.
+   */
   #replica: FoundEndpoint | undefined;
   #listensSinceMs = 0;
-  /** The start of a first line that may still become that of a request. */
+  /** An incomplete first line that may still become a request line. */
   #partial: Buffer | undefined;
   #decided: ServedConnection | undefined;
 
@@ -105,7 +110,7 @@ export class UndecidedConnection implements ServedConnection {
     this.#context = context;
     this.#sinceMs = context.nowMs();
     this.#deadlineMs = this.#sinceMs + clientIdleTimeoutMs;
-    // What has arrived is read before: a busy process may be late, and not the client.
+    // Read pending input first, since the delay may be this process's rather than the client's.
     const listen = () => setImmediate(() => void this.#listenFirst());
     this.#listenTimer = shared?.http2Route ? undefined : setTimeout(listen, sniffTimeoutMs);
     socket.on("data", this.#onClient);
@@ -117,7 +122,7 @@ export class UndecidedConnection implements ServedConnection {
     return this.#decided ? this.#decided.idleSinceMs : this.#sinceMs;
   }
 
-  /** Nobody has spoken, so it ends like an HTTP connection between two requests. */
+  /** An undecided connection is drained like an idle HTTP connection. */
   drain(): void {
     if (this.#decided === undefined) this.#serveHttp(this.#partial);
     this.#decided?.drain();
@@ -137,7 +142,7 @@ export class UndecidedConnection implements ServedConnection {
     else if (nowMs >= this.#deadlineMs) this.#socket.destroy();
   }
 
-  /** The client has spoken, or has ended its side without a word. */
+  /** Handles the client's first data or its EOF. */
   readonly #onClient = (chunk?: Buffer): void => {
     if (chunk === undefined) this.#relay({ first: this.#partial });
     else this.#goByWords(this.#partial ? Buffer.concat([this.#partial, chunk]) : chunk);
@@ -163,11 +168,11 @@ export class UndecidedConnection implements ServedConnection {
     return this.#decided === undefined && this.#partial === undefined && !this.#socket.destroyed;
   }
 
-  /** The server has spoken or closed. */
+  /** Handles the server's first data or its close. */
   readonly #onServer = (): void => {
     const hasSpoken = (this.#replica?.socket.readableLength ?? 0) > 0;
     const listenedMs = this.#context.nowMs() - this.#listensSinceMs;
-    // One that closes at once wants nobody; later it has stopped, or is tired of waiting.
+    // An immediate close is a refusal. A later one is a shutdown or an idle timeout.
     if (hasSpoken || listenedMs < refusalMs) this.#relay();
     else this.#onReplicaGone();
   };
@@ -177,13 +182,13 @@ export class UndecidedConnection implements ServedConnection {
     this.#stopListening()?.socket.destroy();
   };
 
-  /** The client loses nothing when a replica stops, and may hear another one. */
+  /** Nothing was exchanged yet, so another replica can take over. */
   readonly #onReplicaGone = (): void => {
     this.#stopListening()?.socket.destroy();
     void this.#listen();
   };
 
-  /** Each request finds its own replica; the one that was listened to has never been used. */
+  /** Closes the unused replica connection, since each request is balanced separately. */
   #serveHttp(first?: Buffer): void {
     this.#stopWaiting()?.socket.destroy();
     this.#decided = serveHttp(this.#socket, this.#route, this.#context, { first });
@@ -216,7 +221,7 @@ export class UndecidedConnection implements ServedConnection {
     return this.#stopListening();
   }
 
-  /** Where no replica accepts there is nobody to wait for: it is closed as a relay would be. */
+  /** Closes the client if no replica accepts, as a TCP relay would. */
   async #listenFirst(): Promise<void> {
     if (!this.#isSilent) return;
     await this.#listen();
@@ -240,7 +245,7 @@ export class UndecidedConnection implements ServedConnection {
     this.#replica = found;
     this.#listensSinceMs = this.#context.nowMs();
     found.endpoint.onRetired(this.#onReplicaGone);
-    // Readable is also what has ended; what was said stays in the socket for the relay.
+    // `readable` also fires at EOF, and leaves the data in the socket for the relay.
     found.socket.once("readable", this.#onServer);
     found.socket.once("close", this.#onServer);
   }

@@ -1,3 +1,5 @@
+// A TCP listener that tracks its connections for limits, deadlines and draining.
+
 import { createServer, type Server, type Socket } from "node:net";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { Roster } from "../../roster.ts";
@@ -9,11 +11,11 @@ import { turn } from "../sockets/turn.ts";
 import type { ConnectionLimit, CountedConnection } from "./connection-limit.ts";
 import type { InheritedPort } from "./inherited-ports.ts";
 
-/** A connection that a listener has accepted, as long as it is open. */
+/** An open connection that a listener has accepted. */
 export interface ServedConnection extends CountedConnection {
-  /** Its port is going away: end when nothing is lost by it. */
+  /** The port is being removed: close at the next point where nothing is lost. */
   drain(): void;
-  /** The whole process is: where nothing tells such a moment, the first silence has to do. */
+  /** The process is stopping: if the protocol has no such point, close at the first silence. */
   drainSoon(): void;
   checkDeadline(nowMs: number): void;
 }
@@ -29,7 +31,6 @@ type ListenerOptions = {
   readonly inherited?: InheritedPort | undefined;
 };
 
-/** A bound port and the connections that came in through it. */
 export class TcpListener {
   readonly #server: Server;
   readonly #connections = new Roster<ServedConnection>();
@@ -43,7 +44,7 @@ export class TcpListener {
     const { host, port, sharing, inherited } = options;
     if (inherited === undefined) await bind(server, host, port, sharing);
     else await takeOver(server, inherited.server);
-    // Running out of file descriptors is reported here; the next accept may succeed again.
+    // Accept errors such as EMFILE are transient.
     absorbErrors(server);
     for (const socket of inherited?.waiting ?? []) {
       socket.allowHalfOpen = true;
@@ -82,7 +83,7 @@ export class TcpListener {
     if (!(this.isEmpty || this.#isChecking)) void this.#checkInParts(nowMs);
   }
 
-  /** Thousands at once would hold up every request for milliseconds. */
+  /** Checking thousands at once would delay every request by milliseconds. */
   async #checkInParts(nowMs: number): Promise<void> {
     this.#isChecking = true;
     for (const part of this.#connections.inParts(sweptAtOnce)) {
@@ -92,12 +93,12 @@ export class TcpListener {
     this.#isChecking = false;
   }
 
-  /** Lets end what a silence ends. */
+  /** Closes connections as soon as they fall silent. */
   drainSoon(): void {
     for (const connection of this.#connections.all()) connection.drainSoon();
   }
 
-  /** Accepts no more, and lets what is open finish, for a bounded time. */
+  /** Stops accepting, and lets open connections finish within the drain timeout. */
   drain(): void {
     this.#server.close();
     for (const connection of this.#connections.all()) connection.drain();
@@ -105,7 +106,9 @@ export class TcpListener {
     this.#endDrainWhenEmpty();
   }
 
-  /** Another process accepts from now on. Who seems idle may have sent a request, and is given time. */
+  /**
+   * Stops accepting after a hot restart. Draining is delayed, since a request may be in transit.
+   */
   retire(): void {
     this.#server.close();
     this.#drainTimer = setTimeout(() => {

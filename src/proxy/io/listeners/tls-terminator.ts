@@ -1,3 +1,5 @@
+// Terminates TLS for ingress hosts, and answers TLS-ALPN-01 challenges.
+
 import type { Socket } from "node:net";
 import { type SecureContext, TLSSocket } from "node:tls";
 import type { Hello } from "../../http/server-name.ts";
@@ -10,7 +12,7 @@ import { linger } from "../sockets/linger.ts";
 import type { ServedConnection } from "./tcp-listener.ts";
 
 const proofProtocol = "acme-tls/1";
-/** As ALPN writes them, the preferred one first. */
+/** In ALPN wire format, by preference. */
 const webProtocols = Buffer.from("\x02h2\x08http/1.1\x08http/1.0");
 /** A fatal alert `unrecognized_name` (RFC 6066 §3). */
 const unknownName = Buffer.of(0x15, 3, 3, 0, 2, 2, 112);
@@ -23,17 +25,17 @@ type Terms = {
   readonly serve: ServeSecure;
 };
 
-/** Ends TLS for host names. Sockets come paused, with their ClientHello still in them. */
+/** Sockets must arrive paused, with their ClientHello unread. */
 export class TlsTerminator {
   readonly #context: ProxyContext;
-  /** The oldest first. */
+  /** Handshakes in progress, oldest first. */
   readonly #handshakes = new Set<ServedConnection>();
 
   constructor(context: ProxyContext) {
     this.#context = context;
   }
 
-  /** Undefined unless it is an issuer who asks for a proof that is here. */
+  /** Returns undefined unless the client requests a pending TLS-ALPN-01 challenge. */
   prove(socket: Socket, { serverName = "", protocol }: Hello): ServedConnection | undefined {
     if (protocol !== proofProtocol) return undefined;
     const secureContext = this.#context.keys.proofFor(serverName);
@@ -42,23 +44,23 @@ export class TlsTerminator {
     );
   }
 
-  /** Undefined when there is no certificate for it. */
+  /** Returns undefined if there is no certificate for the server name. */
   accept(socket: Socket, hello: Hello, serve: ServeSecure): ServedConnection | undefined {
     if (hello.serverName === undefined || hello.protocol === proofProtocol) return undefined;
     const secureContext = this.#context.keys.certificateFor(hello.serverName);
     return secureContext && this.#begin(socket, { secureContext, protocols: webProtocols, serve });
   }
 
-  /** No other name's certificate is shown: it would tell a stranger what is served here. */
+  /** Rejects the connection. A default certificate would reveal which hosts are served here. */
   refuse(socket: Socket, hello: Hello | undefined): ServedConnection {
     this.#context.counters.refusals += 1;
-    socket.write(hello ? unknownName : answerText(400, "This port speaks TLS: write https://."));
+    socket.write(hello ? unknownName : answerText(400, "This port requires TLS: use https://."));
     return hangUp(socket);
   }
 
   #begin(socket: Socket, terms: Terms): ServedConnection {
     const handshakes = this.#handshakes;
-    // If the newest were refused, those who never finish could keep everybody out.
+    // Evict the oldest. Refusing the newest would let stalled handshakes lock everyone out.
     if (handshakes.size >= clientHandshakesMax) handshakes.values().next().value?.destroy();
     const deadlineMs = this.#context.nowMs() + clientHandshakeTimeoutMs;
     return new SecureConnection(socket, terms, { handshakes, deadlineMs });
@@ -73,7 +75,7 @@ function hangUp(socket: Socket): ServedConnection {
 
 type Bounds = { readonly handshakes: Set<ServedConnection>; readonly deadlineMs: number };
 
-/** A handshake, and then whatever is spoken within. */
+/** Performs the handshake, then delegates to the application protocol. */
 class SecureConnection implements ServedConnection {
   readonly #socket: TLSSocket;
   readonly #bounds: Bounds;
@@ -91,8 +93,8 @@ class SecureConnection implements ServedConnection {
     const destroy = () => this.destroy();
     absorbErrors(socket);
     letEndWait(socket);
-    // Two things that a `tls.Server` does for its sockets, which cannot be given a context each:
-    // to hear of damaged records, and to mark the handshake's end, which `node:http2` waits for.
+    // `tls.Server` cannot take a context per socket, so two of its jobs are done here: handling
+    // corrupt records, and marking the end of the handshake, which `node:http2` waits for.
     socket.on("_tlsError", destroy).on("end", destroy).on("close", destroy);
     socket.once("secure", () => {
       Object.assign(socket, { secureConnecting: false });

@@ -14,11 +14,11 @@ type AnswererOptions = {
   readonly budget: WindowBudget;
 };
 
-/** Joins the calls that come on one link with tasks of this machine. */
+/** Accepts the streams that a peer opens on a mesh link, and connects them to local tasks. */
 export class Answerer {
   readonly #link: Link;
   readonly #options: AnswererOptions;
-  /** Calls that are being judged or connected, also those that their callers have given up. */
+  /** Streams that are being authorized or connected, including those that the peer has reset. */
   #pending = 0;
 
   constructor(link: Link, options: AnswererOptions) {
@@ -26,7 +26,7 @@ export class Answerer {
     this.#options = options;
   }
 
-  /** False when the frame holds no call. */
+  /** Returns false if the frame is malformed. */
   onOpen({ stream: id, payload }: Frame): boolean {
     const call = parseCall(Buffer.from(payload).toString());
     if (call === undefined) return false;
@@ -38,7 +38,7 @@ export class Answerer {
 
   async #answer(id: number, call: Call): Promise<void> {
     const link = this.#link;
-    // The caller says nothing before the answer, but it may give up.
+    // Until the reply, the peer may send nothing but a reset.
     link.attach(id, { onFrame: () => false, onReset: () => undefined });
     this.#pending += 1;
     const answer = await this.#join(id, call).catch(() => "absent" as const);

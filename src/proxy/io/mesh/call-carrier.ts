@@ -22,15 +22,15 @@ type CallCarrierOptions = {
   readonly admit: Admit;
 };
 
-/** Carries calls to tasks of this machine, and over links to and from other nodes. */
+/** The mesh transport: carries service connections to local tasks, and over links between nodes. */
 export class CallCarrier implements Carrier, Disposable {
   readonly #options: CallCarrierOptions;
   readonly #tasks = new TaskConnector();
   readonly #budget: WindowBudget = { spareBytes: windowBudgetBytes };
-  /** By route: when that of a node changes, calls that are open stay on the old one. */
+  /** Keyed by route, so that open connections stay on the old one when a node's route changes. */
   readonly #peers = new Map<string, Peer>();
   readonly #served = new Map<Link, readonly NodeId[]>();
-  /** How to end each call that stays on this machine. */
+  /** The close function of each node-local connection. */
   readonly #local = new Set<() => void>();
   #lost: ReadonlySet<NodeId> = new Set();
   #removed: ReadonlySet<NodeId> = new Set();
@@ -69,7 +69,7 @@ export class CallCarrier implements Carrier, Disposable {
     return this.#call(way, (link, id) => new FlowStream(link, id, listener));
   }
 
-  /** Takes the link of another node; `nodes` are those that its certificate names. */
+  /** Serves an inbound link. `nodes` are those that the peer's certificate identifies. */
   serve(socket: TLSSocket, nodes: readonly NodeId[]): void {
     const link: Link = new Link(socket, {
       onOpen: (frame) => answerer.onOpen(frame),
@@ -85,8 +85,8 @@ export class CallCarrier implements Carrier, Disposable {
   }
 
   /**
-   * Resets the calls to and from nodes that are gone. The proxy of a lost one is asked first: what
-   * was given up is its daemon, which may only be slow to start.
+   * Resets connections to and from nodes that are gone. A lost node's proxy is pinged first, since
+   * only its daemon was marked failed, and it may just be slow to start.
    */
   noteNodes(table: Pick<RouteTable, "silentNodes" | "removedNodes">): void {
     const lost = new Set(

@@ -1,3 +1,5 @@
+// The client side of the data path: mTLS connections and tunnels to other nodes' proxies.
+
 import type { Socket } from "node:net";
 import {
   createSecureContext,
@@ -12,31 +14,31 @@ import { encodePreamble, type Preamble, tunnelStatus } from "../../preamble.ts";
 import { tunnelTimeoutMs } from "../limits.ts";
 import { closeOnError } from "../sockets/connect-tcp.ts";
 
-/** The data path's names in the TLS handshake, the preferred one first. */
+/** ALPN names of tunnels, by preference. */
 export const dataProtocols: readonly string[] = ["skein-data/2", "skein-data/1"];
-/** What proxies speak that do not know services: of a preamble they read the task alone. */
+/** The older protocol, whose preamble has no service key. */
 const taskOnlyProtocol = "skein-data/1";
 /** ALPN names of the link that service connections share. `skein-calls/2` is reserved (decision 41). */
 export const callsProtocols: readonly string[] = ["skein-calls/1"];
 
-/** All of TLS 1.3. Node's own first choice, AES-256, costs more and is stronger than the keys are. */
+/** All TLS 1.3 suites. Node.js prefers AES-256, which is slower and stronger than the keys. */
 export const tlsSettings = {
   minVersion: "TLSv1.3",
   ciphers: "TLS_AES_128_GCM_SHA256:TLS_AES_256_GCM_SHA384:TLS_CHACHA20_POLY1305_SHA256",
 } as const;
 
 /**
- * A key is made for the first only, which nodes agree on. Left to itself Node makes one of P-384 as
- * well, for each connection, which takes longer than all the rest of a resumed handshake.
+ * A key share is generated only for the first group, which all nodes support. By default Node.js
+ * adds a P-384 share, which takes longer than the rest of a resumed handshake.
  */
 const offeredGroups = "X25519MLKEM768:X25519";
 
-/** What this node shows to others, and what it measures them by. */
+/** This node's certificate and the CA that it verifies peers against. */
 export type TlsIdentity = {
   readonly context: SecureContext;
   /**
-   * The last session with each node. Going on with it spares both sides most of a handshake, which
-   * costs more than all else that a short connection does.
+   * The latest TLS session with each node. Resumption skips most of the handshake, which dominates
+   * the cost of a short connection.
    */
   readonly sessions: Map<NodeId, Buffer>;
 };
@@ -58,7 +60,7 @@ export function isCallsProtocol(name: TLSSocket["alpnProtocol"]): boolean {
   return typeof name === "string" && callsProtocols.includes(name);
 }
 
-/** The way to the node and into it is open: only what was asked for is not there. */
+/** The node was reached and accepted the tunnel, but does not have the endpoint. */
 export class UnknownEndpointError extends Error {
   constructor() {
     super("The node has no such endpoint.");
@@ -69,13 +71,13 @@ export type NodeAddress = {
   readonly nodeId: NodeId;
   readonly host: string;
   readonly port: number;
-  /** Opens the plain connection, by whatever way leads there. */
+  /** Opens the underlying connection, directly or through a relay. */
   readonly connect: () => Promise<Socket>;
 };
 
 /**
- * Mutual TLS to a node's one port, where the certificate must name the node. `greet` is what the
- * connection is for; it and the handshake have to be over in time.
+ * Opens an mTLS connection to a node's cluster port, verifies its identity, and runs `negotiate`.
+ * One timeout covers the handshake and `negotiate`.
  */
 export async function connectNode<T>(
   node: NodeAddress,
@@ -94,7 +96,7 @@ export async function connectNode<T>(
     ...(session === undefined ? {} : { session }),
     ALPNProtocols: [...protocols],
     minVersion: "TLSv1.3",
-    // Explicit, so that no environment variable can switch the check off.
+    // Explicit, so that no environment variable can disable verification.
     rejectUnauthorized: true,
     checkServerIdentity: (_host, certificate) =>
       namesNode(certificate, node.nodeId)
@@ -122,10 +124,7 @@ export async function connectNode<T>(
   }
 }
 
-/**
- * A connection to an endpoint of another node: the preamble and the owner's answer. What is
- * returned reaches the replica as a plain socket would.
- */
+/** Opens a tunnel to an endpoint on another node. The result behaves like a direct connection. */
 export function openTunnel(
   node: NodeAddress,
   endpoint: Preamble,
@@ -137,7 +136,7 @@ export function openTunnel(
 
 async function askFor(socket: TLSSocket, { taskId, target, service }: Preamble): Promise<Socket> {
   const protocol = socket.alpnProtocol;
-  if (!isDataProtocol(protocol)) throw new Error("The node has no data path.");
+  if (!isDataProtocol(protocol)) throw new Error("The node did not negotiate a data path protocol.");
   const isTaskOnly = protocol === taskOnlyProtocol;
   socket.write(encodePreamble({ taskId, target, service: isTaskOnly ? undefined : service }));
   const first = await once(socket, "data");
@@ -145,12 +144,12 @@ async function askFor(socket: TLSSocket, { taskId, target, service }: Preamble):
   const bytes = first instanceof Uint8Array ? first : new Uint8Array();
   if (bytes[0] === tunnelStatus.unknownEndpoint) throw new UnknownEndpointError();
   if (bytes[0] !== tunnelStatus.ok) throw new Error("The node could not connect to the endpoint.");
-  // The replica may have spoken at once, and right behind the status.
+  // The replica's first bytes may directly follow the status.
   if (bytes.length > 1) socket.unshift(bytes.subarray(1));
   return socket;
 }
 
-/** The event's argument; rejects when the socket closes first. */
+/** Resolves with the event's argument. Rejects if the socket closes first. */
 function once(socket: TLSSocket, event: "secureConnect" | "data"): Promise<unknown> {
   const { promise, resolve, reject } = Promise.withResolvers<unknown>();
   const fail = (error?: unknown) => {

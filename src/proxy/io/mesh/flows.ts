@@ -1,3 +1,5 @@
+// Carries UDP flows to local tasks and over mesh links.
+
 import { createSocket, type Socket } from "node:dgram";
 import { once } from "node:events";
 import { isIPv6 } from "node:net";
@@ -8,7 +10,7 @@ import { queuedDatagramsMax } from "../limits.ts";
 import { absorbErrors } from "../sockets/connect-tcp.ts";
 import type { Link, Stream } from "./link.ts";
 
-/** A socket that exchanges datagrams with one task of this machine, and with nobody else. */
+/** Opens a UDP socket that is connected to one local task. */
 export async function connectUdp({
   address,
   port,
@@ -28,7 +30,7 @@ export async function connectUdp({
   }
 }
 
-/** It ends by itself when the kernel reports that nobody listens. */
+/** Wraps a connected socket as a flow, which closes if the kernel reports the port unreachable. */
 export function socketFlow(socket: Socket, listener: FlowListener): Flow {
   let isOpen = true;
   const close = () => {
@@ -44,7 +46,7 @@ export function socketFlow(socket: Socket, listener: FlowListener): Flow {
   return { send, close };
 }
 
-/** A flow over a link, a datagram in each frame. It needs no credit, as nothing of it ever waits. */
+/** A flow over a link, with one datagram per frame. It drops instead of using flow control. */
 export class FlowStream implements Stream, Flow {
   readonly #link: Link;
   readonly #id: number;
@@ -66,7 +68,7 @@ export class FlowStream implements Stream, Flow {
     if (!this.#isOpen) return;
     this.#isOpen = false;
     this.#link.detach(this.#id, frameKinds.reset);
-    // Not before who has opened the flow has got it.
+    // Deferred, so that the opener has the flow before it is reported closed.
     setImmediate(this.#listener.onClose);
   }
 

@@ -1,3 +1,5 @@
+// Reads and writes the TLS connection that underlies a mesh link.
+
 import type { TLSSocket } from "node:tls";
 import type { FrameReader } from "../../call-frames.ts";
 import { readLent } from "../sockets/direct-io.ts";
@@ -10,7 +12,7 @@ type LineOptions = {
   readonly onOver: () => void;
 };
 
-/** The TLS connection of a link. Under load, short reads are deferred until after pending writes. */
+/** Under load, short reads are deferred until after pending writes. */
 export class Line {
   readonly #socket: TLSSocket;
   #reads = 0;

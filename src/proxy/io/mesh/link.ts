@@ -1,3 +1,6 @@
+// A mesh link: one TLS connection that multiplexes the service connections from one node to
+// another.
+
 import type { TLSSocket } from "node:tls";
 import {
   type Frame,
@@ -16,16 +19,16 @@ import {
 import { Line } from "./line.ts";
 import { Outbox } from "./outbox.ts";
 
-/** This side's end of a call on a link. */
+/** The local end of a stream on a link. */
 export interface Stream {
-  /** False when the frame breaks the protocol. */
+  /** Returns false if the frame violates the protocol. */
   onFrame(frame: Frame): boolean;
-  /** The other side has reset it, or the link is gone. It is off the link already. */
+  /** The peer reset the stream, or the link closed. The stream is already detached. */
   onReset(): void;
 }
 
 type LinkEvents = {
-  /** Absent on the side that has dialled. False when the frame breaks the protocol. */
+  /** Absent on the dialling side. Returns false if the frame violates the protocol. */
   readonly onOpen?: (frame: Frame) => boolean;
   readonly onPong?: () => void;
   readonly onClose: () => void;
@@ -33,7 +36,7 @@ type LinkEvents = {
 
 const nothing = new Uint8Array();
 
-/** The connection that one node's calls to another share. It is always read: streams wait, it never. */
+/** A link never stops reading. Backpressure applies to individual streams. */
 export class Link {
   readonly #line: Line;
   readonly #outbox: Outbox;
@@ -41,7 +44,7 @@ export class Link {
   readonly #streams = new Map<number, Stream>();
   #lastId = 0;
   #heard: { readonly reads: number; readonly atMs: number } | undefined;
-  /** Of the ping that is not answered yet. */
+  /** When the outstanding ping was sent. */
   #pingedAtMs: number | undefined;
   #readsAtPing = 0;
   #roundTripMs = 0;
@@ -57,17 +60,17 @@ export class Link {
     this.#outbox = new Outbox(this.#line);
   }
 
-  /** Goes up whenever something arrives. */
+  /** Increases whenever data arrives. */
   get reads(): number {
     return this.#line.reads;
   }
 
-  /** How long the last ping took, or the present one if that is longer already. */
+  /** The last ping's round-trip time, or the outstanding ping's age if that is greater. */
   get lagMs(): number {
     return Math.max(this.#roundTripMs, this.#pingAgeMs);
   }
 
-  /** Asked for a word, it has said nothing for as long as a call would wait. */
+  /** Whether nothing has arrived for a connect timeout since a ping. */
   get isStalled(): boolean {
     return this.#pingAgeMs >= connectTimeoutMs && this.reads === this.#readsAtPing;
   }
@@ -84,7 +87,7 @@ export class Link {
     return this.#isClosed;
   }
 
-  /** It is not ending, and has numbers left. */
+  /** Whether the link is writable and has stream ids left. */
   get takesCalls(): boolean {
     return this.#line.isWritable && this.#lastId < streamIdMax;
   }
@@ -105,18 +108,18 @@ export class Link {
     return this.#streams.has(id);
   }
 
-  /** From now on it gets the frames of this number. */
+  /** Routes the frames with this id to `stream`. */
   attach(id: number, stream: Stream): void {
     this.#lastId = Math.max(this.#lastId, id);
     this.#streams.set(id, stream);
   }
 
-  /** Takes a stream off the link; the other side is told so if it was still on it. */
+  /** Removes a stream, and sends `finalFrame` if it was still attached. */
   detach(id: number, lastWord?: FrameKind): void {
     if (this.#streams.delete(id) && lastWord !== undefined) this.send(lastWord, id);
   }
 
-  /** False when the link is congested: then `onSent` is called when the frame has left. */
+  /** Returns false if the link is congested. `onSent` is then called once the frame is written. */
   send(kind: FrameKind, id: number, payload: Uint8Array = nothing, onSent?: () => void): boolean {
     return this.#outbox.add(kind, id, payload, onSent);
   }
@@ -128,7 +131,7 @@ export class Link {
     this.send(frameKinds.ping, 0);
   }
 
-  /** It is cut soon, unless it answers. */
+  /** Pings the peer, and closes the link unless it replies soon. */
   doubt(): void {
     this.#isDoubted = true;
     this.ping();
@@ -142,12 +145,12 @@ export class Link {
     else if (silenceMs >= linkPingMs) this.ping();
   }
 
-  /** Closes an empty one, when the other side has got all that was sent. */
+  /** Closes an empty link gracefully. */
   end(): void {
     this.#line.end();
   }
 
-  /** Closes it now, and resets its streams. */
+  /** Closes the link immediately and resets its streams. */
   cut(): void {
     if (this.#isClosed) return;
     this.#isClosed = true;
@@ -179,7 +182,7 @@ export class Link {
         this.#events.onPong?.();
         return true;
       default:
-        // What was under way when its stream ended is dropped.
+        // Frames that were in flight when their stream ended are dropped.
         return this.#streams.get(frame.stream)?.onFrame(frame) ?? frame.stream <= this.#lastId;
     }
   }

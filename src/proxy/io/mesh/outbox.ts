@@ -1,3 +1,5 @@
+// The send queue of a mesh link, which batches frames and prioritizes control frames.
+
 import {
   type FrameKind,
   frameKinds,
@@ -12,7 +14,7 @@ import type { Line } from "./line.ts";
 
 type Outlet = Pick<Line, "isWritable" | "write" | "destroy">;
 
-/** Frames that leave in one write. */
+/** Frames that are sent in one write. */
 type Batch = {
   readonly room: Room;
   length: number;
@@ -22,17 +24,17 @@ type Batch = {
 
 const batchMaxBytes = 2 * (headerBytes + payloadMaxBytes);
 const sparesMax = 16;
-/** Of all links, so that an idle one holds none. */
+/** A buffer pool for all links, so that an idle link holds no memory. */
 const spares: Room[] = [];
 
-/** Sends the frames of a link: each at once while it is quiet, and several in a write under load. */
+/** Sends frames immediately when the link is quiet, and several per write under load. */
 export class Outbox {
   readonly #line: Outlet;
   readonly #queue: Batch[] = [];
-  /** What may overtake data: on a slow line a new call would not be answered in time behind them. */
+  /** Control frames, which overtake data so that new streams open in time on a slow link. */
   readonly #urgent: Batch[] = [];
   #leaving: Batch | undefined;
-  /** What follows it, and takes no more frames. */
+  /** The batches to send next. No more frames are added to them. */
   #round: Batch[] = [];
   #bytes = 0;
   #frames = 0;
@@ -50,7 +52,9 @@ export class Outbox {
     return this.#bytes > linkBacklogBytes;
   }
 
-  /** Copies the payload. False when it is congested: then `onSent` follows when the frame has left. */
+  /**
+   * Queues a copy of the frame. Returns false if congested, and calls `onSent` once it is written.
+   */
   add(kind: FrameKind, stream: number, payload: Uint8Array, onSent?: () => void): boolean {
     if (this.#frames >= linkBacklogFramesMax) this.#line.destroy();
     if (!this.#line.isWritable) return true;
@@ -69,13 +73,15 @@ export class Outbox {
     return !isCongested;
   }
 
-  /** At the end of a turn of the loop in which a frame has waited. */
+  /** Called at the end of an event loop turn in which a frame was deferred. */
   flush(): void {
     this.#awaitsFlush = false;
     if (this.#leaving === undefined) this.#sendNext();
   }
 
-  /** The frames of one turn leave together while the longest would still fit: writes are expensive. */
+  /**
+   * Writes are expensive, so frames wait for the end of the turn while the largest would still fit.
+   */
   #awaitsCompany(): boolean {
     if (this.#bytes > batchMaxBytes / 2 || !turn.admits()) return false;
     if (!this.#awaitsFlush) turn.writes.add(this, 0);
@@ -90,12 +96,12 @@ export class Outbox {
   }
 
   /**
-   * All that is urgent, for it may open the streams that the data are of. Then some of those, or a
-   * steady run of new calls would keep them waiting.
+   * Takes all control batches, since they may open the streams that data belongs to. Then takes one
+   * data batch, so that a steady flow of new streams cannot starve data.
    */
   #next(): Batch | undefined {
     if (this.#round.length === 0) {
-      // `shift` is a call into V8's runtime, and most often there is just one.
+      // `shift` calls into the V8 runtime, and there is usually only one batch.
       if (this.#urgent.length === 0)
         return this.#queue.length > 1 ? this.#queue.shift() : this.#queue.pop();
       this.#round = [...this.#urgent.splice(0), ...this.#queue.splice(0, 1)];

@@ -13,20 +13,20 @@ import { Link, type Stream } from "./link.ts";
 import { type Placing, placeCall } from "./place-call.ts";
 
 /**
- * Another node, by one route, as its callers see it. Once it has failed to answer, calls fail at
- * once until a link answers a ping: the old one, whose streams are kept, or that of a probe. Probes
- * dial anew, for after a long cut TCP waits many seconds before it tries the old connection again.
+ * Manages the outbound mesh links to one node, with a circuit breaker. After a timeout, new streams
+ * fail fast until a link answers a ping: either the old link, whose streams are kept, or a probe.
+ * Probes dial again, since after a long partition TCP retransmits only every several seconds.
  */
 export class Peer {
   readonly route: NodeRoute;
   readonly #dial: () => Promise<TLSSocket>;
-  /** The one that takes new calls is among them; the others end with their last stream. */
+  /** All open links. Those other than `#current` close after their last stream. */
   readonly #links = new Set<Link>();
   #current: Link | undefined;
-  /** Calls that wait for the first answer of a link. */
+  /** Streams that wait for a link's first pong. */
   readonly #waiting = new Set<() => void>();
   #dials = 0;
-  /** Set as long as the node counts as unreachable. */
+  /** Set while the node is considered unreachable. */
   #probeTimer: NodeJS.Timeout | undefined;
   #calledAtMs = 0;
   #isDisposed = false;
@@ -42,12 +42,12 @@ export class Peer {
   ): Promise<S | CallFailure> {
     this.#calledAtMs = performance.now();
     const placing = { call, join, deadlineMs: this.#calledAtMs + connectTimeoutMs };
-    // A cut that no call has met may be over: a new link finds that out, and this one would not.
+    // A partition may have healed unnoticed. A new link detects that sooner than a stalled one.
     if (this.#current?.isStalled === true) this.#current = undefined;
     const known = this.#current;
     if (known !== undefined) {
       const answer = await this.#place(known, placing);
-      // That the other proxy has restarted may show only now, and the new one deserves a try.
+      // A closed link may mean that the peer's proxy restarted, so try the new one.
       if (answer !== "unreachable" || !known.isClosed) return answer;
     }
     if (this.#isDisposed || this.#probeTimer !== undefined) return "unreachable";
@@ -55,7 +55,7 @@ export class Peer {
     return this.#current === undefined ? "unreachable" : this.#place(this.#current, placing);
   }
 
-  /** False when nothing is left of it that is worth keeping. */
+  /** Closes unused links. Returns false once the peer can be dropped. */
   sweep(nowMs: number): boolean {
     const isIdle = nowMs - this.#calledAtMs >= peerIdleMs;
     if (isIdle && this.#current?.isEmpty === true) this.#current = undefined;
@@ -71,7 +71,7 @@ export class Peer {
     for (const link of this.#links) link.doubt();
   }
 
-  /** Resets all calls. */
+  /** Resets all streams. */
   [Symbol.dispose](): void {
     this.#isDisposed = true;
     this.#stopProbing();
@@ -111,7 +111,9 @@ export class Peer {
     this.#dials -= 1;
   }
 
-  /** Whether it answers: in TLS 1.3 the handshake is over before the other side has judged us. */
+  /**
+   * Pings a new link, since a TLS 1.3 handshake completes before the peer has verified the client.
+   */
   #greet(socket: TLSSocket): Promise<boolean> {
     const { promise, resolve } = Promise.withResolvers<boolean>();
     const link: Link = new Link(socket, {
@@ -144,7 +146,7 @@ export class Peer {
     this.#wake();
   }
 
-  /** Probes overlap: one whose first packet was lost would not send another for a second. */
+  /** Probes overlap, since TCP takes a second to retransmit a lost SYN. */
   #scheduleProbe(retry: number): void {
     const probe = () => {
       this.#scheduleProbe(retry + 1);

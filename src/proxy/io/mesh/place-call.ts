@@ -1,3 +1,5 @@
+// Opens a stream on a mesh link, and distinguishes a slow task from an unreachable node.
+
 import { frameKinds } from "../../call-frames.ts";
 import type { Call, CallFailure } from "../../discovery/index.ts";
 import { connectTimeoutMs, lagTimeoutsMax, slowAnswerMs } from "../limits.ts";
@@ -5,15 +7,15 @@ import type { Link, Stream } from "./link.ts";
 
 export type Placing<S extends Stream> = {
   readonly call: Call;
-  /** By `performance.now`. */
+  /** On the `performance.now` clock. */
   readonly deadlineMs: number;
-  /** Called within the answer, for the task's first words may be right behind it. */
+  /** Called synchronously on `opened`, since the task's first data may follow in the same read. */
   readonly join: (link: Link, id: number) => S;
 };
 
 /**
- * Asks for a call. It is `unreachable` when the link closes, or says nothing though it is asked.
- * Only a link that is alive and lags gets time beyond the deadline: its line is full.
+ * The result is `unreachable` if the link closes or stays silent after a ping. The deadline is
+ * extended only for a link that is alive but congested.
  */
 export function placeCall<S extends Stream>(
   link: Link,

@@ -2,20 +2,23 @@ import type { Socket } from "node:net";
 import { LentWriter, readLent } from "../sockets/direct-io.ts";
 import { ReplicaSocket } from "../sockets/replica-socket.ts";
 
-/** How connections with callers and tasks end. What was cut short must never look complete. */
+/**
+ * Splices application sockets and propagates how they close: an aborted one must never look
+ * complete.
+ */
 
 export function reset(socket: Socket): void {
   if (socket.destroyed) return;
-  // While libuv sends the end it refuses a reset, and Node then never closes the socket.
+  // libuv refuses a reset during shutdown, and Node.js would then never close the socket.
   const isEnding = socket.writableEnded && !socket.writableFinished && socket.writableLength === 0;
   if (isEnding) socket.once("finish", () => reset(socket));
   else socket.resetAndDestroy();
 }
 
 type Endings = {
-  /** The program has said all. */
+  /** The application has sent EOF. */
   readonly onEnd: () => void;
-  /** Always, and never at once. In order means after the end of both directions. */
+  /** Always called, and asynchronously. A close is graceful if both directions had ended. */
   readonly onClose: (isInOrder: boolean) => void;
 };
 
@@ -30,13 +33,13 @@ export function watchEndings(socket: Socket, { onEnd, onClose }: Endings): void 
     hasEnded = true;
     onEnd();
   };
-  // A caller that has come by one of the proxy's other ports was read from the start.
+  // A socket handed over from another proxy port may already have been read to its end.
   if (socket.readableEnded) end();
   else socket.on("end", end);
   socket.on("close", () => onClose(hasEnded && socket.writableFinished));
 }
 
-/** Joins two programs of this machine. `onClosed` follows when both sockets have closed. */
+/** Splices two local sockets. Calls `onClosed` once both have closed. */
 export function splice(one: Socket, other: Socket, onClosed: () => void): void {
   let open = 2;
   const pump = (from: Socket, to: Socket) => {

@@ -6,9 +6,8 @@ import { noticeMaxBytes, tunnelTimeoutMs } from "../limits.ts";
 import { connectNode, type NodeAddress, type TlsIdentity } from "./data-path.ts";
 
 /**
- * The name, in the TLS handshake, of what proxies tell each other of removed nodes: a proxy whose
- * daemon does not run has nobody else to hear it from. The teller sends the list as JSON and ends
- * its side; one octet confirms it.
+ * The protocol by which proxies report removed nodes to a proxy whose daemon is down. The sender
+ * writes the list as JSON and half-closes, and the receiver confirms with one byte.
  */
 export const noticeProtocol = "skein-removed/1";
 
@@ -18,7 +17,7 @@ const noticeSchema = z.object({
 
 const confirmation = Uint8Array.of(0);
 
-/** Rejects when the node does not confirm it. */
+/** Rejects unless the node confirms the notice. */
 export async function tellRemovals(
   node: NodeAddress,
   removedNodes: readonly NodeId[],
@@ -27,12 +26,12 @@ export async function tellRemovals(
   const greet = async (socket: TLSSocket) => {
     socket.end(JSON.stringify({ removedNodes }));
     const answer = await readToEnd(socket, confirmation.length);
-    if (!answer.equals(confirmation)) throw new Error("The node does not take the notice.");
+    if (!answer.equals(confirmation)) throw new Error("The node did not confirm the removal notice.");
   };
   await connectNode(node, identity, { protocols: [noticeProtocol], greet });
 }
 
-/** What another node tells; rejects when it is no notice. Confirmed by {@link confirmRemovals}. */
+/** Reads a notice, and rejects if it is invalid. Confirm it with {@link confirmRemovals}. */
 export async function hearRemovals(socket: TLSSocket): Promise<readonly NodeId[]> {
   const text = (await readToEnd(socket, noticeMaxBytes)).toString("utf8");
   return noticeSchema.parse(JSON.parse(text)).removedNodes;
@@ -42,12 +41,12 @@ export function confirmRemovals(socket: TLSSocket): void {
   socket.end(confirmation);
 }
 
-/** All that comes until the other side ends; rejects when that is too much or takes too long. */
+/** Reads until EOF. Rejects on too much data or on timeout. */
 async function readToEnd(socket: Socket, maxBytes: number): Promise<Buffer> {
   const { promise, resolve, reject } = Promise.withResolvers<Buffer>();
   const chunks: Buffer[] = [];
   let length = 0;
-  const fail = () => reject(new Error("The other side broke off, or said too much."));
+  const fail = () => reject(new Error("The peer disconnected, timed out or sent too much data."));
   const timer = setTimeout(fail, tunnelTimeoutMs);
   socket.on("data", (chunk: Buffer) => {
     chunks.push(chunk);

@@ -1,21 +1,22 @@
+// Sends the list of removed nodes to each proxy whose daemon is down, until it confirms.
+
 import { backoffMs, type NodeId } from "../../../lib/index.ts";
 import type { RouteTable } from "../../route-table.ts";
 
 type Untold = NonNullable<RouteTable["unattendedNodes"]>[number];
 
-/** First pause before a node that did not confirm is told again; doubled each time. */
+/** Initial retry delay. Doubles with each failure. */
 const pauseMinMs = 5_000;
 const pauseMaxMs = 300_000;
 
 type Try = { readonly failures: number; readonly nextMs: number };
 
-/** Tells each node whose daemon does not run of the removed ones, until it has confirmed that. */
 export class RemovalTeller {
   readonly #tell: (node: Untold, removedNodes: readonly NodeId[]) => Promise<void>;
   readonly #nowMs: () => number;
   #nodes: readonly Untold[] = [];
   #removedNodes: readonly NodeId[] = [];
-  /** Of each node, by what it is to be told. */
+  /** Retry state by recipient and notice content. */
   #tries = new Map<string, Try>();
 
   constructor(options: {
@@ -34,13 +35,13 @@ export class RemovalTeller {
     this.retry();
   }
 
-  /** Tells those whose turn it is. */
+  /** Sends the notices that are due. */
   retry(): void {
     for (const node of this.#nodes) {
       const notice = this.#noticeTo(node);
       const { failures, nextMs } = this.#tries.get(notice) ?? { failures: 0, nextMs: 0 };
       if (this.#nowMs() < nextMs) continue;
-      // Until the answer is there, and for good when it is.
+      // No retry while the notice is in flight, nor after it is confirmed.
       this.#tries.set(notice, { failures, nextMs: Number.POSITIVE_INFINITY });
       this.#tell(node, this.#removedNodes).catch(() => {
         if (!this.#tries.has(notice)) return;

@@ -1,3 +1,5 @@
+// The server side of the data path: connects a peer's tunnel to a local replica.
+
 import type { Socket } from "node:net";
 import type { TaskId } from "../../../lib/index.ts";
 import { decodePreamble, type Preamble, preambleMaxBytes, tunnelStatus } from "../../preamble.ts";
@@ -9,21 +11,20 @@ import { relayTo } from "../tcp-relay.ts";
 import type { FoundEndpoint } from "../upstream/find-endpoint.ts";
 import type { LocalUsage } from "../upstream/local-usage.ts";
 
-/** What a node has for the proxies of the others. */
+/** The endpoints that this node offers to other proxies. */
 export type TunnelTargets = {
   readonly findLocal: (
     task: TaskId,
     target: number,
   ) => { readonly address: string; readonly port: number } | undefined;
-  /** Connects a replica that may answer in the place of the wanted one. */
+  /** Connects to a replica that can replace the requested one. */
   readonly findStandIn: (wanted: Preamble) => Promise<FoundEndpoint | undefined>;
   readonly usage: LocalUsage;
 };
 
 /**
- * The owner's side of the data path: reads the preamble of an authorized peer, connects to the
- * endpoint, and joins the two. The proxy of a node whose daemon is down asks for tasks that were
- * replaced meanwhile; it gets a present one. Resolves when the tunnel has closed; never rejects.
+ * Reads an authorized peer's preamble and relays to the endpoint. A proxy whose daemon is down may
+ * request a task that was replaced, and gets a current one. Resolves on close and never rejects.
  */
 export async function serveTunnel(socket: Socket, targets: TunnelTargets): Promise<void> {
   const wanted = await readPreamble(socket);
@@ -42,7 +43,7 @@ export async function serveTunnel(socket: Socket, targets: TunnelTargets): Promi
   await relayTo(standIn, socket);
 }
 
-/** Resolves when the tunnel has closed, or at once with the reason why there is none. */
+/** Resolves when the tunnel closes, or immediately with the status that prevented it. */
 async function serveTask(
   socket: Socket,
   { taskId, target }: Preamble,
@@ -70,7 +71,7 @@ function answer(socket: Socket, status: number): void {
   linger(socket);
 }
 
-/** Undefined when what comes is no preamble, or nothing comes in time. */
+/** Resolves with undefined on malformed input or timeout. */
 function readPreamble(socket: Socket): Promise<Preamble | undefined> {
   const { promise, resolve } = Promise.withResolvers<Preamble | undefined>();
   let bytes = Buffer.alloc(0);

@@ -11,7 +11,7 @@ type ServiceCallsOptions = Omit<ConstructorParameters<typeof Switchboard>[0], "c
   readonly dialer: Dialer;
 };
 
-/** Calls between services: the switchboard says where each goes, the carrier takes it there. */
+/** Connects services: the network manager routes each connection, and the transport carries it. */
 export class ServiceCalls implements AsyncDisposable {
   readonly switchboard: Switchboard;
   readonly carrier: CallCarrier;
@@ -44,7 +44,9 @@ export class ServiceCalls implements AsyncDisposable {
     });
   }
 
-  /** Where no firewall moves them, calls to `web:80` arrive at the proxy's own port 80. */
+  /**
+   * Wraps a handler. Without a firewall, connections to `web:80` arrive at the proxy's own port 80.
+   */
   before(serve: ServeSocket): ServeSocket {
     return (socket) => (this.switchboard.take(socket) ? handedOver(socket) : serve(socket));
   }

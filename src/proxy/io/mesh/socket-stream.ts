@@ -1,3 +1,5 @@
+// Pipes a client's or task's TCP socket to a mesh stream, with flow control.
+
 import type { Socket } from "node:net";
 import { decodeCredit, encodeCredit, type Frame, frameKinds } from "../../call-frames.ts";
 import { costOf, firstWindowBytes, ReceiveWindow, type WindowBudget } from "../../call-window.ts";
@@ -9,11 +11,10 @@ import { reset, watchEndings } from "./program-socket.ts";
 type SocketStreamOptions = {
   readonly socket: Socket;
   readonly budget: WindowBudget;
-  /** When the socket has closed. */
+  /** Called when the socket has closed. */
   readonly onEnd: () => void;
 };
 
-/** Joins the connection of a program, be it the caller or the task, with a stream of a link. */
 export class SocketStream implements Stream {
   readonly #link: Link;
   readonly #id: number;
@@ -62,7 +63,7 @@ export class SocketStream implements Stream {
 
   onReset(): void {
     const socket = this.#socket;
-    // Both have said all, and the program needs no link to read the rest.
+    // Both directions have ended, so the application can read the rest without the link.
     if (this.#hasPeerEnded && socket.readableEnded) {
       afterSilence(socket, slowReaderTimeoutMs, () => reset(socket));
     } else reset(socket);

@@ -1,24 +1,25 @@
+// Connects to local tasks from the client's virtual IP, choosing source ports explicitly.
+
 import type { Socket } from "node:net";
 import { codeOf } from "../../../lib/index.ts";
 import type { Destination } from "../../discovery/index.ts";
 import { connectTimeoutMs } from "../limits.ts";
 import { connectTcp } from "../sockets/connect-tcp.ts";
 
-/** Above those that the kernel hands out, and those of the proxy's listeners. */
+/** Above the ephemeral range and the proxy's listener ports. */
 const sourcePorts = { first: 62_000, count: 3_536 } as const;
-/** The long one leads past a row of ports that a pool holds. */
+/** The long stride skips a run of ports that a connection pool holds. */
 const strides = { usual: 1, afterClash: 443 } as const;
 const clashesMax = 8;
 
 /**
- * Connects to tasks of this machine from their callers' addresses, with source ports of its own
- * choice. Asked for any port, the kernel would choose before it knows the destination, and so none
- * that was used in the last minute: some 470 connections a second would use up the machine's.
+ * With bind before connect, the kernel picks a port without knowing the destination, and so avoids
+ * every port used in the last minute. About 470 connections per second would exhaust them.
  */
 export class TaskConnector {
   #turn = 0;
 
-  /** Undefined when the task takes no connection in time. */
+  /** Returns undefined if the task does not accept in time. */
   async connect({ address: host, port, from }: Destination): Promise<Socket | undefined> {
     for (let clashes = 0; clashes <= clashesMax; clashes++) {
       const source =

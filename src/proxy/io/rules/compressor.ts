@@ -1,9 +1,11 @@
+// Compresses a streamed response with gzip or Brotli.
+
 import type { Transform } from "node:stream";
 import { constants, createBrotliCompress, createGzip } from "node:zlib";
 import { ChunkedScanner } from "../../http/chunked.ts";
 import type { Coding } from "../../rules/compression.ts";
 
-/** Each flushes what it is given, so that nothing waits for what the replica says next. */
+/** Every write is flushed, so that no output waits for the replica's next data. */
 const streams: Record<Coding, () => Transform> = {
   gzip: () => createGzip({ level: 5, flush: constants.Z_SYNC_FLUSH }),
   br: () =>
@@ -14,14 +16,14 @@ const streams: Record<Coding, () => Transform> = {
 };
 
 type Outlet = {
-  /** `false`: wait for `resume`. */
+  /** Returns false if the caller must wait for `resume`. */
   readonly respond: (data: Buffer) => boolean;
   readonly onDrain: () => void;
   readonly onError: () => void;
   readonly onClose: () => void;
 };
 
-/** Passes an answer on: its head as it is, its body compressed in Node's pool of threads, in chunks. */
+/** Forwards the head unchanged, and the body as chunks compressed on the libuv thread pool. */
 export class Compressor {
   readonly #stream: Transform;
   readonly #outlet: Outlet;
@@ -40,7 +42,7 @@ export class Compressor {
     });
   }
 
-  /** The first piece holds the whole head. `false`: wait for `onDrain`. */
+  /** The first write must contain the whole head. Returns false to wait for `onDrain`. */
   write(data: string | Buffer): boolean {
     const bytes = typeof data === "string" ? Buffer.from(data, "latin1") : data;
     const start = this.#isAtHead ? bytes.indexOf("\r\n\r\n") + 4 : 0;

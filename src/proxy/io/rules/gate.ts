@@ -1,13 +1,15 @@
+// State that the middleware of all routes shares: passwords, compressors, rate limits and trusted
+// proxies.
+
 import type { ProxyConfiguration } from "../../control-protocol.ts";
 import { AddressRanges } from "../../ip-address.ts";
 import type { Buckets } from "../../rules/rate-limiter.ts";
 import { Quota } from "../quota.ts";
 import { Passwords } from "./passwords.ts";
 
-/** Each holds up to a megabyte. Answers beyond these go as they are. */
+/** Each uses up to 1 MB. Further responses are sent uncompressed. */
 const compressorsMax = 128;
 
-/** What the rules of all routes share. */
 export class Gate implements Disposable {
   readonly passwords = new Passwords();
   readonly compressors = new Quota(compressorsMax);
@@ -19,7 +21,7 @@ export class Gate implements Disposable {
     this.#team = team;
   }
 
-  /** Of rate limits, where several workers count together. */
+  /** The rate limit buckets that workers share, if there are several. */
   get buckets(): Buckets | undefined {
     return this.#team?.buckets;
   }
@@ -29,12 +31,12 @@ export class Gate implements Disposable {
     this.#headerPorts = proxyProtocolPorts;
   }
 
-  /** Whether that is a proxy whose word counts on every route. */
+  /** Whether the address is a trusted proxy for all routes. */
   trusts(address: string): boolean {
     return this.#trusted?.has(address) === true;
   }
 
-  /** Whether trusted proxies speak the PROXY protocol there. */
+  /** Whether trusted proxies send a PROXY header on this port. */
   expectsHeaderAt(port: number): boolean {
     return this.#headerPorts.includes(port);
   }

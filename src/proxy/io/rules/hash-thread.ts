@@ -1,3 +1,5 @@
+// A worker thread that verifies passwords against bcrypt, MD5, SHA-1 and Argon2id hashes.
+
 import { argon2Sync, hash as digest, timingSafeEqual } from "node:crypto";
 import { parentPort, Worker, workerData } from "node:worker_threads";
 import apacheMd5 from "apache-md5";
@@ -6,14 +8,14 @@ import { kindOfHash } from "../../../model/spec/network/route-texts.ts";
 
 export type Attempt = { readonly password: Uint8Array; readonly hash: string };
 
-/** Its types describe an ES module, which it is not. */
+/** Its typings wrongly describe an ES module. */
 const md5Crypt = apacheMd5 as unknown as typeof apacheMd5.default;
 
-const role = "hashes of passwords";
+const role = "password-hasher";
 
 /**
- * A thread that answers each {@link Attempt} with whether it is right. It runs this very file,
- * which stays a file of its own in the bundle as long as it is only imported dynamically.
+ * Starts a thread that replies to each {@link PasswordAttempt} with whether it matches. The thread
+ * runs this file, which stays a separate chunk in the bundle only if it is imported dynamically.
  */
 export function startHashThread(): Worker {
   return new Worker(import.meta.filename, { workerData: role, execArgv: [] });

@@ -2,13 +2,13 @@ import { formatSeconds } from "../../../lib/units.ts";
 import type { RouteOptions } from "../../../model/spec/network/ingress-spec.ts";
 import type { OwnAnswer } from "../http1/answers.ts";
 
-/** What rules say in the place of a replica. */
+/** The error and redirect responses that middleware generates. */
 
-export const notAdmitted: Record<"wrong" | "busy", OwnAnswer> = {
-  wrong: { status: 401, fields: 'WWW-Authenticate: Basic realm="restricted", charset="UTF-8"\r\n' },
+export const notAdmitted: Record<"invalid" | "busy", OwnAnswer> = {
+  invalid: { status: 401, fields: 'WWW-Authenticate: Basic realm="restricted", charset="UTF-8"\r\n' },
   busy: {
     ...tooMany(1_000),
-    message: "The password cannot be checked now. Try again in a moment.",
+    message: "Cannot verify the password right now. Try again in a moment.",
   },
 };
 
@@ -17,11 +17,11 @@ export function tooMany(waitMs: number): OwnAnswer {
 }
 
 export function tooLarge(maxBytes: number): OwnAnswer {
-  return { status: 413, message: `A body may have at most ${maxBytes} bytes here.` };
+  return { status: 413, message: `The request body exceeds this route's limit of ${maxBytes} bytes.` };
 }
 
 export function tooLate(key: string, ms: number): OwnAnswer {
-  return { status: 504, message: `The route's ${key} of ${formatSeconds(ms)} has passed.` };
+  return { status: 504, message: `The route's ${key} of ${formatSeconds(ms)} was exceeded.` };
 }
 
 export function maintenance({ maintenancePage: text }: RouteOptions): OwnAnswer {
@@ -33,7 +33,7 @@ export function maintenance({ maintenancePage: text }: RouteOptions): OwnAnswer 
   };
 }
 
-/** After 301 and 302 clients ask with GET, whatever they asked with before. */
+/** Uses 307 or 308 for other methods than GET and HEAD, since 301 and 302 make clients use GET. */
 export function redirect(
   location: string,
   { isPermanent, isRead }: { readonly isPermanent: boolean; readonly isRead: boolean },

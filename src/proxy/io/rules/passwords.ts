@@ -1,3 +1,5 @@
+// Verifies basic auth credentials off the main thread, and caches valid ones.
+
 import { hash as digest, randomUUID } from "node:crypto";
 import { once } from "node:events";
 import type { Worker } from "node:worker_threads";
@@ -6,10 +8,10 @@ import { fieldReader } from "../../rules/field-lines.ts";
 import { clientKey } from "../../rules/rate-limiter.ts";
 import type { Attempt } from "./hash-thread.ts";
 
-/** `busy`: it could not be checked now. */
-export type Verdict = "right" | "wrong" | "busy";
+/** `busy`: the password could not be checked. */
+export type Verdict = "valid" | "invalid" | "busy";
 
-/** Different passwords that wait to be checked. */
+/** Distinct credentials queued for verification. */
 const waitingMax = 64;
 export const waitingPerClientMax = 8;
 const rememberedMax = 4_096;
@@ -17,10 +19,7 @@ const threadIdleMs = 30_000;
 
 const authorization = fieldReader("authorization");
 
-/**
- * Checks the passwords of basic authentication. A good hash takes up to seconds, so a thread makes
- * one after another, and who was right once waits for it no more.
- */
+/** A strong hash can take seconds, so one thread computes them in sequence. */
 export class Passwords implements Disposable {
   readonly #salt = randomUUID();
   readonly #right = new Set<string>();
@@ -33,7 +32,7 @@ export class Passwords implements Disposable {
   #thread: Worker | undefined;
   #idleTimer: NodeJS.Timeout | undefined;
 
-  /** `lines`: the fields of a request. Never rejects. */
+  /** `lines` holds the request's header fields. Never rejects. */
   check(
     lines: string,
     users: NonNullable<RouteOptions["users"]>,
@@ -42,13 +41,13 @@ export class Passwords implements Disposable {
     const [, token = ""] = /^Basic +([\w+/=]{1,1024})$/i.exec(authorization(lines) ?? "") ?? [];
     const pair = Buffer.from(token, "base64");
     const colon = pair.indexOf(":");
-    if (colon < 0) return "wrong";
+    if (colon < 0) return "invalid";
     const name = pair.toString("utf8", 0, colon);
     const user = users.find((each) => each.name === name);
-    // An unknown name takes as long as a known one.
+    // Hash for unknown users too, so that timing does not reveal which names exist.
     const hash = (user ?? users[0])?.hash ?? "";
     const key = digest("sha256", [this.#salt, user !== undefined, hash, token].join());
-    if (this.#right.has(key)) return "right";
+    if (this.#right.has(key)) return "valid";
     const same = this.#waiting.get(key);
     if (same !== undefined) return same.verdict;
     const client = clientKey(address);
@@ -56,7 +55,7 @@ export class Passwords implements Disposable {
     const verdict = this.#last
       .then(() => this.#ask({ password: Uint8Array.from(pair.subarray(colon + 1)), hash }))
       .then((found) =>
-        this.#settle(key, found === "right" && user === undefined ? "wrong" : found),
+        this.#settle(key, found === "valid" && user === undefined ? "invalid" : found),
       );
     this.#waiting.set(key, { client, verdict });
     this.#last = verdict;
@@ -75,7 +74,7 @@ export class Passwords implements Disposable {
 
   #settle(key: string, verdict: Verdict): Verdict {
     this.#waiting.delete(key);
-    if (verdict === "right") this.#right.add(key);
+    if (verdict === "valid") this.#right.add(key);
     const [oldest = ""] = this.#right;
     if (this.#right.size > rememberedMax) this.#right.delete(oldest);
     return verdict;
@@ -91,7 +90,7 @@ export class Passwords implements Disposable {
       this.#thread.postMessage(attempt);
       const [isRight] = await once(this.#thread, "message", { signal });
       this.#idleTimer = setTimeout(() => this.#endThread(), threadIdleMs);
-      return isRight === true ? "right" : "wrong";
+      return isRight === true ? "valid" : "invalid";
     } catch {
       this.#endThread();
       return "busy";

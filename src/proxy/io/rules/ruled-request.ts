@@ -1,3 +1,5 @@
+// Applies a route's middleware to a request: redirects, rate limits, authentication and headers.
+
 import type { Reading } from "../../host-router.ts";
 import { keptFields, type RequestHead } from "../../http/http-head.ts";
 import { hostName } from "../../http/server-name.ts";
@@ -10,11 +12,11 @@ import type { Origin } from "../http1/origin.ts";
 import { maintenance, notAdmitted, redirect, tooLarge, tooMany } from "./own-answers.ts";
 import type { Verdict } from "./passwords.ts";
 
-/** What a route may ask for besides a replica. */
+/** What a route requires besides forwarding. */
 export type Demands = {
   readonly rules?: RouteRules | undefined;
   readonly redirectsToHttps?: boolean | undefined;
-  /** Of this request alone. */
+  /** Specific to this request. */
   readonly reading?: Reading | undefined;
 };
 
@@ -22,17 +24,17 @@ type Source = { readonly origin: Origin; readonly context: ProxyContext };
 
 const noRules = new RouteRules("/", {});
 
-/** Whether a request goes on as it is, which most do. */
+/** Whether the request can skip middleware, as most can. */
 export function isUnruled(demands: Demands, { origin, context }: Source): boolean {
   if (demands.rules !== undefined || demands.reading !== undefined) return false;
   return (origin.isTls || !demands.redirectsToHttps) && !context.gate.trusts(origin.address);
 }
 
-/** A request as the rules of its route, and the proxies that it came by, make it. */
+/** One request, as seen through its route's middleware and any trusted proxies. */
 export class RuledRequest {
   readonly head: RequestHead;
   readonly rules: RouteRules;
-  /** For the choice of a replica. A proxy's connection carries the requests of many clients. */
+  /** The client to balance by. A trusted proxy's connection carries many clients' requests. */
   readonly origin: Origin;
   readonly #demands: Demands;
   readonly #context: ProxyContext;
@@ -58,7 +60,9 @@ export class RuledRequest {
     this.origin = this.#caller === peer ? origin : { ...origin, address, isTls, stays: undefined };
   }
 
-  /** The answer of the first rule that keeps it from a replica. A new password takes its time. */
+  /**
+   * Returns the response of the first middleware that stops the request. Async for new credentials.
+   */
   judge(): OwnAnswer | undefined | Promise<OwnAnswer | undefined> {
     const { options, limiter } = this.rules;
     const { address } = this.#caller;
@@ -67,23 +71,23 @@ export class RuledRequest {
     const secure = this.#secureLocation();
     if (secure !== undefined) return this.#redirect(secure, true);
     if (options.isInMaintenance) return maintenance(options);
-    // Not by the turn's clock: another worker may have used this bucket since that was read.
+    // Not the turn's cached time: another worker may have updated the bucket since.
     const waitMs = limiter?.take(address, performance.now(), this.#context.gate.buckets) ?? 0;
     if (waitMs > 0) return tooMany(waitMs);
-    if (options.users === undefined) return this.#judgeAfter("right");
+    if (options.users === undefined) return this.#judgeAfter("valid");
     const verdict = this.#context.gate.passwords.check(this.#lines, options.users, address);
     if (typeof verdict === "string") return this.#judgeAfter(verdict);
     return verdict.then((found) => this.#judgeAfter(found));
   }
 
-  /** Start line and fields for the replica. */
+  /** The request line and header fields to send upstream. */
   get forwardedHead(): string {
     const [method, , version] = this.head.startLine.split(" ");
     const target = this.rules.targetFor(this.#target);
     return `${method} ${target} ${version}${this.rules.requestLines(this.#lines, this.#caller)}`;
   }
 
-  /** In which its answer may come. */
+  /** The content coding that the client accepts. */
   get coding(): Coding | undefined {
     return this.head.isHttp10 || this.head.method === "head"
       ? undefined
@@ -94,13 +98,13 @@ export class RuledRequest {
     return this.rules.answerLines(head, this.#caller);
   }
 
-  /** Rules for headers hold for the proxy's own answers too. */
+  /** Applies the response header middleware to a locally generated response. */
   own(answer: OwnAnswer): OwnAnswer {
     return { ...answer, fields: this.answerHead(answer.fields ?? "") };
   }
 
   #judgeAfter(verdict: Verdict): OwnAnswer | undefined {
-    if (verdict !== "right") return notAdmitted[verdict];
+    if (verdict !== "valid") return notAdmitted[verdict];
     const { redirect, maxBodyBytes = Number.POSITIVE_INFINITY } = this.rules.options;
     const loop = this.rules.loopAt(this.#target, this.#caller);
     if (loop !== undefined) return { status: 404, message: loop };
@@ -115,7 +119,7 @@ export class RuledRequest {
     const name = hostName(this.head.host);
     const port = this.#context.httpsPortOf(name);
     if (port === undefined) return undefined;
-    // Who comes by another proxy does not see the ports of this one.
+    // A client behind another proxy does not see this proxy's ports.
     const isUsual = port === 443 || vouched !== undefined;
     return `https://${name}${isUsual ? "" : `:${port}`}${this.#target}`;
   }

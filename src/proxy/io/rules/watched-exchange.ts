@@ -1,3 +1,6 @@
+// Wraps an exchange for middleware that acts while it runs: authentication, body limits, timeouts
+// and compression.
+
 import { longestTimerMs } from "../../../lib/io/system.ts";
 import { ChunkedScanner } from "../../http/chunked.ts";
 import { compressedHead, isCompressible, withVary } from "../../rules/compression.ts";
@@ -12,17 +15,14 @@ import type { RuledRequest } from "./ruled-request.ts";
 type Parts = {
   readonly ruled: RuledRequest;
   readonly request: ForwardedRequest;
-  /** Where it is not known yet whether the request may go on. */
+  /** Set while it is still undecided whether the request may proceed. */
   readonly refusal: Promise<OwnAnswer | undefined> | undefined;
   readonly context: ProxyContext;
   readonly client: ExchangeClient;
   readonly toReplica: (request: ForwardedRequest, client: ExchangeClient) => ClientExchange;
 };
 
-/**
- * Stands between a client and its exchange with a replica, for the rules that act while that is
- * under way: it waits for a password's check, counts the body, keeps the time, and compresses.
- */
+/** Acts as the exchange towards the client, and as the client towards the inner exchange. */
 export class WatchedExchange implements ClientExchange, ExchangeClient {
   readonly #parts: Parts;
   readonly #client: ExchangeClient;
@@ -121,7 +121,7 @@ export class WatchedExchange implements ClientExchange, ExchangeClient {
   exchangeFailed(failure: ExchangeFailure): void {
     this.#finish();
     const { options } = this.#parts.ruled.rules;
-    // It was held for a replica that did not come.
+    // A 503 here means that the request was held and no replica became ready.
     const showsPage = failure.status === 503 && options.maintenancePage !== undefined;
     if (showsPage) this.#tell(maintenance(options));
     else this.#client.exchangeFailed(failure);
@@ -144,7 +144,7 @@ export class WatchedExchange implements ClientExchange, ExchangeClient {
     return setTimeout(() => this.#giveUp(tooLate(key, ms)), Math.min(ms, longestTimerMs));
   }
 
-  /** A body that tells its length was judged by that. */
+  /** Enforces the limit on a chunked body. A Content-Length was checked up front. */
   #count(data: string | Buffer): void {
     const { head, rules } = this.#parts.ruled;
     const { maxBodyBytes } = rules.options;
@@ -174,7 +174,7 @@ export class WatchedExchange implements ClientExchange, ExchangeClient {
     this.#compressor = new Compressor(coding, framing, {
       respond: (data) => this.#client.respond(data),
       onDrain: () => this.#inner.clientDrained(),
-      onError: () => this.#giveUp({ status: 502, message: "The answer could not be compressed." }),
+      onError: () => this.#giveUp({ status: 502, message: "Failed to compress the response." }),
       onClose: () => compressors.leave(),
     });
     return compressedHead(head, coding);
@@ -188,7 +188,7 @@ export class WatchedExchange implements ClientExchange, ExchangeClient {
     queueMicrotask(() => this.#isAborted || this.#tell(answer));
   }
 
-  /** In the replica's place, or by cutting what that has begun to say. */
+  /** Sends a local response, or aborts the replica's response if it has started. */
   #tell(answer: OwnAnswer): void {
     if (this.#answerHead !== undefined) {
       const endsAtClose = !/^(?:content-length|transfer-encoding|upgrade):/im.test(

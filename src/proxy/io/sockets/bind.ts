@@ -1,13 +1,15 @@
+// Binds TCP servers: dual-stack, shared with SO_REUSEPORT, or on an inherited socket.
+
 import { type AddressInfo, createServer, type Server } from "node:net";
 import { takeSocket } from "../../../lib/io/listening.ts";
 
-/** As a host to bind: all that the machine has, of IPv4 and IPv6. */
+/** A bind address that stands for all IPv4 and IPv6 addresses. */
 export const everyAddress = "*";
 
-/** Of a port at which several workers listen: the `first` has it alone until others `join`. */
+/** A worker's role on a shared port: the `first` checks that it is free, and the others `join`. */
 export type Sharing = "first" | "join";
 
-/** Has a server listen; rejects when it cannot. */
+/** Makes a server listen. Rejects if the port cannot be bound. */
 export async function bind(
   server: Server,
   host: string,
@@ -30,12 +32,11 @@ export async function bind(
     await listen(server, { host, port });
     return;
   }
-  // `::` takes IPv4 as well. Where there is no IPv6, or another program has that port of it, the
-  // older half is served alone.
+  // `::` also accepts IPv4. Fall back to IPv4 alone if IPv6 is unavailable or its port is taken.
   await listen(server, { host: "::", port }).catch(() => listen(server, { host: "0.0.0.0", port }));
 }
 
-/** Rejects when the port is taken. With `reusePort` it would be shared with whoever set that too. */
+/** Rejects if the port is taken. `reusePort` alone would share it with any program that sets it. */
 async function freeHost(host: string, port: number): Promise<string> {
   const trial = createServer();
   await bind(trial, host, port);
@@ -48,7 +49,7 @@ export function hostOf(listening: Server): string {
   return (listening.address() as AddressInfo).address;
 }
 
-/** Has a server listen at a port that another server has bound. */
+/** Makes a server listen on another server's socket. */
 export function takeOver(server: Server, bound: Server): Promise<void> {
   return listen(server, bound);
 }

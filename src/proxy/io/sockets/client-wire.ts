@@ -4,12 +4,14 @@ import { keepAliveDelayMs } from "./connect-tcp.ts";
 import { wasReset } from "./direct-io.ts";
 import { noBytes, Wire } from "./wire.ts";
 
-/** The wire to a client: keeps input for its turn, and finds out whether anybody is still there. */
+/**
+ * An HTTP/1 client's socket. Buffers pipelined input and detects a client that has disconnected.
+ */
 export class ClientWire extends Wire {
   readonly #socket: Socket;
   #held: Buffer | undefined;
-  #inputEnd: "none" | "before-answer" | "within-answer" = "none";
-  #answer: "none" | "first-octet" | "begun" = "none";
+  #inputEnd: "none" | "before-response" | "during-response" = "none";
+  #answer: "none" | "first-byte" | "begun" = "none";
 
   constructor(socket: Socket) {
     super(socket);
@@ -24,18 +26,18 @@ export class ClientWire extends Wire {
     return this.#inputEnd !== "none";
   }
 
-  /** Whether the final answer has begun. */
+  /** Whether the final response has started. */
   get hasAnswered(): boolean {
     return this.#answer === "begun";
   }
 
-  /** Stops a client that sends too far ahead. */
+  /** Buffers input, and pauses a client that pipelines too much. */
   hold(lent: Buffer): void {
     this.#held = Buffer.concat([this.#held ?? noBytes, lent]);
     if (this.#held.length > pipelinedMaxBytes) this.pause();
   }
 
-  /** What was held, followed by `lent`. */
+  /** Returns the buffered input followed by `borrowed`. */
   take(lent = noBytes): Buffer {
     const held = this.#held;
     this.#held = undefined;
@@ -44,13 +46,13 @@ export class ClientWire extends Wire {
   }
 
   inputEnded(): void {
-    this.#inputEnd = this.hasAnswered ? "within-answer" : "before-answer";
+    this.#inputEnd = this.hasAnswered ? "during-response" : "before-response";
   }
 
-  /** A head comes whole, at the start of `before`. */
+  /** Writes response data. A head must be complete and at the start of `before`. */
   answer(before: string, lent: Buffer, after: string): boolean {
     if (this.#answer === "begun") return this.writeLent(before, lent, after);
-    const text = this.#answer === "first-octet" ? before.slice(1) : before;
+    const text = this.#answer === "first-byte" ? before.slice(1) : before;
     this.#answer =
       before[statusAt] === "1" && !before.startsWith("101", statusAt) ? "none" : "begun";
     return this.writeLent(text, lent, after);
@@ -61,16 +63,16 @@ export class ClientWire extends Wire {
   }
 
   /**
-   * Asked now and then while the replica is silent. A client that has left looks like one that has
-   * only ended its request, until it is sent something: so it gets the octet with which every answer
-   * begins, and if it has left, its machine resets. Who ends within an answer has had enough of it.
+   * Polled while the replica is silent. A closed client looks half-closed until data is sent to it,
+   * so this sends the `H` that starts every response and checks for a reset. EOF during a response
+   * counts as a disconnect.
    */
   hasLeft(silentMs: number): boolean {
     if (silentMs >= keepAliveDelayMs) this.#socket.setKeepAlive(true, keepAliveDelayMs);
     if (this.#inputEnd === "none") return false;
-    if (this.#inputEnd === "within-answer") return silentMs >= leftSilenceMs;
+    if (this.#inputEnd === "during-response") return silentMs >= leftSilenceMs;
     if (this.#answer === "none") {
-      this.#answer = "first-octet";
+      this.#answer = "first-byte";
       this.write("H");
       this.flush();
     }

@@ -1,16 +1,18 @@
+// Opens outbound TCP and unix connections, and handles socket errors.
+
 import { connect, type Socket } from "node:net";
 import { longestTimerMs } from "../../../lib/io/system.ts";
 import { formatSeconds } from "../../../lib/units.ts";
 import { ReplicaSocket } from "./replica-socket.ts";
 
-/** After this much silence the kernel begins to ask whether the other side is still there. */
+/** Idle time before the kernel sends TCP keep-alive probes. */
 export const keepAliveDelayMs = 10_000;
 
 function ignore(): void {
-  // A socket's errors are followed by its close event, which is what its users act on.
+  // Callers act on the `close` event that follows every error.
 }
 
-/** Keeps a socket's errors from ending the process. */
+/** Prevents a socket's errors from crashing the process. */
 export function absorbErrors(socket: { on(event: "error", listener: () => void): unknown }): void {
   socket.on("error", ignore);
 }
@@ -20,7 +22,7 @@ export function closeOnError(socket: Socket): void {
   socket.on("error", () => socket.destroy());
 }
 
-/** A connected TCP socket that nobody reads yet. Rejects when it is refused or takes too long. */
+/** Returns a connected socket that is not being read yet. Rejects on refusal or timeout. */
 export function connectTcp({
   host,
   port,
@@ -39,7 +41,7 @@ export function connectTcp({
   const timer = setTimeout(
     () => {
       socket.destroy(
-        new Error(`No connection to ${host}:${port} within ${formatSeconds(timeoutMs)}.`),
+        new Error(`Connection to ${host}:${port} timed out after ${formatSeconds(timeoutMs)}.`),
       );
     },
     Math.min(timeoutMs, longestTimerMs),
@@ -55,7 +57,7 @@ export function connectTcp({
   return promise;
 }
 
-/** A connected unix socket. Rejects when nobody listens there. */
+/** Rejects if nothing listens at `path`. */
 export async function connectUnix(path: string): Promise<Socket> {
   const { promise, resolve, reject } = Promise.withResolvers<void>();
   const socket = connect({ path, allowHalfOpen: true });
@@ -66,7 +68,7 @@ export async function connectUnix(path: string): Promise<Socket> {
   return socket;
 }
 
-/** A connection to a node's one port by way of the daemons, for a node that cannot be dialled. */
+/** Connects through the daemons' relay to the cluster port of a node that cannot be dialled. */
 export async function connectDetour(path: string, node: string): Promise<Socket> {
   const socket = await connectUnix(path);
   socket.write(`${node}\n`);

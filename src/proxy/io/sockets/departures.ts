@@ -1,8 +1,8 @@
 import { endsAtOnce, endsPerMs } from "../limits.ts";
 
 /**
- * Spreads the closing of connections out when a crowd leaves, so that those who stay keep most of
- * the core. Only open connections wait here, and their number is bounded.
+ * Paces the handling of a mass disconnect, so that the remaining clients keep most of the CPU. The
+ * queue holds only open connections, whose number is limited.
  */
 export class Departures {
   readonly #waiting = new Set<() => void>();
@@ -10,7 +10,7 @@ export class Departures {
   #isGrowing = false;
   #pace: NodeJS.Timeout | undefined;
 
-  /** Whether one more may go at once. The first of each turn of the loop may, however many wait. */
+  /** Whether a disconnect may be handled now. The first in each event loop turn always may. */
   admits(): boolean {
     if (this.#inThisTurn === 0) setImmediate(this.#endTurn);
     this.#inThisTurn += 1;
@@ -23,7 +23,9 @@ export class Departures {
     this.#pace ??= setInterval(this.#tick, 1);
   }
 
-  /** One goes for each that comes: so the queue shrinks at any rate of connections. */
+  /**
+   * Releases one disconnect per new connection, so that the queue shrinks at any connection rate.
+   */
   onArrival(): void {
     if (this.#waiting.size > 0) this.#release(1);
   }
@@ -38,7 +40,7 @@ export class Departures {
     this.#pace = undefined;
   }
 
-  /** While ends pour in, requests queue behind them in the kernel: to hear them all comes first. */
+  /** Waits while disconnects are still arriving, since requests queue behind them in the kernel. */
   readonly #tick = (): void => {
     if (!this.#isGrowing) this.#release(endsPerMs);
     this.#isGrowing = false;

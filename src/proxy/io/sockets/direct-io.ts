@@ -5,15 +5,14 @@ import { Departures } from "./departures.ts";
 import { Room } from "./room.ts";
 
 /**
- * Reading and writing without a new buffer each time, which would cost more than the cipher does.
+ * Socket reads and writes without allocating a buffer each time, which would cost more than
+ * encryption. Node.js has the `onread` option for this, but not for accepted sockets or for TLS
+ * over an existing socket. This is the only file that sets the equivalent socket internals.
  *
- * Node has the option `onread` for that, but neither for sockets that it accepts nor for TLS on top
- * of another socket. So this file, and no other, reaches into a socket and sets what the option
- * would.
- *
- * A mistake here could send one client's bytes to another, so the fast path runs only on the Node
- * version that it was tested with. Otherwise sockets are used as ordinary streams. `stopReading` and
- * `reset` apply in both modes: they move no data, and Node has no public equivalent.
+ * A mistake here could send one client's bytes to another, so the fast path runs only on the
+ * Node.js version that it was tested with. Otherwise sockets are used as ordinary streams.
+ * `stopReading` and `resetSocket` apply in both modes: they move no data, and have no public
+ * equivalent.
  */
 
 /** Must equal the version pinned in package.json. Review this file before changing it. */
@@ -33,28 +32,28 @@ type Innards = Socket & {
 type Handle = {
   readonly fd?: number;
   onread?: (this: Handle, chunk?: ArrayBuffer) => unknown;
-  /** Ours. */
+  /** This field and the next are added by this module. */
   receiver?: Receiver | undefined;
   mayEndWait?: boolean;
   readStop?(): void;
   useUserBuffer?(buffer: Uint8Array): void;
 };
 
-/** Hears how many octets a read has left at the start of its room. */
+/** Receives the number of bytes that a read placed at the start of its buffer. */
 type Receiver = { onLength(length: number): void };
 
 type StreamBinding = { readonly streamBaseState?: Int32Array; readonly kReadBytesOrError?: number };
 
-/** With its header a read fills four records of TLS, and begins no fifth. */
+/** Sized so that a read plus its frame header fills exactly four TLS records. */
 const shared = Room.of(payloadMaxBytes - headerBytes);
 const sample = new Socket();
 const [buffer, callback] = ["kBuffer", "kBufferCb"].map((name) =>
   Object.getOwnPropertySymbols(sample).find(({ description }) => description === name),
 );
 
-/** Where Node leaves the length of a read, or its error. */
+/** Where Node.js stores a read's length or error code. */
 const { streamBaseState: outcomes, kReadBytesOrError: lengthAt } = streamBinding();
-/** Node's own, the same for all handles. */
+/** The original `onread` of Node.js, which all handles share. */
 let readAsStream: Handle["onread"];
 const departures = new Departures();
 
@@ -68,23 +67,23 @@ function handleOf(socket: Socket): Handle | undefined {
   return isEnabled ? ((socket as Innards)._handle ?? undefined) : undefined;
 }
 
-/** Starts reading. The octets are lent: the next read of any socket overwrites them. */
+/** Starts reading into a shared buffer. The next read on any socket overwrites the bytes. */
 export function readLent(socket: Socket, onRead: (bytes: Uint8Array) => void): void {
   const onLength = (length: number) => void onRead(shared.first(length));
   if (!readInto(socket, shared.bytes, { onLength })) socket.on("data", onRead);
   socket.resume();
 }
 
-/** Has all further reads go to the start of `room`. False where that cannot be done. */
+/** Directs all further reads to the start of `target`. Returns false if that is not possible. */
 export function readInto(socket: Socket, room: Uint8Array, receiver: Receiver): boolean {
   const innards = socket as Innards;
   const handle = handleOf(socket);
   if (!buffer || !callback || !handle?.useUserBuffer) return false;
-  // What the stream holds already would be overtaken.
+  // Data already buffered in the stream would be reordered.
   if (socket.readableLength > 0) return false;
   if (innards[buffer] !== room) handle.useUserBuffer(room);
   innards[buffer] = room;
-  // By way of a name: V8 makes a function in the old generation if it is assigned to a field at once.
+  // Use a local: V8 pretenures a function literal that is assigned directly to a property.
   const onLength = (length: number) => receiver.onLength(length);
   innards[callback] = onLength;
   if (!socket.timeout && replaceReader(handle)) handle.receiver = receiver;
@@ -92,8 +91,8 @@ export function readInto(socket: Socket, room: Uint8Array, receiver: Receiver): 
 }
 
 /**
- * To close a socket costs Node many times as much as to hear of its end. When thousands of clients
- * leave at once, their ends are passed on a few at a time, as if the network had spread them out.
+ * Lets the socket's EOF be deferred. Closing costs Node.js far more than detecting EOF, so when
+ * thousands of clients disconnect at once, they are handled a few at a time.
  */
 export function letEndWait(socket: Socket): void {
   const handle = handleOf(socket);
@@ -105,7 +104,7 @@ function replaceReader(handle: Handle): boolean {
   if (handle.mayEndWait !== undefined) return true;
   readAsStream ??= handle.onread;
   if (outcomes === undefined || lengthAt === undefined || !readAsStream) return false;
-  // In one order, so that all handles keep one shape.
+  // Assign in a fixed order, so that all handles keep one hidden class.
   handle.receiver = undefined;
   handle.mayEndWait = false;
   handle.onread = readDirectly;
@@ -113,9 +112,8 @@ function replaceReader(handle: Handle): boolean {
 }
 
 /**
- * Node's reader sees every kind of socket of the process, so V8 looks up each of its fields anew. It
- * is left with ends and errors. After a system call each object that is touched is a cache miss:
- * this touches neither the socket nor a closure of its own.
+ * Replaces the `onread` of Node.js, which is megamorphic, except for EOF and errors. Every object
+ * touched after a system call is a cache miss, so this avoids the socket and per-socket closures.
  */
 function readDirectly(this: Handle, chunk?: ArrayBuffer): void {
   const length = outcomes?.[lengthAt ?? 0] ?? 0;
@@ -127,40 +125,40 @@ function readDirectly(this: Handle, chunk?: ArrayBuffer): void {
 
 function endLater(handle: Handle, outcome: number): void {
   departures.putOff(() => {
-    // Node takes the reader from a socket that is destroyed.
+    // Node.js replaces `onread` when the socket is destroyed.
     if (handle.onread !== readDirectly || outcomes === undefined) return;
     outcomes[lengthAt ?? 0] = outcome;
     readAsStream?.call(handle);
   });
 }
 
-/** In the place of `setTimeout`, which is put off only by reads that pass through the stream. */
+/** Use instead of `socket.setTimeout`, which direct reads would not refresh. */
 export function afterSilence(socket: Socket, ms: number, onSilence: () => void): void {
   const handle = handleOf(socket);
   if (handle) handle.receiver = undefined;
   socket.setTimeout(ms, onSilence);
 }
 
-/** Whether its descriptor is still its own, and no time-out has to hear of each write. */
+/** Whether the socket still owns its descriptor, and has no timeout that writes must refresh. */
 export function mayWriteDirectly(socket: Socket): boolean {
   return handleOf(socket) !== undefined && !socket.timeout;
 }
 
 /**
- * Whether the next write may be lent. An idle stream passes it straight to Node's TLS,
- * which encrypts or copies it before it returns, however full the connection is.
+ * Whether the next write may use a borrowed buffer. An idle stream passes it straight to TLS, which
+ * encrypts or copies it before returning, even if the connection is congested.
  */
 export function encryptsAtOnce(socket: Socket): boolean {
-  // Not by its length: behind an empty write the next one queues too.
+  // `writableLength` is not enough, since a write also queues behind an empty one.
   const isIdle = isEnabled && (socket as Innards)._writableState?.writing === false;
   if (!isIdle || !("encrypted" in socket) || socket.connecting) return false;
   return socket.writable && socket.writableCorked === 0;
 }
 
-/** Writes lent octets to a plain socket that is connected, and that nobody else writes to. */
+/** Writes borrowed bytes to a connected plain socket that has no other writer. */
 export class LentWriter {
   readonly #socket: Innards;
-  /** Asking for it is a call into Node. */
+  /** Cached, since reading it is a native call. */
   readonly #descriptor: number;
   #mayBeBehind = true;
 
@@ -169,7 +167,10 @@ export class LentWriter {
     this.#descriptor = descriptorOf(socket);
   }
 
-  /** True when the kernel has taken them all; else the rest is copied, and `onWritten` follows. */
+  /**
+   * Returns true if the kernel took everything. Otherwise copies the rest and calls `onWritten`
+   * later.
+   */
   write(bytes: Uint8Array, onWritten: () => void): boolean {
     const socket = this.#socket;
     this.#mayBeBehind &&= socket.writableLength > 0;
@@ -182,12 +183,14 @@ export class LentWriter {
   }
 }
 
-/** Negative where there is none. Once the socket is destroyed, the number is another one's. */
+/** Returns -1 if unavailable. The number may be reused once the socket is destroyed. */
 export function descriptorOf(socket: Socket): number {
   return handleOf(socket)?.fd ?? -1;
 }
 
-/** How many octets the kernel has taken. Of a full or broken socket none: its stream finds out which. */
+/**
+ * Returns the bytes written, or 0 if the socket is full or broken. Its stream then finds out which.
+ */
 export function writeNow(
   descriptor: number,
   bytes: Uint8Array,
@@ -201,7 +204,7 @@ export function writeNow(
   }
 }
 
-/** The same for several pieces, in one system call. */
+/** Like `writeNow`, for several buffers in one system call. */
 export function writeAllNow(descriptor: number, pieces: readonly Uint8Array[]): number {
   try {
     return writevSync(descriptor, pieces);
@@ -210,7 +213,7 @@ export function writeAllNow(descriptor: number, pieces: readonly Uint8Array[]): 
   }
 }
 
-/** A socket that has read its end reads no more: it takes a write, be it empty, to hear of a reset. */
+/** Detects a reset with an empty write, since a socket stops reading after EOF. */
 export function wasReset(socket: Socket): boolean {
   const descriptor = descriptorOf(socket);
   try {
@@ -223,12 +226,12 @@ export function wasReset(socket: Socket): boolean {
   }
 }
 
-/** Also where a session of HTTP/2 does the reading, which takes up to 2 MB in one turn of the loop. */
+/** Stops reads even under an HTTP/2 session, which consumes up to 2 MB per event loop turn. */
 export function stopReading(socket: Socket): void {
   (socket as Innards)._handle?.readStop?.();
 }
 
-/** Closes so that the other side cannot take it for a proper end, also beneath TLS. */
+/** Closes with a TCP reset, also under TLS, so that the peer cannot mistake it for EOF. */
 export function reset(socket: Socket): void {
   const carrier = (socket as Innards)._parent ?? socket;
   try {
@@ -240,8 +243,8 @@ export function reset(socket: Socket): void {
 }
 
 /**
- * For a socket that has closed. Each stream of Node has a closure that V8 makes in the old
- * generation, so all that the stream refers to is copied there as if it lived.
+ * Clears a closed socket's references. Every Node.js stream has a pretenured closure, which would
+ * get everything that the stream references promoted to the old generation.
  */
 export function letGo(socket: Socket): void {
   if (!isEnabled) return;

@@ -3,9 +3,9 @@ import { relayLingerTimeoutMs, slowReaderTimeoutMs } from "../limits.ts";
 import { afterSilence } from "./direct-io.ts";
 
 /**
- * Closes a connection when all has been sent, and a moment later if its client has not ended
- * either: closing while it still sends would reset the connection, and destroy what it has not
- * read yet. The moment is short, for what comes now is lost, and the client has to learn that.
+ * Performs a lingering close: flushes the output, then briefly discards input. Closing while the
+ * client still sends would cause a reset and destroy data that it has not read. The wait is short,
+ * since the client needs to learn that its input is being lost.
  */
 export function linger(socket: Socket): void {
   afterSilence(socket, slowReaderTimeoutMs, () => socket.destroy());

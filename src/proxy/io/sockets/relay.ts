@@ -4,9 +4,8 @@ import { afterSilence } from "./direct-io.ts";
 import { linger } from "./linger.ts";
 
 /**
- * Joins a client's connection with the one that serves it, each direction with its own
- * half-close and its own back-pressure. Resolves when the serving one has closed; what the
- * client still has to read of it goes on its way. Never rejects.
+ * Pipes two sockets, each direction with its own half-close and backpressure. Resolves when
+ * `server` closes, and keeps flushing to the client after that. Never rejects.
  */
 export function relay(client: Socket, server: Socket): Promise<void> {
   const { promise, resolve } = Promise.withResolvers<void>();
@@ -22,12 +21,12 @@ export function relay(client: Socket, server: Socket): Promise<void> {
 
 function pump(from: Socket, to: Socket): void {
   from.on("data", (chunk: Buffer) => {
-    // Who has looked at the octets before may have hung up because of them.
+    // An earlier `data` listener may have destroyed the socket.
     if (from.destroyed || !to.writable) return;
     if (!to.write(chunk)) from.pause();
   });
   to.on("drain", () => from.resume());
-  // Who waited for a first octet may have seen the end already.
+  // Protocol sniffing may already have consumed the EOF.
   if (from.readableEnded) to.end();
   else from.once("end", () => to.end());
   from.resume();
@@ -38,7 +37,7 @@ function whenClosed(socket: Socket, act: () => void): void {
   else socket.once("close", act);
 }
 
-/** Closes it when all has been sent, or when the other side does not read any more. */
+/** Closes the socket once it is flushed, or when the peer stops reading. */
 function closeWhenSent(socket: Socket): void {
   afterSilence(socket, slowReaderTimeoutMs, () => socket.destroy());
   socket.destroySoon();

@@ -3,14 +3,14 @@ import { Socket } from "node:net";
 type Written = (error?: Error | null) => void;
 
 /**
- * A connection to a program that may answer and close while it is still being sent to, as many do
- * that refuse an upload. From then on writing fails, and Node would close the socket with the
- * answer unread. Here only reading finds the end; what could not be written is dropped.
+ * An upstream socket that survives write errors. Servers often respond and close mid-upload, and
+ * Node.js would then destroy the socket with the response unread. Here, failed writes are dropped
+ * and only reading detects the end.
  */
 export class ReplicaSocket extends Socket {
   #hasFailed = false;
 
-  /** Then the end that reading finds may be a reset, of which the kernel tells only once. */
+  /** Whether a write failed. EOF may then hide a reset, which the kernel reports only once. */
   get hasFailed(): boolean {
     return this.#hasFailed;
   }
@@ -33,7 +33,7 @@ export class ReplicaSocket extends Socket {
     }
     if (!this.#hasFailed) {
       this.#hasFailed = true;
-      // Else it would count as half closed, and swallow whatever is sent.
+      // Otherwise the socket would stay half-open and swallow all writes.
       this.once("end", () => this.destroy());
     }
     written();

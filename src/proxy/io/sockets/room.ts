@@ -1,9 +1,9 @@
 const shortBytes = 2_048;
 
-/** Memory that is used again and again, from its start. */
+/** A reusable buffer that caches views of its first bytes. */
 export class Room {
   readonly bytes: Buffer;
-  /** Of the short lengths, made once each: a view costs as much as reading a head does. */
+  /** Views by length. Creating one costs as much as parsing a request head. */
   readonly #views = new Array<Buffer | undefined>(shortBytes);
 
   constructor(bytes: Buffer) {
@@ -20,7 +20,7 @@ export class Room {
     return this.#views[length];
   }
 
-  /** Moves a part to the start, which for a short one is cheaper than a view of its own. */
+  /** Moves a range to the start, which for a short one is cheaper than creating a view. */
   toFront(start: number, end: number): Buffer {
     this.bytes.copyWithin(0, start, end);
     return this.first(end - start);

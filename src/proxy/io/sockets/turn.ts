@@ -1,18 +1,22 @@
+// Batches short socket reads and writes until the end of each event loop turn.
+
 import { singleWriteMaxBytes } from "../limits.ts";
 import { Room } from "./room.ts";
 
-/** So many reads and writes do not wait after some in a row have waited alone; more with each further. */
+/**
+ * After several single-event turns, this many operations skip batching. It grows with each repeat.
+ */
 const unhurriedCount = 32;
 const unhurriedMax = 512;
 const lonelyTurns = 4;
-/** For so long the end of a turn waits for further connections. */
+/** How long a flush is postponed while connections keep arriving. */
 const acceptingMs = 1;
 
-/** Octets of several waiters, one after the other. Each may deal with its own ahead of time. */
+/** The bytes of several waiters, stored consecutively. A waiter may process its own early. */
 class Batch<Waiter> extends Room {
-  /** Where the next one's octets go. */
+  /** The offset of the next waiter's bytes. */
   end = 0;
-  /** Never shortened: it would have to grow again in each turn. */
+  /** Never truncated, which avoids regrowing it in every turn. */
   readonly #waiters: (Waiter | undefined)[] = [];
   readonly #places: number[] = [];
   #count = 0;
@@ -49,17 +53,16 @@ function deliver(read: { deliverInTurn(place: number): void }, place: number): v
 }
 
 /**
- * The short reads and writes that wait for the end of one turn of the loop. The kernel's network
- * code, OpenSSL and JavaScript drive each other out of the processor's caches: under load it is
- * cheaper to do all of one kind in a row. A turn with a single event gains nothing by that, so a
- * quiet proxy lets few wait.
+ * The kernel's network stack, OpenSSL and JavaScript evict each other from the CPU caches, so under
+ * load it is cheaper to group work by kind. A turn with one event gains nothing from that, so a
+ * quiet proxy rarely defers.
  */
 class Turn {
   readonly reads = new Batch(deliver);
   readonly writes = new Batch<{ flush(): void }>((waiter) => waiter.flush());
   /**
-   * Of links, which come after the writes: the other machine then has work while this one hands on
-   * what it got. The other way round, all calls bunch up and the two work by turns.
+   * Mesh link reads, handled after the writes so that the peer has work in the meantime. In the
+   * opposite order, traffic bunches up and the two nodes take turns being idle.
    */
   readonly lateReads = new Batch(deliver);
   #waiting = 0;
@@ -69,10 +72,10 @@ class Turn {
   #hasAccepted = false;
   #acceptsUntilMs = 0;
 
-  /** The reads that have waited share one look at the clock. */
+  /** The current time. Deferred reads share one clock reading. */
   readonly nowMs = (): number => (this.#endMs < 0 ? performance.now() : this.#endMs);
 
-  /** Whether something more is to wait. Then the end of the turn is sure to follow. */
+  /** Whether to defer an operation. If so, a flush is scheduled. */
   admits(): boolean {
     if (this.#goAhead > 0) {
       this.#goAhead -= 1;
@@ -84,8 +87,8 @@ class Turn {
   }
 
   /**
-   * Node accepts one connection in each turn of the loop, however many queue at the port. So the end
-   * waits while they keep coming: else each would be served alone, or queue for many long turns.
+   * Postpones the flush while connections arrive. Node.js accepts only one per turn, so they would
+   * otherwise be served unbatched, or wait in the backlog for many long turns.
    */
   onAccepted(): void {
     this.#hasAccepted = true;

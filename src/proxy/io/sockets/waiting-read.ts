@@ -4,7 +4,7 @@ const waitingMaxBytes = 2_048;
 
 type Owner = { onWaited(lent: Buffer): void };
 
-/** The one short read of a socket that may wait for the end of the turn. */
+/** Holds at most one short read of a socket until the end of the event loop turn. */
 export class WaitingRead {
   readonly #batch: typeof turn.reads;
   readonly #owner: Owner;
@@ -16,7 +16,7 @@ export class WaitingRead {
     this.#owner = owner;
   }
 
-  /** False when this one cannot wait. Then `deliver` has to come before it. */
+  /** Returns false if the read cannot be deferred. Call `deliver` before handling it. */
   keep(lent: Uint8Array): boolean {
     const batch = this.#batch;
     const fits = lent.length <= waitingMaxBytes && batch.hasRoom(lent.length);
@@ -28,20 +28,20 @@ export class WaitingRead {
     return true;
   }
 
-  /** Ahead of time: before the socket's next read or its end is acted on. */
+  /** Delivers early, before the socket's next read or EOF is handled. */
   deliver(): void {
     const end = this.#take();
     if (end > this.#at) this.#owner.onWaited(this.#batch.bytes.subarray(this.#at, end));
   }
 
-  /** All reads before `place` are done with, so the start of the batch is free. */
+  /** Delivers during the flush. Earlier reads are done, so the start of the batch can be reused. */
   deliverInTurn(place: number): void {
-    // It was delivered ahead of time, and may have a later place by now.
+    // It was delivered early, and a newer read may be at a later offset.
     if (this.#length === 0 || place !== this.#at) return;
     this.#owner.onWaited(this.#batch.toFront(place, this.#take()));
   }
 
-  /** Where it ends. */
+  /** Clears the read and returns its end offset. */
   #take(): number {
     const end = this.#at + this.#length;
     this.#length = 0;

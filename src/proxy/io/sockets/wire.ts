@@ -1,3 +1,5 @@
+// The socket wrapper of the HTTP/1 engine, with a shared read buffer and batched writes.
+
 import type { Socket } from "node:net";
 import { readMaxBytes, singleWriteMaxBytes } from "../limits.ts";
 import {
@@ -17,30 +19,29 @@ const incoming = Room.of(readMaxBytes);
 
 export const noBytes: Buffer = Buffer.alloc(0);
 
-/** The octets are lent: the next read of any wire overwrites them. */
+/** Receives borrowed bytes, which the next read on any socket overwrites. */
 export type Reader = {
   onData(lent: Buffer): void;
-  /** It expects nothing: what comes all the same must be known before it is used again. */
+  /** Set while no data is expected. Unsolicited data must be seen before the socket is reused. */
   readonly isUnused?: boolean;
 };
 
-/** False where the socket has to be read as a stream. */
+/** Reads into the shared buffer. Returns false if the socket must be read as a stream. */
 export function lendReads(socket: Socket, reader: Reader): boolean {
   return readInto(socket, incoming.bytes, {
     onLength: (length) => reader.onData(incoming.first(length)),
   });
 }
 
-/** What a read has from `start` on. The read itself may not be looked at again. */
+/** Returns the part of a read from `start` on, and invalidates the original view. */
 export function restOf(lent: Buffer, start: number): Buffer {
   if (turn.reads.isFront(lent)) return turn.reads.toFront(start, lent.length);
   return incoming.isFront(lent) ? incoming.toFront(start, lent.length) : lent.subarray(start);
 }
 
 /**
- * A socket of the HTTP/1 engine. All of them read into one buffer, and what the kernel takes at once
- * is written from there: octets are copied to the heap only when they have to wait. Short reads and
- * writes may wait for the end of the turn, so the socket is to be closed by way of its wire.
+ * Bytes are copied to the heap only if the kernel cannot take them immediately. Short reads and
+ * writes may be deferred to the end of the turn, so always close the socket through this wrapper.
  */
 export class Wire {
   readonly #socket: Socket;
@@ -48,10 +49,12 @@ export class Wire {
   #isPaused = true;
   #reader: Reader | undefined;
   readonly #waitingRead = new WaitingRead(turn.reads, this);
-  /** Its write that waits. */
+  /** The position of the deferred write in the batch. */
   #waitingAt = 0;
   #waitingBytes = 0;
-  /** Until the stream is seen to hold nothing. While it is not used, it need not be asked. */
+  /**
+   * True until the stream is seen to be empty. It need not be checked again while it is bypassed.
+   */
   #mayBeBehind = true;
 
   constructor(socket: Socket) {
@@ -71,14 +74,14 @@ export class Wire {
     this.onData(incoming.first(length));
   }
 
-  /** A short read may wait for the end of the turn, unless another one follows it. */
+  /** Defers a short read to the end of the turn, or until another read follows. */
   onData(lent: Buffer): void {
     if (!this.#reader?.isUnused && this.#waitingRead.keep(lent)) return;
     this.deliver();
     if (!this.isDestroyed) this.#reader?.onData(lent);
   }
 
-  /** Hands on the read that waits: to be called before the socket's end is acted on. */
+  /** Delivers the deferred read. Call it before handling EOF or close. */
   deliver(): void {
     this.#waitingRead.deliver();
   }
@@ -98,12 +101,12 @@ export class Wire {
     this.#socket.resume();
   }
 
-  /** Whether all that was written is with the kernel. */
+  /** Whether all written data has reached the kernel. */
   get isFlushed(): boolean {
     return this.#waitingBytes === 0 && this.#socket.writableLength === 0;
   }
 
-  /** A socket with a handle is not, and its stream's state would be one more cache miss. */
+  /** Checks the handle first, since reading the stream's state is another cache miss. */
   get isDestroyed(): boolean {
     return !mayWriteDirectly(this.#socket) && this.#socket.destroyed;
   }
@@ -112,14 +115,14 @@ export class Wire {
     return this.#mayBeBehind && this.#socket.writableNeedDrain;
   }
 
-  /** Text has a character for each octet; a buffer is given away. `false`: wait for `drain`. */
+  /** Writes Latin-1 text, or takes ownership of a buffer. Returns false to wait for `drain`. */
   write(data: string | Buffer): boolean {
     if (typeof data === "string") return this.writeLent(data, noBytes, "");
     this.flush();
     return this.#toStream(data);
   }
 
-  /** The three in one write. */
+  /** Sends all three parts in one write. */
   writeLent(before: string, lent: Buffer, after: string): boolean {
     this.flush();
     const socket = this.#socket;
@@ -144,7 +147,7 @@ export class Wire {
     return true;
   }
 
-  /** Sends the write that waits for the end of this turn. */
+  /** Sends the deferred write now. */
   flush(): void {
     const length = this.#waitingBytes;
     if (length === 0) return;
@@ -162,7 +165,7 @@ export class Wire {
       this.#toStream(bytes.toString("latin1", at + taken, at + length));
   }
 
-  /** For what may not overtake the write that waits, and need not hurry it. */
+  /** Runs a callback after the deferred write, without flushing it early. */
   afterFlush(flush: () => void): void {
     if (this.#waitingBytes === 0) flush();
     else turn.writes.add({ flush }, 0);
@@ -197,7 +200,7 @@ export class Wire {
   }
 }
 
-/** A copy that may be kept. */
+/** Concatenates the parts into a copy that may be retained. */
 function joined(before: string, lent: Buffer, after: string): string | Buffer {
   if (lent.length > singleWriteMaxBytes) return Buffer.concat(piecesOf(before, lent, after));
   return before + lent.toString("latin1") + after;

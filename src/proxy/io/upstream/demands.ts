@@ -4,7 +4,7 @@ import type { RouteTable } from "../../route-table.ts";
 import { wantedPollMs } from "../limits.ts";
 import { ServiceDemand } from "./service-demand.ts";
 
-/** The demand for all services that scale by what the proxies see. */
+/** Tracks the load and the held traffic of all services that autoscale on requests. */
 export class Demands {
   readonly #nowMs: () => number;
   #all = new Map<ServiceKey, ServiceDemand>();
@@ -20,7 +20,9 @@ export class Demands {
     return this.#all.get(service);
   }
 
-  /** Gives what is to be called once routes and names go by the same table. */
+  /**
+   * Returns a function that releases held traffic. Call it once routes and discovery use the table.
+   */
   goBy({ metered = [] }: Pick<RouteTable, "metered">): () => void {
     const before = this.#all;
     for (const demand of before.values()) demand.holdMs = undefined;
@@ -48,8 +50,8 @@ export class Demands {
   }
 
   /**
-   * Those of these services for which something is held, as soon as there is one. None after some
-   * seconds, or when the next such question comes.
+   * Resolves with those of `services` that have held traffic, as soon as there is one. Also
+   * resolves on timeout, or when the next poll starts.
    */
   async wanted(services: readonly ServiceKey[]): Promise<readonly ServiceKey[]> {
     const isWanted = (service: ServiceKey) => (this.of(service)?.held ?? 0) > 0;
@@ -64,7 +66,7 @@ export class Demands {
     return services.filter(isWanted);
   }
 
-  /** No replica will be heard of any more: those who wait are told. */
+  /** Fails all held traffic, since no further table will arrive. */
   close(): void {
     this.goBy({})();
   }

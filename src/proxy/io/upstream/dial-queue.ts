@@ -1,10 +1,12 @@
+// Limits concurrent dials to one endpoint, and gives freed connections to waiting requests.
+
 import { crowdedDialMs, dialsAtFirst, dialsPerUse } from "../limits.ts";
 
-/** A request that has found no free connection. */
+/** A request that found no idle connection. */
 export type Unconnected = {
-  /** By HTTP/2: the connection that another one makes will do for it. */
+  /** Whether it can share another request's connection, as in HTTP/2. */
   readonly canShare: boolean;
-  /** Whether there is one by now, and it was sent there. */
+  /** Sends the request on an idle connection. Returns false if there is none. */
   readonly takeFree: () => boolean;
   /** Never rejects. */
   readonly connect: () => Promise<void>;
@@ -12,17 +14,16 @@ export type Unconnected = {
 };
 
 type QueueOptions = {
-  /** Of the endpoint, under way. */
+  /** The endpoint's in-flight requests. */
   readonly uses: () => number;
   readonly nowMs: () => number;
-  /** So many have begun to wait, or ceased to where it is negative. */
+  /** Called with each change in the number of waiting requests. */
   readonly onWaiting: (change: number) => void;
 };
 
 /**
- * Requests for one endpoint connect a few at a time, and the others take what comes first: their
- * turn, or a connection that is free again. A handshake costs as much as dozens of requests, so with
- * one for each a proxy or replica that has fallen behind would fall behind ever more.
+ * A waiting request takes a dial slot or a freed connection, whichever comes first. A handshake
+ * costs as much as dozens of requests, so dialling for each would make an overload worse.
  */
 export class DialQueue {
   readonly #options: QueueOptions;
@@ -53,7 +54,10 @@ export class DialQueue {
     if (this.#waiting.delete(request)) this.#options.onWaiting(-1);
   }
 
-  /** Not at once: a connection comes free while its answer is still being read. */
+  /**
+   * Serves the queue on the next turn, since a connection is freed while its response is being
+   * read.
+   */
   review(): void {
     if (this.size === 0 || this.#isReviewDue) return;
     this.#isReviewDue = true;
@@ -63,7 +67,7 @@ export class DialQueue {
     });
   }
 
-  /** The endpoint has failed or is gone: nobody waits to find that out again. */
+  /** Sends all waiting requests elsewhere, because the endpoint failed or was removed. */
   dismiss(): void {
     for (const request of this.#waiting) {
       this.leave(request);

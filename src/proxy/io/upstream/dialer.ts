@@ -14,7 +14,7 @@ import {
 import { tellRemovals } from "../mesh/removal-notice.ts";
 import { connectDetour, connectTcp } from "../sockets/connect-tcp.ts";
 
-/** Opens connections to other nodes and to endpoints, wherever they are. */
+/** Opens connections to local endpoints, and tunnels and mesh links to other nodes. */
 export class Dialer {
   #identity: TlsIdentity | undefined;
 
@@ -25,7 +25,7 @@ export class Dialer {
     this.#detourSocketPath = detourSocketPath;
   }
 
-  /** Rejects when the node does not confirm that it knows of these removals. */
+  /** Rejects unless the node confirms the notice. */
   async tellRemovals(
     {
       nodeId,
@@ -40,8 +40,8 @@ export class Dialer {
   }
 
   /**
-   * A socket whose other end is the replica; or, of a task that its node no longer has, another
-   * one of `service`, if that is given. Rejects when there is no way to it.
+   * Connects to a replica. With `service`, the remote node may substitute another replica if the
+   * task is gone. Rejects if it is unreachable.
    */
   dial({ taskId, target, via }: Endpoint, service?: ServiceKey): Promise<Socket> {
     if (via.kind === "local") {
@@ -54,12 +54,12 @@ export class Dialer {
     return openTunnel(this.#addressOf(via), { taskId, target, service }, this.#identity);
   }
 
-  /** A connection for the calls to a node. Rejects when there is no way to it. */
+  /** Opens the connection for a mesh link. Rejects if the node is unreachable. */
   async dialCalls(node: NodeRoute): Promise<TLSSocket> {
     if (this.#identity === undefined) throw new Error("The proxy has no node certificate yet.");
     return await connectNode(this.#addressOf(node), this.#identity, {
       protocols: callsProtocols,
-      // A proxy that does not know the protocol has ended the handshake.
+      // A proxy without this protocol has already failed the handshake.
       greet: (socket) => Promise.resolve(socket),
     });
   }

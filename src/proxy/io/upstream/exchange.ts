@@ -1,14 +1,17 @@
+// The interfaces between a client connection, an exchange (one request and response) and an
+// upstream.
+
 /** A request or relay that is using an endpoint. */
 export interface EndpointUse {
-  /** Among the uses of its endpoint, which alone sets and reads it. */
+  /** Its index in the endpoint's slab. Only the endpoint accesses it. */
   place: number;
-  /** The endpoint's node is silent: give up, if it is lost; or if trying elsewhere does no harm. */
+  /** The endpoint's node is unresponsive. Abort if it is lost, or if a retry is safe. */
   nodeIsSilent(options: { readonly isLost: boolean }): void;
-  /** Its machine gives no sign of life. Requests give up; a relay waits, for that may pass. */
+  /** The node failed its liveness probes. Requests abort, but TCP relays wait for it to recover. */
   machineIsMute?(): void;
 }
 
-/** One request on its way, as the upstream side sees it: the client's side implements it. */
+/** An exchange, as the upstream connection sees it. */
 export interface Exchange extends EndpointUse {
   readonly isHead: boolean;
   readonly isHttp10: boolean;
@@ -17,91 +20,93 @@ export interface Exchange extends EndpointUse {
   readonly isSent: boolean;
   /** Whether the client's connection may serve another request. */
   keepsAlive: boolean;
-  /** The head of the final answer, or of a 101, as the client is to get it. */
+  /** Returns the final or 101 response head as it should be sent to the client. */
   answerHead(status: number, head: string): string;
-  /** Passes bytes to the client. `false`: it is slow, wait for `resume`. */
+  /** Writes to the client. Returns false if the caller must wait for `resume`. */
   respond(data: string | Buffer): boolean;
-  /** The same for octets that are only lent, with text around them. */
+  /** Like `respond`, for borrowed bytes between two strings. */
   respondLent(before: string, lent: Buffer, after: string): boolean;
-  /** From now on this is a tunnel. */
+  /** The connection has become a tunnel. */
   upgraded(): void;
-  /** The upstream can take more of the request. */
+  /** The upstream can accept more of the request. */
   upstreamDrained(): void;
   responseEnded(options: { readonly isReusable: boolean }): void;
   /** The upstream ended its side of a tunnel. */
   tunnelEnded(): void;
-  /** No (valid) answer will come, or no more of it. */
+  /** The response is missing, invalid or truncated. */
   upstreamFailed(failure: UpstreamFailure): void;
 }
 
 export type UpstreamFailure = {
-  readonly kind: "closed" | "malformed" | "mute";
-  /** What is malformed about the answer. */
+  readonly kind: "closed" | "malformed" | "unreachable";
+  /** What is wrong with a malformed response. */
   readonly fault?: string | undefined;
   readonly hasAnswered: boolean;
-  /** The answer has neither length nor chunks: a client could take a part of it for the whole. */
+  /** The response is close-delimited, so a client could mistake a part for the whole. */
   readonly endsAtClose: boolean;
   readonly wasReused: boolean;
 };
 
-/** Changes an answer's head: status line and fields, each with its CRLF, without the blank line. */
+/** Rewrites a response head: status line and fields, each with its CRLF, without the blank line. */
 export type AnswerHook = (status: number, head: string) => string;
 
-/** One request on its way, as the client's side sees it. */
+/** An exchange, as the client connection sees it. */
 export interface ClientExchange {
-  /** Before `start`: the whole body was behind the head, and is taken. Else none of it is. */
+  /**
+   * Before `start`: whether the whole body was consumed with the head. Otherwise none of it was.
+   */
   readonly isSent: boolean;
-  /** The client may hear of it, and even of its end, before this returns. */
+  /** May call the client, and even complete the exchange, synchronously. */
   start(): void;
-  /** More of the body, once the upstream is ready. `false`: wait for `upstreamDrained`. */
+  /** Sends more of the body after `upstreamReady`. Returns false to wait for `upstreamDrained`. */
   write(data: string | Buffer): boolean;
-  /** Spares a copy, where the octets are not kept beyond the call. */
+  /** Avoids a copy. Implement it only if the bytes are not retained. */
   writeLent?(lent: Buffer): boolean;
   requestSent(): void;
   endsConnection(): void;
   clientDrained(): void;
   endTunnel(): void;
-  /** `status`: what the client is told in the replica's place. Absent where it has gone. */
+  /** `status` is what the client is sent instead. Absent if the client has disconnected. */
   abort(status?: number): void;
 }
 
 /** The client's side of an exchange. */
 export interface ExchangeClient {
-  /** The answer as HTTP/1.1 has it; each head comes in one piece. */
+  /** Writes the response in HTTP/1.1 format. A head is never split across calls. */
   respond(data: string | Buffer): boolean;
-  /** Spares a copy, where the octets are not kept beyond the call. */
+  /** Avoids a copy. Implement it only if the bytes are not retained. */
   respondLent?(before: string, lent: Buffer, after: string): boolean;
   /** The head has been sent: the body may follow. */
   upstreamReady(): void;
   upstreamDrained(): void;
   upgraded(): void;
   tunnelEnded(): void;
-  /** The answer has been passed on completely. */
+  /** The response has been forwarded completely. */
   exchangeEnded(options: { readonly keepsAlive: boolean }): void;
   exchangeFailed(failure: ExchangeFailure): void;
 }
 
-/** There will be no answer (`message` says why), or it broke off (`hasAnswered`). */
+/** Why there is no response, or why it was truncated if `hasResponded`. */
 export type ExchangeFailure = {
   readonly hasAnswered: boolean;
-  /** Only the end of the connection would have told the end of the answer. */
+  /** The response is close-delimited. */
   readonly endsAtClose: boolean;
   readonly message: string;
-  /** Absent: 502. */
+  /** Defaults to 502. */
   readonly status?: number;
-  /** What the route adds to the head of each answer. */
+  /** Header lines that the route adds to every response. */
   readonly fields?: string | undefined;
 };
 
-/** What the client, and the log, are told. */
+/** Formats a failure for the client and the log. */
 export function describeFailure(
   service: string,
   { kind, fault, hasAnswered }: UpstreamFailure,
 ): string {
   const replica = `A replica of ${service}`;
-  if (kind === "mute") return `The machine of a replica of ${service} has stopped answering.`;
+  if (kind === "unreachable") return `The node running a replica of ${service} stopped responding.`;
   if (kind === "malformed") {
-    return `${replica} answered with something that is not valid HTTP${fault ? `: ${fault}` : ""}.`;
+    return `${replica} sent an invalid HTTP response${fault ? `: ${fault}` : ""}.`;
   }
-  return `${replica} closed the connection ${hasAnswered ? "within its answer" : "before it answered"}.`;
+  return `${replica} closed the connection ${hasAnswered ? "during its response" : "before responding"}.`;
 }

@@ -1,3 +1,5 @@
+// Connects to one of a backend's endpoints, with failover and retries.
+
 import type { Socket } from "node:net";
 import type { ServiceKey } from "../../../lib/index.ts";
 import { systemClock as clock } from "../../../lib/io/system.ts";
@@ -10,28 +12,28 @@ import { dyingMs, findEndpointTimeoutMs, roundPausesMs, triedEndpointsMin } from
 import type { ServiceDemand } from "./service-demand.ts";
 import type { UpstreamEndpoint } from "./upstream-endpoint.ts";
 
-/** The search is bounded by itself. */
+/** Never aborts, since the search has its own time limit. */
 const uninterrupted = new AbortController().signal;
 
-/** A backend of the present table; it lives on, with its turn, from table to table. */
+/** A backend of the current table. Its balancer state carries over to the next table. */
 export type LiveBackend = {
-  /** The header with which relayed connections begin. */
+  /** The PROXY protocol version sent to replicas. */
   readonly proxyProtocol?: "v1" | "v2";
   readonly service: ServiceKey;
   readonly isH2c?: boolean | undefined;
   readonly balancer: Balancer<UpstreamEndpoint>;
   /**
-   * The turns of connections on which nobody has spoken yet. If they took those of requests,
-   * a client that connects and asks later would take two, and one of two replicas get no request.
+   * A separate rotation for connections that are being sniffed. With a shared one, a client that
+   * connects early would advance it twice, and one of two replicas would get no requests.
    */
   readonly listenBalancer: Balancer<UpstreamEndpoint>;
-  /** Of the requests that enter the cluster here. The replica's machine sees only a tunnel. */
+  /** Counts requests that enter the cluster on this node. The replica's node sees only a tunnel. */
   readonly tally: Tally;
-  /** Of a service that scales by it. */
+  /** Set for a service that autoscales on requests. */
   readonly demand?: ServiceDemand | undefined;
 };
 
-/** Gives the backend of one key in the next table. `route` is its name in figures. */
+/** Returns the live backend for a key of the new table. `route` is its name in metrics. */
 export type KeepBackend = (
   place: { readonly key: string; readonly route: string },
   backend: Backend,
@@ -39,7 +41,7 @@ export type KeepBackend = (
 
 type SearchedBackend = {
   readonly balancer: Balancer<UpstreamEndpoint>;
-  /** With it, nodes that no longer have a task may answer with another one of the service. */
+  /** Lets a remote node substitute another replica if the task is gone. */
   readonly service?: ServiceKey;
   readonly demand?: ServiceDemand | undefined;
 };
@@ -48,13 +50,13 @@ type Search = {
   readonly first?: UpstreamEndpoint | undefined;
   readonly tried: Set<UpstreamEndpoint>;
   readonly asker?: Asker | undefined;
-  /** Who has is held no longer. */
+  /** Reports that the client has left, which ends its hold. */
   readonly hasLeft?: () => boolean;
 };
 
 export type FoundEndpoint = { readonly endpoint: UpstreamEndpoint; readonly socket: Socket };
 
-/** As {@link search}; for a service that may sleep, it waits until there is an endpoint. */
+/** Like {@link search}, but waits for an endpoint if the service can scale to zero. */
 export const findEndpoint: typeof search = (backend, context, options) => {
   const { balancer, demand } = backend;
   if (demand === undefined) return search(backend, context, options);
@@ -71,9 +73,9 @@ export const findEndpoint: typeof search = (backend, context, options) => {
 };
 
 /**
- * A new connection to any endpoint of the backend: those of `tried` excepted, then, after a
- * pause in which the next table may arrive, all of them again. Nothing was sent yet, so
- * this is safe for every request. Never rejects; undefined when no endpoint accepts in time.
+ * Dials the endpoints that are not in `tried`, then all again after delays in which a new table may
+ * arrive. Nothing has been sent, so this is safe for any request. Never rejects, and returns
+ * undefined if no endpoint accepts in time.
  */
 async function search(
   { balancer, service }: SearchedBackend,
@@ -99,7 +101,7 @@ async function search(
         endpoint.refused(nowMs());
       }
       counters.retries += 1;
-      // One that has left says nothing of those that took its place.
+      // A retired endpoint's failure says nothing about its replacements.
       refusals += Number(!endpoint.isRetired);
       if (isLate() && refusals >= triedEndpointsMin) return undefined;
       tried.add(endpoint);
@@ -113,7 +115,7 @@ async function search(
   return undefined;
 }
 
-/** The search for a connection that is passed on unread. To ask for its address is a system call. */
+/** Builds the search for a TCP relay. The client address costs a system call, so it is optional. */
 export function searchFor(client: Socket, { balancer }: LiveBackend): Search {
   return {
     hasLeft: () => client.destroyed,
@@ -122,7 +124,7 @@ export function searchFor(client: Socket, { balancer }: LiveBackend): Search {
   };
 }
 
-/** Of an endpoint that has just dropped a request: whether it did so by dying. */
+/** Whether an endpoint that just dropped a request has exited. */
 export async function hasDied(
   endpoint: UpstreamEndpoint,
   { dialer }: ProxyContext,
@@ -134,7 +136,7 @@ export async function hasDied(
   return socket === undefined;
 }
 
-/** What a client is told when none was found. */
+/** Returns the error for a client when no endpoint was found. */
 export function whyNoEndpoint({ service, balancer, demand }: LiveBackend) {
   return demand === undefined || balancer.size > 0
     ? {
@@ -143,6 +145,6 @@ export function whyNoEndpoint({ service, balancer, demand }: LiveBackend) {
       }
     : {
         status: 503,
-        message: `No replica of ${service} was ready in time, or too many wait for one.`,
+        message: `No replica of ${service} became ready in time, or too many requests are waiting for one.`,
       };
 }

@@ -1,3 +1,5 @@
+// Keeps the runtime state of backends and endpoints across route table updates.
+
 import { type Random, randomBelow } from "../../../lib/index.ts";
 import { Tally } from "../../../lib/stats/index.ts";
 import { Balancer } from "../../balancer/balancer.ts";
@@ -16,20 +18,19 @@ import {
 import { knockAt, NodeVigil } from "./node-vigil.ts";
 import { endpointKey, UpstreamEndpoint } from "./upstream-endpoint.ts";
 
-/** Divided by the number of endpoints when it is used. */
+/** The range of the initial cursor, which is used modulo the number of endpoints. */
 const cursorRange = 1 << 20;
 
 type KeptBackend = LiveBackend & { readonly route: string };
 
-/** The backends and endpoints of the present table, which live on from table to table. */
 export class LiveBackends implements Disposable {
-  /** Holds from the next table on. Without it no machine is watched. */
+  /** Takes effect with the next table. Undefined disables liveness monitoring. */
   machinePatienceMs: number | undefined;
   readonly #context: ProxyContext;
   readonly #demands: Demands;
   readonly #random: Random;
   #endpoints = new Map<string, UpstreamEndpoint>();
-  /** Those that left the table while something was still using them. */
+  /** Endpoints that left the table while still in use. */
   readonly #retired = new Set<UpstreamEndpoint>();
   readonly #keepers = new Set<UpstreamEndpoint>();
   #backends = new Map<string, KeptBackend>();
@@ -41,7 +42,7 @@ export class LiveBackends implements Disposable {
     this.#random = random;
   }
 
-  /** Keeps what the entrances lead to, and retires the rest. */
+  /** Retains the backends that the frontends use, and retires all other endpoints. */
   goBy(table: RouteTable, entrances: Entrances): void {
     const before = this.#endpoints;
     const backendsBefore = this.#backends;
@@ -60,7 +61,7 @@ export class LiveBackends implements Disposable {
     for (const endpoint of this.#retired) if (!endpoint.isInUse) this.#retired.delete(endpoint);
   }
 
-  /** What was counted since the call before. */
+  /** Returns and resets the per-route request metrics. */
   takeTraffic(): CountedTraffic["routes"] {
     return [...this.#backends.values()].flatMap(({ service, route, tally }) => {
       const row = tally.take();
@@ -72,7 +73,7 @@ export class LiveBackends implements Disposable {
     for (const endpoint of this.#endpoints.values()) endpoint.retire();
   }
 
-  /** What was known of the backend and its endpoints (turn, health, connections, counts) is kept. */
+  /** Carries over the balancer, health, connections and metrics of a backend and its endpoints. */
   #keepBackend(
     { key, route }: Parameters<KeepBackend>[0],
     backend: Backend,
@@ -97,7 +98,7 @@ export class LiveBackends implements Disposable {
       return kept;
     });
     const known = backendsBefore.get(key);
-    // Over a wide range: a backend begins with one endpoint or none, and gets others later.
+    // Use a wide range, since a backend starts with few endpoints and gains more later.
     const start = randomBelow(this.#random, cursorRange);
     const balancer = known?.balancer ?? new Balancer(endpoints, start);
     const listenBalancer = known?.listenBalancer ?? new Balancer(endpoints, start);
@@ -129,7 +130,7 @@ export class LiveBackends implements Disposable {
     return vigil;
   }
 
-  /** It is asked for as itself, so that no third node looks for another one. */
+  /** Dials without a service key, so that a third node does not fall back again. */
   findStandIn(table: RouteTable, wanted: Preamble): Promise<FoundEndpoint | undefined> {
     const endpoints = standIns(table, wanted)
       .map((endpoint) => this.#endpoints.get(endpointKey(endpoint)))

@@ -8,12 +8,12 @@ import type { LiveRoute } from "../http1/dispatch.ts";
 import type { KeepBackend } from "./find-endpoint.ts";
 import { withSplits } from "./route-split.ts";
 
-/** The routes of host names in the present table. */
+/** The ingress routes of the current table, with their backends and middleware. */
 export class LiveHosts {
   #router = new HostRouter<LiveRoute>([]);
   #rules = new Map<string, RouteRules>();
 
-  /** Rules that stay the same keep what they have counted. */
+  /** Unchanged middleware is reused, so that rate limits keep their state. */
   goBy(table: RouteTable, keep: KeepBackend): void {
     const before = this.#rules;
     this.#rules = new Map();

@@ -1,6 +1,6 @@
 import type { TaskId } from "../../../lib/index.ts";
 
-/** How many requests, relays and tunnels each task of this node is serving. */
+/** Counts the requests, relays and tunnels that each local task is serving. */
 export class LocalUsage {
   readonly #counts = new Map<TaskId, number>();
 
@@ -16,7 +16,7 @@ export class LocalUsage {
     this.#counts.set(task, Math.max(0, this.count(task) - 1));
   }
 
-  /** Not at each end: a map that loses and gains keys all the time makes old garbage. */
+  /** Prunes periodically: constantly deleting and adding keys creates old generation garbage. */
   forgetUnused(): void {
     for (const [task, count] of this.#counts) if (count === 0) this.#counts.delete(task);
   }

@@ -1,29 +1,33 @@
+// Detects a dead node while requests wait on it, sooner than the cluster's failure detector.
+
 import { codeOf } from "../../../lib/index.ts";
 import { longestTimerMs } from "../../../lib/io/system.ts";
 import { connectTcp } from "../sockets/connect-tcp.ts";
 
-/** Looks in a row without a sign of life. They are counted, so that a stall here blames nobody. */
+/**
+ * Thresholds in consecutive silent checks. Counting checks keeps a local stall from blaming a peer.
+ */
 const doubtLooks = 2;
 const muteLooks = 5;
-/** Looks after the last question. What rests for longer is left to the daemons' failure detector. */
+/** Checks after the last request. Longer waits are left to the daemons' failure detector. */
 const watchedLooks = 50;
 
 /** An endpoint on the node. */
 type Watched = { readonly isInUse: boolean; machineIsMute(): void };
 
 type VigilOptions = {
-  /** The silence after which the machine counts as mute. */
+  /** The silence after which the node is considered unreachable. */
   readonly patienceMs: number;
-  /** Whether the machine may be there. Never rejects. */
+  /** Resolves with whether the node may be alive. Never rejects. */
   readonly knock: () => Promise<boolean>;
 };
 
 /**
- * Tells a slow replica from a machine without power, which breaks no connection and which the daemons
- * give up only after seconds. While requests wait and nothing comes from their node, it knocks there.
+ * Distinguishes a slow replica from a node that lost power, which closes no connections. Probes the
+ * node while requests are waiting and nothing arrives from it.
  */
 export class NodeVigil {
-  /** While it is, a knock without an answer means nothing: the node is left to the daemons. */
+  /** While set, silence is ignored and the node is left to the daemons. */
   isExcused = false;
   readonly #options: VigilOptions;
   readonly #watched = new Set<Watched>();
@@ -36,7 +40,7 @@ export class NodeVigil {
     this.#options = options;
   }
 
-  /** While it is, what is sent on a kept connection may be lost. */
+  /** Whether data sent on a pooled connection may be lost. */
   get isInDoubt(): boolean {
     return !this.#wasHeard && this.#silentLooks >= doubtLooks;
   }
@@ -68,7 +72,7 @@ export class NodeVigil {
       this.#rest();
       for (const each of waiting) each.machineIsMute();
     } else if (this.#silentLooks > 0) {
-      // Each time anew: the kernel would repeat a lost packet only after a second.
+      // Start a new probe each time, since the kernel takes a second to retransmit a lost SYN.
       void this.#options.knock().then((isThere) => isThere && this.heard());
     }
   };
@@ -81,15 +85,15 @@ export class NodeVigil {
 }
 
 /**
- * A kernel answers a connection however busy its programs are. A refusal is an answer too, and a lack
- * of files or ports here says nothing against the other machine.
+ * Probes with a TCP connect, which the kernel answers however busy its processes are. A refusal
+ * counts as alive, and so does a local shortage of descriptors or ports.
  */
 export async function knockAt(place: Parameters<typeof connectTcp>[0]): Promise<boolean> {
   try {
     (await connectTcp(place)).resetAndDestroy();
     return true;
   } catch (error) {
-    // A time-out has no code.
+    // A timeout has no error code.
     return ![undefined, "EHOSTUNREACH", "ENETUNREACH"].includes(codeOf(error));
   }
 }

@@ -5,7 +5,7 @@ import type { LiveBackend } from "./find-endpoint.ts";
 
 type Share<Route> = { readonly route: Route; readonly weight: number };
 
-/** One host name and path that several services share by their weights. */
+/** Splits the requests for one host and path among several services by weight. */
 export class RouteSplit<Route extends { readonly backend: LiveBackend }> {
   readonly #shares: readonly Share<Route>[];
   readonly #draws: Random;
@@ -15,13 +15,16 @@ export class RouteSplit<Route extends { readonly backend: LiveBackend }> {
     this.#draws = draws;
   }
 
-  /** A cookie counts before the weights. One of weight 0 stands by. Undefined when none serves. */
+  /**
+   * An affinity cookie overrides the weights, and weight 0 is a standby. Undefined if none serves.
+   */
   choose(head: string, nowMs: number): Route | undefined {
     for (const { route } of this.#shares) {
       const { balancer } = route.backend;
       if (balancer.named(balancer.cookie?.tokenIn(head), nowMs) !== undefined) return route;
     }
-    // One that sleeps is woken by its share; while it starts, or fails to, the others have it.
+    // A service at zero replicas keeps its share, which wakes it. The others take over while it
+    // starts.
     const serving = this.#shares.filter(
       ({ route: { backend } }) => backend.balancer.isServing(nowMs) || backend.demand?.isAsleep,
     );
@@ -37,7 +40,7 @@ export class RouteSplit<Route extends { readonly backend: LiveBackend }> {
 
 type Entry<Route> = Pick<HostRoute, "host" | "path" | "options"> & { readonly value: Route };
 
-/** One entry for each host name and path. Where there were several, it has their `split`. */
+/** Merges entries with the same host and path into one that has a `split`. */
 export function withSplits<Route extends { readonly backend: LiveBackend }>(
   entries: readonly Entry<Route>[],
   tableVersion: number,
@@ -49,9 +52,9 @@ export function withSplits<Route extends { readonly backend: LiveBackend }>(
       route: value,
       weight: options?.weight ?? 0,
     }));
-    // Each table begins elsewhere: there may be more tables than requests.
+    // Seed by version, since tables may change more often than requests arrive.
     const split = new RouteSplit(shares, new EvenDraws(tableVersion));
-    // The path is guarded where one of them guards it.
+    // The path is access-controlled if any of the entries is.
     const options = Object.assign({}, ...same.map((each) => each.options));
     return { ...first, options, value: { ...first.value, split } };
   });

@@ -14,20 +14,22 @@ type Held = {
 
 type DemandOptions = { readonly nowMs: () => number; readonly onHeld: () => void };
 
-/** Counts what is asked of a service that scales by itself, and holds it while no replica serves. */
+/** Measures the concurrency of an autoscaled service, and holds traffic while it has no replica. */
 export class ServiceDemand {
-  /** Undefined for a service that never sleeps: nothing waits for it. */
+  /** Undefined if the service cannot scale to zero, in which case nothing is held. */
   holdMs: number | undefined;
   isAsleep = false;
   readonly #options: DemandOptions;
   readonly #waiting = new Set<Held>();
-  /** Their replica has come. All at once they would overflow the backlog of its listener. */
+  /**
+   * Held requests whose replica is ready. Releasing all at once would overflow its listen backlog.
+   */
   readonly #due = new Set<Held>();
   #timer: NodeJS.Timeout | undefined;
-  /** Let through, and not connected yet. */
+  /** Released requests that are still connecting. */
   #dials = 0;
   #open = 0;
-  /** The times of all uses, from `#takenAtMs` to `#countedAtMs`. */
+  /** The total duration of all uses between `#takenAtMs` and `#countedAtMs`. */
   #busyMs = 0;
   #takenAtMs: number;
   #countedAtMs: number;
@@ -43,7 +45,7 @@ export class ServiceDemand {
     return this.#waiting.size + this.#due.size;
   }
 
-  /** So many uses begin, or end where it is negative. 0 is one that takes no time: a datagram. */
+  /** Adjusts the number of open uses. 0 records an instantaneous one, such as a datagram. */
   count(change: number): void {
     this.#settle();
     this.#open += change;
@@ -51,7 +53,10 @@ export class ServiceDemand {
     if (change < 0 && this.#due.size > 0) this.#letThrough(1);
   }
 
-  /** Since it was last taken. What is held is no load: a slow start would look like a crowd. */
+  /**
+   * Returns and resets the metrics. Held requests are excluded, or a slow start would look like
+   * load.
+   */
   take(): { readonly concurrency: number; readonly isUsed: boolean } {
     this.#settle();
     const ms = this.#countedAtMs - this.#takenAtMs;
@@ -64,8 +69,8 @@ export class ServiceDemand {
   }
 
   /**
-   * What `attempt` finds, as soon as there is a replica to try; undefined where none has come in
-   * time, or too many wait. An attempt that fails must have sent nothing.
+   * Runs `attempt` once a replica is ready. Returns undefined on timeout or if too many requests
+   * are held. A failed attempt must not have sent anything.
    */
   async reach<Found>(
     isReady: () => boolean,
@@ -75,10 +80,10 @@ export class ServiceDemand {
     const untilMs = this.#options.nowMs() + (this.holdMs ?? 0);
     this.#wasUsed = true;
     if (this.holdMs === undefined || isReady()) {
-      // Those who wait to be accepted are load: a replica that is overrun shows little else.
+      // Pending connects count as load, since an overloaded replica shows little else.
       this.count(1);
       const found = await attempt().finally(() => this.count(-1));
-      // Else it has fallen asleep during the attempt.
+      // Otherwise the service scaled to zero during the attempt.
       if (found !== undefined || isReady()) return found;
     }
     while (await this.#hold({ isReady, hasLeft, untilMs })) {
@@ -90,7 +95,7 @@ export class ServiceDemand {
     return undefined;
   }
 
-  /** To be called after each table, and every second. */
+  /** Releases or expires held requests. Call it after each table, and every second. */
   review(): void {
     for (const held of this.#due) {
       if (this.#options.nowMs() < held.untilMs) continue;
@@ -119,7 +124,7 @@ export class ServiceDemand {
     return this.holdMs === undefined || this.#options.nowMs() >= untilMs;
   }
 
-  /** Each use that ends lets the next one through; this is for uses that last. */
+  /** Releases on a timer, for long-lived uses. Each finished use also releases one request. */
   #pace(): void {
     this.#letThrough(letThroughAtOnce);
     this.#timer =

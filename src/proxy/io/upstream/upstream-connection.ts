@@ -1,3 +1,5 @@
+// A keep-alive HTTP/1 connection to a replica, which parses and forwards its responses.
+
 import type { Socket } from "node:net";
 import {
   isKeptAlive,
@@ -12,7 +14,7 @@ import { interimAnswersMax } from "../limits.ts";
 import { restOf, Wire } from "../sockets/wire.ts";
 import type { EndpointUse, Exchange } from "./exchange.ts";
 
-/** What a connection belongs to: its endpoint. */
+/** The endpoint that pools a connection. */
 export interface ConnectionOwner {
   beginUse(use: EndpointUse): void;
   endUse(use: EndpointUse): void;
@@ -23,8 +25,8 @@ export interface ConnectionOwner {
 type Phase = "head" | "body" | "tunnel";
 
 /**
- * A connection to an endpoint that carries one exchange after another. Bytes beyond an answer, or
- * between two, end the connection, so that no client gets another one's answer.
+ * Carries one exchange at a time. Any bytes after or between responses close the connection, so
+ * that no client receives another's response.
  */
 export class UpstreamConnection {
   readonly #socket: Socket;
@@ -58,7 +60,7 @@ export class UpstreamConnection {
     return this.#exchange === undefined;
   }
 
-  /** Whether the client has got the final head. */
+  /** Whether the final response head has been sent to the client. */
   get hasAnswered(): boolean {
     return this.#phase !== "head";
   }
@@ -67,7 +69,7 @@ export class UpstreamConnection {
     return this.#phase === "body" && this.#endsAtClose;
   }
 
-  /** Starts an exchange; `text` is the request's head, with its body when that is short. */
+  /** Starts an exchange. `text` is the request head, followed by the body if that is short. */
   begin(exchange: Exchange, text: string): void {
     this.#exchange = exchange;
     this.#phase = "head";
@@ -75,11 +77,11 @@ export class UpstreamConnection {
     this.#isReusable = true;
     this.#endpoint.beginUse(exchange);
     this.#wire.write(text);
-    // Destroyed between being chosen and being used: its close event has been and gone.
+    // It was destroyed between being picked and used, so its `close` event was missed.
     if (this.#wire.isDestroyed) queueMicrotask(() => this.#onClose());
   }
 
-  /** Sends more of the request. `false`: wait for `upstreamDrained`. */
+  /** Sends more of the request. Returns false to wait for `upstreamDrained`. */
   write(data: string | Buffer): boolean {
     return this.#wire.write(data);
   }
@@ -92,12 +94,12 @@ export class UpstreamConnection {
     this.#wire.resume();
   }
 
-  /** The client ended its side of a tunnel. */
+  /** Forwards the client's half-close of a tunnel. */
   endTunnel(): void {
     this.#wire.end();
   }
 
-  /** Back to the idle ones of its endpoint. */
+  /** Returns the connection to its endpoint's idle pool. */
   release(nowMs: number): void {
     this.#wasReused = true;
     this.#idleSinceMs = nowMs;
@@ -105,12 +107,12 @@ export class UpstreamConnection {
     this.#endpoint.release(this);
   }
 
-  /** Closes it without telling its exchange. */
+  /** Closes the connection without notifying the exchange. */
   destroy(): void {
     const isAwaited = this.#exchange !== undefined && this.#phase !== "tunnel";
     this.#finish();
     this.#endpoint.forget(this);
-    // Another node would take a proper end for that of the request, and go on waiting.
+    // A remote proxy would treat EOF as a half-close and keep waiting.
     if (isAwaited && "encrypted" in this.#socket) this.#wire.reset();
     else this.#wire.destroy();
   }
@@ -134,14 +136,14 @@ export class UpstreamConnection {
     }
     const other = head.kind === "malformed" ? mendAnswer(bytes) : head;
     if (other.kind === "incomplete") this.#pending = Buffer.from(bytes);
-    else if (other.kind === "mended") this.#readHead(exchange, other.bytes);
+    else if (other.kind === "repaired") this.#readHead(exchange, other.bytes);
     else this.#fail(other.fault);
   }
 
   #passInterim(exchange: Exchange, head: ResponseHead, bytes: Buffer): void {
     this.#interimAnswers += 1;
     if (this.#interimAnswers > interimAnswersMax) {
-      this.#fail(`more than ${interimAnswersMax} interim answers came before it`);
+      this.#fail(`it was preceded by more than ${interimAnswersMax} interim responses`);
       return;
     }
     if (!exchange.isHttp10) exchange.respond(`${headText(head)}\r\n`);
@@ -150,12 +152,12 @@ export class UpstreamConnection {
 
   #startTunnel(exchange: Exchange, head: ResponseHead, bytes: Buffer): void {
     if (!exchange.asksUpgrade) {
-      this.#fail("it switches protocols unasked");
+      this.#fail("it switches protocols without an upgrade request");
       return;
     }
     this.#phase = "tunnel";
     this.#body.begin(Number.POSITIVE_INFINITY);
-    // As it came: Connection and Upgrade are what the client waits for.
+    // Forward the head unfiltered, since the client needs Connection and Upgrade.
     exchange.respond(`${exchange.answerHead(101, head.text.slice(0, -2))}\r\n`);
     if (head.end < bytes.length) this.#pass(exchange, "", bytes.subarray(head.end));
     exchange.upgraded();
@@ -168,12 +170,12 @@ export class UpstreamConnection {
     this.#body.begin(isBodyless ? 0 : lengthOf(head));
     const isUnchunked = isChunked && exchange.isHttp10;
     this.#endsAtClose = this.#body.endsAtClose || (isUnchunked && !isBodyless);
-    // Some applications send the body that such an answer only announces, and late: the next
-    // exchange would take it for its answer.
+    // Some applications wrongly send the announced body later, which would poison the next
+    // exchange.
     const mayGoOn = isBodyless && (isChunked || contentLength > 0);
-    // The request asked for the end as well when its client speaks HTTP/1.0.
+    // Requests from HTTP/1.0 clients are sent with `Connection: close`.
     this.#isReusable = isKeptAlive(head) && !exchange.isHttp10 && !this.#endsAtClose && !mayGoOn;
-    // What the client still sends of its request has nowhere to go after the answer.
+    // The rest of the request cannot be forwarded after the response.
     if (!exchange.isSent || this.#endsAtClose) exchange.keepsAlive = false;
     let text = headText(head);
     if (isUnchunked) text = text.replace(/^transfer-encoding:.*\r\n/im, "");
@@ -186,11 +188,11 @@ export class UpstreamConnection {
 
   #pass(exchange: Exchange, head: string, lent: Buffer): void {
     const progress = this.#body.pass(exchange, head, lent);
-    // The client may have given up over these octets.
+    // The client may have aborted during this write.
     if (progress === "open" || this.#exchange !== exchange) return;
     if (progress === "client-is-slow") this.#wire.pause();
     else if (progress === "broken") {
-      // The head has not left either, so there is still room for a 502.
+      // The head was not sent either, so a 502 is still possible.
       if (head !== "") this.#phase = "head";
       this.#fail("a chunk of its body is malformed");
     } else {
@@ -222,7 +224,7 @@ export class UpstreamConnection {
     else this.#fail();
   }
 
-  /** Without a `fault` of the answer, the connection has closed. */
+  /** Without `fault`, the connection closed prematurely. */
   #fail(fault?: string): void {
     const exchange = this.#exchange;
     const { hasAnswered, endsAtClose } = this;
@@ -245,7 +247,7 @@ export class UpstreamConnection {
   }
 }
 
-/** Status line and kept fields; what the client gets is always HTTP/1.1. */
+/** Formats the status line and forwarded fields, always as HTTP/1.1. */
 function headText(head: ResponseHead): string {
   return head.isHttp10 ? `HTTP/1.1${keptFields(head, 8)}` : keptFields(head, 0);
 }

@@ -1,3 +1,5 @@
+// The runtime state of one replica: its health, connection pool and in-flight requests.
+
 import { EndpointHealth } from "../../balancer/endpoint-health.ts";
 import type { Endpoint } from "../../index.ts";
 import { Roster } from "../../roster.ts";
@@ -10,31 +12,28 @@ import type { NodeVigil } from "./node-vigil.ts";
 import type { ServiceDemand } from "./service-demand.ts";
 import type { ConnectionOwner, UpstreamConnection } from "./upstream-connection.ts";
 
-/** Tells endpoints apart: the same task at another address is another endpoint. */
+/** Returns an endpoint's identity. The same task at a new address is a new endpoint. */
 export function endpointKey({ taskId, target, via }: Endpoint): string {
   return via.kind === "local"
     ? `${taskId}:${target} local ${via.address} ${via.port}`
-    : `${taskId}:${target} node ${via.nodeId} ${via.host} ${via.port} ${via.proxyPid}${via.isDetour ? " detour" : ""}`;
+    : `${taskId}:${target} node ${via.nodeId} ${via.host} ${via.port} ${via.proxyPid}${via.isDetour ? " relayed" : ""}`;
 }
 
-/**
- * One endpoint of the present route table: its health, its idle connections (the last one
- * used is used next), and what is using it.
- */
+/** Idle connections are reused in LIFO order. */
 export class UpstreamEndpoint implements ConnectionOwner {
   readonly endpoint: Endpoint;
   readonly health: EndpointHealth;
   readonly taskId: string;
   readonly isLocal: boolean;
-  /** Connections that are being made to it. */
+  /** Dials in progress. */
   dials = 0;
-  /** Over its machine, where that is another one and can be connected to. */
+  /** The liveness monitor of its node, if that is remote and directly reachable. */
   vigil: NodeVigil | undefined;
   readonly #usage: LocalUsage;
   readonly #idle: UpstreamConnection[] = [];
   readonly #uses = new Roster<EndpointUse>();
   readonly #retiredListeners = new Set<() => void>();
-  /** Those that keep connections: a walk over thousands of others would hold up requests. */
+  /** The endpoints with pooled connections. Sweeping thousands of others would delay requests. */
   readonly #keepers: Set<UpstreamEndpoint> | undefined;
   #isKeeper = false;
   #h2c: H2cSessions | undefined;
@@ -60,7 +59,7 @@ export class UpstreamEndpoint implements ConnectionOwner {
     return this.#uses.size + this.dials + (this.#queue?.size ?? 0);
   }
 
-  /** None where there is nothing to wait for. */
+  /** Undefined once the endpoint is retired. */
   get queue(): DialQueue | undefined {
     if (this.#isRetired) return undefined;
     this.#queue ??= new DialQueue({
@@ -71,7 +70,7 @@ export class UpstreamEndpoint implements ConnectionOwner {
     return this.#queue;
   }
 
-  /** Its connections of HTTP/2. */
+  /** The h2c session pool. */
   get h2c(): H2cSessions {
     this.#h2c ??= new H2cSessions();
     if (this.#isRetired) this.#h2c.retire();
@@ -83,7 +82,9 @@ export class UpstreamEndpoint implements ConnectionOwner {
     return this.#uses.size > 0;
   }
 
-  /** Of a service that scales by its uses, those under way included. */
+  /**
+   * Counts this endpoint's uses, including current ones, towards an autoscaled service's demand.
+   */
   countInto(demand: ServiceDemand | undefined): void {
     const open = this.#uses.size + (this.#queue?.size ?? 0);
     if (demand !== this.#demand && open > 0) demand?.count(open);
@@ -104,7 +105,7 @@ export class UpstreamEndpoint implements ConnectionOwner {
     if (this.endpoint.via.kind === "local") this.#usage.end(this.endpoint.taskId);
   }
 
-  /** For who holds a connection to it without using it. */
+  /** For callers that hold a connection without counting as a use. */
   onRetired(listener: () => void): void {
     this.#retiredListeners.add(listener);
   }
@@ -113,7 +114,7 @@ export class UpstreamEndpoint implements ConnectionOwner {
     this.#retiredListeners.delete(listener);
   }
 
-  /** An idle connection, if there is one; `mustBeFresh` when the request cannot be repeated. */
+  /** Takes an idle connection, if any. Set `mustBeFresh` if the request cannot be retried. */
   takeIdle({ mustBeFresh, nowMs }: { readonly mustBeFresh: boolean; readonly nowMs: number }) {
     const connection = this.#idle.at(-1);
     if (connection === undefined || this.vigil?.isInDoubt) return undefined;
@@ -122,7 +123,7 @@ export class UpstreamEndpoint implements ConnectionOwner {
     return connection;
   }
 
-  /** Keeps a connection for later, or closes it when nobody will want it. */
+  /** Pools a connection, or closes it if the pool is full or the endpoint is retired. */
   release(connection: UpstreamConnection): void {
     if (this.#isRetired || this.#idle.length >= idlePerEndpointMax) connection.destroy();
     else {
@@ -138,20 +139,20 @@ export class UpstreamEndpoint implements ConnectionOwner {
 
   closeIdleSince(nowMs: number): void {
     this.#h2c?.closeIdleSince(nowMs);
-    // The longest idle ones are at the bottom.
+    // The longest idle connections come first.
     while (this.#idle[0] && nowMs - this.#idle[0].idleSinceMs > upstreamIdleTimeoutMs) {
       this.#idle.shift()?.destroy();
     }
     this.#beKeeper(this.#h2c !== undefined || this.#idle.length > 0);
   }
 
-  /** No connection could be made. */
+  /** Records a failed dial, and sends queued requests elsewhere. */
   refused(nowMs: number): void {
     this.health.failed(nowMs);
     this.#queue?.dismiss();
   }
 
-  /** It left the table: nothing new goes there, and what is idle is closed. */
+  /** Marks the endpoint as removed from the table, and closes its idle connections. */
   retire(): void {
     this.#isRetired = true;
     this.#beKeeper(false);

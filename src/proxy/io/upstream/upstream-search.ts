@@ -1,3 +1,5 @@
+// Gets an upstream connection for a request that found no idle one, or that is being retried.
+
 import type { Asker } from "../../balancer/balancer.ts";
 import type { ProxyContext } from "../context.ts";
 import { H2cUpstream } from "../http2/h2c-upstream.ts";
@@ -8,13 +10,14 @@ import type { UpstreamEndpoint } from "./upstream-endpoint.ts";
 type Seeker = {
   readonly asker: Asker;
   readonly isH2c: boolean;
-  /** Whether the endpoint had a free connection, and the request was sent on it. */
+  /**
+   * Sends the request on one of the endpoint's idle connections. Returns false if there is none.
+   */
   readonly takeFree: (endpoint: UpstreamEndpoint) => boolean;
   readonly send: (endpoint: UpstreamEndpoint, upstream: UpstreamConnection | H2cUpstream) => void;
   readonly giveUp: () => void;
 };
 
-/** Gets a connection for one request that has found no free one, or has lost the one it had. */
 export class UpstreamSearch {
   readonly #backend: LiveBackend;
   readonly #context: ProxyContext;
@@ -29,7 +32,7 @@ export class UpstreamSearch {
     this.#seeker = seeker;
   }
 
-  /** Takes a new connection, or one that comes free while the request waits for its turn. */
+  /** Dials, or reuses a connection that becomes idle while the request is queued. */
   queueFor(endpoint: UpstreamEndpoint | undefined): void {
     const { isH2c } = this.#seeker;
     const costsLittle = endpoint?.isLocal && !isH2c;
@@ -48,7 +51,7 @@ export class UpstreamSearch {
     queue.enter(request);
   }
 
-  /** Takes only a new one. Never rejects. */
+  /** Dials a new connection. Never rejects. */
   async connect(first: UpstreamEndpoint | undefined): Promise<void> {
     const { asker, isH2c, send, giveUp } = this.#seeker;
     const { dialer, nowMs } = this.#context;
@@ -65,11 +68,11 @@ export class UpstreamSearch {
       : new UpstreamConnection(socket, endpoint);
     if (this.#isCancelled) upstream.release(nowMs());
     else send(endpoint, upstream);
-    // Those in the queue behind it learn first whether there is room for them too.
+    // Queued requests wait for the stream limit, which shows whether they can share the session.
     if (upstream instanceof H2cUpstream) await upstream.untilProven();
   }
 
-  /** All others are tried before it. */
+  /** Tries all other endpoints before this one. */
   avoid(endpoint: UpstreamEndpoint): void {
     this.#tried.add(endpoint);
   }

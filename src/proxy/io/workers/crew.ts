@@ -19,8 +19,8 @@ import { WorkerLink } from "./worker-link.ts";
 import type { Orders } from "./worker-thread.ts";
 
 /**
- * All workers of the process, which a daemon takes for one proxy. The first is this thread's engine;
- * the others are threads that listen where it does, and the kernel deals out the connections.
+ * Runs the proxy's workers and presents them to the daemon as one proxy. The first is this thread's
+ * engine. The others are threads on the same ports, among which the kernel distributes connections.
  */
 export class Crew implements Team, AsyncDisposable {
   readonly engine: ProxyEngine;
@@ -31,7 +31,7 @@ export class Crew implements Team, AsyncDisposable {
   buckets: SharedBuckets | undefined;
   readonly #logger: Logger;
   readonly #others = new Map<number, WorkerLink>();
-  /** What a worker has to be told when it starts. */
+  /** The state to send to a new worker. */
   #configuration: ProxyConfiguration | undefined;
   #keys: ServingKeys | undefined;
   #table: RouteTable | undefined;
@@ -50,12 +50,12 @@ export class Crew implements Team, AsyncDisposable {
   }
 
   async configure(configuration: ProxyConfiguration): Promise<void> {
-    // Whether a port can be shared is decided when it is bound.
+    // Port sharing is fixed at bind time.
     if (this.#configuration === undefined) this.#size = configuration.workers;
     else if (!isDeepStrictEqual(this.#size, configuration.workers)) {
       this.#logger.warn(
         {},
-        "--proxy-workers has changed, and counts from the next start of the proxy",
+        "--proxy-workers changed, which takes effect when the proxy restarts",
       );
     }
     if (this.#size !== undefined) this.buckets ??= new SharedBuckets();
@@ -70,12 +70,12 @@ export class Crew implements Team, AsyncDisposable {
     await this.#orderAll("keys", keys);
   }
 
-  /** What another proxy has to be told to do the same. */
+  /** The control requests that bring a successor to the same state. */
   get orders(): readonly ControlRequest[] {
     const [keys, configuration, table] = [this.#keys, this.#configuration, this.engine.table];
     const orders: (ControlRequest | undefined)[] = [
       keys && { kind: "keys", keys },
-      // Whether its ports can be shared has been decided.
+      // The successor inherits the sockets, so their sharing is already fixed.
       configuration && {
         kind: "configure",
         configuration: { ...configuration, workers: this.#size },
@@ -102,7 +102,7 @@ export class Crew implements Team, AsyncDisposable {
   }
 
   async share(open: SharedPorts): Promise<void> {
-    // Calls between services that arrive there could not be carried by the others.
+    // Only the main thread can carry service connections that arrive on these ports.
     const ports = this.engine.calls.switchboard.takesAtOwnPorts ? new Map() : open;
     if (!isDeepStrictEqual(ports, this.#ports)) {
       this.#ports = ports;
@@ -117,14 +117,14 @@ export class Crew implements Team, AsyncDisposable {
     this.#loop = performance.eventLoopUtilization();
     const { utilization } = performance.eventLoopUtilization(this.#loop, before);
     const { connections } = this.engine.stats();
-    // Large tables keep it busy too, and would all others.
+    // Ignore load from large tables, which more workers would only multiply.
     const isBusy = utilization >= busyShare && connections > 0 && this.#table === this.#sweptTable;
     this.#sweptTable = this.#table;
     if (nowMs < this.#nextStartMs || this.#ports.size === 0) return;
     if (this.#size.isOnDemand && !isBusy) return;
     this.#nextStartMs = nowMs + workerRetryMs;
     this.#start(this.#size.count).catch((error: unknown) =>
-      this.#logger.error({ error: messageOf(error) }, "cannot start workers"),
+      this.#logger.error({ error: messageOf(error) }, "failed to start workers"),
     );
   }
 
@@ -166,9 +166,9 @@ export class Crew implements Team, AsyncDisposable {
     return { spanMs, routes: own.concat(...(await this.#orderAll("traffic"))) };
   }
 
-  /** The first answer counts; the next question ends the waits of the others. */
+  /** Returns the first worker's result. The next poll ends the others' waits. */
   async wanted(services: readonly ServiceKey[]): Promise<readonly ServiceKey[]> {
-    const others = this.#others.values().map((other) => other.order("wanted", services));
+    const others = this.#others.values().map((other) => other.order("pollHeldServices", services));
     return (await Promise.race([this.engine.demands.wanted(services), ...others])) ?? [];
   }
 
@@ -178,7 +178,7 @@ export class Crew implements Team, AsyncDisposable {
     return closed;
   }
 
-  /** After `close`, it waits for what the others have under way. */
+  /** After `close`, waits for the other workers' in-flight traffic. */
   async [Symbol.asyncDispose](): Promise<void> {
     this.#isClosed = true;
     await Promise.all(this.#others.values().map((other) => other.end()));
@@ -201,7 +201,7 @@ export class Crew implements Team, AsyncDisposable {
       if (this.#keys !== undefined) void other.order("keys", this.#keys);
       void other.order("table", this.#table);
     }
-    // The open question has not reached the new ones: the daemon is to ask again.
+    // End the current long poll, so that the daemon's next one includes the new workers.
     void this.engine.demands.wanted([]);
     await this.#orderAll("ports", this.#ports);
     this.#logger.info({ workers: this.#others.size + 1 }, "workers started");

@@ -1,21 +1,20 @@
+// Rate limit buckets in memory that all worker threads share.
+
 import { hash, randomFillSync } from "node:crypto";
 import type { Buckets } from "../../rules/rate-limiter.ts";
 
 const rows = 32_768;
 const bucketsPerRow = 8;
 const saltBytes = 16;
-/** Only a thread that has died holds a row for so long. */
+/** Only a dead thread holds a row lock this long. */
 const lockTimeoutMs = 1_000;
 
-/**
- * Buckets of rate limits in memory that all workers share: a hash table with a lock for each row.
- * A full row forgets the client who has least to wait for.
- */
+/** A hash table with one lock per row. A full row evicts the bucket that refills soonest. */
 export class SharedBuckets implements Buckets {
   readonly memory: SharedArrayBuffer;
   readonly #salt: string;
   readonly #locks: Int32Array;
-  /** Pairs of a key's hash and its time. */
+  /** Pairs of a key's hash and the time at which its bucket is full. */
   readonly #cells: Float64Array;
 
   constructor(memory = allocate()) {
@@ -51,7 +50,7 @@ export class SharedBuckets implements Buckets {
   }
 }
 
-/** Salted, so that no client can choose its row. */
+/** The hash is salted, so that clients cannot choose their row. */
 function allocate(): SharedArrayBuffer {
   const rowBytes =
     Int32Array.BYTES_PER_ELEMENT + 2 * bucketsPerRow * Float64Array.BYTES_PER_ELEMENT;

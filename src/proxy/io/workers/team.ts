@@ -3,17 +3,17 @@ import type { Buckets } from "../../rules/rate-limiter.ts";
 import type { Census } from "../listeners/connection-limit.ts";
 import type { PortSharer, WantedListener } from "../listeners/listener-set.ts";
 
-/** What an engine knows of the other workers of its process. */
+/** How a proxy engine coordinates with the other worker threads of its process. */
 export interface Team extends PortSharer {
-  /** Undefined while there are no others. */
+  /** Undefined if there is only one worker. */
   readonly buckets: Buckets | undefined;
   readonly census: Census;
-  /** Which of these this worker listens on, and how. */
+  /** Selects the listeners that this worker opens, and their sharing mode. */
   listenersOf(
     cluster: WantedListener,
     entrances: readonly WantedListener[],
   ): readonly WantedListener[];
-  /** Of the first worker only. Resolves when all others have followed. */
+  /** Main thread only. Resolves once all other workers have applied the table. */
   goBy?(table: RouteTable): Promise<void>;
   sweep?(nowMs: number): void;
 }

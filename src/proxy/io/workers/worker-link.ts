@@ -4,13 +4,13 @@ import type { Orders, Report } from "./worker-thread.ts";
 
 type Result<Name extends keyof Orders> = Awaited<ReturnType<Orders[Name]>>;
 
-/** The first worker's end of another one. Orders are begun in the order in which they are given. */
+/** The main thread's RPC client for a worker thread. Calls start in the order they are made. */
 export class WorkerLink {
   readonly #thread: Worker;
   readonly #awaited = new Map<number, (result: unknown) => void>();
   #lastId = 0;
 
-  /** It must be given no orders after `onExit`. */
+  /** No calls may be made after `onExit`. */
   constructor(thread: Worker, logger: Logger, onExit: () => void) {
     this.#thread = thread;
     thread.on("message", (report: Report) => {
@@ -20,22 +20,22 @@ export class WorkerLink {
         this.#awaited.delete(report.id);
       }
     });
-    thread.on("error", (error: Error) => logger.error({ error: error.stack }, "a worker failed"));
+    thread.on("error", (error: Error) => logger.error({ error: error.stack }, "worker thread failed"));
     thread.once("exit", () => {
       onExit();
       for (const resolve of this.#awaited.values()) resolve(undefined);
     });
   }
 
-  /** Undefined when it has ended, and all its ports and connections with it. */
+  /** Resolves with undefined if the worker has exited, which closes its ports and connections. */
   order<Name extends keyof Orders>(
     name: Name,
-    ...[given]: Parameters<Orders[Name]>
+    ...[argument]: Parameters<Orders[Name]>
   ): Promise<Result<Name> | undefined> {
     const { promise, resolve } = Promise.withResolvers<unknown>();
     this.#lastId += 1;
     this.#awaited.set(this.#lastId, resolve);
-    this.#thread.postMessage({ id: this.#lastId, name, given });
+    this.#thread.postMessage({ id: this.#lastId, name, argument });
     return promise as Promise<Result<Name> | undefined>;
   }
 

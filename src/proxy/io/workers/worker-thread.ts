@@ -1,3 +1,5 @@
+// The entry point of a proxy worker thread, which runs an engine on commands from the main thread.
+
 import { type MessagePort, parentPort, Worker, workerData } from "node:worker_threads";
 import { type ServiceKey, silentLogger, type TaskId } from "../../../lib/index.ts";
 import { systemRandom } from "../../../lib/io/system.ts";
@@ -18,12 +20,14 @@ export type Report =
   | { readonly id: number; readonly result: unknown }
   | { readonly fields: Record<string, unknown>; readonly warning: string };
 
-/** The thread runs this module, which stays a file of its own while it is only imported dynamically. */
+/** The thread runs this module, which stays a separate chunk only if it is imported dynamically. */
 export function startWorker(kit: Kit): Worker {
   return new Worker(import.meta.filename, { workerData: { role, kit }, execArgv: [] });
 }
 
-/** An engine that serves clients only: names, and other nodes, are the first worker's business. */
+/**
+ * Creates an engine that serves only clients. The main thread handles discovery and other nodes.
+ */
 function ordersOf({ census, buckets }: Kit, first: MessagePort) {
   let ports: SharedPorts = new Map();
   let ended: Promise<unknown> | undefined;
@@ -46,7 +50,7 @@ function ordersOf({ census, buckets }: Kit, first: MessagePort) {
     configure: (configuration: ProxyConfiguration) =>
       engine.configure({ ...configuration, httpsLeftPath: undefined }),
     keys: (keys: ServingKeys) => engine.setKeys(keys),
-    // A table keeps its version when other proxies tell of removals.
+    // Renumber the table, since a removal notice changes it without changing its version.
     table: (table: RouteTable) => engine.apply({ ...table, version: engine.tableVersion + 1 }),
     ports: (shared: SharedPorts) => {
       ports = shared;
@@ -56,7 +60,7 @@ function ordersOf({ census, buckets }: Kit, first: MessagePort) {
     stats: () => engine.stats(),
     demand: () => engine.demands.take(),
     traffic: () => engine.takeTraffic(),
-    wanted: (services: readonly ServiceKey[]) => engine.demands.wanted(services),
+    pollHeldServices: (services: readonly ServiceKey[]) => engine.demands.wanted(services),
     close: async (how: Closing) => {
       ({ ended } = await engine.close(how));
     },
@@ -68,10 +72,10 @@ function ordersOf({ census, buckets }: Kit, first: MessagePort) {
 }
 
 function serve(first: MessagePort, orders: Orders): void {
-  type Order = { readonly id: number; readonly name: keyof Orders; readonly given: never };
-  const obey = async ({ id, name, given }: Order) =>
-    first.postMessage({ id, result: await orders[name](given) });
-  // One that fails ends the thread: it must not go on with what it was told before.
+  type Order = { readonly id: number; readonly name: keyof Orders; readonly argument: never };
+  const obey = async ({ id, name, argument }: Order) =>
+    first.postMessage({ id, result: await orders[name](argument) });
+  // A failed command ends the thread, which must not keep serving stale state.
   first.on("message", (order) => void obey(order));
 }
 

@@ -1,3 +1,5 @@
+// Sends one DNS query to an upstream server over UDP, falling back to TCP on truncation.
+
 import { randomInt } from "node:crypto";
 import { createSocket } from "node:dgram";
 import { connect, isIPv6 } from "node:net";
@@ -14,12 +16,12 @@ import {
 export type Exchange = {
   readonly host: string;
   readonly port: number;
-  /** After this a datagram is sent once more. */
+  /** The query is retransmitted once after this time. */
   readonly patienceMs: number;
   readonly signal: AbortSignal;
 };
 
-/** Asks one server, from a port and with an id of the question's own. Undefined: it said nothing. */
+/** Queries one server from a fresh port with a random id. Undefined if it does not reply. */
 export async function exchange(asked: Message, to: Exchange): Promise<Message | undefined> {
   const query = { ...asked, id: randomInt(0x1_0000) };
   const reply = await byDatagram(query, to);
@@ -36,7 +38,7 @@ async function byDatagram(query: Message, { host, port, patienceMs, signal }: Ex
   if (signal.aborted) return undefined;
   const { promise, resolve } = Promise.withResolvers<Message | undefined>();
   const giveUp = () => resolve(undefined);
-  // Connected, it hears nobody else, and learns at once where nobody listens.
+  // A connected socket ignores other senders and reports a closed port immediately.
   const socket = createSocket(isIPv6(host) ? "udp6" : "udp4");
   const send = () => socket.send(writeMessage(query), (error) => error && giveUp());
   let again: NodeJS.Timeout | undefined;
@@ -70,7 +72,7 @@ function replyTo({ id, question: asked }: Message, bytes: Buffer): Message | und
   if (reply?.id !== id || (reply.flags & (bits.response | bits.opcode)) !== bits.response)
     return undefined;
   const { question } = reply;
-  // A server that turns a question down need not repeat it.
+  // An error reply need not echo the question.
   if (question === undefined) return isAnswer(reply) ? undefined : reply;
   const isSame =
     question.name.toLowerCase() === asked?.name.toLowerCase() &&
@@ -79,7 +81,7 @@ function replyTo({ id, question: asked }: Message, bytes: Buffer): Message | und
   return isSame ? reply : undefined;
 }
 
-/** Whether it says something of the name, and not of the server. */
+/** Whether the reply is about the name (NOERROR or NXDOMAIN) rather than a server error. */
 export function isAnswer({ flags, edns }: Message): boolean {
   return [codes.noError, codes.nxDomain].includes(flags & bits.code) && !edns?.upperCode;
 }

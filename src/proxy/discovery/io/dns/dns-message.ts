@@ -1,6 +1,6 @@
 /**
- * Messages as lists of records that stay bytes. What another server has said is passed on as it
- * is: decoded and encoded again it would lose its compression, and half as much would fit.
+ * Reads and writes DNS messages, keeping records as raw bytes. Upstream records pass through
+ * unchanged: re-encoding would lose name compression and halve what fits in a datagram.
  */
 import { encodeFrame, type FrameFormat, FrameReader } from "../../../../lib/frames.ts";
 
@@ -9,7 +9,7 @@ export const internetClass = 1;
 
 export const codes = { noError: 0, formErr: 1, servFail: 2, nxDomain: 3, notImp: 4 };
 
-/** Of the header's second word. */
+/** Masks for the header's flags field. */
 export const bits = {
   response: 0x8000,
   opcode: 0x7800,
@@ -24,24 +24,24 @@ export const bits = {
 
 export const headerBytes = 12;
 export const messageMaxBytes = 0xffff;
-/** What is not broken into fragments on any usual path. */
+/** The largest payload that avoids fragmentation on common paths. */
 export const datagramMaxBytes = 1232;
 
 const nameMaxBytes = 255;
 const labelMaxBytes = 63;
 const pointerMark = 0xc0;
-/** Type, class, time to live and length, between the name of a record and its data. */
+/** Type, class, TTL and length, between a record's name and its data. */
 export const recordFieldsBytes = 10;
 
 export type Question = {
-  /** Without the last dot. */
+  /** Without the trailing dot. */
   readonly name: string;
   readonly type: number;
   readonly class: number;
   readonly bytes: Buffer;
 };
 
-/** RFC 6891. It is between two neighbours, so options are not passed on. */
+/** EDNS (RFC 6891) is hop-by-hop, so its options are not forwarded. */
 type Edns = {
   readonly maxBytes: number;
   readonly upperCode: number;
@@ -53,12 +53,15 @@ export type Message = {
   readonly id: number;
   readonly flags: number;
   readonly question?: Question | undefined;
-  /** Answers, authorities, additions. Records point to names before them: only the last may go. */
+  /**
+   * Answer, authority and additional records. They point to earlier names, so only trailing records
+   * may be dropped.
+   */
   readonly sections?: readonly (readonly Buffer[])[] | undefined;
   readonly edns?: Edns | undefined;
 };
 
-/** Undefined for what is malformed. Of one that says it is cut off, the records that are whole. */
+/** Returns undefined if malformed. For a truncated message, returns the complete records. */
 export function readMessage(bytes: Buffer): Message | undefined {
   if (bytes.length < headerBytes) return undefined;
   const [id, flags] = [bytes.readUInt16BE(0), bytes.readUInt16BE(2)];
@@ -98,7 +101,7 @@ function readRecords(bytes: Buffer, start: number) {
       const end = endOfRecord(bytes, fields);
       if (end > bytes.length) return { sections, edns, isWhole: false };
       if (bytes.readUInt16BE(fields) === recordTypes.opt) edns = readEdns(bytes, fields);
-      // Additions behind it would move, and nobody depends on additions.
+      // Drop additional records after OPT: their offsets would shift, and they are optional.
       else if (edns === undefined) section.push(bytes.subarray(at, end));
       at = end;
     }
@@ -106,7 +109,7 @@ function readRecords(bytes: Buffer, start: number) {
   return { sections, edns, isWhole: true };
 }
 
-/** Beyond the last byte where it has none. */
+/** Returns the offset after a name, which is out of bounds if the name is malformed. */
 function endOfName(bytes: Buffer, start: number): number {
   let at = start;
   for (let length = bytes[at]; length; length = bytes[at]) {
@@ -135,7 +138,7 @@ function writeEdns({ maxBytes, upperCode, version, wantsSignatures }: Edns): Buf
   return Buffer.concat([Buffer.of(0), words(recordTypes.opt, ...fields, 0)]);
 }
 
-/** With as many records as fit: musl before 1.2.4 does not ask again by TCP, and lives on those. */
+/** Writes as many records as fit, since musl before 1.2.4 does not retry over TCP. */
 export function writeMessage(message: Message, maxBytes = messageMaxBytes): Buffer {
   const [answers = [], authorities = [], additions = []] = message.sections ?? [];
   const first = message.question === undefined ? [] : [message.question.bytes];
@@ -152,7 +155,7 @@ export function writeMessage(message: Message, maxBytes = messageMaxBytes): Buff
   return Buffer.concat([header, ...parts.flat()]);
 }
 
-/** Stands for the name that begins at an offset of the message; undefined where that is too far. */
+/** Returns a compression pointer to `offset`, or undefined if it is out of range. */
 export function pointerTo(offset: number): Buffer | undefined {
   return offset < 0x4000 ? words((pointerMark << 8) | offset) : undefined;
 }
@@ -160,12 +163,12 @@ export function pointerTo(offset: number): Buffer | undefined {
 /** RFC 1035, section 4.2.2. */
 const tcpFormat: FrameFormat = { lengthBytes: 2 };
 
-/** As a message travels by TCP. */
+/** Adds the length prefix for TCP. */
 export function framed(message: Buffer): Buffer {
   return encodeFrame(tcpFormat, message);
 }
 
-/** The messages of a TCP connection. It reads no further than it is asked. */
+/** Yields the messages of a TCP connection, reading only on demand. */
 export async function* framesOf(chunks: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
   const reader = new FrameReader(tcpFormat);
   for await (const chunk of chunks) {

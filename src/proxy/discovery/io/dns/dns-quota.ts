@@ -1,4 +1,4 @@
-/** How much of something may be in use at a time, so that no one source takes all. */
+/** Limits concurrent DNS queries or connections, per source and in total. */
 export class Quota {
   readonly #limits: Limits;
   readonly #taken = new Map<string, number>();
@@ -8,7 +8,7 @@ export class Quota {
     this.#limits = limits;
   }
 
-  /** Undefined where there is no room. */
+  /** Acquires a permit. Returns undefined at the limit. */
   take(source: string): Disposable | undefined {
     const { each, all } = this.#limits;
     if (this.#total >= all || (this.#taken.get(source) ?? 0) >= each) return undefined;

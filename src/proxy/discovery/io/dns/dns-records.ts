@@ -1,3 +1,5 @@
+// Encodes and decodes DNS answer records, with name compression.
+
 import packet, { type Answer } from "dns-packet";
 import {
   headerBytes,
@@ -9,22 +11,22 @@ import {
   writeMessage,
 } from "./dns-message.ts";
 
-/** The same question of another name. Throws where that is none. */
+/** Returns the same question for another name. Throws if the name is invalid. */
 export function renamed(question: Question, name: string): Question {
   const bytes = packet.encode({ questions: [{ name, type: "A" }] });
   question.bytes.subarray(-4).copy(bytes, bytes.length - 4);
   const other = readMessage(bytes)?.question;
-  if (other === undefined) throw new Error(`"${name}" cannot be written as a name of the DNS`);
+  if (other === undefined) throw new Error(`"${name}" is not a valid DNS name`);
   return other;
 }
 
-/** The answers of a message, free of their place in it. Throws where their data is malformed. */
+/** Decodes the answers of a message, expanding compressed names. Throws if they are malformed. */
 export function readAnswers(message: Message): readonly Answer[] {
   const sections = message.sections?.slice(0, 1);
   return packet.decode(writeMessage({ ...message, sections })).answers ?? [];
 }
 
-/** Answers that follow a question. Each points to its name, there or in the alias that led to it. */
+/** Encodes answers. Each name is a pointer into the question or into the CNAME that led to it. */
 export function writeAnswers(question: Question, answers: readonly Answer[]): readonly Buffer[] {
   const pointers = new Map([[question.name.toLowerCase(), pointerTo(headerBytes)]]);
   let at = headerBytes + question.bytes.length;

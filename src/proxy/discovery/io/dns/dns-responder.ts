@@ -1,3 +1,5 @@
+// Answers a DNS query from the cluster's names, or forwards it to upstream servers.
+
 import { randomInt } from "node:crypto";
 import type { Answer } from "dns-packet";
 import type { Resolution } from "../../resolution.ts";
@@ -19,9 +21,9 @@ import { readAnswers, renamed, writeAnswers } from "./dns-records.ts";
 import { type UpstreamSettings, Upstreams } from "./dns-upstreams.ts";
 
 export type ResponderSettings = UpstreamSettings & {
-  /** Gets the name as it was spelled, without the last dot; of a malformed question the empty one. */
+  /** Receives the name as queried, without the trailing dot. It is empty for a malformed query. */
   readonly resolve: (name: string, source: string) => Promise<Resolution>;
-  /** Of those that wait for `resolve`, and again of those that wait for servers outside. */
+  /** Limits on pending queries, applied separately to `resolve` and to upstream servers. */
   readonly questions: Limits;
 };
 
@@ -35,11 +37,11 @@ const failed: Outcome = { flags: codes.servFail };
 const echoedBits = bits.opcode | bits.recursionDesired | bits.checkingDisabled;
 const forwardedBits = bits.recursionDesired | bits.checkingDisabled | bits.authentic;
 
-/** From the bytes of a question to those of its answer. */
+/** Turns the bytes of a query into the bytes of its response. */
 export class Responder implements Disposable {
   readonly #resolve: ResponderSettings["resolve"];
   readonly #upstreams: Upstreams;
-  // Apart, so that dead servers outside keep nobody from the names of the cluster.
+  // Separate quotas, so that dead upstream servers cannot block cluster names.
   readonly #resolving: Quota;
   readonly #forwarding: Quota;
 
@@ -50,7 +52,7 @@ export class Responder implements Disposable {
     this.#forwarding = new Quota(settings.questions);
   }
 
-  /** Undefined where nothing is to be said. Never rejects. */
+  /** Returns undefined if the query gets no response. Never rejects. */
   async respond(bytes: Buffer, source: string, by: "udp" | "tcp"): Promise<Buffer | undefined> {
     if (bytes.length < headerBytes) return undefined;
     const [id, flags] = [bytes.readUInt16BE(0), bytes.readUInt16BE(2)];
@@ -64,7 +66,7 @@ export class Responder implements Disposable {
       question === undefined
         ? { flags: codes.formErr }
         : await this.#answer({ id, flags, question, edns, source }, meaning).catch(() => failed);
-    // Go and glibc take an empty answer without this bit for a referral, and give the server up.
+    // Without the RA bit, Go and glibc treat an empty answer as a referral and skip the server.
     const usual = bits.response | bits.recursionAvailable | (flags & echoedBits);
     const room = Math.min(Math.max(offered?.maxBytes ?? 0, plainMaxBytes), datagramMaxBytes);
     return writeMessage(
@@ -143,7 +145,10 @@ export class Responder implements Disposable {
   }
 }
 
-/** Without an SOA record, so that nobody remembers that a name is missing which is about to come. */
+/**
+ * Builds an authoritative answer. It has no SOA record, which prevents negative caching of a name
+ * that is about to exist.
+ */
 function ours(question: Question, answers: readonly Answer[], flags = codes.noError): Outcome {
   return { flags: bits.authoritative | flags, sections: [writeAnswers(question, answers)] };
 }
@@ -152,7 +157,7 @@ function asksFor(question: Question, type: number): boolean {
   return question.class === internetClass && [type, recordTypes.any].includes(question.type);
 }
 
-/** By chance: a counter would show one who asks for two names in turn the same order each time. */
+/** Rotates randomly. With a counter, a client that alternates two names would see a fixed order. */
 function rotated(addresses: readonly string[]): readonly string[] {
   const first = randomInt(Math.max(addresses.length, 1));
   return [...addresses.slice(first), ...addresses.slice(0, first)];

@@ -1,3 +1,5 @@
+// The cluster DNS server, over UDP and TCP.
+
 import type { Socket as DatagramSocket, RemoteInfo } from "node:dgram";
 import type { Socket } from "node:net";
 import { longestTimerMs } from "../../../../lib/io/system.ts";
@@ -13,18 +15,18 @@ const usualSettings = {
   timeoutMs: 4000,
   questions: { each: 256, all: 1024 },
   connections: { each: 64, all: 256 },
-  /** How long a connection stays after its last whole question. Longer than any answer takes. */
+  /** Idle timeout after a connection's last complete query. Longer than any answer takes. */
   idleMs: 10_000,
 };
 
-/** Questions of one connection whose answers are not yet sent. */
+/** Maximum unanswered queries per connection. */
 const pipelinedMax = 16;
 const unsentDatagramsMax = 1024;
 
 export type DnsServerOptions = Pick<ResponderSettings, "resolve" | "isOwn"> &
   Partial<typeof usualSettings>;
 
-/** Answers questions for names on sockets that others have opened. */
+/** Serves DNS on sockets that the caller has opened. */
 export class DnsServer implements Disposable {
   readonly #responder: Responder;
   readonly #connections: Quota;
@@ -51,7 +53,7 @@ export class DnsServer implements Disposable {
       .catch(() => undefined);
   }
 
-  /** Takes over a connection that may be paused, and stays open when the other end has ended. */
+  /** Takes over a connection, which may be paused and must allow half-open. */
   serveStream(socket: Socket): void {
     socket.on("error", () => undefined);
     const source = socket.remoteAddress ?? "";
@@ -76,7 +78,9 @@ export class DnsServer implements Disposable {
     for (const socket of this.#sockets) socket.destroy();
   }
 
-  /** Each answer goes out when it is ready (RFC 7766). Who does not read them is not read either. */
+  /**
+   * Sends answers as they become ready (RFC 7766). Stops reading from a client that does not read.
+   */
   async #converse(socket: Socket, source: string, idle: NodeJS.Timeout): Promise<void> {
     const open = new Set<Promise<unknown>>();
     for await (const message of framesOf(socket.iterator({ destroyOnReturn: false }))) {
@@ -98,7 +102,7 @@ export class DnsServer implements Disposable {
       socket.destroy();
       return;
     }
-    // By way of the event loop: a flood of questions must not hold up the traffic beside it.
+    // Yield to the event loop, so that a query flood cannot starve other traffic.
     await new Promise((resolve) => socket.write(framed(answer), () => setImmediate(resolve)));
   }
 }

@@ -1,3 +1,5 @@
+// Forwards queries for external names to upstream DNS servers, with staggered failover.
+
 import { readFileSync } from "node:fs";
 import { isIP } from "node:net";
 import { longestTimerMs } from "../../../../lib/io/system.ts";
@@ -5,27 +7,27 @@ import { exchange, isAnswer } from "./dns-exchange.ts";
 import type { Message } from "./dns-message.ts";
 
 export type UpstreamSettings = {
-  /** Such a server is never asked: the question would come back. */
+  /** Identifies this resolver's own address, which is skipped to avoid a loop. */
   readonly isOwn: (address: string) => boolean;
   readonly resolvConf: string;
   readonly upstreamPort: number;
-  /** How long a server has before the next is asked as well. */
+  /** How long to wait for a server before also querying the next. */
   readonly patienceMs: number;
-  /** For all servers together. */
+  /** The total for all servers. */
   readonly timeoutMs: number;
 };
 
-/** As many as the C libraries use. */
+/** The same limit as in libc. */
 const serversMax = 3;
 const rememberedMax = 64;
-/** The lead of a server that was silent: one that is near, and only missed a question, still wins. */
+/** Head start of a server that timed out before. A nearby one that lost one query still wins. */
 const shortPatienceMs = 20;
 
-/** The servers that know names outside. Their order counts: the first may know more than the next. */
+/** Queries the servers in order, since the first may know names that the others do not. */
 export class Upstreams implements Disposable {
   readonly #settings: UpstreamSettings;
   readonly #silent = new Set<string>();
-  /** Those whose answer is awaited although another's came first, to learn whether they live. */
+  /** Servers with a query left running after another one answered, to detect their recovery. */
   readonly #probed = new Set<string>();
   readonly #open = new Set<AbortController>();
   #isDisposed = false;
@@ -34,7 +36,7 @@ export class Upstreams implements Disposable {
     this.#settings = settings;
   }
 
-  /** Undefined when none has an answer in time. */
+  /** Returns undefined if no server answers in time. */
   async ask(query: Message, servers: readonly string[] | undefined): Promise<Message | undefined> {
     const { isOwn, resolvConf, patienceMs, timeoutMs } = this.#settings;
     const usable = (servers ?? serversIn(resolvConf)).filter((host) => isIP(host) && !isOwn(host));
@@ -108,10 +110,10 @@ function within<T>(ms: number, promise: Promise<T>): Promise<T | undefined> {
   return Promise.race([promise, late.promise]).finally(() => clearTimeout(timer));
 }
 
-/** Read for each question, as musl does: it costs less than the socket, and is never out of date. */
+/** Reads the file for each query, as musl does. That is cheaper than the socket and never stale. */
 function serversIn(resolvConf: string): readonly string[] {
   const listed = textOf(resolvConf).match(/(?<=^nameserver[ \t]+)[^\s#;]+/gm);
-  // Where it names none, resolv.conf(5) means the machine itself.
+  // Without entries, resolv.conf(5) defaults to the local host.
   return listed ?? ["127.0.0.1"];
 }
 

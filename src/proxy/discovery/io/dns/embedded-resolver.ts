@@ -1,3 +1,5 @@
+// Makes Docker's embedded DNS address, 127.0.0.11, reach the cluster resolver inside containers.
+
 import { readFile } from "node:fs/promises";
 import { messageOf } from "../../../../lib/index.ts";
 import { runTool } from "../../../../lib/io/run-tool.ts";
@@ -5,9 +7,9 @@ import type { Directory, Party } from "../../directory.ts";
 import type { NameWay } from "../../names-status.ts";
 import { hasEnded } from "./known-names.ts";
 
-/** Where Docker has a name server on the networks of Compose; settings of nginx and HAProxy name it. */
+/** Docker's DNS server on Compose networks. nginx and HAProxy configurations often hard-code it. */
 const embedded = "127.0.0.11";
-/** The same as /proc shows it, in either order of bytes. */
+/** That address as /proc shows it, in either byte order. */
 const embeddedSocket = /^ *\d+: (?:0B00007F|7F00000B):/m;
 const protocols = ["udp", "tcp"];
 const table = "ip skein";
@@ -17,8 +19,8 @@ type Guest = Party & { readonly address: string; readonly pid: number };
 type Outcome = { readonly problem?: string; readonly retryAtMs: number };
 
 /**
- * Leads the questions that containers put to 127.0.0.11 to the cluster's resolver, by a route and
- * rules in their own networks. These last as long as the container, whatever becomes of the proxy.
+ * Installs a route and rules in each container's network namespace. They last as long as the
+ * container, independently of the proxy.
  */
 export class EmbeddedResolver implements Disposable {
   readonly #rules: string | undefined;
@@ -30,12 +32,12 @@ export class EmbeddedResolver implements Disposable {
     this.#rules = rulesCommand(way, resolver);
   }
 
-  /** One at the most: the cause is the machine's. */
+  /** Reports at most one problem, since the cause is host-wide. */
   get problems(): readonly string[] {
     return [...this.#outcomes.values()].flatMap(({ problem }) => problem ?? []).slice(0, 1);
   }
 
-  /** No table waits for it: each container takes a few programs to be run. */
+  /** Configures containers in the background, since each takes several subprocesses. */
   follow({ containers }: Directory): void {
     const guests = [...containers].flatMap(([address, party]) => {
       const pid = party.task.here?.pid;
@@ -46,7 +48,7 @@ export class EmbeddedResolver implements Disposable {
     void this.work();
   }
 
-  /** Sees to those that are new, or due for another try, one at a time. Never rejects. */
+  /** Configures the containers that are new or due for a retry, one at a time. Never rejects. */
   async work(): Promise<void> {
     if (this.#isWorking || this.#rules === undefined) return;
     this.#isWorking = true;
@@ -73,22 +75,22 @@ export class EmbeddedResolver implements Disposable {
 async function lead({ address, pid, task, service }: Guest, rules: string): Promise<Outcome> {
   const done = { retryAtMs: Infinity };
   const sockets = () => readFile(`/proc/${pid}/net/udp`, "utf8").catch(() => undefined);
-  // On a network of the user's the engine's own is there, and asks the cluster's.
+  // On a user-defined network, the engine's resolver is present and forwards to the cluster's.
   if (embeddedSocket.test((await sockets()) ?? "")) return done;
-  // What comes from 127.0.0.1 could not leave. And the kernel takes this route only in the network
-  // that has the address: should the pid be another process's by now, nothing is changed.
+  // Packets from 127.0.0.1 could not leave the namespace. The kernel also accepts this route only
+  // where `address` exists, so nothing changes if the pid has been reused.
   const route = `ip route replace local ${embedded} dev lo src ${address} table local`;
   try {
     await runTool("nsenter", [`--net=/proc/${pid}/ns/net`, "sh", "-c", `${route} && ${rules}`]);
     return done;
   } catch (error) {
     if (hasEnded(task) || (await sockets()) === undefined) return done;
-    const problem = `No name server answers at ${embedded} in containers such as that of ${service.key}: ${messageOf(error)}. Name the one of their /etc/resolv.conf instead.`;
+    const problem = `Cannot set up DNS at ${embedded} in containers such as that of ${service.key}: ${messageOf(error)}. Use the nameserver in their /etc/resolv.conf instead.`;
     return { problem, retryAtMs: performance.now() + retryMs };
   }
 }
 
-/** It may be repeated. Undefined where the machine has no firewall to do it with. */
+/** Returns an idempotent command that installs the rules. Undefined without a firewall backend. */
 export function rulesCommand(way: NameWay, resolver: string): string | undefined {
   if (way === "iptables") {
     return protocols
@@ -99,14 +101,15 @@ export function rulesCommand(way: NameWay, resolver: string): string | undefined
   if (way !== "nftables") return undefined;
   const script = (lines: readonly string[]) =>
     [`add table ${table}`, `flush table ${table}`, ...lines].join("; ");
-  // Before Linux 5.4 no rule can delete from a set.
+  // Before Linux 5.4, a rule cannot delete from a set.
   return `{ nft '${script(rewriting(resolver))}' 2>/dev/null || nft '${script(translating(resolver))}'; }`;
 }
 
 /**
- * One rule of NAT has the kernel follow all connections of the container, which makes each a tenth
- * dearer. These only note the ports that have asked there, whose answers have to come from there.
- * A firewall of the container's own stands between the two chains, and sees the resolver both ways.
+ * Rewrites addresses without NAT, since one NAT rule enables conntrack for the whole container and
+ * makes each connection 10 % more expensive. The rules record which source ports queried the
+ * embedded address, and rewrite the replies to those. A container's own firewall runs between the
+ * two chains and sees the resolver's address in both directions.
  */
 function rewriting(resolver: string): readonly string[] {
   return [

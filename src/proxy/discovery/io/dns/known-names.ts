@@ -1,3 +1,5 @@
+// Maps the source address of local traffic to a running task or to the host.
+
 import { codeOf, type ReadableCell, whenCell } from "../../../../lib/index.ts";
 import { timeoutSignal } from "../../../../lib/io/system.ts";
 import { isInRange } from "../../../../model/state/index.ts";
@@ -5,8 +7,8 @@ import type { Directory, Party } from "../../directory.ts";
 import type { NamedTask } from "../../name-table.ts";
 
 /**
- * An engine gives the address of a container that has ended to the next one at once, and may tell
- * nobody, as while it restarts. The process tells.
+ * Whether a local task's process has exited. The engine reuses its address at once, and may report
+ * nothing, for example while it restarts.
  */
 export function hasEnded({ here }: NamedTask): boolean {
   if (here?.pid === undefined) return false;
@@ -17,15 +19,15 @@ export function hasEnded({ here }: NamedTask): boolean {
   }
 }
 
-/** Who has an address of this machine or of its bridge; undefined for a stranger. */
+/** Identifies the owner of a host or bridge address. Undefined if it is unknown. */
 export function whoIs(directory: Directory, source: string): Party | "machine" | undefined {
   const party = directory.containers.get(source);
   if (party !== undefined) return hasEnded(party.task) ? undefined : party;
-  // A program that calls a local address does so from that very address.
+  // A host process that connects to a local address uses that address as its source.
   return isInRange(directory.range, source) || source.startsWith("127.") ? "machine" : undefined;
 }
 
-/** Resolves when a table has come that knows what is asked for, or after `ms`. */
+/** Resolves once the directory satisfies `predicate`, or after `ms`. */
 export async function untilKnown(
   directory: ReadableCell<Directory | undefined>,
   knows: (directory: Directory) => boolean,

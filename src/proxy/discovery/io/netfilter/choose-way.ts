@@ -1,3 +1,6 @@
+// Selects the service discovery backend (nftables, iptables or a plain route) and explains
+// fallbacks.
+
 import { existsSync } from "node:fs";
 import { codeOf, messageOf } from "../../../../lib/index.ts";
 import { type NamesStatus, type NameWay, nameWays } from "../../names-status.ts";
@@ -15,7 +18,7 @@ export type Choice = Pick<NamesStatus, "way" | "reason" | "remedy"> & {
   readonly firewall?: Firewall;
 };
 
-/** The best way that this machine has, from the wanted one on. */
+/** Opens the first backend that works on this host, starting at `preferred`. */
 export async function chooseWay(wanted: NameWay, resolver: string): Promise<Choice> {
   let why = wanted === "nftables" ? {} : asSet(wanted);
   for (const { way, open } of firewalls.slice(nameWays.indexOf(wanted))) {
@@ -28,7 +31,7 @@ export async function chooseWay(wanted: NameWay, resolver: string): Promise<Choi
   return { way: "route", ...why };
 }
 
-/** Rules of another way, which an earlier proxy has left, would take the calls away. */
+/** Removes rules that an earlier proxy left in another backend, since they would divert traffic. */
 export async function removeOtherWays(kept: NameWay, resolver: string): Promise<void> {
   const remove = async ({ open }: (typeof firewalls)[number]) => {
     const firewall = await open(resolver);
@@ -37,7 +40,7 @@ export async function removeOtherWays(kept: NameWay, resolver: string): Promise<
   await Promise.allSettled(firewalls.filter(({ way }) => way !== kept).map(remove));
 }
 
-/** Of all proxies that have rules on this machine, in whichever way. */
+/** Lists the resolver addresses that have rules on this host, in any backend. */
 export async function resolversWithRules(own: string): Promise<readonly string[]> {
   const lists = firewalls.map(({ open }) =>
     open(own).then(
@@ -57,14 +60,14 @@ export function asSet(way: NameWay): Why {
   };
 }
 
-/** Why there is not even the last way, and what an administrator can do for that one. */
+/** Explains why even the `route` backend failed, and how an administrator can enable it. */
 export function explainNoRoute(error: unknown, range: string): Why {
   const route = `ip ${routeCommand("replace", range).join(" ")}`;
   const orElse = `sudo sh -c '${route} && sysctl -w net.ipv4.ip_unprivileged_port_start=53'`;
   return explain(error, { install: "iproute2", orElse });
 }
 
-/** `orElse` is the remedy for a lack of rights. */
+/** `ifDenied` is the remedy for a permission error. */
 function explain(
   error: unknown,
   remedies: { readonly install: string; readonly orElse: string },

@@ -1,24 +1,28 @@
+// The interface that the nftables and iptables backends of service discovery implement.
+
 import type { Wiring } from "../../wiring.ts";
 
-/** First packets of a container that were refused on their way to a fixed address. */
+/** A count of denied connection attempts from a container to a virtual IP. */
 export type RefusedPackets = { readonly from: string; readonly to: string; readonly count: number };
 
-/** The rules of one resolver address on this machine. It is asked one thing at a time. */
+/** Manages the rules of one resolver address. Callers must serialize its operations. */
 export interface Firewall {
-  /** Whether it acts on the shortcuts of a wiring. */
+  /** Whether it implements the fast paths of a NAT plan. */
   readonly hasShortcuts: boolean;
-  /** What this kernel does not let it do, in sentences. */
+  /** Limitations of this kernel, as full sentences. */
   readonly problems: readonly string[];
-  /** In one step, as far as it can; the first time in the place of whatever an earlier proxy left. */
+  /** Applies a plan as atomically as it can. The first call replaces an earlier proxy's rules. */
   apply(wiring: Wiring): Promise<void>;
-  /** Whether what leads to no door is still there; that doors work is seen by knocking. */
+  /** Whether the rules are still installed. The redirects are checked separately, by a probe. */
   isWhole(): Promise<boolean>;
-  /** Somebody has removed rules: the next wiring is written in full. */
+  /**
+   * Discards the cached rules after an external change, so that the next plan is written in full.
+   */
   forget(): void;
-  /** Since it was last asked. */
+  /** Returns and resets the counts of denied packets. */
   takeRefused(): Promise<readonly RefusedPackets[]>;
-  /** The resolver addresses that have rules on this machine, its own among them. */
+  /** Lists the resolver addresses that have rules on this host, including its own. */
   resolvers(): Promise<readonly string[]>;
-  /** Removes the rules of one. */
+  /** Removes the rules of a resolver address. */
   remove(resolver: string): Promise<void>;
 }

@@ -1,28 +1,30 @@
+// Tracks UDP flows, so that each client socket keeps talking to the same task.
+
 import type { Flow, FlowListener } from "../carrier.ts";
 import type { Datagram } from "../doors.ts";
 import { ignore } from "../listen.ts";
 
-/** Beyond it the one that has been silent longest ends: many callers take a new port for each question. */
+/** The least recently used flow is evicted beyond this. Many clients use a new port per request. */
 const flowsMax = 4_096;
 const idleMs = 60_000;
-/** Of all flows that are being opened. */
+/** Total buffer for flows that are still opening. */
 const waitingMaxBytes = 4 << 20;
-/** What a datagram costs besides its bytes. */
+/** Memory overhead of a buffered datagram. */
 const datagramBytes = 256;
 const answersMaxBytes = 1 << 20;
 
-/** A flow to some task, for as long as that is where its datagrams belong. */
+/** An open flow. `isCurrent` turns false once its task should no longer receive it. */
 export type OpenFlow = { readonly flow: Flow; readonly isCurrent: () => boolean };
 type Opener = (listener: FlowListener) => Promise<OpenFlow | undefined>;
 type Known = { open?: OpenFlow; readonly waiting: Buffer[]; isUsed: boolean; usedAtMs: number };
 
-/** Keeps the datagrams of one socket of a caller with one task, and leads its answers back. */
+/** Forwards each client socket's datagrams to one task, and the replies back. */
 export class Flows implements Disposable {
-  /** The one that was sent to last comes last. */
+  /** In LRU order: the most recently used flow is last. */
   readonly #flows = new Map<string, Known>();
   #waitingBytes = 0;
 
-  /** `door` tells apart the sockets at which datagrams arrive. */
+  /** Forwards a datagram. `listenerKey` identifies the socket that received it. */
   pass(door: string, datagram: Datagram, open: Opener): void {
     const { message, from } = datagram;
     const key = `${door} ${from.address} ${from.port}`;
@@ -41,7 +43,7 @@ export class Flows implements Disposable {
     if (found === undefined) void this.#open(key, known, datagram, open);
   }
 
-  /** Ends those that are idle, or belong elsewhere by now: their next datagram opens another. */
+  /** Closes idle and stale flows. The client's next datagram opens a new one. */
   sweep(nowMs: number): void {
     for (const [key, known] of this.#flows) {
       if (known.isUsed) known.usedAtMs = nowMs;
@@ -61,11 +63,11 @@ export class Flows implements Disposable {
     const onDatagram = (answer: Uint8Array) => {
       known.isUsed = true;
       try {
-        // A copy: it is sent later, and its bytes are the carrier's.
+        // Copy it, since sending is asynchronous and the transport owns the buffer.
         if (socket.getSendQueueSize() < answersMaxBytes)
           socket.send(Buffer.from(answer), from.port, from.address, ignore);
       } catch {
-        // Its door has been closed.
+        // The listener has been closed.
         this.#end(key, known);
       }
     };

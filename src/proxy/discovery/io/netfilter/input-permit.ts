@@ -1,10 +1,10 @@
 import { runTool } from "../../../../lib/io/run-tool.ts";
 
 /**
- * A firewall that denies by default, as ufw does, would keep containers from every name, those of
- * the internet too; and an accept counts only in the chain that denies. So the chain INPUT of
- * iptables, where it denies anything, lets in what comes from these bridges and was led to a door.
- * Without bridges the rules are taken back. Other firewalls are left to `skein doctor`.
+ * Lets redirected container traffic through a default-deny firewall such as ufw, which would
+ * otherwise block all DNS. An accept only takes effect in the chain that denies, so the rules go
+ * into the iptables INPUT chain, if it denies anything. Empty `bridges` removes them. `skein
+ * doctor` reports other firewalls.
  */
 export async function permitInput(range: string, bridges: readonly string[]): Promise<void> {
   const iptables = (rule: string) => runTool("iptables", ["--wait", "1", ...rule.split(" ")]);

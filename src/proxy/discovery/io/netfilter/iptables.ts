@@ -18,13 +18,16 @@ const retryPausesMs = [20, 80, 200];
 
 const bridgeSetting = "/proc/sys/net/bridge/bridge-nf-call-iptables";
 const blindToBridges =
-  "Containers of this machine reach each other at their own addresses whatever their networks are, " +
-  "since iptables does not see what crosses a bridge. " +
+  "Containers on this node can reach each other's bridge addresses regardless of their networks, " +
+  "because iptables does not see bridged traffic. " +
   "Run: modprobe br_netfilter && sysctl -w net.bridge.bridge-nf-call-iptables=1";
 
-/** For machines without nft. Changes nothing yet; rejects with the reason where it cannot be used. */
+/**
+ * Opens the iptables backend, for hosts without nft. Changes nothing, and rejects if it is
+ * unusable.
+ */
 export async function openIptables(resolver: string): Promise<Firewall> {
-  // Asked for all tables, the legacy tool lists those that are loaded, and needs no right for none.
+  // Name a table. Otherwise the legacy tool succeeds without privileges when none is loaded.
   await runTool("iptables-save", ["-t", "nat"]);
   return new Iptables(resolver);
 }
@@ -61,7 +64,7 @@ class Iptables implements Firewall {
     this.#written = undefined;
   }
 
-  /** They are not counted: without sets that takes a rule for each container and address. */
+  /** Denials are not counted: without sets, that would need a rule per container and address. */
   takeRefused(): Promise<readonly RefusedPackets[]> {
     return Promise.resolve([]);
   }
@@ -81,7 +84,7 @@ class Iptables implements Firewall {
   }
 }
 
-/** Another daemon may change the shared chain between the look and the write. */
+/** Retries, since another daemon may change the shared chain between the read and the write. */
 async function rewrite(scriptFor: (found: Ruleset) => string): Promise<void> {
   for (const pauseMs of retryPausesMs) {
     try {

@@ -6,7 +6,9 @@ import type { Firewall, RefusedPackets } from "./firewall.ts";
 
 type Abilities = Readonly<Record<"hasTimeouts" | "hasBridges" | "hasShortcuts", boolean>>;
 
-/** Rejects where `nft` or the kernel cannot do what the rules need. */
+/**
+ * Opens the nftables backend of service discovery. Rejects if `nft` or the kernel lacks a feature.
+ */
 export async function openNftables(resolver: string): Promise<Firewall> {
   await runTool("nft", ["list", "tables"]);
   const sample = sampleWiring(resolver);
@@ -25,7 +27,7 @@ export async function openNftables(resolver: string): Promise<Firewall> {
   return new Nftables(resolver, { hasTimeouts, hasBridges, hasShortcuts });
 }
 
-/** One with a rule of each kind. */
+/** Returns a plan with one rule of each kind, for feature detection. */
 function sampleWiring(resolver: string): Wiring {
   const one = [resolver];
   return {
@@ -41,7 +43,7 @@ function sampleWiring(resolver: string): Wiring {
   };
 }
 
-/** An engine with `icc: false` drops all that goes from one of its containers to another. */
+/** An engine with `icc: false` drops all traffic between its containers. */
 async function letsContainersMeet(): Promise<boolean> {
   const rules = await runTool("iptables-save", ["-t", "filter"]).catch(() => "");
   return !/^-A \S+ -i (docker0|br-\S+) -o \1 -j DROP$/m.test(rules);
@@ -65,7 +67,7 @@ class Nftables implements Firewall {
     this.problems = can.hasBridges
       ? []
       : [
-          "This kernel has no nftables for bridges. Containers of this machine are kept from each other's own addresses only after: modprobe br_netfilter",
+          "This kernel has no nftables bridge support, so containers on this node are not isolated at their bridge addresses. Run: modprobe br_netfilter",
         ];
   }
 
@@ -84,12 +86,12 @@ class Nftables implements Firewall {
       this.#written = tables;
     } catch (error) {
       if (before.length === 0) throw error;
-      // Somebody has changed what the difference was taken from.
+      // The rules were changed externally, so the diff did not apply. Write them in full.
       await this.apply(all);
     }
   }
 
-  /** Doors and all else go together. */
+  /** All rules share a table with the redirects, so the probe covers them. */
   async isWhole(): Promise<boolean> {
     return this.#written.length > 0;
   }
