@@ -18,7 +18,7 @@ function bytesOf(frame: Frame): Buffer {
   return bytes;
 }
 
-t.test("a frame is its kind, length, stream and payload", async (t) => {
+t.test("writeFrame encodes kind, length, stream id and payload", async (t) => {
   const payload = encodeCredit(0xf1_02_03_04);
   t.equal(
     bytesOf({ kind: frameKinds.credit, stream: 258, payload }).toString("hex"),
@@ -28,7 +28,7 @@ t.test("a frame is its kind, length, stream and payload", async (t) => {
 });
 
 t.test(
-  "frames are read as written, wherever they are cut and though chunks are reused",
+  "the reader reassembles frames from arbitrary, reused chunks",
   async (t) => {
     for (let seed = 1; seed <= 20; seed++) {
       const random = seededRandom(seed);
@@ -50,7 +50,7 @@ t.test(
   },
 );
 
-t.test("a header is judged before its payload comes", async (t) => {
+t.test("the reader validates a header before its payload arrives", async (t) => {
   const passes = (kind: number, length: number) =>
     new FrameReader(() => true).read(
       Uint8Array.of(kind, length >> 16, length >> 8, length, 0, 0, 0, 1),
@@ -63,7 +63,7 @@ t.test("a header is judged before its payload comes", async (t) => {
   t.strictSame([passes(0, 0), passes(11, 0), passes(frameKinds.credit, 3)], [false, false, false]);
 });
 
-t.test("a call is read without what a later version adds, and nothing else is one", async (t) => {
+t.test("parseServiceConnection drops unknown fields and rejects invalid input", async (t) => {
   const call = {
     protocol: "udp",
     to: "198.18.1.1",
@@ -83,7 +83,7 @@ t.test("a call is read without what a later version adds, and nothing else is on
   }
 });
 
-t.test("a chunk that comes again gives what it holds by then", async (t) => {
+t.test("the reader returns the current content of a reused chunk", async (t) => {
   const got: string[] = [];
   const reader = new FrameReader(({ payload }) => got.push(`${Buffer.from(payload)}`) > 0);
   const chunk = Buffer.alloc(headerBytes + 10);

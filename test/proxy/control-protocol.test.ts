@@ -36,7 +36,7 @@ const configuration = {
   detourSocketPath: "detour.sock",
 };
 
-t.test("every request is read with all that it says", async (t) => {
+t.test("the request schema preserves every field", async (t) => {
   for (const request of [
     ...["hello", "routes", "stats", "stop"].map((kind) => ({ kind })),
     { kind: "configure", configuration },
@@ -47,7 +47,7 @@ t.test("every request is read with all that it says", async (t) => {
   }
 });
 
-t.test("every answer is read with all that it says", async (t) => {
+t.test("the response schema preserves every field", async (t) => {
   const problems = [{ port: 80, message: "taken" }];
   const counts = { tableVersion: 1, connections: 2, requests: 3, retries: 4, refusals: 5 };
   for (const answer of [
@@ -64,7 +64,7 @@ t.test("every answer is read with all that it says", async (t) => {
   }
 });
 
-t.test("ports, ids and texts are taken within their bounds only", async (t) => {
+t.test("the request schema enforces the limits of ports, ids and strings", async (t) => {
   const configure = (other: object) => ({
     kind: "configure",
     configuration: { ...configuration, ...other },
@@ -85,14 +85,14 @@ t.test("ports, ids and texts are taken within their bounds only", async (t) => {
   t.notOk(isTaken(configure({ apiSocketPath: "p".repeat(1_025) })));
 });
 
-t.test("a frame is its length and a plain map, as other releases read it", async (t) => {
+t.test("a control frame is a length and a plain msgpack map, as in other releases", async (t) => {
   t.equal(
     encodeControlFrame({ id: 7, body: { kind: "stop" } }).toString("latin1"),
     "\0\0\0\x19\xde\0\x02\xa2id\x07\xa4body\xde\0\x01\xa4kind\xa4stop",
   );
 });
 
-t.test("frames come out whole and in order, however the stream is cut", async (t) => {
+t.test("the reader returns frames in order for any chunk size", async (t) => {
   const bodies = [{ kind: "hello" }, { kind: "routes" }, { kind: "stop" }] as const;
   const frames = bodies.map((body, id) => ({ id, body }));
   const bytes = Buffer.concat(frames.map(encodeControlFrame));
@@ -101,17 +101,17 @@ t.test("frames come out whole and in order, however the stream is cut", async (t
     const read: unknown[] = [];
     for (let at = 0; at < bytes.length; at += size)
       read.push(...reader.push(bytes.subarray(at, at + size)));
-    t.strictSame(read, frames, `by ${size}`);
+    t.strictSame(read, frames, `chunks of ${size}`);
   }
 });
 
-t.test("a frame of more than 32 MiB is refused by its length alone", async (t) => {
+t.test("the reader rejects a frame over 32 MiB by its length prefix", async (t) => {
   t.strictSame(new ControlFrameReader().push(Buffer.of(2, 0, 0, 0)), []);
   t.throws(() => new ControlFrameReader().push(Buffer.of(2, 0, 0, 1)), {
     message: "A control frame of 33554433 bytes.",
   });
 });
 
-t.test("a frame that holds no envelope is refused", async (t) => {
+t.test("the reader rejects a frame without an envelope", async (t) => {
   t.throws(() => new ControlFrameReader().push(Buffer.of(0, 0, 0, 1, 7)), { name: "ZodError" });
 });

@@ -31,17 +31,17 @@ const cases: readonly (readonly [host: string, target: string, expected: string 
   ["", "/", undefined],
 ];
 
-t.test("an exact host before a wildcard of one label, the longest path by segments", async (t) => {
+t.test("match prefers an exact host to a single-label wildcard, then the longest path prefix", async (t) => {
   for (const [host, target, expected] of cases) {
     t.equal(router.match(host, target)?.value, expected, `${host}${target}`);
   }
 });
 
-t.test("an IPv6 host loses its port and nothing else", async (t) => {
+t.test("normalizeHostName strips only the port from an IPv6 host", async (t) => {
   t.strictSame(["[FD00::1]:80", "[fd00::1]"].map(hostName), ["[fd00::1]", "[fd00::1]"]);
 });
 
-t.test("the longest path wins in whatever order the rules come", async (t) => {
+t.test("match picks the longest path regardless of rule order", async (t) => {
   const paths = ["/a/b", "/", "/a"];
   const mixed = new HostRouter(paths.map((path) => ({ host: "h", path, value: path })));
   t.strictSame(
@@ -59,13 +59,13 @@ const shop = new HostRouter(
   })),
 );
 
-/** The rule, and what its replica is asked for. */
+/** Returns the matched rule and the target that is sent upstream. */
 function outcome(target: string): readonly [rule: string | undefined, target: string] {
   const match = shop.match("h", target);
   return [match?.reading?.refusal ? "refused" : match?.value, match?.reading?.target ?? target];
 }
 
-t.test("paths are compared as they mean, and go on as they were compared", async (t) => {
+t.test("match normalizes paths, forwards the normalized form and rejects ambiguous ones", async (t) => {
   t.strictSame(outcome("/%61dmin/%61?a=/../%61"), ["/admin", "/admin/%61?a=/../%61"]);
   t.strictSame(outcome("/admin/open/%2E./x/."), ["/admin", "/admin/x/"]);
   t.strictSame(outcome("//admin"), ["/admin", "/admin"]);
@@ -75,10 +75,10 @@ t.test("paths are compared as they mean, and go on as they were compared", async
   for (const unclear of ["/ADMIN", "/admin;x/y", "/admin%2Fx", "/admin/open/..;/x", "/%2561dmin"]) {
     t.equal(outcome(unclear)[0], "refused", unclear);
   }
-  t.equal(router.match("y.b.example", "//a/..%2f")?.reading, undefined, "unless no path counts");
+  t.equal(router.match("y.b.example", "//a/..%2f")?.reading, undefined, "a host without path rules is not normalized");
 });
 
-t.test("no spelling gets past a password, however the application reads it", async (t) => {
+t.test("no path spelling bypasses basic auth, however the application normalizes it", async (t) => {
   const readers: readonly ((path: string) => string)[] = [
     (path) => path.toLowerCase(),
     (path) => URL.parse(path, "http://h")?.pathname ?? "",

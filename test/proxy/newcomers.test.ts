@@ -1,23 +1,23 @@
 import t from "tap";
 import { Newcomers, sourceOf } from "../../src/proxy/newcomers.ts";
 
-t.test("one source cannot take the places of the others", async (t) => {
+t.test("the limiter enforces both the per-source and the total limit", async (t) => {
   const newcomers = new Newcomers({ max: 5, maxPerSource: 2 });
   const leave = newcomers.enter("10.0.0.1");
   t.ok(newcomers.enter("10.0.0.1"));
-  t.equal(newcomers.enter("10.0.0.1"), undefined, "a third of one source");
+  t.equal(newcomers.enter("10.0.0.1"), undefined, "the per-source limit applies");
   t.ok(newcomers.enter("10.0.0.2"));
   leave?.();
   leave?.();
-  t.equal(newcomers.count, 2, "a place is freed once");
+  t.equal(newcomers.count, 2, "release is idempotent");
   t.ok(newcomers.enter("10.0.0.1"));
   t.equal(newcomers.enter("10.0.0.1"), undefined);
   t.ok(newcomers.enter("10.0.0.2"));
   t.ok(newcomers.enter("10.0.0.3"));
-  t.equal(newcomers.enter("10.0.0.4"), undefined, "no more in all");
+  t.equal(newcomers.enter("10.0.0.4"), undefined, "the total limit applies");
 });
 
-t.test("a source is an IPv4 address or an IPv6 network", async (t) => {
+t.test("toSourceKey returns the IPv4 address or the IPv6 /64 prefix", async (t) => {
   const sources: readonly (readonly [string | undefined, string])[] = [
     ["10.0.0.1", "10.0.0.1"],
     ["::ffff:10.0.0.1", "10.0.0.1"],
@@ -38,7 +38,7 @@ t.test("a source is an IPv4 address or an IPv6 network", async (t) => {
   for (const [address, source] of sources) t.equal(sourceOf(address), source, String(address));
 });
 
-t.test("a source is forgotten with its last connection", async (t) => {
+t.test("the limiter drops a source after its last release", async (t) => {
   const newcomers = new Newcomers({ max: 5, maxPerSource: 2 });
   const [first, second] = [newcomers.enter("10.0.0.1"), newcomers.enter("10.0.0.1")];
   first?.();

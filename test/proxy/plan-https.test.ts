@@ -21,7 +21,7 @@ const leftNames = (state: ClusterState) =>
 const rules =
   'x-ingress: ["a.test:80", {host: b.test, port: 80, tls: local}, {host: c.test, port: 80, tls: "off"}]';
 
-t.test("a service on port 443 keeps the TLS of its own names, and of those it had", async (t) => {
+t.test("a service that publishes port 443 keeps TLS for its own and for legacy hosts", async (t) => {
   t.strictSame(leftNames(stateAfter(service(`ports: ["443:443"]\n${rules}`))), [
     "a.test",
     "c.test",
@@ -33,7 +33,7 @@ t.test("a service on port 443 keeps the TLS of its own names, and of those it ha
   t.strictSame(leftNames({ ...stateAfter(service(rules)), https }), ["c.test"]);
 });
 
-t.test("the port is a task's on its own machine, and a long range's on all", async (t) => {
+t.test("a host mode task holds the HTTPS port on its node, and a large range on all nodes", async (t) => {
   const placed = task({ nodeId: nodeId("n1") });
   const state = {
     ...stateAfter(service("ports: [{published: 443, target: 443, mode: host}]")),
@@ -50,7 +50,7 @@ t.test("the port is a task's on its own machine, and a long range's on all", asy
   ]);
 });
 
-t.test("h2c is said of a port or a rule, and holds for that port of the containers", async (t) => {
+t.test("h2c on a port or ingress rule applies to every route to that container port", async (t) => {
   const { publishedPorts, hostRoutes } = planOf(
     stateAfter(
       service(
@@ -64,5 +64,5 @@ t.test("h2c is said of a port or a rule, and holds for that port of the containe
     [true, undefined, true],
   );
   const ofHost = (word: string) => web(`ports: [{target: 90, app_protocol: ${word}}]`).template;
-  t.strictSame(ofHost("grpc"), ofHost("tcp"), "which restarts nothing");
+  t.strictSame(ofHost("grpc"), ofHost("tcp"), "the template is unchanged, so nothing restarts");
 });

@@ -53,7 +53,7 @@ function report(node: string, replicas: readonly Replica[]): NodeReport {
   };
 }
 
-/** Three nodes, of which n1 plans, and one service with these replicas. */
+/** Returns n1's inputs in a three-node cluster with one service that has these replicas. */
 function facts(
   replicas: readonly Replica[],
   {
@@ -61,7 +61,7 @@ function facts(
     traffic,
     spec = serviceSpec({ ports: [port(8080)] }),
   }: {
-    /** `ended`: failed, and its machine says that the daemon does not run. */
+    /** `ended`: marked failed, with a host that reports the daemon as stopped. */
     members?: Readonly<Record<string, MemberStatus | "ended">>;
     traffic?: readonly number[];
     spec?: ServiceSpec;
@@ -125,7 +125,7 @@ const cases: readonly {
   readonly expected: readonly string[];
 }[] = [
   {
-    name: "serving replicas take part, by task id",
+    name: "includes serving replicas, sorted by task id",
     args: [
       [
         { id: "c", node: "n1" },
@@ -136,7 +136,7 @@ const cases: readonly {
     expected: ["a", "b", "c"],
   },
   {
-    name: "[E6] of two versions side by side only the one that has the traffic takes part",
+    name: "[E6] includes only the revision that has the traffic",
     args: [
       [
         { id: "a", node: "n1" },
@@ -148,7 +148,7 @@ const cases: readonly {
     expected: ["a", "c"],
   },
   {
-    name: "[E6] the traffic moves with the agreed state alone",
+    name: "[E6] switches traffic when the desired state does",
     args: [
       [
         { id: "a", node: "n1" },
@@ -160,7 +160,7 @@ const cases: readonly {
     expected: ["b"],
   },
   {
-    name: "a node that knows none of those with the traffic sends it to what it knows",
+    name: "falls back to standby replicas if no active one is serving",
     args: [
       [
         { id: "a", node: "n1" },
@@ -171,7 +171,7 @@ const cases: readonly {
     expected: ["a"],
   },
   {
-    name: "one that should stop gets nothing new",
+    name: "excludes a replica that should stop",
     args: [
       [
         { id: "a", node: "n1", desired: "stopped" },
@@ -181,7 +181,7 @@ const cases: readonly {
     expected: ["b"],
   },
   {
-    name: "one that is not running or not healthy gets nothing",
+    name: "excludes replicas that are not running or not healthy",
     args: [
       [
         { id: "a", node: "n1", phase: "starting" },
@@ -194,7 +194,7 @@ const cases: readonly {
     expected: ["d"],
   },
   {
-    name: "a suspect node is passed over while there is another",
+    name: "skips a suspect node if there is a live one",
     args: [
       [
         { id: "a", node: "n2" },
@@ -205,7 +205,7 @@ const cases: readonly {
     expected: ["b"],
   },
   {
-    name: "a suspect node is better than none",
+    name: "falls back to a suspect node",
     args: [
       [
         { id: "a", node: "n2" },
@@ -216,12 +216,12 @@ const cases: readonly {
     expected: ["a"],
   },
   {
-    name: "a failed node never takes part",
+    name: "never includes a failed node",
     args: [[{ id: "a", node: "n2" }], { members: { n2: "failed" } }],
     expected: [],
   },
   {
-    name: "a node whose daemon has ended is better than none: its proxy and containers go on",
+    name: "falls back to a node whose daemon has stopped",
     args: [
       [
         { id: "a", node: "n2" },
@@ -232,12 +232,12 @@ const cases: readonly {
     expected: ["a"],
   },
   {
-    name: "so is one that said goodbye",
+    name: "falls back to a node that left gracefully",
     args: [[{ id: "a", node: "n2" }], { members: { n2: "left" } }],
     expected: ["a"],
   },
   {
-    name: "but any other comes before it",
+    name: "prefers a suspect node to one whose daemon has stopped",
     args: [
       [
         { id: "a", node: "n2" },
@@ -248,18 +248,18 @@ const cases: readonly {
     expected: ["b"],
   },
   {
-    name: "a node serves its own replicas whatever the others think of it",
+    name: "includes local replicas even if this node is suspect",
     args: [[{ id: "a", node: "n1" }], { members: { n1: "suspect" } }],
     expected: ["a"],
   },
 ];
 
-t.test("the replicas behind a published port", async (t) => {
+t.test("planRoutes selects the endpoints of a published port", async (t) => {
   for (const { name, args, expected } of cases) t.strictSame(chosen(...args), expected, name);
 });
 
 t.test(
-  "a replica here is reached directly, one elsewhere through its node's one port",
+  "planRoutes reaches local replicas directly, and remote ones through the cluster port",
   async (t) => {
     const { publishedPorts, stateIndex } = planRoutes(
       facts([
@@ -288,7 +288,7 @@ t.test(
   },
 );
 
-t.test("only ingress TCP ports with a number are published", async (t) => {
+t.test("planRoutes routes only ingress TCP ports with a published number", async (t) => {
   const spec = serviceSpec({
     ports: [
       port(9000, { mode: "host" }),
@@ -310,7 +310,7 @@ t.test("only ingress TCP ports with a number are published", async (t) => {
   ]);
 });
 
-t.test("ingress rules become host routes", async (t) => {
+t.test("planRoutes turns ingress rules into host routes", async (t) => {
   const ingress = [
     { host: "b.example", path: "/", port: 80 },
     { host: "a.example", path: "/x", port: 80 },
@@ -325,7 +325,7 @@ t.test("ingress rules become host routes", async (t) => {
   ]);
 });
 
-t.test("draining replicas are still lent to the neighbours, ended ones are not", async (t) => {
+t.test("planRoutes offers draining replicas to peers, but not completed ones", async (t) => {
   const { local } = planRoutes(
     facts([
       { id: "a", node: "n1", desired: "stopped" },
@@ -340,20 +340,20 @@ t.test("draining replicas are still lent to the neighbours, ended ones are not",
   );
 });
 
-t.test("nodes that do not answer are named, those never heard of are not", async (t) => {
+t.test("planRoutes lists unresponsive nodes, but not those without observations", async (t) => {
   const given = facts([], { members: { n2: "suspect", n3: "failed" } });
   t.strictSame(planRoutes(given).silentNodes, [
     { nodeId: "n2", isLost: false },
     { nodeId: "n3", isLost: true },
   ]);
   const upgraded = facts([], { members: { n2: "ended", n3: "left" } });
-  t.strictSame(planRoutes(upgraded).silentNodes, [], "requests to their containers go on");
+  t.strictSame(planRoutes(upgraded).silentNodes, [], "nodes whose daemon has stopped are not listed");
   const nobody = { ...given, observations: { ...given.observations, members: new Map() } };
   t.strictSame(planRoutes(nobody).silentNodes, []);
 });
 
 t.test(
-  "a daemon that starts goes on with what its proxy found until it knows better",
+  "planRoutes reuses the previous plan for nodes that have not reported",
   async (t) => {
     const replicas = [
       { id: "a", node: "n1" },
@@ -369,37 +369,37 @@ t.test(
     };
     const ids = (plan: typeof found) =>
       plan.publishedPorts.flatMap(({ backend }) => backend.endpoints.map((each) => each.taskId));
-    t.strictSame(planRoutes(after()), found, "it has heard nobody, not even its own agent");
-    t.strictSame(ids(planRoutes(after("n1"))), ["a"], "what is known to work comes first");
+    t.strictSame(planRoutes(after()), found, "without reports the plan is unchanged");
+    t.strictSame(ids(planRoutes(after("n1"))), ["a"], "reported replicas take precedence");
     const elsewhere = {
       ...after("n1"),
       observations: { members, reports: new Map([[nodeId("n1"), report("n1", [])]]) },
     };
-    t.strictSame(ids(planRoutes(elsewhere)), ["b", "c"], "and what worked before nothing");
+    t.strictSame(ids(planRoutes(elsewhere)), ["b", "c"], "previous replicas are the fallback");
     const stopped = new Map(
       [...before.state.tasks].map(([id, each]) => [id, { ...each, desired: "stopped" as const }]),
     );
     const replaced = { ...after(), state: { ...before.state, tasks: stopped } };
-    t.strictSame(ids(planRoutes(replaced)), [], "but not what has been stopped since");
+    t.strictSame(ids(planRoutes(replaced)), [], "stopped tasks are excluded");
     const failed = new Map([...members, [nodeId("n2"), member("failed")] as const]);
     const silent = {
       ...after("n1"),
       observations: { ...after("n1").observations, members: failed },
     };
-    t.strictSame(planRoutes(silent).silentNodes, [], "nobody hangs up on a node never heard of");
+    t.strictSame(planRoutes(silent).silentNodes, [], "a node without a report is not listed as silent");
   },
 );
 
-t.test("proxies whose daemon does not run are to be told of removed nodes", async (t) => {
+t.test("planRoutes lists nodes without a daemon as recipients of removal notices", async (t) => {
   const given = facts([], { members: { n2: "left" } });
-  t.equal(planRoutes(given).unattendedNodes, undefined, "without any there is nothing to tell");
+  t.equal(planRoutes(given).unattendedNodes, undefined, "there are none without removals");
   const state = { ...given.state, removedNodes: new Set([nodeId("n4")]) };
   const plan = planRoutes({ ...given, state });
   t.strictSame(plan.removedNodes, ["n4"]);
   t.strictSame(plan.unattendedNodes, [{ nodeId: "n2", host: "n2", port: 7946 }]);
 });
 
-t.test("addresses", async (t) => {
+t.test("splitAddress parses IPv4 and IPv6 addresses and rejects invalid ones", async (t) => {
   t.strictSame(splitAddress("10.0.0.1:7946"), { host: "10.0.0.1", port: 7946 });
   t.strictSame(splitAddress("[fd00::1]:7946"), { host: "fd00::1", port: 7946 });
   for (const bad of ["", "host", "host:0", "host:70000", "fd00::1:7946", ":1"]) {
@@ -407,7 +407,7 @@ t.test("addresses", async (t) => {
   }
 });
 
-t.test("to a node that nobody can connect to leads a detour, from itself none", async (t) => {
+t.test("planRoutes relays to a remote dial-out-only node, but not to itself", async (t) => {
   const before = facts([
     { id: "a", node: "n1" },
     { id: "b", node: "n2" },
@@ -428,13 +428,13 @@ t.test("to a node that nobody can connect to leads a detour, from itself none", 
   t.notOk(direct?.via.kind === "node" && direct.via.isDetour);
 });
 
-t.test("an address is all of the text, with a port from 1 to 65535", async (t) => {
+t.test("splitAddress requires a full match and a port from 1 to 65535", async (t) => {
   t.strictSame(splitAddress("a:1"), { host: "a", port: 1 });
   t.strictSame(splitAddress("[fe80::1%eth0]:65535"), { host: "fe80::1%eth0", port: 65_535 });
   for (const bad of ["a:65536", "a:80x", "a[::1]:80"]) t.equal(splitAddress(bad), undefined, bad);
 });
 
-t.test("of two services that claim one address, the first by key has it", async (t) => {
+t.test("planRoutes gives a doubly claimed port or path to the first service by key", async (t) => {
   const ingress = ["/b", "/a", "/c"].map((path) => ({ host: "a.example", path, port: 80 }));
   const given = facts([], { spec: serviceSpec({ ports: [port(8080)], ingress }) });
   const services = new Map(
@@ -452,7 +452,7 @@ t.test("of two services that claim one address, the first by key has it", async 
   });
 });
 
-t.test("a replica gets nothing while something about it is not known", async (t) => {
+t.test("planRoutes excludes a replica whose data is incomplete", async (t) => {
   const given = facts([
     { id: "a", node: "n1" },
     { id: "b", node: "n2" },
@@ -464,15 +464,15 @@ t.test("a replica gets nothing while something about it is not known", async (t)
       observations: { ...given.observations, ...observations },
     });
     const routed = publishedPorts.flatMap(({ backend }) => backend.endpoints);
-    return { routed: routed.map((each) => each.taskId), lent: local.map((each) => each.taskId) };
+    return { routed: routed.map((each) => each.taskId), offered: local.map((each) => each.taskId) };
   };
-  t.strictSame(without({}, { reports: new Map() }), { routed: [], lent: [] }, "its status");
-  t.strictSame(without({}, { members: new Map() }), { routed: ["a"], lent: ["a"] }, "who lives");
-  t.strictSame(without({ nodes: new Map() }, {}), { routed: ["a"], lent: ["a"] }, "its address");
-  t.strictSame(without({ services: new Map() }, {}), { routed: [], lent: ["a"] }, "its service");
+  t.strictSame(without({}, { reports: new Map() }), { routed: [], offered: [] }, "no task status");
+  t.strictSame(without({}, { members: new Map() }), { routed: ["a"], offered: ["a"] }, "no membership");
+  t.strictSame(without({ nodes: new Map() }, {}), { routed: ["a"], offered: ["a"] }, "no node address");
+  t.strictSame(without({ services: new Map() }, {}), { routed: [], offered: ["a"] }, "no service");
 });
 
-t.test("what the proxy found is kept for each port of a task that is still known", async (t) => {
+t.test("planRoutes keeps previous endpoints for each port of a task that still exists", async (t) => {
   const ingress = [{ host: "a.example", path: "/", port: 81 }];
   const spec = serviceSpec({ ports: [port(8080)], ingress });
   const given = facts([{ id: "a", node: "n2" }], { spec });
@@ -492,14 +492,14 @@ t.test("what the proxy found is kept for each port of a task that is still known
   t.strictSame(planRoutes({ ...given, observations, found: routesTo("a", "gone") }), routesTo("a"));
 });
 
-t.test("once its own agent has reported, a node lends what that says", async (t) => {
+t.test("planRoutes replaces previous local endpoints once the local agent has reported", async (t) => {
   const found = planRoutes(facts([{ id: "a", node: "n1" }]));
   t.strictSame(planRoutes({ ...facts([{ id: "b", node: "n1" }]), found }).local, [
     { taskId: "b", target: 80, address: "172.17.0.2", port: 80 },
   ]);
 });
 
-t.test("lists of nodes are ordered by id, and never name the node itself", async (t) => {
+t.test("planRoutes sorts node lists by id and excludes the local node", async (t) => {
   const given = facts([], { members: { n1: "failed", n2: "failed", n3: "failed" } });
   const removedNodes = new Set(["n9", "n8"].map(nodeId));
   const plan = planRoutes({ ...given, state: { ...clusterOf("n3", "n2", "n1"), removedNodes } });
@@ -514,7 +514,7 @@ t.test("lists of nodes are ordered by id, and never name the node itself", async
   t.strictSame(plan.removedNodes, ["n8", "n9"]);
 });
 
-t.test("no removal is told to a node that is suspect, unknown or has no address", async (t) => {
+t.test("planRoutes sends no removal notice to a suspect, unknown or addressless node", async (t) => {
   const given = facts([], { members: { n2: "suspect", n3: "left" } });
   const nodes = new Map(clusterOf("n1", "n2", "n4").nodes);
   nodes.set(nodeId("n3"), clusterNode("n3", { address: "" }));
@@ -522,7 +522,7 @@ t.test("no removal is told to a node that is suspect, unknown or has no address"
   t.equal(planRoutes({ ...given, state }).unattendedNodes, undefined);
 });
 
-t.test("a share of a route that names no users is guarded by those of another", async (t) => {
+t.test("planRoutes makes a service on a shared route inherit basic auth users", async (t) => {
   const [ann, bob] = ["ann", "bob"].map((name) => [{ name, hash: "x" }]);
   const shares = [
     ["/", undefined],
@@ -546,7 +546,7 @@ t.test("a share of a route that names no users is guarded by those of another", 
   );
 });
 
-t.test("a canary has the share of its tasks, or its weight", async (t) => {
+t.test("planRoutes gives a canary its weight, or else its share of the tasks", async (t) => {
   const replicas = [1, 0, 0, 0].map((revision, i) => ({ id: `t${i}`, node: "n1", revision }));
   const balancingWith = (weightPercent: number | undefined, running = replicas) => {
     const share = { kind: "count", count: 1 } as const;
@@ -559,5 +559,5 @@ t.test("a canary has the share of its tasks, or its weight", async (t) => {
   };
   t.strictSame(balancingWith(undefined), { canary: { taskIds: ["t0"], share: 0.25 } });
   t.equal(balancingWith(5)?.canary?.share, 0.05);
-  t.equal(balancingWith(5, replicas.slice(0, 1)), undefined, "alone, it has all");
+  t.equal(balancingWith(5, replicas.slice(0, 1)), undefined, "a canary without stable replicas needs no split");
 });

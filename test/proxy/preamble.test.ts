@@ -2,7 +2,7 @@ import t from "tap";
 import { serviceKey, taskId } from "../../src/lib/index.ts";
 import { decodePreamble, encodePreamble, preambleMaxBytes } from "../../src/proxy/preamble.ts";
 
-t.test("a preamble is read as it was written, and waits while it is cut", async (t) => {
+t.test("a preamble round-trips, and every prefix of it is incomplete", async (t) => {
   const task = { taskId: taskId("abcdefghij23"), target: 8080 };
   for (const preamble of [task, { ...task, service: serviceKey("shop", "web") }]) {
     const bytes = encodePreamble(preamble);
@@ -13,31 +13,31 @@ t.test("a preamble is read as it was written, and waits while it is cut", async 
   }
 });
 
-t.test("anything else is malformed", async (t) => {
+t.test("decodePreamble rejects malformed input", async (t) => {
   const good = encodePreamble({ taskId: taskId("abc"), target: 80 });
   const bad: readonly (readonly [name: string, bytes: Uint8Array])[] = [
-    ["another format", good.with(0, 3)],
+    ["an unknown format", good.with(0, 3)],
     ["an empty service", Uint8Array.of(...good.with(0, 2), 0)],
     ["a service without a namespace", Uint8Array.of(...good.with(0, 2), 1, 0x61)],
-    ["bytes behind a service", Uint8Array.of(...good.with(0, 2), 3, 0x61, 0x2f, 0x61, 1)],
+    ["bytes after the service", Uint8Array.of(...good.with(0, 2), 3, 0x61, 0x2f, 0x61, 1)],
     ["an empty task", Uint8Array.of(1, 0, 0, 80)],
     ["a long task", Uint8Array.of(1, 65)],
     ["a slash in the task", good.with(3, 0x2f)],
     ["an upper-case task", good.with(2, 0x41)],
     ["port 0", good.with(6, 0)],
-    ["bytes behind it", Uint8Array.of(...good, 1)],
+    ["trailing bytes", Uint8Array.of(...good, 1)],
   ];
   for (const [name, bytes] of bad) t.strictSame(decodePreamble(bytes), { kind: "malformed" }, name);
 });
 
-t.test("both formats have the octets that other releases read", async (t) => {
+t.test("both formats encode to the bytes that other releases expect", async (t) => {
   const wanted = { taskId: taskId("a"), target: 258 };
   t.strictSame([...encodePreamble(wanted)], [1, 1, 97, 1, 2]);
   const service = serviceKey("b", "c");
   t.strictSame([...encodePreamble({ ...wanted, service })], [2, 1, 97, 1, 2, 3, 98, 47, 99]);
 });
 
-t.test("the longest preamble is read, and is as long as a reader allows", async (t) => {
+t.test("the longest preamble has preambleMaxBytes and round-trips", async (t) => {
   const service = serviceKey("n".repeat(127), "s".repeat(127));
   const longest = { taskId: taskId("t".repeat(64)), target: 65_535, service };
   const bytes = encodePreamble(longest);
@@ -45,12 +45,12 @@ t.test("the longest preamble is read, and is as long as a reader allows", async 
   t.strictSame(decodePreamble(bytes), { kind: "preamble", ...longest });
 });
 
-t.test("what cannot become a preamble is refused without waiting for the rest", async (t) => {
+t.test("decodePreamble rejects an invalid prefix without waiting for more", async (t) => {
   t.strictSame(decodePreamble(Uint8Array.of(3)), { kind: "malformed" });
   t.strictSame(decodePreamble(Uint8Array.of(1, 0)), { kind: "malformed" });
 });
 
-t.test("a service's key has two parts, neither of them empty", async (t) => {
+t.test("decodePreamble requires a service key with two non-empty parts", async (t) => {
   for (const key of ["a/b/c", "/b", "a/"]) {
     const bytes = Uint8Array.of(2, 1, 97, 0, 80, key.length, ...Buffer.from(key));
     t.strictSame(decodePreamble(bytes), { kind: "malformed" }, key);

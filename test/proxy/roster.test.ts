@@ -3,7 +3,7 @@ import t from "tap";
 import { randomBelow, seededRandom } from "../../src/lib/index.ts";
 import { Roster } from "../../src/proxy/roster.ts";
 
-t.test("a roster holds what a set would, in no more places than it ever needed", async (t) => {
+t.test("a slab behaves like a set and reuses its slots", async (t) => {
   const random = seededRandom(5);
   const roster = new Roster<number>();
   const set = new Set<number>();
@@ -23,7 +23,7 @@ t.test("a roster holds what a set would, in no more places than it ever needed",
   t.ok(Math.max(...places.values()) < 20);
 });
 
-t.test("it is gone through in parts, without those who have left meanwhile", async (t) => {
+t.test("batches skips members that are removed during iteration", async (t) => {
   const roster = new Roster<string>();
   for (const name of "abcde") roster.add(name);
   const parts = roster.inParts(2);

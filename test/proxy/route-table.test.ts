@@ -32,17 +32,17 @@ function table(byPort: readonly Backend[], byHost: readonly Backend[] = []): Rou
   };
 }
 
-t.test("the table that a proxy begins with leads nowhere", async (t) => {
+t.test("the empty table has no routes", async (t) => {
   const { publishedPorts, hostRoutes, local, silentNodes } = emptyRouteTable;
   t.strictSame([...publishedPorts, ...hostRoutes, ...local, ...silentNodes], []);
 });
 
-t.test("replicas on this machine stand in for one that has ended, else all others", async (t) => {
+t.test("findFallbackEndpoints prefers local replicas, and otherwise returns all", async (t) => {
   t.strictSame(standIns(table([web(on("n2"), here)]), wanted), [here]);
   t.strictSame(standIns(table([], [web(on("n2"), on("n3"))]), wanted), [on("n2"), on("n3")]);
 });
 
-t.test("a stand-in is of the same service and container port", async (t) => {
+t.test("findFallbackEndpoints requires the same service and container port", async (t) => {
   const others = [
     web(),
     web({ ...here, target: 81 }),
@@ -53,11 +53,11 @@ t.test("a stand-in is of the same service and container port", async (t) => {
   t.strictSame(standIns(table([web(here)]), { ...wanted, service: undefined }), []);
 });
 
-t.test("nobody stands in for a replica that still has a route", async (t) => {
+t.test("findFallbackEndpoints returns none for a replica that is still routed", async (t) => {
   t.strictSame(standIns(table([web(on("n2"), here)]), { ...wanted, taskId: here.taskId }), []);
 });
 
-t.test("nodes that are left out lose their routes, and are noted once each", async (t) => {
+t.test("withoutNodes drops the nodes' endpoints and lists each node once", async (t) => {
   const [n2, n4] = [nodeId("n2"), nodeId("n4")];
   const after = withoutNodes(table([web(here, on("n2"), on("n3"))], [web(on("n2"))]), [n2]);
   t.strictSame(after, { ...table([web(here, on("n3"))], [web()]), removedNodes: [n2] });

@@ -1,4 +1,4 @@
-// A replica: answers "HOSTNAME VERSION", and the same to each message of Socket.IO.
+// A replica that responds with "HOSTNAME VERSION" to HTTP requests and Socket.IO messages.
 import { once } from "node:events";
 import { createServer } from "node:http";
 import { hostname } from "node:os";
@@ -9,8 +9,8 @@ const server = createServer((request, response) => {
   request.resume().on("end", () => setTimeout(() => response.end(name), 5));
 });
 const sockets = new Server(server.listen(80));
-sockets.on("connection", (socket) => socket.on("say", (answer) => answer(name)));
-// To close at once would lose a message that crosses the close: the clients are asked to leave.
+sockets.on("connection", (socket) => socket.on("say", (ack) => ack(name)));
+// Ask clients to disconnect, since closing immediately could lose a message in flight.
 process.on("SIGTERM", async () => {
   const left = [...sockets.sockets.sockets.values()].map((socket) => once(socket, "disconnect"));
   sockets.emit("leave");

@@ -26,12 +26,14 @@ const web = (version: string) => ({
 const failed = (samples: readonly Sample[]) => samples.filter(({ status }) => status !== 200);
 const byReplica = (samples: readonly Sample[]) => Map.groupBy(samples, ({ body }) => body);
 
-t.test("balancing on three machines", { skip, timeout }, async (t) => {
+t.test("load balancing on three nodes", { skip, timeout }, async (t) => {
   const cluster = await Cluster.start(t, { firstDaemon: [] });
   const { machines, watch } = cluster;
   const up = (version: string) => cluster.up("shop", { services: { web: web(version) } });
   const at = (port: number) => numbers.map((number) => ({ host: machines.address(number), port }));
-  /** Half of them POST, half of each on kept connections. */
+  /**
+   * Runs load during an action: half of it POST, and half of each method on keep-alive connections.
+   */
   async function during(perSecond: number, what: () => Promise<unknown>) {
     const job = { targets: at(8080), intervalMs: 1_000 / perSecond, timeoutMs: 30_000 };
     const load = machines.startLoad({ ...job, keepAlive: true, isMixed: true });
@@ -46,7 +48,7 @@ t.test("balancing on three machines", { skip, timeout }, async (t) => {
   await up("1");
 
   await t.test(
-    "[F6] 300 requests to one machine give each of three replicas 100",
+    "[F6] 300 requests to one node give each of three replicas about 100",
     { timeout },
     async (t) => {
       const groups = byReplica(await machines.request(at(8080).slice(2), 300));
@@ -55,30 +57,30 @@ t.test("balancing on three machines", { skip, timeout }, async (t) => {
     },
   );
 
-  await t.test("an address has the same replica on every machine", async (t) => {
+  await t.test("address affinity picks the same replica on every node", async (t) => {
     const samples = await machines.request(at(8081), 30);
     t.strictSame([failed(samples), byReplica(samples).size], [[], 1]);
   });
 
-  await t.test("Socket.IO gets 100 of 100 messages through an update", { timeout }, async (t) => {
+  await t.test("Socket.IO loses no message during a rolling update", { timeout }, async (t) => {
     const argv = [process.execPath, join(programs, "chat.mjs"), machines.address(2), "chat.test"];
     const chat = machines.open(neighbour.number, argv);
     const result = collect(chat);
     await once(chat.stdout, "data");
     await up("2").finally(() => chat.stdin.end());
     const answers: string[] = JSON.parse((await result).stdout);
-    t.equal(answers.length, 100, `the last: ${answers.at(-1)}`);
+    t.equal(answers.length, 100, `last response: ${answers.at(-1)}`);
     t.strictSame(new Set(answers.map((each) => each.replace(/^\S+ /, ""))), new Set(["1", "2"]));
   });
 
-  await t.test("[E2] none of 500 requests a second fails in an update", { timeout }, async (t) => {
+  await t.test("[E2] no request fails during a rolling update at 500 requests/s", { timeout }, async (t) => {
     const samples = await during(500, () => up("3"));
     t.strictSame(failed(samples), []);
     t.equal(byReplica(samples).size, 6);
   });
 
   await t.test(
-    "none of 300 a second fails by scaling or a killed daemon",
+    "no request fails during scaling and a daemon kill at 300 requests/s",
     { timeout },
     async (t) => {
       const samples = await during(300, async () => {
@@ -91,17 +93,17 @@ t.test("balancing on three machines", { skip, timeout }, async (t) => {
       t.strictSame(failed(samples), []);
       t.ok(
         byReplica(samples.filter(({ isKept }) => isKept)).size >= 5,
-        "kept connections reach the new ones",
+        "keep-alive connections reach the new replicas",
       );
     },
   );
 
-  await t.test("a killed replica costs only POSTs that were under way", { timeout }, async (t) => {
+  await t.test("killing a replica fails only in-flight POST requests", { timeout }, async (t) => {
     const { machine, container } = await cluster.task("shop/web");
     const samples = await during(300, async () => {
       await cluster.run(machine, "docker", "kill", container);
       await watch.until(
-        "three answer again",
+        "three replicas respond again",
         60_000,
         async () => byReplica(await machines.request(at(8080), 18)).size === 3,
       );

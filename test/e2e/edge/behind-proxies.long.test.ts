@@ -17,7 +17,7 @@ const page = readFileSync(join(root, "docs/how-to/run-behind-a-proxy.md"), "utf8
 const blockOf = (language: string) => page.split(`\`\`\`${language}\n`)[1]?.split("```")[0] ?? "";
 
 t.setTimeout(timeout);
-t.test("two machines behind the proxies of the manual", { skip, timeout }, async (t) => {
+t.test("two nodes work behind the nginx and HAProxy configurations in the manual", { skip, timeout }, async (t) => {
   const directory = shortDirectory(t);
   const file = (name: string, text: string) => {
     writeFileSync(join(directory, name), text);
@@ -27,10 +27,10 @@ t.test("two machines behind the proxies of the manual", { skip, timeout }, async
   const watch = new Watch(t, machines, numbers);
   const flags = [`--trusted-proxy=${neighbour.address}`, "--proxy-protocol=443"];
   machines.startDaemon(1, ...flags);
-  await watch.until("a daemon answers", 60_000, async () => (await watch.nodes(1)).length === 1);
+  await watch.until("the first daemon responds", 60_000, async () => (await watch.nodes(1)).length === 1);
   const token = (await machines.skein(1, "token", "create")).stdout.trim();
   machines.startDaemon(2, ...flags, "--join", machines.address(1), "--token", token);
-  await watch.until("both are ready", 60_000, () => watch.seesAllReady(2));
+  await watch.until("both nodes are ready", 60_000, () => watch.seesAllReady(2));
   const up = (name: string) =>
     machines.skein(
       1,
@@ -48,7 +48,7 @@ t.test("two machines behind the proxies of the manual", { skip, timeout }, async
     "roots",
     `${authority.pem}\n${(await machines.skein(1, "ca", "--pem")).stdout}`,
   );
-  /** Status and body, for a client that claims to be somebody else. */
+  /** Returns body and status for a client that spoofs its forwarding headers. */
   async function ask(from: number, by: string, url: string): Promise<string> {
     const claims = ["-HX-Forwarded-For: 192.0.2.66", "-HX-Forwarded-Proto: https"];
     const way = ["--noproxy", "*", "--cacert", roots, "--connect-to", `::${by}:`];
@@ -58,10 +58,10 @@ t.test("two machines behind the proxies of the manual", { skip, timeout }, async
   async function behind(...argv: readonly string[]): Promise<void> {
     const front = machines.open(neighbour.number, argv);
     const seen = (from: number) => ask(from, neighbour.address, "https://app.localhost/");
-    await watch.until(`${argv[0]} answers`, 30_000, async () => (await seen(1)).endsWith("200"));
-    // It takes the machines in turn.
+    await watch.until(`${argv[0]} responds`, 30_000, async () => (await seen(1)).endsWith("200"));
+    // The front proxy alternates between the nodes.
     for (const from of [1, 1, 2, 2])
-      t.equal(await seen(from), `${machines.address(from)} 200`, `by ${argv[0]}`);
+      t.equal(await seen(from), `${machines.address(from)} 200`, `through ${argv[0]}`);
     front.kill();
     await once(front, "exit");
   }
@@ -74,10 +74,10 @@ t.test("two machines behind the proxies of the manual", { skip, timeout }, async
   t.equal(
     await ask(2, machines.address(1), "http://app.localhost/"),
     `${machines.address(2)} 301`,
-    "who comes directly is not believed",
+    "a direct client's forwarding headers are ignored",
   );
 
-  await t.test("[F13] [F16] further routes answer on every machine", { timeout }, async (t) => {
+  await t.test("[F13] [F16] additional routes are served on every node", { timeout }, async (t) => {
     t.match((await up("route-requests.yaml")).stdout, /^web: https:\/\/site\.localhost$/m);
     for (const by of numbers.map((number) => machines.address(number))) {
       t.equal(await ask(1, by, "http://site.localhost/"), "hello\n 200");

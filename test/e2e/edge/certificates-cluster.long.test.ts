@@ -16,11 +16,14 @@ import { shortDirectory } from "../directory.ts";
 import { Machines, machinesUnavailable, neighbour } from "../machines.ts";
 import { Watch } from "../watch.ts";
 
-/** Machines behind one name, with pebble on their neighbour. Its certificates last six days. */
+/**
+ * Several nodes share one host name, with Pebble on a neighbouring host issuing six-day
+ * certificates.
+ */
 
 const options = { skip: notLong ?? noPebble ?? machinesUnavailable() ?? false, timeout: 900_000 };
 
-/** Three commands make a cluster of two. */
+/** Starts a cluster, which for two nodes takes three commands. */
 async function startCluster(t: Test, numbers: readonly number[]) {
   const stack = new AsyncDisposableStack();
   t.teardown(() => stack.disposeAsync());
@@ -58,7 +61,7 @@ async function startCluster(t: Test, numbers: readonly number[]) {
   await until("all have joined", () => watch.seesAllReady(1));
   const visit = (number: number, host = "shop.test", session = "") =>
     outside.call("https", { address: machines.address(number), host, session });
-  /** Resolves with the serial number, once all show the page with one certificate. */
+  /** Resolves with the serial number once all nodes serve the host with the same certificate. */
   const served = async (host: string, { on = numbers, not = "" } = {}) => {
     let serial = "";
     await until(`${host} over HTTPS`, async () => {
@@ -77,39 +80,39 @@ async function startCluster(t: Test, numbers: readonly number[]) {
     return machines.skein(from, "up", "-d", "-f", file("compose.yaml"));
   };
   const warned = (from: number, words: RegExp) =>
-    until(`status says ${words}`, async () =>
+    until(`status matches ${words}`, async () =>
       words.test((await watch.skein(from, "status")).stdout),
     );
   const seen = () => outside.call("seen");
   return { machines, outside, watch, file, point, until, start, visit, served, up, warned, seen };
 }
 
-t.test("[A12] four commands lead from two bare machines to HTTPS", options, async (t) => {
+t.test("[A12] two fresh hosts serve HTTPS after four commands", options, async (t) => {
   const { machines, outside, up, served, visit, start, until } = await startCluster(t, [1, 2]);
   const [serial] = await Promise.all([served("shop.test"), up(1)]);
   const plain = { address: machines.address(2), host: "shop.test", path: "/a?b" };
   t.equal((await outside.call("http", plain)).headers.location, "https://shop.test/a?b");
   const { session } = await visit(1);
-  t.match(await visit(2, "shop.test", session), { isResumed: true }, "resumed on the other");
+  t.match(await visit(2, "shop.test", session), { isResumed: true }, "the TLS session resumes on the other node");
 
   await Promise.all([machines.kill(1), machines.kill(2)]);
   await machines.start(2);
   start(2);
-  await until("the one without a vote is back alone", async () => (await visit(2)).status === 200);
+  await until("the non-voter serves on its own", async () => (await visit(2)).status === 200);
   t.equal((await visit(2)).serial, serial);
 });
 
-t.test("an order outlives its leader, and no key is to be seen", options, async (t) => {
+t.test("an ACME order survives leader failure, and no private key leaks", options, async (t) => {
   const numbers = [1, 2, 3];
   const cluster = await startCluster(t, numbers);
   const { machines, outside, watch, file, point, until, up, served, seen } = cluster;
-  await until("three vote", async () => (await watch.voters(1)) === 3);
+  await until("there are three voters", async () => (await watch.voters(1)) === 3);
   const capture = ["tcpdump", "-i", "lan", "-U", "-Z", "root", "-w", file("wire")];
   const tcpdump = machines.open(neighbour.number, capture);
   t.teardown(() => void tcpdump.kill());
   await once(tcpdump.stderr, "data");
   await Promise.all([served("shop.test"), up(1)]);
-  t.match(await seen(), { orders: 1, finalized: 1 }, "one certificate for three machines");
+  t.match(await seen(), { orders: 1, finalized: 1 }, "three nodes share one certificate");
 
   const leader = await watch.leader(1);
   const others = numbers.filter((number) => number !== leader);
@@ -117,22 +120,22 @@ t.test("an order outlives its leader, and no key is to be seen", options, async 
   const holdAt = async (path: `/${string}`, hosts: readonly string[]) => {
     await outside.call("fail", path);
     await up(other, ...hosts);
-    await until(`no answer to ${path}`, async () => (await seen()).held === hosts.length);
+    await until(`the request to ${path} is held`, async () => (await seen()).held === hosts.length);
   };
-  // pebble asks only at the first address.
+  // Pebble validates only the first address.
   await point("*.mid.test", [...others, leader]);
   await holdAt("/chalZ/", ["a.mid.test"]);
   const token = (await seen()).tokens.at(-1);
   for (const number of numbers) {
     const path = `/.well-known/acme-challenge/${token}`;
     const asked = { address: machines.address(number), host: "a.mid.test", path };
-    t.match((await outside.call("http", asked)).body, `${token}.`, `m${number} answers`);
+    t.match((await outside.call("http", asked)).body, `${token}.`, `m${number} serves the challenge`);
   }
   await holdAt("/order-plz", ["a.mid.test", "b.mid.test"]);
   await machines.kill(leader);
   await outside.call("fail", "none");
   for (const host of ["a.mid.test", "b.mid.test"]) await served(host, { on: others });
-  t.match(await seen(), { orders: 3, finalized: 3 }, "both were taken over");
+  t.match(await seen(), { orders: 3, finalized: 3 }, "the new leader resumes both orders");
 
   writeFileSync(file("phrase"), "open sesame");
   const backup = ["backup", file("backup"), "--passphrase-file", file("phrase")];
@@ -145,7 +148,7 @@ t.test("an order outlives its leader, and no key is to be seen", options, async 
   t.strictSame(filesWithKeys(all), [file("pebble.pem")], "only the issuer's own key is found");
 });
 
-t.test("renewal under load bears an outage, a closed port and a limit", options, async (t) => {
+t.test("renewal under load survives an issuer outage, a closed port and a rate limit", options, async (t) => {
   const numbers = [1, 2, 3];
   const cluster = await startCluster(t, numbers);
   const { machines, outside, watch, file, up, served, seen, visit, warned } = cluster;
@@ -156,7 +159,7 @@ t.test("renewal under load bears an outage, a closed port and a limit", options,
   const load = numbers.map(async (number) => {
     for (; isLoaded; await sleep(20)) statuses.push((await visit(number)).status);
   });
-  /** With a change of routes, for which the leader looks at once and not within a minute. */
+  /** Also changes a route, so that the leader reconciles immediately instead of within a minute. */
   const moveClock = async (days: number) => {
     writeFileSync(file("ahead"), String(days * dayMs));
     await up(1, `day-${days}.localhost`);
@@ -169,10 +172,10 @@ t.test("renewal under load bears an outage, a closed port and a limit", options,
     "table ip t { chain c { type filter hook input priority 0; tcp dport 80 drop; }; }";
   for (const number of numbers) t.match(machines.exec(number, ["nft", closing]), { status: 0 });
   await moveClock(5.1);
-  t.equal(await served("shop.test"), first, "a day later the old one still serves");
+  t.equal(await served("shop.test"), first, "the old certificate is still served a day later");
   await outside.call("fail", "none");
   const second = await served("shop.test", { not: first });
-  t.match(await seen(), { orders: 2, finalized: 2 }, "by TLS-ALPN-01, at the first try");
+  t.match(await seen(), { orders: 2, finalized: 2 }, "TLS-ALPN-01 succeeds on the first attempt");
 
   await outside.call("fail", "limit");
   await watch.skein(3, "certificate", "renew", "shop.test");
@@ -185,7 +188,7 @@ t.test("renewal under load bears an outage, a closed port and a limit", options,
 
   isLoaded = false;
   await Promise.all(load);
-  t.strictSame(new Set(statuses), new Set([200]), `all of ${statuses.length} requests`);
+  t.strictSame(new Set(statuses), new Set([200]), `all ${statuses.length} requests succeed`);
   const { stdout } = await watch.skein(1, "events");
   for (const reason of ["Ordered", "Issued", "Failed"]) t.match(stdout, `Certificate${reason}`);
 });

@@ -17,7 +17,7 @@ import {
 import { notLong } from "../../tier.ts";
 import { shortDirectory } from "../directory.ts";
 
-/** One daemon and pebble on loopback. The service has no replica: its 503 comes over TLS. */
+/** One daemon and Pebble on loopback. The service has no replica, so success is a 503 over TLS. */
 
 const [address, outsideAddress] = ["127.0.170.1", "127.0.170.2"];
 const ports = { dns: 14053, http: 8080, https: 8443 };
@@ -89,13 +89,13 @@ t.test("certificates", { skip: noPebble ?? false, timeout: 300_000 }, async (t) 
   t.match(await node.skein("up", "-d", "-f", file("compose.yaml")), { status: 0 });
   const { stdout: ca } = await node.skein("ca", "--pem");
 
-  await t.test("a name that leads here is ordered, a wildcard by the hook", async (t) => {
+  await t.test("orders certificates for a resolving host, and for a wildcard through the DNS hook", async (t) => {
     await Promise.all([served("shop.test"), served("any.shop.test")]);
     t.match(await outside.call("seen"), { orders: 2, finalized: 2 });
-    t.notOk(existsSync(file("_acme-challenge.shop.test.")), "the record is taken away");
+    t.notOk(existsSync(file("_acme-challenge.shop.test.")), "the challenge record is removed");
   });
 
-  await t.test("HTTP is redirected, but not to the local authority's certificate", async (t) => {
+  await t.test("redirects HTTP to HTTPS, except for hosts with a certificate from the local CA", async (t) => {
     await served("shop.localhost", { ca });
     const { headers } = await until(
       () => plain("shop.test"),
@@ -105,14 +105,14 @@ t.test("certificates", { skip: noPebble ?? false, timeout: 300_000 }, async (t) 
     t.match(await plain("shop.localhost"), { status: 503 });
   });
 
-  await t.test("a name that leads nowhere is told of, and not ordered", async (t) => {
+  await t.test("reports a host that does not resolve, and orders nothing for it", async (t) => {
     t.match(await problemOf("late.test"), { cause: /no address/, remedy: /A and AAAA/ });
     const { warnings } = await api.call("status", { signal });
     t.match(warnings.join(), /late\.test has no certificate\. The name has no address/);
     t.match(await outside.call("seen"), { orders: 2 });
   });
 
-  await t.test("an own certificate serves until its successor is whole", async (t) => {
+  await t.test("serves a custom certificate until both parts of its replacement are stored", async (t) => {
     const trust = { ca: company.rootPem };
     const { serial } = await served("own.test", trust);
     const next = await mint.sign(company, "own.test", Date.now());
@@ -135,7 +135,7 @@ t.test("certificates", { skip: noPebble ?? false, timeout: 300_000 }, async (t) 
     t.match(planned.stderr, /secret shop_chain of a certificate would be replaced/);
   });
 
-  await t.test("a limit is waited for as long as the issuer says", async (t) => {
+  await t.test("waits as long as the issuer's rate limit requires", async (t) => {
     await outside.call("fail", "limit");
     await renew("shop.test");
     const problem = await problemOf("shop.test");
@@ -150,7 +150,7 @@ t.test("certificates", { skip: noPebble ?? false, timeout: 300_000 }, async (t) 
   t.strictSame(filesWithKeys([log, ...filesIn(node.dataDirectory), file("n1.log")]), []);
 
   await t.test(
-    "a backup brings all back without an order",
+    "restoring a backup recovers all certificates without a new order",
     { skip: notLong ?? false },
     async (t) => {
       const { serial } = await served("shop.test");

@@ -1,4 +1,4 @@
-// Asks at a steady rate over TLS, in every way and without a second try, until its input ends.
+// Sends requests at a steady rate over every TLS protocol, without retries, until stdin ends.
 import { once } from "node:events";
 import { connect } from "node:http2";
 import { Agent, request } from "node:https";
@@ -7,12 +7,12 @@ import { createSecureContext } from "node:tls";
 import { WebSocket } from "ws";
 
 const { addresses, ca, perSecond, socketLifeMs } = JSON.parse(process.argv[2]);
-// The keys that a browser offers. Node's own choice costs it 3 ms more for each connection.
+// Offer a browser's key shares. The Node.js default costs 3 ms more per connection.
 const secureContext = createSecureContext({ ca, ecdhCurve: "*X25519MLKEM768:*X25519:P-256" });
 const timeoutMs = 30_000;
 const closings = [];
 const certificates = new Set();
-/** `reusedSocket` is false for a request that had to queue, and to read a certificate is dear. */
+/** Reading a certificate is expensive, and `reusedSocket` is false for queued requests. */
 const examined = new WeakSet();
 
 function overHttp1(host, agent) {
@@ -20,11 +20,11 @@ function overHttp1(host, agent) {
     const sent = request({ host, agent, secureContext, method, headers: { host: "web.test" } }).end(
       body,
     );
-    const [answer] = await once(sent, "response");
-    const { socket } = answer;
+    const [response] = await once(sent, "response");
+    const { socket } = response;
     if (!examined.has(socket)) certificates.add(socket.getPeerCertificate().serialNumber);
     examined.add(socket);
-    return await text(answer);
+    return await text(response);
   };
 }
 
@@ -45,21 +45,21 @@ function openSocket(host) {
   const waiting = [];
   let last;
   socket.on("error", () => undefined);
-  let isSentAway = false;
+  let mustReconnect = false;
   socket.on("message", (data) => {
-    if (`${data}` === "leave") isSentAway = true;
+    if (`${data}` === "leave") mustReconnect = true;
     else waiting.shift()(`${data}`);
   });
   socket.on("close", (code) => closings.push(code));
   const sinceMs = performance.now();
   const closed = new Promise((resolve) => socket.on("close", (code) => resolve(`closed:${code}`)));
   return {
-    isSpent: () =>
-      isSentAway ||
+    isExpired: () =>
+      mustReconnect ||
       socket.readyState > WebSocket.OPEN ||
       performance.now() - sinceMs > socketLifeMs,
     close: () => Promise.allSettled([last]).then(() => socket.close(1000)),
-    ask: (body) => {
+    send: (body) => {
       last = opened.then(() => {
         socket.send(body);
         return Promise.race([closed, new Promise((resolve) => waiting.push(resolve))]);
@@ -72,63 +72,63 @@ function openSocket(host) {
 function overSockets(host) {
   let socket;
   return (_method, body) => {
-    if (socket === undefined || socket.isSpent()) {
+    if (socket === undefined || socket.isExpired()) {
       socket?.close();
       socket = openSocket(host);
     }
-    return socket.ask(body);
+    return socket.send(body);
   };
 }
 
-const ways = addresses.flatMap((host) => {
-  // Bounded, or a host that falls behind is buried in handshakes.
+const clients = addresses.flatMap((host) => {
+  // Limit sockets, or a host that falls behind is overwhelmed by handshakes.
   const kept = overHttp1(host, new Agent({ keepAlive: true, maxSockets: 32, timeout: timeoutMs }));
   const fresh = overHttp1(host, new Agent({ maxSockets: 4 }));
   let count = 0;
-  const https = (...asked) => (count++ % 25 === 0 ? fresh : kept)(...asked);
+  const https = (...args) => (count++ % 25 === 0 ? fresh : kept)(...args);
   const both = Object.entries({
     https,
     h2: overHttp2(host, "web.test"),
     h2c: overHttp2(host, "h2c.test"),
   });
   return [
-    ...both.flatMap(([name, ask]) => ["GET", "POST"].map((method) => ({ name, method, ask }))),
-    { name: "websocket", method: "message", ask: overSockets(host) },
+    ...both.flatMap(([name, send]) => ["GET", "POST"].map((method) => ({ name, method, send }))),
+    { name: "websocket", method: "message", send: overSockets(host) },
   ];
 });
 
 const versions = new Set();
 const failures = [];
-const asked = [];
+const requests = [];
 let longestMs = 0;
 
-async function askOnce(number) {
-  const { name, method, ask } = ways[number % ways.length];
+async function sendOnce(number) {
+  const { name, method, send } = clients[number % clients.length];
   const body = method === "GET" ? undefined : `n${number}`;
   const atMs = Date.now();
   const late = Promise.withResolvers();
   const timer = setTimeout(late.resolve, timeoutMs, "timeout");
-  const answer = await Promise.race([ask(method, body), late.promise]).catch(String);
+  const response = await Promise.race([send(method, body), late.promise]).catch(String);
   clearTimeout(timer);
   longestMs = Math.max(longestMs, Date.now() - atMs);
-  const [version, echo] = answer.split(" ");
+  const [version, echo] = response.split(" ");
   if (echo === (body ?? "")) versions.add(version);
-  else failures.push({ name, method, atMs, tookMs: Date.now() - atMs, answer });
+  else failures.push({ name, method, atMs, tookMs: Date.now() - atMs, response });
 }
 
-await askOnce(0);
+await sendOnce(0);
 console.log();
 const startMs = performance.now();
 const pace = setInterval(() => {
   const due = ((performance.now() - startMs) / 1000) * perSecond;
-  while (asked.length < due) asked.push(askOnce(asked.length));
+  while (requests.length < due) requests.push(sendOnce(requests.length));
 }, 10);
 await text(process.stdin);
 clearInterval(pace);
-await Promise.all(asked);
+await Promise.all(requests);
 certificates.delete(undefined);
 const result = {
-  count: asked.length,
+  count: requests.length,
   versions: versions.size,
   certificates: certificates.size,
   longestMs,

@@ -13,7 +13,7 @@ const skip = notLong ?? clusterUnavailable() ?? (!hasClients && "needs chromium,
 const timeout = 1_200_000;
 const updates = 20;
 
-t.test("HTTPS and HTTP/2 on three machines", { skip, timeout }, async (t) => {
+t.test("HTTPS and HTTP/2 on three nodes", { skip, timeout }, async (t) => {
   const cluster = await Cluster.start(t, { firstDaemon: [] });
   const { machines, watch } = cluster;
   const up = (version: number) =>
@@ -37,7 +37,7 @@ t.test("HTTPS and HTTP/2 on three machines", { skip, timeout }, async (t) => {
     return seen;
   }
 
-  await t.test("h2load gets every answer, of both kinds of replica", { timeout }, async (t) => {
+  await t.test("h2load gets every response from HTTP/1 and h2c replicas", { timeout }, async (t) => {
     for (const host of ["web.test", "h2c.test"]) {
       const flags = [
         "-n2000",
@@ -51,7 +51,7 @@ t.test("HTTPS and HTTP/2 on three machines", { skip, timeout }, async (t) => {
     }
   });
 
-  await t.test("a browser loads, posts and opens a WebSocket by HTTP/2", { timeout }, async (t) => {
+  await t.test("a browser loads a page, posts and opens a WebSocket over HTTP/2", { timeout }, async (t) => {
     const browser = machines.open(neighbour.number, [
       ...["chromium", "--headless", "--no-sandbox", "--no-proxy-server", "--disable-gpu"],
       ...[
@@ -73,7 +73,7 @@ t.test("HTTPS and HTTP/2 on three machines", { skip, timeout }, async (t) => {
   });
 
   await t.test(
-    "a task in mode host gets port 443 of its machine, and gives it back",
+    "a host mode task takes over its node's port 443, and the proxy reclaims it afterwards",
     { timeout },
     async (t) => {
       const ports = [{ target: 80, published: 443, mode: "host" }];
@@ -89,7 +89,7 @@ t.test("HTTPS and HTTP/2 on three machines", { skip, timeout }, async (t) => {
     },
   );
 
-  await t.test(`[E2] no request fails through ${updates} updates`, { timeout }, async (t) => {
+  await t.test(`[E2] no request fails during ${updates} rolling updates`, { timeout }, async (t) => {
     const { failures, versions } = await during(numbers, async () => {
       for (let version = 1; version <= updates; version += 1) await up(version);
     });
@@ -98,7 +98,7 @@ t.test("HTTPS and HTTP/2 on three machines", { skip, timeout }, async (t) => {
   });
 
   await t.test(
-    "nor through a renewal, scaling, a drain and restarted daemons",
+    "no request fails during a renewal, scaling, a drain and daemon restarts",
     { timeout },
     async (t) => {
       const { failures, certificates } = await during(numbers, async () => {
@@ -119,7 +119,7 @@ t.test("HTTPS and HTTP/2 on three machines", { skip, timeout }, async (t) => {
     },
   );
 
-  await t.test("a loss of power fails only what cannot be sent twice", { timeout }, async (t) => {
+  await t.test("a power loss fails only requests that cannot be retried", { timeout }, async (t) => {
     await cluster.task("shop/web", 3);
     const seen = await during([1, 2], async () => {
       await machines.kill(3);

@@ -6,7 +6,7 @@ import { collect, type Machines, neighbour } from "../machines.ts";
 const here = import.meta.dirname;
 const shared = ["/lib", "/lib64", process.execPath, join(here, "../../..")];
 
-/** Three replicas of `app.mjs`, in any image: they run this host's Node. */
+/** Three replicas of `app.mjs`. Any image works, since they run this host's Node.js. */
 export const echoService = (image: string, version: number) => ({
   image,
   command: [process.execPath, join(here, "app.mjs")],
@@ -17,14 +17,14 @@ export const echoService = (image: string, version: number) => ({
   deploy: { replicas: 3, update_config: { monitor: "0s", parallelism: 3 } },
 });
 
-type Failure = { name: string; method: string; answer: string; atMs: number; tookMs: number };
+type Failure = { name: string; method: string; response: string; atMs: number; tookMs: number };
 
 type Seen = {
   count: number;
   versions: number;
   certificates: number;
   longestMs: number;
-  /** The codes with which WebSockets ended. */
+  /** WebSocket close codes. */
   closings: number[];
   failures: Failure[];
 };
@@ -32,11 +32,11 @@ type Seen = {
 type Job = {
   readonly through: readonly number[];
   readonly ca: string;
-  /** By default well within the time for which an old replica is waited for. */
+  /** The default is well within the drain timeout of an old replica. */
   readonly socketLifeMs?: number;
 };
 
-/** What `clients.mjs` sees at 500 requests a second while something happens. */
+/** Runs `clients.mjs` at 500 requests per second during an action, and returns its results. */
 export async function loadDuring(
   machines: Machines,
   { through, ca, socketLifeMs = 1_000 }: Job,
@@ -58,13 +58,13 @@ export async function loadDuring(
 }
 
 export function failureKinds({ failures }: Seen): readonly string[] {
-  const kinds = Map.groupBy(failures, ({ name, answer }) => `${name}: ${answer.trim()}`);
+  const kinds = Map.groupBy(failures, ({ name, response }) => `${name}: ${response.trim()}`);
   return [...kinds].map(([kind, { length }]) => `${length} of ${kind}`);
 }
 
-/** Failures of what could have gone to another replica, which an answer that has begun cannot. */
+/** Lists the failures that a retry should have prevented, which excludes started responses. */
 export function unrepeated({ failures }: Seen): readonly Failure[] {
   return failures.filter(
-    ({ method, answer }) => method === "GET" && !/INTERNAL_ERROR|aborted/.test(answer),
+    ({ method, response }) => method === "GET" && !/INTERNAL_ERROR|aborted/.test(response),
   );
 }

@@ -36,7 +36,7 @@ async function importGateways(cluster: Cluster): Promise<void> {
   await cluster.importImage(image, folder);
 }
 
-t.test("published ports on three machines", { skip, timeout }, async (t) => {
+t.test("published ports on three nodes", { skip, timeout }, async (t) => {
   const cluster = await Cluster.start(t);
   const { machines, watch } = cluster;
   const outside = cluster.on(neighbour.number);
@@ -46,10 +46,10 @@ t.test("published ports on three machines", { skip, timeout }, async (t) => {
   const get = async (place: string, host = "other.test") =>
     await outside.run("curl", "-sm8", "--noproxy", "*", "-H", `Host: ${host}`, `http://${place}/`);
   const answers = (place: string, body: string) =>
-    watch.until(`${place} answers`, 30_000, async () => (await get(place)) === body);
+    watch.until(`${place} responds`, 30_000, async () => (await get(place)) === body);
 
   await t.test(
-    "[F1] [F10] a port answers on every machine, with a replica or without",
+    "[F1] [F10] a published port is served on every node, with or without a local replica",
     { timeout },
     async (t) => {
       await cluster.up("plain", {
@@ -60,7 +60,7 @@ t.test("published ports on three machines", { skip, timeout }, async (t) => {
   );
 
   await t.test(
-    "[F2] replicas with one port of the host take a machine each, or say who has it",
+    "[F2] replicas with a fixed host port get a node each, and an extra one reports the conflict",
     { timeout },
     async (t) => {
       const ports = [{ target: 8080, published: 8889, mode: "host" }];
@@ -70,7 +70,7 @@ t.test("published ports on three machines", { skip, timeout }, async (t) => {
       for (const number of numbers) await cluster.untilAnswers(outside, at(number, 8889));
       await cluster.skein("scale", "fixed/web=4", "--detach");
       const why = async () => (await machines.skein(1, "why", "fixed/web")).stdout;
-      await watch.until("the fourth waits", 15_000, async () =>
+      await watch.until("the fourth replica is pending", 15_000, async () =>
         (await why()).includes("is pending"),
       );
       t.match(
@@ -82,7 +82,7 @@ t.test("published ports on three machines", { skip, timeout }, async (t) => {
   );
 
   await t.test(
-    "[F3] [F4] each replica gets a free port, which is followed when it changes",
+    "[F3] [F4] each replica gets an ephemeral host port, which is tracked across a restart",
     { timeout },
     async (t) => {
       const more = { ports: ["8080", "8890:8080"], deploy: { replicas: 3 } };
@@ -100,13 +100,13 @@ t.test("published ports on three machines", { skip, timeout }, async (t) => {
           (await chosen()).some((port) => !before.includes(port)),
         );
       });
-      t.ok(failures(calls).length <= 1, "at most the call under way fails");
+      t.ok(failures(calls).length <= 1, "at most the in-flight connection fails");
       for (const port of await chosen()) await cluster.untilAnswers(outside, at(2, Number(port)));
       await cluster.skein("down", "-n", "free");
     },
   );
 
-  await t.test("on one address", { timeout }, async (t) => {
+  await t.test("a port published on one address is served only there", { timeout }, async (t) => {
     const later = machines.address(77);
     const onHost = { target: 7000, published: 7001, host_ip: machines.address(3), mode: "host" };
     const services = {
@@ -119,7 +119,7 @@ t.test("published ports on three machines", { skip, timeout }, async (t) => {
     t.match(said, `lan: UDP port 5432 on ${machines.address(2)} of m2`);
     t.match(said, `no machine has the address ${later}`);
     await cluster.untilAnswers(outside, at(3, 7001));
-    t.ok((await cluster.on(3).call("127.0.0.1:7001")).error, "mode host keeps to its address");
+    t.ok((await cluster.on(3).call("127.0.0.1:7001")).error, "host mode binds only its address");
     await cluster.signalProxy(2, "KILL");
     await cluster.untilAnswers(outside, at(2, 5432), "udp");
     for (const protocol of protocols) {
@@ -136,7 +136,7 @@ t.test("published ports on three machines", { skip, timeout }, async (t) => {
     await cluster.untilAnswers(outside, `${later}:5432`, "udp");
   });
 
-  await t.test("in long ranges", { timeout }, async (t) => {
+  await t.test("large TCP and UDP port ranges are forwarded", { timeout }, async (t) => {
     const ports = ["52000-62000:42000-52000/udp", "21000-23000:42000-44000"];
     const media = probing("serve media 42000 44000 51054 52000", [1], { ports });
     t.match(
@@ -148,11 +148,11 @@ t.test("published ports on three machines", { skip, timeout }, async (t) => {
         await cluster.untilAnswers(outside, at(number, port), "udp");
       for (const port of [21_000, 23_000]) await cluster.untilAnswers(outside, at(number, port));
     }
-    t.ok((await outside.call(at(2, 22_000))).error, "where nobody listens");
+    t.ok((await outside.call(at(2, 22_000))).error, "a port without a listener fails");
     await cluster.skein("down", "-n", "long");
   });
 
-  await t.test("nginx and HAProxy on port 80, asking 127.0.0.11", { timeout }, async (t) => {
+  await t.test("nginx and HAProxy share port 80 and resolve names through 127.0.0.11", { timeout }, async (t) => {
     await importGateways(cluster);
     await machines.signalDaemon(3, "SIGTERM");
     machines.startDaemon(3, "--names=iptables");

@@ -8,7 +8,7 @@ import { sharedAddress as address, useSharedNode } from "../shared-node.ts";
 const other = "127.0.84.2";
 
 t.test(
-  "ports and secrets as a Compose file has them",
+  "up publishes each Compose port syntax, and inspect redacts passwords",
   { skip: await whyNoNode(), timeout: 180_000 },
   async (t) => {
     await using one = await useSharedNode();

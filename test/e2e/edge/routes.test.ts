@@ -24,7 +24,7 @@ async function ask(path: string, { host = "site.localhost", auth = "" } = {}): P
 }
 
 t.test(
-  "[F13] [F16] the routes of the manual answer, and are shown",
+  "[F13] [F16] the manual's example routes are served, listed and explained",
   { skip: await whyNoNode(), timeout: 180_000 },
   async (t) => {
     await using one = await OneNode.start(shortDirectory(t), address, ["--https-port=8443"]);

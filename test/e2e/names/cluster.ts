@@ -11,7 +11,7 @@ import { buildProbes, compilers, Probe, probeImage } from "./probe.ts";
 
 export const numbers = [1, 2, 3] as const;
 
-/** Why there can be no {@link Cluster} here; undefined when there can. */
+/** Returns why this host cannot run a {@link ProbeCluster}, or undefined if it can. */
 export function clusterUnavailable(): string | undefined {
   const tools = [...Object.values(compilers), "nft", "iptables", "tcpdump"];
   const missing = tools.find((tool) => spawnSync("which", [tool]).status !== 0);
@@ -20,16 +20,16 @@ export function clusterUnavailable(): string | undefined {
 
 type ClusterOptions = {
   readonly skein?: string;
-  /** The flags of the first daemon. By default it leaves port 80 to others. */
+  /** Flags for the first daemon. By default it leaves port 80 free. */
   readonly firstDaemon?: readonly string[];
 };
 
-/** Three machines that have the probe's image, with a name server and a probe as their neighbours. */
+/** Three nodes with the probe image, and a neighbouring host that runs a DNS server and a probe. */
 export class Cluster {
   readonly machines: Machines;
   readonly watch: Watch;
   readonly directory: string;
-  /** The folder of the probes, on all machines. */
+  /** The directory of the probe binaries on all hosts. */
   readonly probes: string;
 
   constructor(t: Test, machines: Machines, directory: string) {
@@ -39,7 +39,7 @@ export class Cluster {
     this.probes = join(directory, "probes");
   }
 
-  /** It ends with the test. */
+  /** Starts a cluster that is torn down with the test. */
   static async start(
     t: Test,
     { firstDaemon = ["--http-port=8000"], ...options }: ClusterOptions = {},
@@ -54,19 +54,19 @@ export class Cluster {
       [process.execPath, join(import.meta.dirname, "name-server.ts")],
       [join(cluster.probes, "musl"), "serve", "outside", String(outsidePort)],
     ]) {
-      const child = machines.spawn(neighbour.number, argv, { logFile: join(directory, "heard") });
+      const child = machines.spawn(neighbour.number, argv, { logFile: join(directory, "external.log") });
       t.teardown(() => void child.kill());
     }
     await Promise.all([cluster.#form(), cluster.importImage(probeImage, cluster.probes)]);
     return cluster;
   }
 
-  /** The names that were asked for outside of the cluster, and the datagrams that arrived there. */
+  /** Returns the DNS queries and datagrams that arrived outside the cluster. */
   heardOutside(): string {
-    return readFileSync(join(this.directory, "heard"), "utf8");
+    return readFileSync(join(this.directory, "external.log"), "utf8");
   }
 
-  /** Gives all machines an image with the files of a folder. */
+  /** Imports a directory as an image on all hosts. */
   async importImage(name: string, folder: string): Promise<void> {
     const archive = `${folder}.tar`;
     execFileSync("tar", ["-C", folder, "-cf", archive, "."]);
@@ -74,12 +74,12 @@ export class Cluster {
     await Promise.all(numbers.map((number) => this.run(number, ...argv)));
   }
 
-  /** What a program of a machine prints; throws when it fails. */
+  /** Runs a program on a host and returns its output. Throws if it fails. */
   async run(number: number, ...argv: readonly string[]): Promise<string> {
     return outputOf(argv, await this.machines.execAsync(number, argv));
   }
 
-  /** The same of the command line, on the first machine. */
+  /** Like `run`, for the CLI on the first host. */
   async skein(...args: readonly string[]): Promise<string> {
     return outputOf(args, await this.machines.skein(1, ...args));
   }
@@ -90,33 +90,33 @@ export class Cluster {
     return await this.skein("up", "-f", file);
   }
 
-  /** Those of `NAMESPACE/SERVICE` that should run, by slot. */
+  /** Lists the desired tasks of `NAMESPACE/SERVICE`, sorted by slot. */
   async tasks(key: string): Promise<readonly TaskView[]> {
     return (await this.watch.tasks(1))
       .filter(({ namespace, service }) => `${namespace}/${service}` === key)
       .sort((a, b) => a.slot - b.slot);
   }
 
-  /** The one on a machine, or the first. */
+  /** Finds the task on a given node, or the first one. */
   async task(key: string, on?: number) {
     const task = (await this.tasks(key)).find(({ node }) => on === undefined || node === `m${on}`);
     if (!task?.containerId) throw new Error(`${key} has no container on m${on ?? "*"}`);
     return { slot: task.slot, container: task.containerId, machine: Number(task.node.slice(1)) };
   }
 
-  /** By way of the engine, which needs no daemon. */
+  /** Returns a probe inside a container. It uses the engine directly, so it needs no daemon. */
   async inside(key: string, on?: number): Promise<Probe> {
     const { machine, container } = await this.task(key, on);
     const exec = ["docker", "exec", "-i", container];
     return new Probe((argv) => this.machines.open(machine, [...exec, ...argv]));
   }
 
-  /** As a program of a machine, or of the neighbour. */
+  /** Returns a probe that runs as a host process. */
   on(number: number): Probe {
     return new Probe((argv) => this.machines.open(number, argv), this.probes);
   }
 
-  /** Of a container, on the engine's bridge. */
+  /** Returns a container's address on the engine's bridge. */
   async ownAddress(key: string, on: number): Promise<string> {
     const { container } = await this.task(key, on);
     const format = "{{range .NetworkSettings.Networks}}{{.IPAddress}}{{end}}";
@@ -130,10 +130,10 @@ export class Cluster {
     await this.run(number, "sh", "-c", `kill -${signal} ${pid}`);
   }
 
-  /** Resolves with the time of the first answer, by the wall clock. */
+  /** Resolves with the wall clock time of the first response. */
   async untilAnswers(from: Probe, target: string, protocol?: "udp"): Promise<number> {
     let answeredAt = 0;
-    await this.watch.until(`${target} answers`, 15_000, async () => {
+    await this.watch.until(`${target} responds`, 15_000, async () => {
       const { error, atMs, tookMs } = await from.call(target, protocol);
       answeredAt = atMs + tookMs;
       return error === undefined;
@@ -142,14 +142,14 @@ export class Cluster {
   }
 
   async untilWhole(): Promise<void> {
-    await this.watch.until("all machines are ready, and vote", 60_000, async () => {
+    await this.watch.until("all nodes are ready voters", 60_000, async () => {
       const views = await Promise.all(numbers.map((number) => this.watch.seesAllReady(number)));
       return views.every(Boolean) && (await this.watch.voters(1)) === numbers.length;
     });
   }
 
   async #form(): Promise<void> {
-    await this.watch.until("the first daemon and the neighbour answer", 60_000, async () => {
+    await this.watch.until("the first daemon and the neighbour respond", 60_000, async () => {
       const listening = this.heardOutside().match(/^listens/gm);
       return listening?.length === 2 && (await this.watch.nodes(1)).length === 1;
     });
@@ -163,6 +163,6 @@ export class Cluster {
 }
 
 function outputOf(argv: readonly string[], { status, stdout, stderr }: CommandResult): string {
-  if (status !== 0) throw new Error(`${argv.join(" ")} ended with ${status}: ${stdout}${stderr}`);
+  if (status !== 0) throw new Error(`${argv.join(" ")} exited with ${status}: ${stdout}${stderr}`);
   return (stdout + stderr).trim();
 }

@@ -4,7 +4,7 @@ import type { Test } from "tap";
 import { root } from "../../../scripts/run.ts";
 import type { Cluster } from "./cluster.ts";
 
-/** The files of the how-to pages, with a busybox that needs no registry. */
+/** Checks the how-to guides' example files, with a busybox image that needs no registry. */
 export async function examples(t: Test, cluster: Cluster): Promise<void> {
   const { machines, watch } = cluster;
   const variables = join(cluster.directory, "examples.env");
@@ -20,7 +20,7 @@ export async function examples(t: Test, cluster: Cluster): Promise<void> {
     );
   const get = async (from: string, host: string) =>
     await (await cluster.inside(from)).run("wget", "-qO-", `http://${host}/`);
-  // Its own namespace is taken here.
+  // The example's own namespace is already in use.
   const connect = ["connect-services", "-n", "example"] as const;
   const all = (command: string) =>
     Promise.all([
@@ -32,9 +32,9 @@ export async function examples(t: Test, cluster: Cluster): Promise<void> {
   t.teardown(() => all("down"));
 
   await t.test(
-    "[F7] the file of Connect services serves what web has fetched from db",
+    "[F7] in the connect-services example, web serves data from db",
     async (t) => {
-      await watch.until("web serves it", 10_000, async () => {
+      await watch.until("web serves the data", 10_000, async () => {
         const [sample] = await machines.request([{ host: machines.address(1), port: 8080 }], 1);
         return sample?.body === "hello from db";
       });
@@ -43,7 +43,7 @@ export async function examples(t: Test, cluster: Cluster): Promise<void> {
   );
 
   await t.test(
-    "[F14] [L3] the files of Keep services apart let through what the page says",
+    "[F14] [L3] the network policy examples allow and deny what the guide states",
     async (t) => {
       for (const [from, to, outcome] of [
         ["bank/web", "api", /^hello$/],

@@ -9,15 +9,15 @@ const lacking = [
   { number: 2, what: "any firewall", tools: ["nft", "iptables"], way: "route", far: "client:7000" },
 ] as const;
 
-/** It takes from each machine something that it does not give back. */
+/** Checks the fallback backends. It degrades every host permanently, so it must run last. */
 export async function fallbacks(t: Test, cluster: Cluster): Promise<void> {
   const { machines } = cluster;
   const callers = { 1: await cluster.inside("shop/client"), 2: await cluster.inside("shop/db") };
   await Promise.all(
     lacking.map(async ({ number, tools }) => {
-      // As by Ctrl-C, which ends the proxy as well.
+      // SIGINT also stops the proxy.
       await machines.signalDaemon(number, "SIGINT");
-      // It leaves the rules that keep containers apart; a machine without nft never had them.
+      // The proxy leaves its isolation rules, which a host without nft would never have had.
       await cluster.run(number, "nft", "delete table ip skein; delete table bridge skein");
       for (const tool of tools) {
         await cluster.run(number, "sh", "-c", `mount --bind /dev/null "$(which ${tool})"`);
@@ -31,9 +31,9 @@ export async function fallbacks(t: Test, cluster: Cluster): Promise<void> {
 
   for (const { number, what, way, far } of lacking) {
     await t.test(
-      `[F7] without ${what} names resolve, and a port that was never declared answers from another machine`,
+      `[F7] without ${what}, names resolve and an undeclared port on another node is reachable`,
       async (t) => {
-        t.match(doctor.stdout, new RegExp(`^m${number} .* ${way}$`, "m"), "doctor says the way");
+        t.match(doctor.stdout, new RegExp(`^m${number} .* ${way}$`, "m"), "doctor reports the backend");
         t.has(await callers[number].call(far), { text: "hello" });
         await checkNames(t, callers[number]);
       },
@@ -41,11 +41,11 @@ export async function fallbacks(t: Test, cluster: Cluster): Promise<void> {
   }
 
   await t.test(
-    "[F9] without nft, and without any firewall, an address follows its replicas to another machine",
+    "[F9] with both fallback backends, a virtual IP follows its replicas to another node",
     (t) => checkMove(t, cluster, 2, Object.values(callers)),
   );
 
-  await t.test("[F7] a plain process and a container call each other by name", async (t) => {
+  await t.test("[F7] a plain process and a container reach each other by name", async (t) => {
     await cluster.skein("rm", "-n", "shop", "web");
     await machines.signalDaemon(3, "SIGTERM");
     machines.startDaemon(3, "--runtime=process");

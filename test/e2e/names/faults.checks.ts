@@ -5,7 +5,7 @@ import type { Cluster } from "./cluster.ts";
 import { failures } from "./probe.ts";
 import { within } from "./shop.ts";
 
-/** For the call to another replica, after the wait for the first. */
+/** Time allowed for connecting to a second replica after the first timed out. */
 const secondTryMs = 250;
 
 export async function faults(t: Test, cluster: Cluster): Promise<void> {
@@ -16,12 +16,12 @@ export async function faults(t: Test, cluster: Cluster): Promise<void> {
 
   async function untilMended(): Promise<void> {
     await cluster.untilWhole();
-    await watch.until("all of web is listed", 30_000, async () => (await listed()).length === 3);
+    await watch.until("all web replicas are listed", 30_000, async () => (await listed()).length === 3);
     await cluster.untilAnswers(client, `${third}:80`);
   }
 
   await t.test(
-    "an open connection, look-ups and new calls go on while the daemons at both ends restart",
+    "open connections, DNS and new connections survive daemon restarts on both nodes",
     async (t) => {
       using open = client.hold("db:5432", "tcp");
       t.has(await open.say("before"), { text: "before" });
@@ -39,33 +39,33 @@ export async function faults(t: Test, cluster: Cluster): Promise<void> {
             await untilMended();
           });
           t.ok(barred.length > 0);
-          t.equal(failures(barred).length, barred.length, "what is kept apart stays so");
+          t.equal(failures(barred).length, barred.length, "a denied client stays denied");
         });
         t.ok(allowed.length > 0);
-        t.strictSame(failures(allowed), [], "who may call it is answered all the while");
+        t.strictSame(failures(allowed), [], "an allowed client never fails");
       });
       t.has(await open.say("after"), { text: "after" });
-      t.strictSame(failures(calls), [], `of ${calls.length} calls`);
+      t.strictSame(failures(calls), [], `none of ${calls.length} connections fails`);
     },
   );
 
   for (const [number, end] of [
-    [1, "calling"],
-    [2, "called"],
+    [1, "source"],
+    [2, "destination"],
   ] as const) {
     await t.test(
-      `with the ${end} proxy killed a service is back within 3 s, also for an old UDP socket`,
+      `a service recovers within 3 s of killing the ${end} proxy, also for an existing UDP socket`,
       async (t) => {
-        // musl would wait 2.5 s before it asks a second time.
+        // Resolve first, since musl waits 2.5 s before it retries a query.
         const db = `${await client.address("db")}:5432`;
         using old = client.hold(db, "udp");
         t.has(await old.say("before"), { text: "before" });
         await cluster.signalProxy(number, "KILL");
         const killedAt = Date.now();
         await cluster.untilAnswers(client, db);
-        within(t, (await cluster.untilAnswers(client, "db:5432")) - killedAt, 3_000, "back after");
+        within(t, (await cluster.untilAnswers(client, "db:5432")) - killedAt, 3_000, "recovery time");
         await watch.until(
-          "the old socket is answered",
+          "the existing socket gets a reply",
           3_000,
           async () => (await old.say("after")).text === "after",
         );
@@ -75,7 +75,7 @@ export async function faults(t: Test, cluster: Cluster): Promise<void> {
   }
 
   await t.test(
-    "a call that a replica on the same machine leaves unanswered goes to another",
+    "a connection that a local replica ignores fails over to another",
     async (t) => {
       const { container } = await cluster.task("shop/web", 1);
       const pid = await cluster.run(1, "docker", "inspect", "-f", "{{.State.Pid}}", container);
@@ -84,9 +84,9 @@ export async function faults(t: Test, cluster: Cluster): Promise<void> {
       await nft(`table ip deaf { chain input { ${input} }; }`);
       t.teardown(() => nft("delete table ip deaf"));
       for (const turn of [1, 2, 3]) {
-        t.equal((await client.call("web:80")).error, undefined, `turn ${turn}`);
+        t.equal((await client.call("web:80")).error, undefined, `attempt ${turn}`);
       }
-      t.match(await nft("list table ip deaf"), /packets [1-9]/, "one of them was led there");
+      t.match(await nft("list table ip deaf"), /packets [1-9]/, "at least one connection was routed to the local replica");
     },
   );
 
@@ -96,33 +96,33 @@ export async function faults(t: Test, cluster: Cluster): Promise<void> {
   }
 
   for (const { how, begin, end } of [
-    { how: "cut off", begin: async () => machines.cut(3), end: async () => machines.heal(3) },
+    { how: "partitioned", begin: async () => machines.cut(3), end: async () => machines.heal(3) },
     { how: "frozen", begin: () => freeze("STOP"), end: () => freeze("CONT") },
   ]) {
     await t.test(
-      `[F8] a machine that is ${how} costs a caller one connect timeout, and is gone from tasks.web within 3 s`,
+      `[F8] a ${how} node costs a client one connect timeout, and leaves tasks.web within 3 s`,
       async (t) => {
         t.teardown(() => end().then(untilMended));
         let since = 0;
         const all = await client.callsDuring("web:80", async () => {
           await begin();
           since = Date.now();
-          const tookMs = await watch.until("the others are listed", 15_000, async () => {
+          const tookMs = await watch.until("only the other replicas are listed", 15_000, async () => {
             const addresses = await listed();
             return addresses.length === 2 && !addresses.includes(third);
           });
-          within(t, tookMs, 3_000, "gone after");
+          within(t, tookMs, 3_000, "removal time");
         });
         const calls = all.filter(({ atMs }) => atMs > since);
-        t.strictSame(failures(calls), [], `of ${calls.length} calls`);
+        t.strictSame(failures(calls), [], `none of ${calls.length} connections fails`);
         const slowestMs = Math.max(...calls.map(({ tookMs }) => tookMs));
-        within(t, slowestMs, connectTimeoutMs + secondTryMs, "the slowest");
+        within(t, slowestMs, connectTimeoutMs + secondTryMs, "slowest connection");
       },
     );
   }
 
   await t.test(
-    "behind nft rules that deny by default, doctor names the rule that is missing",
+    "with default-deny nft rules, doctor prints the missing rule",
     async (t) => {
       const allowed = "iif lo accept; tcp dport 7946 accept; ct state established accept;";
       const input = `type filter hook input priority 0; policy drop; ${allowed}`;
@@ -135,14 +135,14 @@ export async function faults(t: Test, cluster: Cluster): Promise<void> {
       ]);
       t.has(denied, { error: "timed out" });
       const remedy = /nft insert rule .* accept/.exec(stdout)?.[0];
-      if (remedy === undefined) throw new Error(`doctor names no rule:\n${stdout}`);
+      if (remedy === undefined) throw new Error(`doctor printed no rule:\n${stdout}`);
       await cluster.run(3, "sh", "-c", remedy);
       t.has(await web.call("db:5432"), { by: "db" }, `it works after ${remedy}`);
     },
   );
 
   await t.test(
-    "behind iptables that deny by default, as ufw's do, calls come to work by themselves",
+    "with default-deny iptables rules such as ufw's, connections recover automatically",
     { skip: notLong ?? false },
     async (t) => {
       const iptables = (rule: string) => cluster.run(3, "iptables", ...rule.split(" "));
@@ -156,21 +156,21 @@ export async function faults(t: Test, cluster: Cluster): Promise<void> {
       }
       await iptables("-P INPUT DROP");
       const web = await cluster.inside("shop/web", 3);
-      await watch.until("db answers", 30_000, async () => (await web.call("db:5432")).by === "db");
+      await watch.until("db responds", 30_000, async () => (await web.call("db:5432")).by === "db");
     },
   );
 
   await t.test(
-    "UDP sockets that send while the rules are gone are answered within 5 s",
+    "UDP sockets that send while the rules are missing get replies within 5 s",
     async (t) => {
       const web = await cluster.inside("shop/web", 2);
       const target = `${await client.address("client.shop")}:7000`;
       using old = web.hold(target, "udp");
       using fresh = web.hold(target, "udp");
       t.has(await old.say("before"), { text: "before" });
-      // Docker's rules stay, and with them the kernel goes on remembering flows.
+      // Docker's rules remain, so conntrack stays active.
       await cluster.run(2, "nft", "delete table ip skein");
-      await watch.until("both are answered", 5_000, async () => {
+      await watch.until("both sockets get replies", 5_000, async () => {
         return failures(await Promise.all([old.say("after"), fresh.say("after")])).length === 0;
       });
     },
@@ -182,7 +182,7 @@ export async function faults(t: Test, cluster: Cluster): Promise<void> {
     ["a restart of Docker", () => machines.restartEngine(3)],
   ] as const) {
     await t.test(
-      `within 5 s after ${what} a machine's containers are called, and call`,
+      `a node's inbound and outbound connections recover within 5 s of ${what}`,
       async (t) => {
         const db = `${await client.address("db")}:5432`;
         await happen();
@@ -190,12 +190,12 @@ export async function faults(t: Test, cluster: Cluster): Promise<void> {
         await cluster.untilAnswers(client, `${third}:80`);
         const web = await cluster.inside("shop/web", 3);
         await cluster.untilAnswers(web, db);
-        within(t, (await cluster.untilAnswers(web, "db:5432")) - since, 5_000, "back after");
+        within(t, (await cluster.untilAnswers(web, "db:5432")) - since, 5_000, "recovery time");
         const { stdout } = await machines.skein(3, "doctor");
         t.equal(
           /m3 has no rule that lets/.test(stdout),
           what === "nft flush ruleset",
-          "the doctor knows of the way out",
+          "doctor reports a missing egress rule only after a flush",
           { stdout },
         );
       },

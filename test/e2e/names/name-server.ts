@@ -5,7 +5,7 @@ import dns, { type Packet } from "dns-packet";
 import { neighbour } from "../machines.ts";
 import { outsideNames, wildcard } from "./outside.ts";
 
-/** The machines' name server. It asks nobody else, and prints each name that it is asked for. */
+/** The upstream DNS server of the test hosts. It never forwards, and prints each queried name. */
 
 const noSuchName = 3;
 const datagramMaxBytes = 512;

@@ -11,7 +11,7 @@ const timeout = idleMs + 600_000;
 t.setTimeout(timeout);
 
 t.test(
-  "[F14] a pool's connections work after 20 idle minutes, on the same machine and to another",
+  "[F14] local and cross-node pooled connections survive 20 idle minutes",
   { skip, timeout },
   async (t) => {
     const cluster = await Cluster.start(t);
@@ -25,11 +25,11 @@ t.test(
     await cluster.up("shop", { services });
     const client = await cluster.inside("shop/client");
     await cluster.watch.until(
-      "Postgres answers",
+      "Postgres responds",
       60_000,
       async () => (await query(client, "db", "select 1")) === "1",
     );
-    // A pool hides a lost connection by making another, which gets another process of the server.
+    // A pool would silently replace a lost connection, which shows as a new server pid.
     const processes = () =>
       Promise.all(
         ["near", "far"].map((pool) => query(client, `${pool}:6432`, "select pg_backend_pid()")),
@@ -38,7 +38,7 @@ t.test(
     for (const id of before) t.match(id, /^\d+$/);
     await sleep(idleMs);
     const idle = `select count(*) from pg_stat_activity where state_change < now() - interval '${idleMs} ms'`;
-    t.equal(await query(client, "db", idle), "2", "nothing was asked over them");
+    t.equal(await query(client, "db", idle), "2", "both connections stayed idle");
     t.strictSame(await processes(), before);
   },
 );

@@ -6,17 +6,17 @@ import { notLong } from "../../tier.ts";
 import { Cluster, clusterUnavailable, numbers } from "./cluster.ts";
 import { type Exchange, exchangesIn, failures, probing } from "./probe.ts";
 
-/** Each call is a look-up, a new connection and one exchange. The caller repeats none. */
+/** Each attempt is a DNS lookup, a new connection and one exchange, without retries. */
 
 const skip = notLong ?? clusterUnavailable() ?? false;
 const callsPerSecond = 500;
 const totalMs = 300_000;
-/** After an event, however long that took. */
+/** Settling time after each event. */
 const calmMs = 10_000;
 const timeout = 3 * totalMs;
 t.setTimeout(timeout);
 
-/** Calls that begin in its first `graceMs` may fail; without that, none. */
+/** Only connections that start within the first `graceMs` may fail. */
 type Event = readonly [what: string, happen: () => Promise<unknown>, graceMs?: number];
 
 function describe(calls: readonly Exchange[], since: number): string {
@@ -28,11 +28,11 @@ function describe(calls: readonly Exchange[], since: number): string {
     const at = some.map(({ atMs }) => atMs - since);
     return `${some.length} "${error}" from ${Math.min(...at)} to ${Math.max(...at)} ms`;
   });
-  return `${calls.length} calls, p50 ${p50}, p99 ${p99}, at most ${most} ms; failed: ${failed.join(", ") || "none"}`;
+  return `${calls.length} connections, p50 ${p50}, p99 ${p99}, max ${most} ms; failed: ${failed.join(", ") || "none"}`;
 }
 
 t.test(
-  "[F9] [F14] 500 calls a second go on for five minutes, whatever is done to services and machines",
+  "[F9] [F14] 500 connections/s succeed for five minutes through updates and node faults",
   { skip, timeout },
   async (t) => {
     const cluster = await Cluster.start(t);
@@ -60,17 +60,17 @@ t.test(
       machines.startDaemon(2);
       await cluster.untilWhole();
     }
-    // The drain comes last, so that the others happen to machines with callers and with replicas.
+    // Drain last, so that the other events hit nodes that have both clients and replicas.
     const events: readonly Event[] = [
-      ["an update of the called", () => up(2, 1)],
-      ["an update of the callers", () => up(2, 2)],
+      ["an update of the servers", () => up(2, 1)],
+      ["an update of the clients", () => up(2, 2)],
       ["scaling up", () => cluster.skein("scale", "-n", "shop", "api=6")],
       ["scaling down", () => cluster.skein("scale", "-n", "shop", "api=3")],
       ["a restarted daemon", restartDaemon],
       ["a killed proxy", () => cluster.signalProxy(2, "KILL"), 3_000],
       ["nft flush ruleset", () => cluster.run(2, "nft", "flush", "ruleset"), 5_000],
       ["a restarted Docker", () => machines.restartEngine(2), 5_000],
-      ["a drained machine", () => cluster.skein("node", "drain", "m3")],
+      ["a drained node", () => cluster.skein("node", "drain", "m3")],
     ];
 
     await up(1, 1);
@@ -83,7 +83,7 @@ t.test(
     const endedAt = Date.now();
     await cluster.skein("stop", "-n", "shop", "web");
 
-    // A call belongs to the event during which it ended.
+    // A connection is attributed to the event during which it ended.
     const all = exchangesIn(readFileSync(record, "utf8"));
     for (const [index, { what, graceMs = -Infinity, since }] of spans.entries()) {
       const until = spans[index + 1]?.since ?? endedAt;
@@ -92,7 +92,7 @@ t.test(
       );
       const late = failures(calls).filter(({ atMs }) => atMs - since > graceMs);
       t.equal(late.length, 0, `${what}: ${describe(calls, since)}`);
-      t.ok(calls.length > (0.9 * callsPerSecond * (until - since)) / 1_000, "the load was kept up");
+      t.ok(calls.length > (0.9 * callsPerSecond * (until - since)) / 1_000, "the load was sustained");
     }
   },
 );

@@ -27,24 +27,24 @@ const services = {
   sentinel: running("sh /sentinel.sh", numbers),
 };
 
-t.test("Debian's programs on three machines", { skip, timeout: 900_000 }, async (t) => {
+t.test("service discovery with real Debian programs on three nodes", { skip, timeout: 900_000 }, async (t) => {
   const cluster = await Cluster.start(t);
   const { machines, watch } = cluster;
   await loadPrograms(cluster);
   await cluster.up("shop", { services });
   const client = await cluster.inside("shop/client");
   const untilSays = (wanted: string, ask: () => Promise<string>) =>
-    watch.until(`it says ${JSON.stringify(wanted)}`, 60_000, async () =>
+    watch.until(`the output contains ${JSON.stringify(wanted)}`, 60_000, async () =>
       (await ask()).includes(wanted),
     );
 
-  await t.test("[F8] Go's resolver finds what the C libraries find", async (t) => {
+  await t.test("[F8] Go's resolver agrees with the C libraries", async (t) => {
     const wanted = { ...(await namesOfWeb(client)), "many.outside.test": manyAddresses.join() };
     t.strictSame(await client.resolve(Object.keys(wanted), "go"), wanted);
   });
 
   await t.test(
-    "[F7] a web application on every machine uses one Postgres and one Redis",
+    "[F7] a web application on every node shares one Postgres and one Redis",
     async (t) => {
       await untilSays("PostgreSQL", () => query(client, "db.1", "select version()"));
       t.equal(await query(client, "db.1", "create table visits (id serial)"), "");
@@ -58,7 +58,7 @@ t.test("Debian's programs on three machines", { skip, timeout: 900_000 }, async 
   );
 
   await t.test(
-    "[F14] a Postgres standby on another machine streams from db.1, which knows it by its fixed address",
+    "[F14] a Postgres standby on another node streams from db.1, which sees its virtual IP",
     async (t) => {
       t.equal(new Set((await cluster.tasks("shop/db")).map(({ node }) => node)).size, 2);
       const standbys = "select client_addr, application_name, state from pg_stat_replication";
@@ -73,7 +73,7 @@ t.test("Debian's programs on three machines", { skip, timeout: 900_000 }, async 
   );
 
   await t.test(
-    "[F10] dnsmasq answers by its name, and at its published port on every node",
+    "[F10] dnsmasq is reachable by name, and on its published port on every node",
     async (t) => {
       const ask = ["busybox", "nslookup", "-type=a", "printer.lan"];
       t.match(await client.run(...ask, "dns"), printer);
@@ -87,7 +87,7 @@ t.test("Debian's programs on three machines", { skip, timeout: 900_000 }, async 
   );
 
   await t.test(
-    "[F14] Redis with two replicas and three Sentinels survives the loss of the master's machine",
+    "[F14] Redis with two replicas and three Sentinels survives the loss of the master's node",
     async (t) => {
       const ask = (host: string, command: string) =>
         client.run("redis-cli", "-u", `redis://${host}`, ...command.split(" "));
@@ -112,7 +112,8 @@ t.test("Debian's programs on three machines", { skip, timeout: 900_000 }, async 
       t.equal(await ask(next, "set after copied"), "OK");
       for (const replica of replicas) await untilSays("copied", () => ask(replica, "get after"));
 
-      // Its successor has the address that the Sentinels know, and is made a replica.
+      // The old master's replacement has the address that the Sentinels know, and becomes a
+      // replica.
       await machines.start(3);
       machines.startDaemon(3);
       await untilSays("copied", () => ask("master.1", "get after"));

@@ -8,12 +8,14 @@ import { firstMoments, separation } from "./separation.checks.ts";
 import { blog, shop } from "./shop.ts";
 import { traffic } from "./traffic.checks.ts";
 
-/** The checks are in names/. They share one cluster, which takes longer to make than most of them. */
+/**
+ * Runs the `*.checks.ts` suites on one shared cluster, which is slower to start than most of them.
+ */
 
 const skip = clusterUnavailable() ?? false;
 const timeout = 600_000;
 
-t.test("services find each other on three machines", { skip, timeout }, async (t) => {
+t.test("service discovery on three nodes", { skip, timeout }, async (t) => {
   const cluster = await Cluster.start(t);
   await Promise.all([cluster.up("shop", shop(3)), cluster.up("blog", blog)]);
   for (const checks of [

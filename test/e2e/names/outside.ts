@@ -1,16 +1,16 @@
 import { neighbour } from "../machines.ts";
 
-/** The world around the test machines. All of it is their neighbour. */
+/** The external network of the test cluster, which one neighbouring host simulates. */
 
-/** Where the neighbour answers as the probe does. */
+/** The port of the neighbour's probe server. */
 export const outsidePort = 9_000;
 
-/** Every name below it exists, and has this address. */
+/** Every name in this domain resolves to this address. */
 export const wildcard = { domain: "corp.test", address: "10.98.0.200" } as const;
 
 export const resolvConf = `nameserver ${neighbour.address}\nsearch ${wildcard.domain}\n`;
 
-/** More than a datagram holds, also with EDNS. */
+/** More records than fit in a datagram, even with EDNS. */
 export const manyAddresses = Array.from({ length: 100 }, (_, i) => `10.98.0.${100 + i}`);
 
 export const outsideNames: ReadonlyMap<string, readonly string[]> = new Map([

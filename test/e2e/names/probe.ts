@@ -7,7 +7,7 @@ import { collect } from "../machines.ts";
 
 export const probeImage = "skein-test/probe:1";
 
-/** The probe is built with each C library, and named after it. */
+/** The probe is built against each C library, and named after it. */
 export const compilers = { musl: "musl-gcc", glibc: "gcc" } as const;
 export const libraries = ["musl", "glibc"] as const;
 
@@ -19,7 +19,7 @@ export function buildProbes(folder: string): void {
   }
 }
 
-/** A service that runs a command of probe.c, with one replica on each of these machines. */
+/** Returns a service that runs a probe.c command, with one replica on each of the given nodes. */
 export function probing(command: string, on: readonly number[], more: object = {}): object {
   return {
     image: probeImage,
@@ -33,11 +33,14 @@ export function probing(command: string, on: readonly number[], more: object = {
 type Protocol = "tcp" | "udp";
 
 export type Exchange = {
-  /** When it began, by the wall clock. */
+  /** Wall clock start time. */
   readonly atMs: number;
   readonly tookMs: number;
   readonly error?: string;
-  /** The label of who answered, its `SKEIN_TASK_ADDRESS`, whom it saw and what it heard. */
+  /**
+   * The responder's label and `SKEIN_TASK_ADDRESS`, and the source address and text that it
+   * received.
+   */
   readonly by?: string;
   readonly task?: string;
   readonly from?: string;
@@ -54,30 +57,30 @@ export function failures(exchanges: readonly Exchange[]): readonly Exchange[] {
 
 type Open = (argv: readonly string[]) => ChildProcessWithoutNullStreams;
 
-/** A container or a machine from which names are asked for and calls are made. */
+/** Resolves names and opens connections from inside a container or on a host. */
 export class Probe {
   readonly #open: Open;
   readonly #folder: string;
 
-  /** `folder`: where the probes are, there. */
+  /** `folder` is the directory of the probe binaries in that environment. */
   constructor(open: Open, folder = "/") {
     this.#open = open;
     this.#folder = folder;
   }
 
-  /** What any program prints there. */
+  /** Runs a program and returns its output. */
   async run(...argv: readonly string[]): Promise<string> {
     const { stdout, stderr } = await collect(this.#open(argv));
     return (stdout + stderr).trim();
   }
 
-  /** By name: its addresses in order with commas between them, or why it has none. */
+  /** Maps each name to its sorted, comma-separated addresses, or to the error. */
   async resolve(names: readonly string[], program = "musl"): Promise<Record<string, string>> {
     const lines = (await this.run(join(this.#folder, program), "resolve", ...names)).split("\n");
     return Object.fromEntries(lines.map((line, i) => [names[i], line.split(",").sort().join()]));
   }
 
-  /** Throws unless the name has exactly one. */
+  /** Throws unless the name has exactly one address. */
   async address(name: string): Promise<string> {
     const { [name]: found = "" } = await this.resolve([name]);
     if (!/^[\d.]+$/.test(found)) throw new Error(`${name}: ${found}`);
@@ -87,20 +90,20 @@ export class Probe {
   async call(target: string, protocol: Protocol = "tcp", text = "hello"): Promise<Exchange> {
     const output = await this.run(...this.#probe("call", protocol, ...target.split(":"), text));
     const [exchange] = exchangesIn(output);
-    if (exchange === undefined) throw new Error(`the probe did not call ${target}: ${output}`);
+    if (exchange === undefined) throw new Error(`the probe reported no connection to ${target}: ${output}`);
     return exchange;
   }
 
-  /** One after the other, by TCP. */
+  /** Opens TCP connections in sequence. */
   async calls(target: string, count: number): Promise<readonly Exchange[]> {
     const one = ["then", "call", "tcp", ...target.split(":"), "hello"];
     const all = Array.from({ length: count }, () => one).flat();
     const output = await this.run(...this.#probe(...all.slice(1)));
-    if (exchangesIn(output).length < count) throw new Error(`too few calls: ${output}`);
+    if (exchangesIn(output).length < count) throw new Error(`too few connections: ${output}`);
     return exchangesIn(output);
   }
 
-  /** One socket, kept for all that is said. */
+  /** Opens one socket for several exchanges. */
   hold(target: string, protocol: Protocol): Disposable & { say(text: string): Promise<Exchange> } {
     const child = this.#open(this.#probe("hold", protocol, ...target.split(":")));
     const lines = createInterface({ input: child.stdout })[Symbol.asyncIterator]();
@@ -108,14 +111,14 @@ export class Probe {
       say: async (text) => {
         child.stdin.write(`${text}\n`);
         const { value } = await lines.next();
-        if (value === undefined) throw new Error(`the probe that held ${target} has ended`);
+        if (value === undefined) throw new Error(`the probe that held ${target} has exited`);
         return JSON.parse(value);
       },
       [Symbol.dispose]: () => void child.stdin.end(),
     };
   }
 
-  /** A look-up and a new connection at an interval, from before something happens to its end. */
+  /** Resolves and connects at an interval, from before an action starts until it ends. */
   async callsDuring(
     target: string,
     what: () => Promise<unknown>,
@@ -126,7 +129,7 @@ export class Probe {
     await Promise.race([once(child.stdout, "data"), result]);
     await what().finally(() => child.stdin.end());
     const { status, stdout, stderr } = await result;
-    if (status !== 0) throw new Error(`the probe ended with ${status}: ${stderr}`);
+    if (status !== 0) throw new Error(`the probe exited with ${status}: ${stderr}`);
     return exchangesIn(stdout);
   }
 

@@ -6,10 +6,10 @@ import { type Cluster, numbers } from "./cluster.ts";
 import { type Probe, probing } from "./probe.ts";
 
 const programs = "skein-test/programs:1";
-/** Test files that run side by side share this host's engine, and each removes its own image. */
+/** Tagged by pid, since parallel test files share this host's engine and each removes its image. */
 const image = `skein-test/probed-programs:${process.pid}`;
 
-/** Gives the machines the image of Debian's programs, with the probes added. */
+/** Loads an image with Debian programs and the probes onto all hosts. */
 export async function loadPrograms(cluster: Cluster): Promise<void> {
   buildImage(programs, cluster.directory);
   const folder = join(cluster.directory, "programs");
@@ -25,12 +25,12 @@ export async function loadPrograms(cluster: Cluster): Promise<void> {
   await Promise.all(numbers.map((number) => cluster.run(number, "docker", "load", "-i", archive)));
 }
 
-/** A service of that image, with one replica on each of these machines. */
+/** Returns a service with that image, with one replica on each of the given nodes. */
 export function running(command: string, on: readonly number[], more: object = {}): object {
   return probing("", on, { image, command, ...more });
 }
 
-/** The rows, or what went wrong. */
+/** Returns the rows or the error text. */
 export async function query(from: Probe, host: string, sql: string): Promise<string> {
   return await from.run("psql", `postgres://${host}/postgres`, "-qAtc", sql);
 }

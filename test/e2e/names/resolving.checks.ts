@@ -5,7 +5,7 @@ import { manyAddresses, outsidePort, wildcard } from "./outside.ts";
 import { exchangesIn, libraries, probeImage, probing } from "./probe.ts";
 import { checkNames, fixedAddress, namesOfWeb, pinnedAddress } from "./shop.ts";
 
-/** Prints what Node's own resolver finds for each `TYPE NAME` of its arguments. */
+/** A script that resolves each `TYPE NAME` argument with the Node.js resolver. */
 const nodeResolves = `
   const ask = ([type, name]) => dns.promises.resolve(name, type).then(
     (found) => found.sort().join(),
@@ -20,7 +20,7 @@ export async function resolving(t: Test, cluster: Cluster): Promise<void> {
     (await client.run(process.execPath, "-e", nodeResolves, ...questions)).split("\n");
 
   await t.test(
-    "[F7] [F8] short and full names, replicas and aliases resolve with musl and glibc, the same on every machine",
+    "[F7] [F8] short, full, slot and alias names resolve equally on every node, with musl and glibc",
     async (t) => {
       const far = await cluster.inside("shop/web", 3);
       await checkNames(t, far);
@@ -30,7 +30,7 @@ export async function resolving(t: Test, cluster: Cluster): Promise<void> {
   );
 
   await t.test(
-    "[F8] Node's resolver finds the same, and no error in a question for IPv6",
+    "[F8] the Node.js resolver gets the same results, and no data for an AAAA query",
     async (t) => {
       const wanted = await namesOfWeb(client);
       const found = await byNode([...Object.keys(wanted).map((name) => `A ${name}`), "AAAA web"]);
@@ -39,7 +39,7 @@ export async function resolving(t: Test, cluster: Cluster): Promise<void> {
   );
 
   await t.test(
-    "outside names resolve, also where the answer needs TCP; extra_hosts wins",
+    "external names resolve, including answers that need TCP, and extra_hosts takes precedence",
     async (t) => {
       const wanted = {
         "www.outside.test": neighbour.address,
@@ -53,27 +53,27 @@ export async function resolving(t: Test, cluster: Cluster): Promise<void> {
       t.strictSame(await client.resolve([many], "glibc"), { [many]: manyAddresses.join() });
       const { [many]: some = "" } = await client.resolve([many], "musl");
       const strange = some.split(",").filter((each) => !manyAddresses.includes(each));
-      t.strictSame(strange, [], "a musl that knows no TCP gets some of them");
+      t.strictSame(strange, [], "musl without TCP support gets a subset");
     },
   );
 
-  await t.test("a wildcard in the machine's search domain does not take db away", async (t) => {
-    t.equal(await cluster.on(1).address("db"), wildcard.address, "the machine falls for it");
+  await t.test("a wildcard in the host's search domain does not shadow service names", async (t) => {
+    t.equal(await cluster.on(1).address("db"), wildcard.address, "the host itself resolves the wildcard");
     for (const library of libraries) {
       const found = await client.resolve(["db", "vault"], library);
       t.match(found, { db: fixedAddress, vault: "no such name" }, library);
     }
   });
 
-  await t.test("[F7] links, container_name and hostname are names of a service", async (t) => {
+  await t.test("[F7] links, container_name and hostname resolve to the service", async (t) => {
     for (const name of ["database", "main-db", "db-host"]) {
       t.has(await client.call(`${name}:5432`), { by: "db" }, name);
     }
     const web = await cluster.inside("shop/web");
-    t.has(await web.call("database:5432"), { error: "no such name" }, "a link is its maker's");
+    t.has(await web.call("database:5432"), { error: "no such name" }, "a link is private to the service that declares it");
   });
 
-  await t.test("[F8] a replica's address has a name, which leads back to it", async (t) => {
+  await t.test("[F8] a replica's address has a PTR name that resolves back to it", async (t) => {
     const [name, address] = ["web.2.shop.svc.cluster.local", await client.address("web.2")];
     for (const library of libraries) {
       t.equal(await client.run(`/${library}`, "reverse", address), name, library);
@@ -81,7 +81,7 @@ export async function resolving(t: Test, cluster: Cluster): Promise<void> {
     t.equal(await client.address(name), address);
   });
 
-  await t.test("[F11] x-external names another name or an address outside", async (t) => {
+  await t.test("[F11] x-external aliases an external name or address", async (t) => {
     const wanted = { payments: neighbour.address, legacy: neighbour.address };
     for (const library of libraries) {
       t.strictSame(await client.resolve(Object.keys(wanted), library), wanted, library);
@@ -94,7 +94,7 @@ export async function resolving(t: Test, cluster: Cluster): Promise<void> {
   const firstAct = "call tcp db 5432 first";
 
   await t.test(
-    "[F7] short jobs that take over each other's place on the bridge call db as their first act, each as itself",
+    "[F7] short jobs that reuse bridge addresses reach db at startup, each with its own virtual IP",
     async (t) => {
       const count = 6;
       const job = (on: number) =>
@@ -114,7 +114,7 @@ export async function resolving(t: Test, cluster: Cluster): Promise<void> {
     },
   );
 
-  await t.test("[F7] an init container calls db as its first act", async (t) => {
+  await t.test("[F7] an init container reaches db at startup", async (t) => {
     const services = {
       migrate: { image: probeImage, command: `/glibc ${firstAct}`, "x-pod": "site", restart: "no" },
       app: probing("serve app 80", [3], {

@@ -6,17 +6,17 @@ import { type Cluster, numbers } from "./cluster.ts";
 import { outsidePort } from "./outside.ts";
 import { failures, libraries, type Probe, probing } from "./probe.ts";
 
-/** The two projects that the checks share, and the checks that are made more than once. */
+/** The two projects that the suites share, and checks that several suites run. */
 
 export const fixedAddress = /^198\.1[89]\.\d+\.\d+$/;
 export const pinnedAddress = "10.98.0.77";
 
 const callOut = (text: string) => `call udp ${neighbour.address} ${outsidePort} ${text}`;
 const node = [process.execPath, ...librariesOf(process.execPath)];
-/** No task moves because its machine is away for a moment. */
+/** Keeps tasks from being rescheduled while their node is briefly down. */
 const stays = { "x-failover": { after: "10m" } };
 
-/** But for the one that `db` publishes, no port is declared. */
+/** The main project. It declares no port except the one that `db` publishes. */
 export function shop(cacheOn: number): object {
   return {
     "x-external": { payments: "www.outside.test", legacy: neighbour.address },
@@ -52,15 +52,15 @@ export const blog = {
   services: {
     web: probing("serve blog 80", [1], { networks: ["default", "edge"] }),
     agent: probing("serve agent 9100", [2], { network_mode: "host" }),
-    hermit: probing("serve hermit 80", [2], { network_mode: "none" }),
+    isolated: probing("serve isolated 80", [2], { network_mode: "none" }),
   },
 };
 
 export function within(t: Test, tookMs: number, promisedMs: number, what: string): void {
-  t.ok(tookMs <= allowedMs(promisedMs), `${what}: ${tookMs} ms, of ${promisedMs} promised`);
+  t.ok(tookMs <= allowedMs(promisedMs), `${what}: ${tookMs} ms, limit ${promisedMs} ms`);
 }
 
-/** What the names of `web` have to mean; those of its replicas by what they were told themselves. */
+/** Returns the expected addresses of the names of `web`. Each replica reports its own. */
 export async function namesOfWeb(from: Probe): Promise<Record<string, string | undefined>> {
   const web = await from.address("web");
   const replicas = await Promise.all(numbers.map((slot) => from.call(`web.${slot}:80`)));
@@ -83,7 +83,7 @@ export async function checkNames(t: Test, from: Probe): Promise<void> {
   }
 }
 
-/** Replaces `cache` by one on another machine, and calls it from each of some containers. */
+/** Moves `cache` to another node while the given clients keep connecting to it. */
 export async function checkMove(t: Test, cluster: Cluster, to: number, callers: readonly Probe[]) {
   const addresses = () =>
     Promise.all(callers.flatMap((from) => [from.address("cache"), from.address("cache.1")]));
@@ -102,5 +102,5 @@ export async function checkMove(t: Test, cluster: Cluster, to: number, callers: 
   t.strictSame(await addresses(), before);
   const times = failures(calls.flat()).flatMap(({ atMs, tookMs }) => [atMs, atMs + tookMs]);
   const gapMs = times.length === 0 ? 0 : Math.max(...times) - Math.min(...times);
-  within(t, gapMs, 3_000, "calls failed for");
+  within(t, gapMs, 3_000, "outage duration");
 }

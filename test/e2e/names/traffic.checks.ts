@@ -10,14 +10,14 @@ export async function traffic(t: Test, cluster: Cluster): Promise<void> {
   const client = await cluster.inside("shop/client");
 
   await t.test(
-    "[F7] [F14] TCP reaches a port that was never declared, on another machine",
+    "[F7] [F14] TCP reaches an undeclared port on another node",
     async (t) => {
       t.has(await client.call("db:5432"), { by: "db", text: "hello" });
     },
   );
 
   await t.test(
-    "[F14] a datagram is answered, from the same and from another machine",
+    "[F14] UDP works within a node and across nodes",
     async (t) => {
       for (const on of [2, 3]) {
         const web = await cluster.inside("shop/web", on);
@@ -26,7 +26,7 @@ export async function traffic(t: Test, cluster: Cluster): Promise<void> {
     },
   );
 
-  await t.test("the server sees the caller's fixed address, and can call back to it", async (t) => {
+  await t.test("the server sees the client's virtual IP, and can connect back to it", async (t) => {
     const own = await client.address("client.1");
     for (const on of [1, 2]) {
       const { slot } = await cluster.task("shop/web", on);
@@ -38,7 +38,7 @@ export async function traffic(t: Test, cluster: Cluster): Promise<void> {
     }
   });
 
-  await t.test("the kernel soon forgets a call that it has led past the proxy", async (t) => {
+  await t.test("conntrack entries of fast path connections expire quickly", async (t) => {
     const { slot } = await cluster.task("shop/web", 1);
     const [own, web] = [await client.address("client.1"), await client.address(`web.${slot}`)];
     t.has(await client.call(`${web}:80`), { from: own });
@@ -46,23 +46,23 @@ export async function traffic(t: Test, cluster: Cluster): Promise<void> {
     const remembers = async (call: string) =>
       (await cluster.run(1, "cat", "/proc/net/nf_conntrack")).match(` tcp .* ${call} `) !== null;
     const isForgotten = async () => !(await remembers(`dst=${web} .* dst=${own}`));
-    await cluster.watch.until("the engine would find nothing to delete", 5_000, isForgotten);
-    t.ok(await remembers(`dst=${await client.address("db")}`), "unlike one to another machine");
+    await cluster.watch.until("the conntrack entry expires", 5_000, isForgotten);
+    t.ok(await remembers(`dst=${await client.address("db")}`), "the entry of a cross-node connection remains");
   });
 
-  await t.test("a container reaches its own service, and itself through it", async (t) => {
+  await t.test("a container reaches itself through its own service", async (t) => {
     const own = await client.address("client.1");
-    t.has(await client.call("client:7000"), { task: own }, "by a name on which it could listen");
+    t.has(await client.call("client:7000"), { task: own }, "by its short name");
     for (const name of ["client.shop", "client.1"]) {
       t.has(await client.call(`${name}:7000`), { task: own, from: own }, name);
     }
     const calls = await (await cluster.inside("shop/web")).calls("web:80", 60);
     t.strictSame(failures(calls), []);
-    t.equal(new Set(calls.map(({ task }) => task)).size, 3, "all replicas get calls");
+    t.equal(new Set(calls.map(({ task }) => task)).size, 3, "all replicas get connections");
   });
 
   await t.test(
-    "[F10] a published UDP port answers on every node, also without a replica",
+    "[F10] a published UDP port is served on every node, even without a local replica",
     async (t) => {
       for (const number of numbers) {
         const target = `${machines.address(number)}:5140`;
@@ -71,7 +71,7 @@ export async function traffic(t: Test, cluster: Cluster): Promise<void> {
     },
   );
 
-  /** Starts a program on the first machine, which says when it listens; gives what ends it. */
+  /** Starts a program on the first host and waits until it listens. Returns its stop function. */
   async function listen(...argv: readonly string[]) {
     const child = machines.open(1, ["sh", "-c", '"$@" 2>&1 & read _; kill $!; wait', "-", ...argv]);
     const result = collect(child);
@@ -88,7 +88,7 @@ export async function traffic(t: Test, cluster: Cluster): Promise<void> {
     };
   }
 
-  await t.test("[F15] between machines there is one port, and nothing readable", async (t) => {
+  await t.test("[F15] traffic between nodes is encrypted and uses only the cluster port", async (t) => {
     const stop = await listen("tcpdump", "--immediate-mode", "-lnqtA", "-i", "eth0", "ip");
     for (const protocol of ["tcp", "udp"] as const) {
       t.has(await client.call("db:5432", protocol, "needle4711"), { text: "needle4711" });
@@ -107,7 +107,7 @@ export async function traffic(t: Test, cluster: Cluster): Promise<void> {
   });
 
   await t.test(
-    "web:80 and git:22 are the services, though Docker publishes 80 and the machine listens on 22",
+    "web:80 and git:22 reach the services although the host uses ports 80 and 22",
     async (t) => {
       const run = ["docker", "run", "-d", "--name=other", "-p", "80:80", probeImage];
       await cluster.run(1, ...run, "/musl", "serve", "other", "80");
@@ -117,7 +117,7 @@ export async function traffic(t: Test, cluster: Cluster): Promise<void> {
       t.has(await client.calls("web:80", 12), Array(12).fill({ by: "web" }));
       t.has(await client.call("git:22"), { by: "db" });
       for (const target of ["web:22", "git:80"]) {
-        t.has(await client.call(target), { error: "refused" }, `${target} is nobody`);
+        t.has(await client.call(target), { error: "refused" }, `${target} is refused`);
       }
       const outside = cluster.on(neighbour.number);
       t.has(await outside.call(`${machines.address(1)}:80`), { by: "other" });
@@ -125,21 +125,21 @@ export async function traffic(t: Test, cluster: Cluster): Promise<void> {
     },
   );
 
-  await t.test("a container on its machine's network calls by name, and is called", async (t) => {
+  await t.test("a host network container connects by name and accepts connections", async (t) => {
     const [agent, web] = [await cluster.inside("blog/agent"), await cluster.inside("blog/web")];
     t.has(await agent.call("web:80"), { by: "blog" });
     t.has(await agent.call(`www.outside.test:${outsidePort}`), { from: machines.address(2) });
     t.has(await web.call("agent:9100"), { by: "agent" });
-    t.has(await web.call("agent:7946"), { error: "refused" }, "the machine's ports are not its");
+    t.has(await web.call("agent:7946"), { error: "refused" }, "the host's other ports are not exposed");
   });
 
   await t.test(
-    "[F9] with all replicas replaced on another machine the address is the same, and answers within 3 s",
+    "[F9] a service that moves to another node keeps its address and responds within 3 s",
     (t) => checkMove(t, cluster, 1, [client]),
   );
 
   await t.test(
-    "[F9] a port where nobody listens is refused within 50 ms, also with no replica",
+    "[F9] a port without a listener is refused within 50 ms, even with no replica",
     async (t) => {
       const address = await client.address("cache");
       async function checkRefused(target: string): Promise<void> {

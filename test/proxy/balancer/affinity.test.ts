@@ -29,7 +29,7 @@ async function proxyWith(t: Test, ...hostRoutes: readonly HostRoute[]) {
   return { ...rig, port: rig.configuration.httpPort };
 }
 
-/** The names of those who answer, one request after the other. */
+/** Sends requests in sequence and concatenates the responders' names. */
 async function answers(port: number, count: number, options?: AskOptions): Promise<string> {
   let all = "";
   for (let i = 0; i < count; i += 1) all += (await ask(port, options)).body;
@@ -42,7 +42,7 @@ async function session(port: number, options?: AskOptions) {
 }
 
 t.test(
-  "a cookie leads to its replica at every proxy, and is replaced when that goes",
+  "an affinity cookie works on every proxy, and is replaced when its replica is removed",
   async (t) => {
     const all = await replicas(t);
     const sticky = { affinity: "cookie" } as const;
@@ -50,7 +50,7 @@ t.test(
     const other = await proxyWith(t, route(all.toReversed(), sticky));
     const first = await session(one.port);
     t.equal(await answers(other.port, 4, first), first.name.repeat(4));
-    t.equal((await session(other.port, first)).headers.cookie, "", "it is set once");
+    t.equal((await session(other.port, first)).headers.cookie, "", "the cookie is set only once");
     await other.route({
       hostRoutes: [
         route(
@@ -65,7 +65,7 @@ t.test(
   },
 );
 
-t.test("an address has one replica, whether its connections are read or not", async (t) => {
+t.test("address affinity picks the same replica on tcp, http and auto ports", async (t) => {
   const rig = await startRig(t);
   const sticky = route(await replicas(t), { affinity: "address" }).backend;
   let all = "";
@@ -78,7 +78,7 @@ t.test("an address has one replica, whether its connections are read or not", as
 });
 
 t.test(
-  "services share a route by weight; a cookie counts more, and weight 0 stands by",
+  "a weighted route splits requests, honours cookies and treats weight 0 as standby",
   async (t) => {
     const all = await replicas(t);
     const routes = (serving: string) =>
@@ -105,7 +105,7 @@ t.test(
 );
 
 t.test(
-  "with no budget, a request outlives replicas that die, not those that drop it",
+  "with no retry budget, requests are still retried when replicas die, but only once when dropped",
   async (t) => {
     for (const [dies, status, attempts] of [
       [true, 200, 3],
@@ -127,7 +127,7 @@ t.test(
   },
 );
 
-t.test("a connection of HTTP/2 stays with its replica, but for what is too much", async (t) => {
+t.test("an HTTP/2 connection stays on one replica, and excess streams are balanced", async (t) => {
   const { port } = await startSecureRig(t, [hostRoute("a.test", ...(await replicas(t)))]);
   const connection = await openSession(t, port);
   const reached = async (length: number) => {

@@ -14,7 +14,7 @@ function endpoints(...names: readonly string[]): readonly Replica[] {
 
 function three(): readonly [Replica, Replica, Replica] {
   const [a, b, c] = endpoints("a", "b", "c");
-  if (a === undefined || b === undefined || c === undefined) throw new Error("three are made");
+  if (a === undefined || b === undefined || c === undefined) throw new Error("expected three endpoints");
   return [a, b, c];
 }
 
@@ -22,29 +22,29 @@ function take(balancer: Balancer<Replica>, count: number, nowMs: number): string
   return Array.from({ length: count }, () => balancer.next(nowMs)?.taskId ?? "-").join("");
 }
 
-t.test("goes round all endpoints in turn", async (t) => {
+t.test("next cycles through all endpoints", async (t) => {
   t.equal(take(new Balancer(endpoints("a", "b", "c"), 1), 7, 0), "bcabcab");
   t.equal(take(new Balancer<Replica>([], 0), 1, 0), "-");
 });
 
-t.test("passes over an endpoint that refused, and spreads its share evenly", async (t) => {
+t.test("next skips an ejected endpoint and spreads its share evenly", async (t) => {
   const [a, b, c] = three();
   const balancer = new Balancer([a, b, c], 0);
   b.health.failed(0);
   t.equal(take(balancer, 6, 100), "acacac");
 });
 
-t.test("probes it once per pause, and lets it back in when that succeeds", async (t) => {
+t.test("an ejected endpoint gets one probe per backoff, and returns after a success", async (t) => {
   const [a, b] = three();
   const balancer = new Balancer([a, b], 0);
   a.health.failed(0);
   t.equal(take(balancer, 3, 260), "abb", "one probe after 250 ms");
-  t.equal(take(balancer, 2, 300), "bb", "and no second one meanwhile");
+  t.equal(take(balancer, 2, 300), "bb", "no second probe during the backoff");
   a.health.succeeded(300);
   t.equal(take(balancer, 4, 310), "abab");
 });
 
-t.test("pauses grow from 250 ms to 5 s", async (t) => {
+t.test("the ejection backoff grows from 250 ms to 5 s", async (t) => {
   const health = new EndpointHealth();
   const pauses = Array.from({ length: 7 }, () => {
     health.failed(1000);
@@ -53,7 +53,7 @@ t.test("pauses grow from 250 ms to 5 s", async (t) => {
   t.strictSame(pauses, [250, 500, 1000, 2000, 4000, 5000, 5000]);
 });
 
-t.test("a retry goes where the request has not been yet", async (t) => {
+t.test("next never returns an endpoint that was already tried", async (t) => {
   const all = endpoints("a", "b", "c");
   const balancer = new Balancer(all, 0);
   const tried = new Set<Replica>();
@@ -66,7 +66,7 @@ t.test("a retry goes where the request has not been yet", async (t) => {
   t.equal(balancer.next(0, tried), undefined);
 });
 
-t.test("when all are ejected, the one that is free first is the last chance", async (t) => {
+t.test("if all endpoints are ejected, next picks the one that returns first", async (t) => {
   const [a, b] = three();
   a.health.failed(0);
   a.health.failed(0);
@@ -74,14 +74,14 @@ t.test("when all are ejected, the one that is free first is the last chance", as
   t.equal(new Balancer([a, b], 0).next(10)?.taskId, "b");
 });
 
-t.test("keeps its turn when the endpoints change", async (t) => {
+t.test("the cursor survives a change of endpoints", async (t) => {
   const balancer = new Balancer(endpoints("a", "b", "c"), 0);
   t.equal(take(balancer, 2, 0), "ab");
   balancer.replace(endpoints("x", "y"));
   t.equal(take(balancer, 4, 0), "xyxy");
 });
 
-t.test("a pause ends on time, and a probe begins another of the same length", async (t) => {
+t.test("an ejection ends on time, and a probe starts another of the same length", async (t) => {
   const health = new EndpointHealth();
   health.failed(0);
   health.failed(0);
@@ -90,14 +90,14 @@ t.test("a pause ends on time, and a probe begins another of the same length", as
   t.equal(health.skipUntilMs, 1_000);
   health.succeeded(500);
   health.failed(600);
-  t.equal(health.skipUntilMs, 850, "after a success it begins with the shortest");
+  t.equal(health.skipUntilMs, 850, "a success resets the backoff");
 });
 
-t.test("of last chances that are free at the same time, the next in turn is taken", async (t) => {
+t.test("ties between ejected endpoints are broken in round-robin order", async (t) => {
   const all = three();
   for (const { health } of all) health.failed(0);
   const balancer = new Balancer(all, 1);
   t.equal(balancer.next(10)?.taskId, "b");
   t.equal(balancer.next(10, new Set([all[1]]))?.taskId, "c");
-  t.equal(balancer.size, 3, "they all still count");
+  t.equal(balancer.size, 3, "size includes ejected endpoints");
 });

@@ -30,21 +30,21 @@ function balancerOf(replicas: readonly Fake[], balancing: Balancing = {}, start 
 
 const picks = (balancer: Balancer<Fake>, nowMs = now) => times(3_000, () => balancer.next(nowMs));
 
-/** The loads after so many requests that do not end. */
+/** Returns each replica's load after `count` requests that never finish. */
 function pileUp(replicas: readonly Fake[], count: number, balancing?: Balancing) {
   const balancer = balancerOf(replicas, balancing);
   for (let i = 0; i < count; i += 1) (balancer.next(now) ?? replica("")).load += 1;
   return replicas.map(({ load }) => load);
 }
 
-t.test("a replica that is behind gets nothing, but by round robin", async (t) => {
+t.test("a loaded replica is avoided, except with the round-robin strategy", async (t) => {
   const all = three();
   all[1].load = 3;
   t.equal(share(picks(balancerOf(all)), all[1]), 0);
   t.equal(share(picks(balancerOf(all, { strategy: "round-robin" })), all[1]), 1 / 3);
 });
 
-t.test("the same machine is preferred under load only, and within a bound", async (t) => {
+t.test("local replicas are preferred only under load, by a limited factor", async (t) => {
   const pair = () => [{ ...replica("near"), isLocal: true }, replica("far")] as const;
   const idle = pair();
   t.equal(share(picks(balancerOf(idle)), idle[0]), 0.5);
@@ -52,7 +52,7 @@ t.test("the same machine is preferred under load only, and within a bound", asyn
   t.strictSame(pileUp(pair(), 90, { preferLocal: 1 }), [60, 30]);
 });
 
-t.test("a new replica starts slowly: under load, and on request without", async (t) => {
+t.test("slow start applies under load, and to an idle pool only if configured", async (t) => {
   const pair = (ageMs: number) => [replica("old"), replica("new", now - ageMs)] as const;
   t.strictSame(pileUp(pair(0), 110), [100, 10]);
   t.strictSame(pileUp(pair(5_000), 90), [60, 30]);
@@ -64,7 +64,7 @@ t.test("a new replica starts slowly: under load, and on request without", async 
   t.equal(share(picks(slow, now + 60_000), idle[1]), 0.5);
 });
 
-t.test("five errors in a row set a replica aside, but never most of them", async (t) => {
+t.test("five consecutive errors eject a replica, but never a majority", async (t) => {
   const [a, b, c] = three();
   const balancer = balancerOf([a, b, c]);
   const answer = (from: Fake, statuses: readonly number[], atMs = now) => {
@@ -78,15 +78,15 @@ t.test("five errors in a row set a replica aside, but never most of them", async
       b,
       times(9, () => 500),
     ),
-    "the second of three stays",
+    "a second of three replicas is not ejected",
   );
   t.ok(answer(a, [], now + 1_000));
-  t.notOk(answer(a, [500], now + 1_000), "now one is enough");
-  t.notOk(answer(a, [], now + 2_999), "for twice as long");
+  t.notOk(answer(a, [500], now + 1_000), "one more error ejects it again");
+  t.notOk(answer(a, [], now + 2_999), "the ejection time doubles");
   t.ok(answer(a, [200, 500], now + 3_000));
 });
 
-t.test("requests fill the budget for retries, up to a bound", async (t) => {
+t.test("requests refill the retry budget up to its cap", async (t) => {
   const balancer = balancerOf(three());
   const retriesAfter = (requests: number) => {
     times(requests, () => balancer.first(now, connection()));
@@ -95,7 +95,7 @@ t.test("requests fill the budget for retries, up to a bound", async (t) => {
   t.strictSame([0, 0, 10, 1_000].map(retriesAfter), [20, 0, 2, 20]);
 });
 
-t.test("a kept connection stays with its replica of each service, whatever the load", async (t) => {
+t.test("a keep-alive connection stays pinned to one replica per service, regardless of load", async (t) => {
   const all = three();
   const [web, api, client] = [balancerOf(all), balancerOf(three()), connection()];
   const seen = times(1_000, (i) => {
@@ -104,7 +104,7 @@ t.test("a kept connection stays with its replica of each service, whatever the l
   });
   t.equal(new Set(seen).size, 2);
   all[0].health.failed(now);
-  t.equal(web.first(now, client), all[0], "one dropped connection ends no session");
+  t.equal(web.first(now, client), all[0], "a single failure keeps the pin");
   all[0].health.failed(now);
   t.not(web.first(now, client), all[0]);
   const each = balancerOf(three(), { isPerRequest: true });
@@ -112,7 +112,7 @@ t.test("a kept connection stays with its replica of each service, whatever the l
 });
 
 t.test(
-  "busy connections spread over new replicas and then stay; a quiet one never moves",
+  "busy connections rebalance onto new replicas and settle, and a quiet one never moves",
   async (t) => {
     const all = [replica("a"), replica("b", now + 1), replica("c", now + 1)] as const;
     const balancer = balancerOf([all[0]]);
@@ -142,7 +142,7 @@ t.test(
   },
 );
 
-t.test("a canary has its share of one kept connection too, whatever the load", async (t) => {
+t.test("a canary gets its share even of one keep-alive connection, regardless of load", async (t) => {
   const [a, b, c] = three();
   [a.load, b.load] = [9, 9];
   const balancer = balancerOf([a, b, c], { canary: { taskIds: ["c"], share: 0.05 } });
@@ -156,11 +156,11 @@ t.test("a canary has its share of one kept connection too, whatever the load", a
       0.05,
     ),
   );
-  t.equal(balancer.next(now, new Set([a, b])), c, "and all, when no other is left");
+  t.equal(balancer.next(now, new Set([a, b])), c, "the canary is the fallback for retries");
 });
 
 t.test(
-  "addresses spread evenly, alike everywhere, and only those of a lost replica move",
+  "address affinity is even and consistent, and moves only a removed replica's clients",
   async (t) => {
     const [a, b, c] = three();
     const choices = (replicas: readonly Fake[], start: number) => {
@@ -174,7 +174,7 @@ t.test(
   },
 );
 
-t.test("a cookie is the same in every version, and is read from its field only", async (t) => {
+t.test("the affinity cookie is stable across versions, and is read only from the Cookie header", async (t) => {
   const cookie = new StickyCookie("shop/web");
   const pair = "skein_409aba7e=1a80b1b350418d25";
   t.equal(

@@ -60,18 +60,18 @@ const both = [
   { id: "new", revision: 2 },
 ];
 
-t.test("What a roll-out waits for", async (t) => {
+t.test("the tasks that a rollout awaits", async (t) => {
   const cases: readonly (readonly [
     name: string,
     state: ClusterState,
     observations: Observations,
     expected: readonly string[],
   ])[] = [
-    ["is a new task that is not known to serve", rolling(both), seen(["old"]), ["new"]],
-    ["is nothing once it is known", rolling(both), seen(["old", "new"]), []],
-    ["is a task whose node counts as failed", rolling(both), seen(["new"], "failed"), ["new"]],
-    ["is nothing where all tasks are new", rolling([{ id: "new", revision: 2 }]), seen([]), []],
-    ["is no old task", rolling(both), seen(["new"]), []],
+    ["include a new task that is not serving", rolling(both), seen(["old"]), ["new"]],
+    ["exclude a new task once it serves", rolling(both), seen(["old", "new"]), []],
+    ["include a task on a failed node", rolling(both), seen(["new"], "failed"), ["new"]],
+    ["are empty if all tasks are new", rolling([{ id: "new", revision: 2 }]), seen([]), []],
+    ["exclude old tasks", rolling(both), seen(["new"]), []],
   ];
   for (const [name, state, observations, expected] of cases) {
     t.test(name, async (t) => {
@@ -79,13 +79,13 @@ t.test("What a roll-out waits for", async (t) => {
     });
   }
 
-  t.test("is told of up to a bound", async (t) => {
+  t.test("are capped", async (t) => {
     const many = Array.from({ length: 200 }, (_, i) => ({ id: `t${i}`, revision: 2 }));
     const state = rolling([{ id: "old", revision: 1 }, ...many]);
     t.equal(awaitedTasks(state, seen([])).length, maxAwaitedTasks);
   });
 
-  t.test("is told at once to who has not confirmed routes with a new task", async (t) => {
+  t.test("are unacknowledged until the routes include the new task's index", async (t) => {
     t.equal(isAwaitedHere(rolling(both), 10), true);
     t.equal(isAwaitedHere(rolling(both), 11), false);
     t.equal(isAwaitedHere(rolling([{ id: "new", revision: 2 }]), 0), false);

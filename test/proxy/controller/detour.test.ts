@@ -9,15 +9,15 @@ import { nodeId, silentLogger } from "../../../src/lib/index.ts";
 import { startDetours } from "../../../src/proxy/controller/io/detour.ts";
 import { createMemoryNetwork } from "../../../src/transport/index.ts";
 
-/** Two nodes; what arrives at the second one's port goes to `serve`. */
+/** Starts two nodes. `serve` handles connections to the second one's cluster port. */
 async function twoNodes(t: Test, serve: (socket: Socket) => void) {
   const hub = createMemoryNetwork();
   const edge = createServer({ allowHalfOpen: true }, serve);
   edge.listen(0, "127.0.0.1");
   await once(edge, "listening");
   const { port } = edge.address() as AddressInfo;
-  // A unix socket's path has to be short.
-  const directory = mkdtempSync(join(tmpdir(), "detour-"));
+  // Unix socket paths must be short.
+  const directory = mkdtempSync(join(tmpdir(), "relay-"));
   const [a, b] = [nodeId("n1"), nodeId("n2")];
   const parts = [a, b].map((id) => ({
     network: hub.join(id),
@@ -48,7 +48,7 @@ async function twoNodes(t: Test, serve: (socket: Socket) => void) {
   return { dial, cut: () => hub.cut(a, b) };
 }
 
-t.test("bytes go both ways, each direction with its own end", async (t) => {
+t.test("a relay carries both directions and propagates half-close", async (t) => {
   const { dial } = await twoNodes(t, (socket) => {
     let all = "";
     socket.on("data", (chunk) => {
@@ -61,7 +61,7 @@ t.test("bytes go both ways, each direction with its own end", async (t) => {
   t.equal((await buffer(socket)).toString(), "got hello there");
 });
 
-t.test("much, to one that reads slowly, and all of it back", async (t) => {
+t.test("a relay echoes a large transfer to a slow reader intact", async (t) => {
   const { dial } = await twoNodes(t, (socket) => socket.pipe(socket));
   const sent = Buffer.alloc(6 * 2 ** 20, "0123456789abcdef-");
   const socket = dial("n2\n");
@@ -70,15 +70,15 @@ t.test("much, to one that reads slowly, and all of it back", async (t) => {
   t.ok((await buffer(socket)).equals(sent));
 });
 
-t.test("no detour leads to a node that is not connected, or from what names none", async (t) => {
+t.test("a relay to an unknown or disconnected node is closed", async (t) => {
   const { dial, cut } = await twoNodes(t, (socket) => socket.end("never"));
   t.equal((await buffer(dial("n9\n"))).length, 0);
-  t.equal((await buffer(dial("x".repeat(1_000)))).length, 0, "no line");
+  t.equal((await buffer(dial("x".repeat(1_000)))).length, 0, "a missing node id line closes it too");
   cut();
   t.equal((await buffer(dial("n2\n"))).length, 0);
 });
 
-t.test("a detour ends with the link that carries it", async (t) => {
+t.test("a relay closes with its peer connection", async (t) => {
   const arrived = Promise.withResolvers<Socket>();
   const { dial, cut } = await twoNodes(t, (socket) => {
     socket.on("error", () => undefined);

@@ -15,7 +15,7 @@ const ofProgram: TaskNetwork = {
 };
 const closedAtMs = 3_000;
 
-/** When a task may stop whose one connection, and all that the proxy counts, end after 3 s. */
+/** Returns when a task counts as drained, if its one connection and its requests end after 3 s. */
 async function drainedAtMs({
   network = { ...unseen, pid: 7 } as TaskNetwork,
   peer = "198.18.1.1",
@@ -52,14 +52,14 @@ async function drainedAtMs({
   return clock.monotonic();
 }
 
-t.test("calls that pass no proxy are waited for", async (t) => {
+t.test("draining waits for service connections that bypass the proxy", async (t) => {
   t.equal(await drainedAtMs({}), closedAtMs);
-  t.equal(await drainedAtMs({ peer: "172.17.0.1" }), 0, "not what the proxy keeps open for later");
-  t.equal(await drainedAtMs({ network: ofProgram }), 0, "nor those of another program");
-  t.equal(await drainedAtMs({ network: unseen }), 1_000, "a moment, where they cannot be seen");
+  t.equal(await drainedAtMs({ peer: "172.17.0.1" }), 0, "the proxy's idle connections do not count");
+  t.equal(await drainedAtMs({ network: ofProgram }), 0, "another process's connections do not count");
+  t.equal(await drainedAtMs({ network: unseen }), 1_000, "unobservable connections get a short grace period");
 });
 
-t.test("where nobody else serves, calls get a second, and requests their time", async (t) => {
+t.test("the last serving replica waits 1 s for service connections, and fully for requests", async (t) => {
   t.equal(await drainedAtMs({ isAlone: true }), 1_000);
   t.equal(await drainedAtMs({ isAlone: true, proxied: 1 }), closedAtMs);
   const program = { isAlone: true, network: ofProgram, port: 20_080 };

@@ -25,16 +25,16 @@ function report(name: string): NodeReport {
   };
 }
 
-/** A node of two that has just started; `late` is when it has waited long enough. */
+/** Simuexpires a newly started node of two. `expire` ends its wait. */
 function start(options: { readonly index: number; readonly tableIndex: number }) {
   const state = new Cell({ ...clusterOf("n1", "n2"), index: options.index });
   const observations = new Cell<Observations>(noObservations);
   const isSettled = new Cell(false);
-  const { promise, resolve: late } = Promise.withResolvers<void>();
+  const { promise, resolve: expire } = Promise.withResolvers<void>();
   const clock = { now: () => 0, monotonic: () => 0, sleep: () => promise };
   const { signal } = new AbortController();
   const { tableIndex } = options;
-  const known = watchFactsKnown({
+  const ready = watchFactsKnown({
     self,
     state,
     observations,
@@ -43,35 +43,35 @@ function start(options: { readonly index: number; readonly tableIndex: number })
     clock,
     signal,
   });
-  const hear = (...nodes: readonly string[]) => {
+  const receiveReports = (...nodes: readonly string[]) => {
     const reports = new Map(nodes.map((name) => [nodeId(name), report(name)]));
     observations.set({ ...noObservations, reports });
   };
-  return { known, state, isSettled, hear, late: () => Promise.resolve(late()) };
+  return { ready, state, isSettled, receiveReports, expire: () => Promise.resolve(expire()) };
 }
 
-t.test("the facts are known once every member has spoken and the log is followed", async (t) => {
-  const { known, isSettled, hear } = start({ index: 5, tableIndex: 5 });
-  hear("n1", "n2");
-  t.notOk(known.get());
+t.test("routing is ready once all members have reported and the Raft log has settled", async (t) => {
+  const { ready, isSettled, receiveReports } = start({ index: 5, tableIndex: 5 });
+  receiveReports("n1", "n2");
+  t.notOk(ready.get());
   isSettled.set(true);
-  t.ok(known.get());
+  t.ok(ready.get());
 });
 
-t.test("a member that never answers is waited for only so long", async (t) => {
-  const { known, hear, late } = start({ index: 5, tableIndex: 5 });
-  hear("n1");
-  t.notOk(known.get());
-  await late();
-  t.ok(known.get());
+t.test("routing is ready after the timeout if a member never reports", async (t) => {
+  const { ready, receiveReports, expire } = start({ index: 5, tableIndex: 5 });
+  receiveReports("n1");
+  t.notOk(ready.get());
+  await expire();
+  t.ok(ready.get());
 });
 
-t.test("a table that was made from newer agreements stays until the log is followed", async (t) => {
-  const { known, state, isSettled, late } = start({ index: 5, tableIndex: 7 });
-  await late();
-  t.notOk(known.get());
+t.test("routing is not ready while the proxy's table is newer than the local state", async (t) => {
+  const { ready, state, isSettled, expire } = start({ index: 5, tableIndex: 7 });
+  await expire();
+  t.notOk(ready.get());
   state.set({ ...state.get(), index: 6 });
-  t.notOk(known.get());
+  t.notOk(ready.get());
   isSettled.set(true);
-  t.ok(known.get(), "or until it is clear that nobody leads");
+  t.ok(ready.get(), "it is ready once the Raft log has settled");
 });

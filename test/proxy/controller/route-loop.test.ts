@@ -7,7 +7,7 @@ import { clusterOf } from "../../builders.ts";
 
 const { signal } = new AbortController();
 
-t.test("a port that cannot be served is told of until it can be", async (t) => {
+t.test("the route loop reports a port problem until the proxy has bound the port", async (t) => {
   const state = new Cell<ClusterState>(clusterOf("n1"));
   const taken = { port: 8080, message: "Port 8080 is taken by another process." };
   let problems = [taken];
@@ -29,8 +29,8 @@ t.test("a port that cannot be served is told of until it can be", async (t) => {
   await next();
   t.strictSame(routes.problems.get(), [taken]);
   await next();
-  t.strictSame(routes.problems.get(), [taken], "the routes are as before, and so is the problem");
+  t.strictSame(routes.problems.get(), [taken], "the problem persists while the routes are unchanged");
   problems = [];
   await next();
-  t.strictSame(routes.problems.get(), [], "the proxy has bound it since");
+  t.strictSame(routes.problems.get(), [], "the problem clears once the port is bound");
 });

@@ -12,8 +12,8 @@ const request = { taskId: taskId("web1"), name: "web", template: template(), lab
 function starting(status: NamesStatus) {
   const town = new Town().add("web");
   const observations = new Cell(town.observations);
-  const ending = new AbortController();
-  const { signal } = ending;
+  const controller = new AbortController();
+  const { signal } = controller;
   const gate = new StartGate({
     state: new Cell(town.state),
     observations,
@@ -21,21 +21,21 @@ function starting(status: NamesStatus) {
     clock,
     signal,
   });
-  const asked: ContainerRequest[] = [];
+  const launched: ContainerRequest[] = [];
   const created: ContainerRequest[] = [];
   const run: ContainerRuntime["run"] = async (each, { mayStart }) => {
     created.push(each);
     await mayStart?.();
-    return `c${asked.push(each)}`;
+    return `c${launched.push(each)}`;
   };
   const started = gate.run({ run }, request, { signal });
   return {
     town,
     observations,
-    ending,
+    controller,
     gate,
     created,
-    asked,
+    launched,
     started,
     confirm: () => gate.confirmed.set(gate.starting.get()),
   };
@@ -44,48 +44,48 @@ function starting(status: NamesStatus) {
 const working = { way: "nftables", resolver: "198.18.0.1", problems: [] } as const;
 
 t.test(
-  "a container starts once the proxy expects it, and is expected until it is reported",
+  "a container starts once the proxy confirms, and counts as starting until it is reported",
   async (t) => {
-    const { town, observations, gate, asked, started, confirm } = starting(working);
+    const { town, observations, gate, launched, started, confirm } = starting(working);
     await new Promise(setImmediate);
-    t.strictSame(asked, []);
+    t.strictSame(launched, []);
     confirm();
     t.equal(await started, "c1");
-    t.strictSame(asked[0]?.names, {
+    t.strictSame(launched[0]?.names, {
       resolver: "198.18.0.1",
       askerDomain: "web1.task.cluster.local",
       address: "198.18.1.1",
     });
     await new Promise(setImmediate);
-    t.equal(gate.starting.get().size, 1, "what is reported is still the container before");
+    t.equal(gate.starting.get().size, 1, "the previous container's report does not count");
     observations.set(town.listen("web1", { pid: 9 }).observations);
-    t.equal(gate.starting.get().size, 0, "before routes are planned for that report");
+    t.equal(gate.starting.get().size, 0, "the gate releases synchronously with the report");
   },
 );
 
-t.test("it is created meanwhile, unless its resolver is still to be heard of", async (t) => {
+t.test("a container is created before confirmation only if the resolver is known", async (t) => {
   const both = [starting(working), starting({ way: "off", problems: [] })];
   await new Promise(setImmediate);
   t.strictSame(
     both.map(({ created }) => created.length),
     [1, 0],
   );
-  for (const { ending, started } of both) {
-    ending.abort();
+  for (const { controller, started } of both) {
+    controller.abort();
     await t.rejects(started);
   }
 });
 
-t.test("where names are off it keeps the resolvers of its engine", async (t) => {
-  const { gate, asked, started, confirm } = starting({ way: "off", problems: [] });
+t.test("with discovery off, a container keeps the engine's resolvers", async (t) => {
+  const { gate, launched, started, confirm } = starting({ way: "off", problems: [] });
   confirm();
   await started;
-  t.strictSame([asked, gate.starting.get().size], [[request], 0]);
+  t.strictSame([launched, gate.starting.get().size], [[request], 0]);
 });
 
-t.test("a start that is given up is expected no more", async (t) => {
-  const { gate, asked, started, ending } = starting(working);
-  ending.abort();
+t.test("an aborted start no longer counts as starting", async (t) => {
+  const { gate, launched, started, controller } = starting(working);
+  controller.abort();
   await t.rejects(started);
-  t.strictSame([asked, gate.starting.get().size], [[], 0]);
+  t.strictSame([launched, gate.starting.get().size], [[], 0]);
 });

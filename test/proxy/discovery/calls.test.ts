@@ -14,7 +14,7 @@ import { planMetering } from "../../../src/proxy/plan-metering.ts";
 import { times } from "../../features/autoscale/services.ts";
 import { known, on, Town } from "./town.ts";
 
-/** The calls of n1, with a carrier that notes its ways and fails as it is told. */
+/** Creates n1's router, with a transport that records its routes and returns `failure`. */
 function callsOf(town: Town, failure?: CallFailure) {
   const directory = new Cell<Directory | undefined>(town.directory());
   const [refusals, usage, ways] = [new RefusalCounts(), new LocalUsage(), [] as Way[]];
@@ -65,7 +65,7 @@ function judged(town: Town, call: Call, { node = "n2", isUnattended = false } = 
 }
 
 t.test(
-  "a node that claims a caller it does not run is refused by the other node [F14]",
+  "admit refuses a node that claims a source task it does not run [F14]",
   async (t) => {
     const town = new Town().add("db").add("web", ["n2", "n3"]);
     const { calls, refusals } = callsOf(town);
@@ -80,14 +80,14 @@ t.test(
     t.equal(
       await calls.admit(borrowed, [nodeId("n3")]),
       "refused",
-      "nor may its own task have another's address",
+      "a task cannot use another task's address",
     );
     t.strictSame(refusals.take(), [{ from: "shop/web", to: "shop/db", why: "unproven", count: 2 }]);
     t.strictSame(refusals.take(), []);
   },
 );
 
-t.test("both ends hold a call against networks and the list of who is allowed [F14]", async (t) => {
+t.test("both nodes enforce networks and allow lists [F14]", async (t) => {
   const guest = { network: { attachments: [{ key: "x", name: "shop_default" }] } };
   const town = new Town().add("db", ["n1", "n2"], {
     network: { allow: ["web", "far", "blog/api"] },
@@ -110,7 +110,7 @@ t.test("both ends hold a call against networks and the list of who is allowed [F
 });
 
 t.test(
-  "programs of a machine pass such a list only beside an allowed task that shares its network",
+  "host processes pass an allow list only on a node with an allowed host network task",
   async (t) => {
     const town = new Town()
       .add("db", ["n1"], { network: { allow: ["web"] } })
@@ -119,12 +119,12 @@ t.test(
     for (const id of ["web1", "api1", "api2"]) town.say(id, { network: { tcp: [], udp: [] } });
     const call = callOf(town, "web.1", { caller: { kind: "machine" } });
     t.equal(judged(town, call), "172.17.0.2:80");
-    t.equal(judged(town, call, { node: "n3" }), "unheard machine not_allowed");
+    t.equal(judged(town, call, { node: "n3" }), "unknownSource machine not_allowed");
     t.equal(judged(new Town().add("db"), call), "172.17.0.2:80");
   },
 );
 
-t.test("from outside only what is published is reached", async (t) => {
+t.test("external clients reach only published ports", async (t) => {
   const port = {
     target: 53,
     published: 5353,
@@ -141,7 +141,7 @@ t.test("from outside only what is published is reached", async (t) => {
   t.equal(judged(town, { ...call, protocol: "tcp" }), "absent");
 });
 
-t.test("a call waits for the news of its caller", async (t) => {
+t.test("admit waits for an unknown source task to appear in the table", async (t) => {
   const town = new Town().add("db");
   const { calls, directory } = callsOf(town);
   const admitted = calls.admit(callOf(town.add("web", ["n2"]), "web.1"), [nodeId("n2")]);
@@ -149,7 +149,7 @@ t.test("a call waits for the news of its caller", async (t) => {
   t.match(await admitted, { address: "172.17.0.2" });
 });
 
-t.test("calls go on while the daemon at either end is away", async (t) => {
+t.test("connections are authorized while either node's daemon is down", async (t) => {
   const town = new Town()
     .add("db", ["n3", "n1", "n1"])
     .add("web", ["n2"])
@@ -164,16 +164,16 @@ t.test("calls go on while the daemon at either end is away", async (t) => {
       caller: { kind: "task", task: taskId("new"), address },
     });
   const away = { isUnattended: true };
-  t.equal(judged(town, byNew(town.entry("web.1").address)), "unheard shop/web unproven");
+  t.equal(judged(town, byNew(town.entry("web.1").address)), "unknownSource shop/web unproven");
   t.equal(judged(town, byNew(town.entry("web.1").address), away), "172.17.0.4:80");
   t.equal(
     judged(town, byNew(town.entry("far.1").address), away),
     "refused shop/far no_common_network",
   );
-  t.equal(judged(town, byNew("198.18.9.9"), away), "unheard machine unproven");
+  t.equal(judged(town, byNew("198.18.9.9"), away), "unknownSource machine unproven");
 });
 
-t.test("a process is called at its own port, and is in use meanwhile", async (t) => {
+t.test("a process task is reached at its real port, and counts as in use", async (t) => {
   const socket = { protocol: "tcp", target: 80, address: "127.0.0.1", port: 20_080 } as const;
   const sockets = [
     { ...socket, protocol: "udp", port: 1 },
@@ -192,7 +192,7 @@ t.test("a process is called at its own port, and is in use meanwhile", async (t)
   t.equal(usage.count(taskId("db1")), 0);
 });
 
-t.test("every task is tried, but a node that does not answer only once", async (t) => {
+t.test("connect tries every task, but an unreachable node only once", async (t) => {
   const town = new Town().add("db", ["n2", "n2", "n2", "n3"]).add("web");
   for (const [failure, attempts] of [
     [undefined, 1],
@@ -204,7 +204,7 @@ t.test("every task is tried, but a node that does not answer only once", async (
   }
 });
 
-t.test("who has the address of a container that has ended is not taken for it", async (t) => {
+t.test("the address of an exited container is neither a source nor a destination", async (t) => {
   const town = new Town().add("db").add("web", ["n1", "n2"]);
   town.listen("db1", { pid: spawnSync("true").pid }).listen("web1", { pid: process.pid });
   t.equal(whoIs(town.directory(), "172.17.0.2"), undefined);
@@ -214,7 +214,7 @@ t.test("who has the address of a container that has ended is not taken for it", 
   t.equal(await calls.admit(callOf(town, "web.2"), [nodeId("n2")]), "absent");
 });
 
-t.test("datagrams stay with their task until it is worse than it was", async (t) => {
+t.test("a UDP flow stays with its task until the task's rank worsens", async (t) => {
   const town = new Town().add("db", ["n2"]).add("web");
   const { calls, party, door, directory } = callsOf(town);
   const listener = { onDatagram: () => undefined, onClose: () => undefined };
@@ -230,7 +230,7 @@ t.test("datagrams stay with their task until it is worse than it was", async (t)
   t.equal(isCurrentIn(town.see("n2", "alive").stop("db1")), false);
 });
 
-t.test("refusals that nobody takes stay few", async (t) => {
+t.test("uncollected refusal counts are capped", async (t) => {
   const counts = new RefusalCounts();
   for (const i of [...Array(300).keys(), 0])
     counts.add({ from: `${i}`, to: "db", why: "not_allowed" }, 2);
@@ -239,7 +239,7 @@ t.test("refusals that nobody takes stay few", async (t) => {
 });
 
 t.test(
-  "a call to a service that sleeps is held and counted, unless it is not allowed",
+  "an allowed connection to a service at zero replicas is held and counted",
   async (t) => {
     const town = new Town()
       .add("web")

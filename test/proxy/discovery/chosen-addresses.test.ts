@@ -18,7 +18,7 @@ networks:
   inner: {ipam: {config: [{subnet: 10.5.0.0/24}]}}
 `;
 
-t.test("a program is told the cluster's address where its file chose one", async (t) => {
+t.test("static Compose addresses in settings are replaced by cluster addresses", async (t) => {
   const manifest = valid(file);
   const [filter, resolver] = manifest.services;
   const town = new Town()
@@ -34,6 +34,6 @@ t.test("a program is told the cluster's address where its file chose one", async
   t.strictSame(valid(renderManifestText(manifest)).services, manifest.services);
 });
 
-t.test("trust in a subnet is not widened to another network", async (t) => {
+t.test("a trusted subnet is rejected if it would widen to another network", async (t) => {
   t.match(problemsOf(file.replace("[inner]", "[inner, default]")).join(), "relies on `10.5.0.0`");
 });

@@ -32,7 +32,7 @@ function decoded(bytes: Buffer): Reply {
   return { ...packet.decode(bytes), size: bytes.length } as Reply;
 }
 
-/** One port for UDP and TCP. */
+/** Binds the same port for UDP and TCP. */
 async function listen(t: Test, host: string, wanted = 0) {
   for (;;) {
     const tcp = createServer({ pauseOnConnect: true, allowHalfOpen: true }).listen(wanted, host);
@@ -45,7 +45,7 @@ async function listen(t: Test, host: string, wanted = 0) {
   }
 }
 
-/** A server that knows no upstream but those that a test gives it, and ways to ask it. */
+/** Starts a DNS server that uses only the test's upstreams, and returns query helpers. */
 export async function serve(
   t: Test,
   options: Pick<DnsServerOptions, "resolve"> & Partial<DnsServerOptions>,
@@ -60,7 +60,7 @@ export async function serve(
   udp.on("message", (message, from) => server.serveDatagram(udp, message, from));
   tcp.on("connection", (socket) => server.serveStream(socket));
 
-  /** The first reply to any of them. */
+  /** Sends all messages and returns the first reply. */
   async function askFrom(source: string, ...messages: readonly (Packet | Buffer)[]) {
     await using socket = createSocket("udp4").bind(0, source);
     for (const each of messages)
@@ -70,7 +70,7 @@ export async function serve(
 
   const open = (localAddress = "127.0.0.1") => connect({ host: "127.0.0.1", port, localAddress });
 
-  /** Sends all, ends, and reads to the end. */
+  /** Sends all queries, half-closes and returns all replies. */
   async function askByTcp(...queries: readonly Packet[]) {
     let rest = await buffer(
       open().end(Buffer.concat(queries.map((each) => packet.streamEncode(each)))),
@@ -90,7 +90,7 @@ export type Behaviour = (
   by: "udp" | "tcp",
 ) => readonly Packet[] | Promise<readonly Packet[]>;
 
-/** A server outside. What it says is laid over a response without records. */
+/** Starts a fake upstream. Its replies are merged into an empty response. */
 export async function upstream(t: Test, behave: Behaviour, host = "127.0.53.1", wanted = 0) {
   const { tcp, udp, port } = await listen(t, host, wanted);
   const heard: (Packet & { readonly port: number })[] = [];

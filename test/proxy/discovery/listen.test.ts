@@ -3,7 +3,7 @@ import { on } from "node:events";
 import t from "tap";
 import { listenUdp } from "../../../src/proxy/discovery/io/listen.ts";
 
-t.test("a burst of datagrams waits for a proxy that is busy", async (t) => {
+t.test("listenUdp buffers a burst of datagrams while the proxy is busy", async (t) => {
   const burst = 400;
   await using socket = await listenUdp("127.0.0.1", 0);
   const { port } = socket.address();
@@ -13,7 +13,7 @@ t.test("a burst of datagrams waits for a proxy that is busy", async (t) => {
   for await (const [message] of on(socket, "message")) {
     if (String(message) === "end") break;
     count += 1;
-    // By now there is room for it, behind all that have waited.
+    // The buffer now has space for the marker, which queues after the burst.
     if (count === burst / 2) socket.send("end", port, "127.0.0.1");
   }
   t.equal(count, burst);

@@ -9,7 +9,7 @@ function ask(town: Town, from: string | undefined, name: string) {
   return lookUp(town.directory(), from === undefined ? from : town.entry(from).service, name);
 }
 
-/** Each name, and what it is to mean: whose addresses, or else the kind of answer. */
+/** Asserts what each name resolves to: the owners of its addresses, or the kind of result. */
 function means(
   t: Test,
   town: Town,
@@ -29,7 +29,7 @@ function means(
 }
 
 t.test(
-  "a service and its slots have short and full names, in any case of letters [F8]",
+  "services and slots resolve by short and full names, case-insensitively [F8]",
   async (t) => {
     const town = new Town().add("web", ["n1", "n2"]).add("API").add("idle", []);
     means(t, town, "API", {
@@ -84,7 +84,7 @@ t.test("an exact name wins over a slot, and a slot over a namespace", async (t) 
   });
 });
 
-t.test("places of a global service are named by their nodes", async (t) => {
+t.test("the slots of a global service resolve by node name", async (t) => {
   const town = new Town()
     .add("agent", ["n1", "n3"], { mode: { kind: "global" } })
     .add("far", ["n1"], on("x"));
@@ -92,7 +92,7 @@ t.test("places of a global service are named by their nodes", async (t) => {
   means(t, town, "far", { "agent.n3": "(none shop/agent)" });
 });
 
-t.test("tasks.NAME lists only those that serve on nodes that answer [F8]", async (t) => {
+t.test("tasks.NAME lists only serving tasks on responsive nodes [F8]", async (t) => {
   const town = new Town().add("web", ["n1", "n1", "n1", "n1", "n2", "n3"]);
   town
     .say("web1", { health: "starting" })
@@ -104,7 +104,7 @@ t.test("tasks.NAME lists only those that serve on nodes that answer [F8]", async
   means(t, town.see("n3", "failed"), "web", { "tasks.web": "" });
 });
 
-t.test("without a common network a name does not exist; namespaces are apart [L3]", async (t) => {
+t.test("a name does not resolve without a shared network, or across namespaces [L3]", async (t) => {
   const town = new Town()
     .add("web", ["n1"], on("front"))
     .add("db", ["n1"], on("back"))
@@ -131,7 +131,7 @@ t.test("without a common network a name does not exist; namespaces are apart [L3
   means(t, town, undefined, { "db.dev": "dev/db", "db.shop": "db", db: "(outside)" });
 });
 
-t.test("on a shared network names reach other projects, and one's own come first", async (t) => {
+t.test("names resolve across projects on a shared network, preferring the client's own", async (t) => {
   const edge = { network: { attachments: [{ key: "edge", name: "edge" }] } };
   const town = new Town()
     .add("gate/proxy", ["n1"], edge)
@@ -145,7 +145,7 @@ t.test("on a shared network names reach other projects, and one's own come first
   means(t, town, "web", { web: "web", proxy: "gate/proxy" });
 });
 
-t.test("aliases count on their network, links for their service", async (t) => {
+t.test("aliases are scoped to their network, and links to their service", async (t) => {
   const others = (["companion", "init"] as const).map((role) => ({
     ...template(),
     name: role,
@@ -193,7 +193,7 @@ t.test("aliases count on their network, links for their service", async (t) => {
   });
 });
 
-t.test("x-external names something outside for its namespace [F11]", async (t) => {
+t.test("x-external names resolve only within their namespace [F11]", async (t) => {
   const network = { externals: { db: "DB.example.com.", old: "10.0.0.5", job: "10.0.0.6" } };
   const town = new Town().add("web", ["n1"], { network }).add("job").add("blog/web");
   means(t, town, "web", { db: "(alias db.example.com)", "old.shop": "10.0.0.5", job: "job" });
@@ -202,7 +202,7 @@ t.test("x-external names something outside for its namespace [F11]", async (t) =
   means(t, town, undefined, { "old.shop": "10.0.0.5", old: "(outside)" });
 });
 
-t.test("an address leads back to its name, for those who may know it", async (t) => {
+t.test("reverse lookups succeed only for visible services", async (t) => {
   const town = new Town().add("Web").add("blog/web");
   means(t, town, "Web", {
     "0.1.18.198.in-addr.arpa": "(pointer web.shop.svc.cluster.local)",
@@ -214,7 +214,7 @@ t.test("an address leads back to its name, for those who may know it", async (t)
 });
 
 t.test(
-  "outside names go to a service's own servers, and nowhere from an internal network",
+  "external names go to the service's upstreams, and are blocked on an internal network",
   async (t) => {
     const inner = { key: "inner", name: "inner" };
     const town = new Town()
@@ -236,7 +236,7 @@ t.test(
   },
 );
 
-t.test("a task on the machine's network says who it is; a container cannot", async (t) => {
+t.test("a host network task can identify itself by search domain, but a container cannot", async (t) => {
   const town = new Town().add("web").add("db").add("blog/db");
   const [web, stranger] = [askerDomain("web1"), askerDomain("nobody")];
   means(t, town, undefined, {
@@ -247,19 +247,19 @@ t.test("a task on the machine's network says who it is; a container cannot", asy
   means(t, town, "blog/db", { [`db.${web}`]: "blog/db" });
 });
 
-t.test("a removed service has no name, and its last tasks still find others", async (t) => {
+t.test("a removed service does not resolve, but its remaining tasks can resolve others", async (t) => {
   const town = new Town().add("web", ["n1"], on("back")).add("db", ["n1"], on("back"));
   town.do({ kind: "remove_services", services: [serviceKey("shop", "web")] });
   means(t, town, "web", { db: "db" });
   means(t, town, "db", { web: "(outside)", "0.1.18.198.in-addr.arpa": "(none)" });
 });
 
-t.test("a name may be followed by that of a common network", async (t) => {
+t.test("a name can be qualified with a shared network", async (t) => {
   const town = new Town().add("web", ["n1"], on("a", "b")).add("db", ["n1"], on("b", "c"));
   means(t, town, "web", { "db.shop_b": "db", "db.shop_a": "(outside)", "db.shop_c": "(outside)" });
 });
 
-t.test("the only replica of a service can listen on its short names", async (t) => {
+t.test("a service's short names resolve to the container address for its only replica", async (t) => {
   const town = new Town()
     .add("kafka", ["n1"], { network: { aliases: ["broker"] } })
     .add("web", ["n1", "n2"]);
@@ -278,7 +278,7 @@ t.test("the only replica of a service can listen on its short names", async (t) 
   t.strictSame(["web", "kafka"].map(seenBy("web1")), ["web", "kafka"]);
 });
 
-t.test("what Swarm's templates give, and a numbered container_name, are names", async (t) => {
+t.test("Swarm template names and numbered container names resolve", async (t) => {
   const more = {
     template: template({ hostname: "Disk{{.Task.Slot}}" }),
     network: { aliases: ["box"] },

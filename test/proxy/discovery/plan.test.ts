@@ -34,7 +34,7 @@ function wiringOf(town: Town) {
   return planWiring(town.directory(), { resolver, bridges: [], subnets: [], doors });
 }
 
-t.test("calls go to the best tasks that there are", async (t) => {
+t.test("selectTargetTasks picks the best-ranked tasks", async (t) => {
   const town = new Town().add("web", ["n1", "n2", "n3", "n1", "n1", "n1"]).see("n1", "failed");
   town
     .say("web4", { health: "starting" })
@@ -42,14 +42,14 @@ t.test("calls go to the best tasks that there are", async (t) => {
     .say("web6", { phase: "starting" });
   t.equal(takersOf(town, "web"), "web1 web2 web3");
   t.equal(takersOf(town.see("n2", "left").see("n3", "suspect"), "web"), "web1");
-  t.equal(takersOf(town.stop("web1"), "web"), "web2", "only its daemon has ended");
+  t.equal(takersOf(town.stop("web1"), "web"), "web2", "a node without its daemon ranks before a suspect one");
   t.equal(takersOf(town.see("n2", "failed"), "web"), "web3");
-  t.equal(takersOf(town.see("n3", "failed"), "web"), "web4 web6", "their own check may call them");
+  t.equal(takersOf(town.see("n3", "failed"), "web"), "web4 web6", "starting tasks are the last resort");
   t.equal(takersOf(town.stop("web4").say("web6", { phase: "stopping" }), "web"), "");
-  t.equal(takersOf(town, "web.5"), "web5", "who names the place gets it");
+  t.equal(takersOf(town, "web.5"), "web5", "an unhealthy task is reachable by slot");
 });
 
-t.test("a revision that stands by ranks behind", async (t) => {
+t.test("a standby revision gets a rank penalty", async (t) => {
   const town = new Town().add("web");
   const key = serviceKey("shop", "web");
   const service = {
@@ -61,7 +61,7 @@ t.test("a revision that stands by ranks behind", async (t) => {
 });
 
 t.test(
-  "a table passes the control protocol whole, and tells only of its own node where tasks are",
+  "a discovery table survives its schema, and has real addresses only for local tasks",
   async (t) => {
     const port = {
       target: 53,
@@ -92,7 +92,7 @@ t.test(
   },
 );
 
-t.test("a daemon that has heard of nobody yet goes by what its proxy knew", async (t) => {
+t.test("planDiscovery reuses the previous table for nodes that have not reported", async (t) => {
   const town = new Town().add("web", ["n1", "n2", "n2"]);
   const found = town.table();
   town.stop("web3").unheard.add("n1").add("n2");
@@ -102,7 +102,7 @@ t.test("a daemon that has heard of nobody yet goes by what its proxy knew", asyn
   t.equal(takersOf(town, "web"), "");
 });
 
-t.test("only ports on which somebody listens have a door", async (t) => {
+t.test("the NAT plan covers only ports with a listener", async (t) => {
   const town = new Town()
     .add("web", ["n1", "n2", "n2"])
     .listen("web2", { tcp: [80, 81], udp: [] })
@@ -136,7 +136,7 @@ t.test("only ports on which somebody listens have a door", async (t) => {
   );
 });
 
-t.test("a one-off is let in where the service that it was made of is", async (t) => {
+t.test("a one-off task is allowed wherever its origin service is", async (t) => {
   const madeOf = (name: string) => ({ labels: { "skein.one-off-of": name } });
   const town = new Town()
     .add("web")
@@ -147,7 +147,7 @@ t.test("a one-off is let in where the service that it was made of is", async (t)
   t.strictSame(town.entry("db").service.allow, ["shop/web", "shop/b", "shop/a"]);
 });
 
-t.test("containers that may call the same share their rules [F14]", async (t) => {
+t.test("containers with the same policy share a group [F14]", async (t) => {
   const town = new Town()
     .add("a")
     .add("b")
@@ -171,7 +171,7 @@ t.test("containers that may call the same share their rules [F14]", async (t) =>
 });
 
 t.test(
-  "rules expect a container, and outlast the proxy, only where they keep anything from it",
+  "startup isolation and persistent rules are needed only if a local container is restricted",
   async (t) => {
     const verdicts = (town: Town) => [
       expectationOf(town.table(), new Set([taskId("web1")])),
@@ -187,11 +187,11 @@ t.test(
     ]);
     t.strictSame(verdicts(new Town().add("web", ["n1"], internal).add("db")), ["internal", true]);
     const guarded = new Town().add("web", ["n1"], { network: { allow: ["api"] } }).add("db");
-    t.strictSame(verdicts(guarded), ["apart", true], "also where it may call all, but not all it");
+    t.strictSame(verdicts(guarded), ["apart", true], "a one-way restriction counts too");
   },
 );
 
-t.test("a task that is gone is neither caller nor called", async (t) => {
+t.test("withoutTasks removes a task as both source and destination", async (t) => {
   const table = new Town().add("web", ["n1", "n1"]).add("db", ["n2"]).table();
   t.equal(
     withoutTasks(table, () => false),
@@ -202,7 +202,7 @@ t.test("a task that is gone is neither caller nor called", async (t) => {
   t.equal(ids(takers(known(directory.entries.get("198.18.1.0")), "tcp", 80)), "web2");
 });
 
-t.test("tasks take turns, and those that the kernel has served only stand in", async (t) => {
+t.test("round robin rotates tasks, and uses fast path tasks only as fallbacks", async (t) => {
   const town = new Town()
     .add("web", ["n1", "n2", "n2", "n3", "n2", "n2"])
     .see("n3", "left")
@@ -229,7 +229,7 @@ t.test("tasks take turns, and those that the kernel has served only stand in", a
   t.equal(orders("web", false, 81)[0], "");
 });
 
-t.test("the machine's routes tell its bridges, and a range that is in use", async (t) => {
+t.test("the host's routes reveal its bridges and range conflicts", async (t) => {
   const line = (device: string, to: string, via: string, mask: string) =>
     [device, to, via, 1, 0, 0, 0, mask, 0].join("\t");
   const none = "00000000";
@@ -250,14 +250,14 @@ t.test("the machine's routes tell its bridges, and a range that is in use", asyn
     ["docker0", "br-0123456789ab", "mine"],
   );
   const bridges = bridgesOf(routes, []);
-  t.strictSame(subnetsOf(bridges, ["172.17.0.2"]), ["172.17.0.0/16"], "others' are not held up");
-  t.strictSame(subnetsOf(bridges, []), ["172.17.0.0/16"], "nor by the first container");
+  t.strictSame(subnetsOf(bridges, ["172.17.0.2"]), ["172.17.0.0/16"], "unrelated bridges are excluded");
+  t.strictSame(subnetsOf(bridges, []), ["172.17.0.0/16"], "the first container uses the default bridge");
   const chosen = { hasChosenNetwork: true };
   t.strictSame(subnetsOf(bridges, [], chosen), ["172.18.0.0/16"]);
   t.strictSame(
     subnetsOf(bridges, ["172.17.0.2"], chosen),
     ["172.17.0.0/16", "172.18.0.0/16"],
-    "those from before the choice do not tell where the next will be",
+    "containers on the default bridge do not rule out the chosen network",
   );
   for (const free of ["198.18.0.0/15", "10.9.0.0/22", "10.9.8.0/22"])
     t.equal(clashWith(routes, rangeOf(free)), undefined);

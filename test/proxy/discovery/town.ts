@@ -14,7 +14,7 @@ import { reportOf, taskStatus } from "../../model/state/reports.ts";
 const nodes = ["n1", "n2", "n3"];
 
 export function known<T>(value: T | undefined): T {
-  if (value === undefined) throw new Error("The test names something that is not there.");
+  if (value === undefined) throw new Error("The test refers to something that does not exist.");
   return value;
 }
 
@@ -22,7 +22,9 @@ export const on = (...keys: readonly string[]) => ({
   network: { attachments: keys.map((key) => ({ key })) },
 });
 
-/** Services on three nodes. The task of `web.2` has the id `web2`; of `blog/web.2`, `blogweb2`. */
+/**
+ * Builds services on three nodes. The task id of `web.2` is `web2`, and of `blog/web.2` `blogweb2`.
+ */
 export class Town {
   state = applyAll([{ kind: "raise_rules", rules: 3 }], clusterOf(...nodes));
   readonly statuses = new Map<string, TaskStatus>();
@@ -31,7 +33,10 @@ export class Town {
   );
   readonly unheard = new Set<string>();
 
-  /** With a task on each of `where`, which listens on 80/tcp and 53/udp at 172.17.0.2, .3, … */
+  /**
+   * Adds a service with a task on each of `where`, listening on 80/tcp and 53/udp at 172.17.0.2,
+   * .3, …
+   */
   add(path: string, where: readonly string[] = ["n1"], more: Partial<ServiceSpec> = {}): this {
     const [name = "", namespace = "shop"] = path.split("/").reverse();
     const spec = serviceSpec({
@@ -101,7 +106,7 @@ export class Town {
     return new Directory(this.table(self));
   }
 
-  /** `web`, `web.2`, `blog/web`. */
+  /** Returns the name of a virtual IP, such as `web`, `web.2` or `blog/web`. */
   nameOf(address: string): string {
     const entry = this.directory().entries.get(address);
     return entry === undefined

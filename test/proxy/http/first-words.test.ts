@@ -6,7 +6,7 @@ import {
   readFirstWords,
 } from "../../../src/proxy/http/first-words.ts";
 
-t.test("the first octets of a connection tell HTTP from the rest", async (t) => {
+t.test("sniffProtocol distinguishes HTTP from other protocols", async (t) => {
   const cases: readonly (readonly [string, FirstWords])[] = [
     ["GET / HTTP/1.1\r\n", "http"],
     ["PROPFIND /dav HTTP/1.1\r\n", "http"],
@@ -46,31 +46,31 @@ t.test("the first octets of a connection tell HTTP from the rest", async (t) => 
   }
 });
 
-t.test("a line is found to be that of a request wherever it is cut", async (t) => {
+t.test("FirstLineWatcher detects a request line at any split", async (t) => {
   const line = "PURGE / HTTP/1.1\r\n";
   for (let cut = 1; cut < line.indexOf("/1.1") + 2; cut += 1) {
     const watch = new FirstLineWatch();
     t.notOk(watch.becomesRequest(Buffer.from(line.slice(0, cut))), `before ${cut}`);
-    t.ok(watch.becomesRequest(Buffer.from(line.slice(cut))), `behind ${cut}`);
+    t.ok(watch.becomesRequest(Buffer.from(line.slice(cut))), `after ${cut}`);
   }
   const octets = new FirstLineWatch();
   const found = [...line].map((octet) => octets.becomesRequest(Buffer.from(octet)));
-  t.equal(found.indexOf(true), line.indexOf("1.1"), "octet by octet");
+  t.equal(found.indexOf(true), line.indexOf("1.1"), "byte by byte");
   const other = new FirstLineWatch();
   t.notOk(other.becomesRequest(Buffer.from("SAY ")));
   t.notOk(other.isOver);
-  t.notOk(other.becomesRequest(Buffer.from("hello\nHTTP/1.1")), "a later line says nothing");
+  t.notOk(other.becomesRequest(Buffer.from("hello\nHTTP/1.1")), "later lines are ignored");
   t.ok(other.isOver);
 });
 
-t.test("a line is over with its LF, also where that comes first in a piece", async (t) => {
+t.test("FirstLineWatcher ends the line at an LF that starts a chunk", async (t) => {
   const watch = new FirstLineWatch();
   t.equal(watch.isOver, false);
   t.equal(watch.becomesRequest(Buffer.from("\nGET / HTTP/1.1")), false);
   t.equal(watch.isOver, true);
 });
 
-t.test("without host routes, only the version makes a first line HTTP", async (t) => {
+t.test("sniffFirstLine requires the HTTP version", async (t) => {
   const cases = {
     http: ["GET / HTTP/1.1\r\n", "\r\nGET / http/1.0\n", `GET /${"a".repeat(3_000)}`],
     other: ["GET key\r\n", "GET /a\n", "OPTIONS * RTSP/1.0\r\n", "OPTIONS sip:a SIP/2.0\r\n"],

@@ -5,8 +5,8 @@ import {
   parseResponseHead,
 } from "../../../src/proxy/http/http-head.ts";
 
-/** What the proxy learns from these lines, and which of them travel on. */
-function read(side: "request" | "answer", lines: readonly string[]) {
+/** Parses these lines, and returns the head with the lines that are forwarded. */
+function read(side: "request" | "response", lines: readonly string[]) {
   const first = side === "request" ? "GET / HTTP/1.0" : "HTTP/1.1 200 OK";
   const bytes = Buffer.from([first, ...lines, "", "body"].join("\r\n"));
   const head = (side === "request" ? parseRequestHead : parseResponseHead)(bytes, 0, bytes.length);
@@ -14,7 +14,7 @@ function read(side: "request" | "answer", lines: readonly string[]) {
   return { ...head, kept: keptFields(head).split("\r\n").slice(0, -1) };
 }
 
-t.test("the length of a body is read without the blanks round it", async (t) => {
+t.test("framing headers are parsed without surrounding whitespace", async (t) => {
   for (const [line, contentLength, isChunked] of [
     ["Content-Length:0", 0, false],
     ["content-length: \t 1090\t \t", 1_090, false],
@@ -22,7 +22,7 @@ t.test("the length of a body is read without the blanks round it", async (t) => 
     ["Transfer-Encoding:\tCHUNKED ", -1, true],
     ["Content_Length: 5", -1, false],
   ] as const) {
-    const head = read("answer", [line]);
+    const head = read("response", [line]);
     t.strictSame(
       [head.contentLength, head.isChunked, head.kept],
       [contentLength, isChunked, [line]],
@@ -31,7 +31,7 @@ t.test("the length of a body is read without the blanks round it", async (t) => 
   }
 });
 
-t.test("Connection says what becomes of the connection, alone or in a list", async (t) => {
+t.test("Connection options are parsed alone and in a list", async (t) => {
   for (const [value, asksClose, asksKeepAlive, upgrade] of [
     ["Close", true, false, undefined],
     ["Keep-Alive", false, true, undefined],
@@ -50,26 +50,26 @@ t.test("Connection says what becomes of the connection, alone or in a list", asy
   }
 });
 
-t.test("two Upgrade fields name no protocol", async (t) => {
+t.test("duplicate Upgrade fields select no protocol", async (t) => {
   t.equal(read("request", ["Connection: upgrade", "Upgrade: a", "Upgrade: b"]).upgrade, "");
 });
 
-t.test("hop-by-hop fields are left out in both directions, wherever they stand", async (t) => {
+t.test("hop-by-hop fields are stripped in both directions", async (t) => {
   const lines = ["TE: a", "A: 1", "Upgrade: b", "Proxy-Connection: c", "B: 2", "Keep-Alive: d"];
   t.strictSame(read("request", lines).kept, ["A: 1", "B: 2"]);
-  t.strictSame(read("answer", lines).kept, ["A: 1", "B: 2"]);
+  t.strictSame(read("response", lines).kept, ["A: 1", "B: 2"]);
 });
 
-t.test("neighbouring fields are left out as one range", async (t) => {
+t.test("adjacent stripped fields are merged into one range", async (t) => {
   t.strictSame(read("request", ["TE: a", "TE: b", "A: 12", "TE: c"]).dropped, [16, 30, 37, 44]);
 });
 
-t.test("a field that Connection names is left out before it and behind it", async (t) => {
+t.test("a field that Connection lists is stripped wherever it appears", async (t) => {
   const lines = ["HOP: 1", "A: 2", "Connection: Hop", "Hops: 3", "TE: 4", "B: 5", "hop: 6"];
   t.strictSame(read("request", lines).kept, ["A: 2", "Hops: 3", "B: 5"]);
 });
 
-t.test("a request loses claims of its origin and look-alikes, an answer keeps them", async (t) => {
+t.test("spoofable and look-alike fields are stripped from requests, but not from responses", async (t) => {
   const lines = [
     "X-Real-IP: a",
     "X_Forwarded_For: b",
@@ -78,12 +78,12 @@ t.test("a request loses claims of its origin and look-alikes, an answer keeps th
     "Transfer_Encoding: e",
   ];
   t.strictSame(read("request", lines).kept, []);
-  t.strictSame(read("answer", lines).kept, lines);
+  t.strictSame(read("response", lines).kept, lines);
 });
 
-t.test("fields that mean nothing to the proxy travel on as they are", async (t) => {
+t.test("unknown fields are forwarded unchanged", async (t) => {
   const lines = ["X-Real-ID:  a ", `${"Long".repeat(20)}: b`, "Empty: \t"];
   t.strictSame(read("request", lines).kept, lines);
   const ofRequests = ["Host: a/b", "Host:", "Expect: wonders"];
-  t.strictSame(read("answer", ofRequests).kept, ofRequests);
+  t.strictSame(read("response", ofRequests).kept, ofRequests);
 });

@@ -14,7 +14,7 @@ const get = "GET / HTTP/1.1\r\n";
 const host = "Host: a.example\r\n";
 const longName = "x".repeat(17_000);
 
-/** What must be refused, with the status that the client is told. */
+/** Request heads to reject, with the expected status. */
 const malformed: readonly (readonly [name: string, text: string, status: number])[] = [
   [
     "length and chunked",
@@ -32,9 +32,9 @@ const malformed: readonly (readonly [name: string, text: string, status: number]
   ["a length with a plus", `${get}${host}Content-Length: +1\r\n\r\n`, 400],
   ["a length with a minus", `${get}${host}Content-Length: -1\r\n\r\n`, 400],
   ["a hexadecimal length", `${get}${host}Content-Length: 0x10\r\n\r\n`, 400],
-  ["a length of blanks only", `${get}${host}Content-Length: \t\r\n\r\n`, 400],
+  ["a whitespace-only length", `${get}${host}Content-Length: \t\r\n\r\n`, 400],
   ["an empty length", `${get}${host}Content-Length:\r\n\r\n`, 400],
-  ["a length with a blank inside", `${get}${host}Content-Length: 1 0\r\n\r\n`, 400],
+  ["a length with a space inside", `${get}${host}Content-Length: 1 0\r\n\r\n`, 400],
   ["a length that overflows", `${get}${host}Content-Length: 99999999999999999999\r\n\r\n`, 400],
   ["another encoding", `${get}${host}Transfer-Encoding: gzip\r\n\r\n`, 501],
   ["an encoding list", `${get}${host}Transfer-Encoding: gzip, chunked\r\n\r\n`, 501],
@@ -52,12 +52,12 @@ const malformed: readonly (readonly [name: string, text: string, status: number]
     400,
   ],
   [
-    "chunked with a control octet before",
+    "chunked after a control byte",
     `${get}${host}Transfer-Encoding: \x0bchunked\r\n\r\n`,
     400,
   ],
   [
-    "chunked with a control octet behind",
+    "chunked before a control byte",
     `${get}${host}Transfer-Encoding: chunked\x0c\r\n\r\n`,
     400,
   ],
@@ -75,25 +75,25 @@ const malformed: readonly (readonly [name: string, text: string, status: number]
   ["a bare CR in the request line", `GET / HTTP/1.1\r${host}\r\n`, 400],
   ["NUL in a value", `${get}${host}A: b\0c\r\n\r\n`, 400],
   ["NUL in a name", `${get}${host}A\0: b\r\n\r\n`, 400],
-  ["a control octet in a value", `${get}${host}A: b\x07\r\n\r\n`, 400],
+  ["a control byte in a value", `${get}${host}A: b\x07\r\n\r\n`, 400],
   ["DEL in a value", `${get}${host}A: b\x7f\r\n\r\n`, 400],
-  ["an 8-bit octet in a name", `${get}${host}\xe4: b\r\n\r\n`, 400],
+  ["a non-ASCII byte in a name", `${get}${host}\xe4: b\r\n\r\n`, 400],
   ["an empty name", `${get}${host}: b\r\n\r\n`, 400],
   ["a line without a colon", `${get}${host}nonsense\r\n\r\n`, 400],
   ["no Host in HTTP/1.1", `${get}A: b\r\n\r\n`, 400],
   ["Host twice", `${get}${host}${host}\r\n`, 400],
-  ["a Host of blanks only", `${get}Host: \r\n\r\n`, 400],
+  ["a whitespace-only Host", `${get}Host: \r\n\r\n`, 400],
   ["an empty Host", `${get}Host:\r\n\r\n`, 400],
   ["Host with a slash", `${get}Host: a/b\r\n\r\n`, 400],
   ["Host with an at sign", `${get}Host: a@b\r\n\r\n`, 400],
-  ["Host with a blank", `${get}Host: a b\r\n\r\n`, 400],
+  ["Host with a space", `${get}Host: a b\r\n\r\n`, 400],
   ["two spaces before the target", `GET  / HTTP/1.1\r\n${host}\r\n`, 400],
-  ["two spaces behind the target", `GET /  HTTP/1.1\r\n${host}\r\n`, 400],
+  ["two spaces after the target", `GET /  HTTP/1.1\r\n${host}\r\n`, 400],
   ["a tab in the request line", `GET\t/ HTTP/1.1\r\n${host}\r\n`, 400],
-  ["a space behind the version", `GET / HTTP/1.1 \r\n${host}\r\n`, 400],
+  ["a space after the version", `GET / HTTP/1.1 \r\n${host}\r\n`, 400],
   ["a leading space", ` GET / HTTP/1.1\r\n${host}\r\n`, 400],
   ["an empty method", ` / HTTP/1.1\r\n${host}\r\n`, 400],
-  ["an empty target, before the rest has come", "GET  ", 400],
+  ["an empty target in an incomplete line", "GET  ", 400],
   ["a version without its dot", `GET / HTTP/1,1\r\n${host}\r\n`, 505],
   ["two LFs after the request line", `GET / HTTP/1.1\n\n${host}\r\n`, 400],
   ["two CRs after the request line", `GET / HTTP/1.1\r\r${host}\r\n`, 400],
@@ -102,33 +102,33 @@ const malformed: readonly (readonly [name: string, text: string, status: number]
   ["a length of 0, twice", `${get}${host}Content-Length: 0\r\nContent-Length: 0\r\n\r\n`, 400],
   ["0 and chunked", `${get}${host}Content-Length: 0\r\nTransfer-Encoding: chunked\r\n\r\n`, 400],
   ["a length of 16 digits", `${get}${host}Content-Length: ${"1".repeat(16)}\r\n\r\n`, 400],
-  ["a bad field before much else", `${get}${host}A : ${longName}`, 400],
+  ["a bad field in an oversized head", `${get}${host}A : ${longName}`, 400],
   ["HTTP/2.0", `GET / HTTP/2.0\r\n${host}\r\n`, 505],
   ["HTTP/1.2", `GET / HTTP/1.2\r\n${host}\r\n`, 505],
   ["HTTP/11.1", `GET / HTTP/11.1\r\n${host}\r\n`, 505],
   ["a lower-case version", `GET / http/1.1\r\n${host}\r\n`, 400],
   ["HTTP/0.9", "GET /\r\n\r\n", 400],
-  ["a control octet in the target", `GET /\x01 HTTP/1.1\r\n${host}\r\n`, 400],
-  ["an 8-bit octet in the target", `GET /\xe4 HTTP/1.1\r\n${host}\r\n`, 400],
+  ["a control byte in the target", `GET /\x01 HTTP/1.1\r\n${host}\r\n`, 400],
+  ["a non-ASCII byte in the target", `GET /\xe4 HTTP/1.1\r\n${host}\r\n`, 400],
   ["a fragment in the target", `GET /a#b HTTP/1.1\r\n${host}\r\n`, 400],
   ["a target without a slash", `GET a HTTP/1.1\r\n${host}\r\n`, 400],
   ["an asterisk with GET", `GET * HTTP/1.1\r\n${host}\r\n`, 400],
-  ["another authority than Host", `GET http://b.example/ HTTP/1.1\r\n${host}\r\n`, 400],
+  ["an authority that differs from Host", `GET http://b.example/ HTTP/1.1\r\n${host}\r\n`, 400],
   ["an authority with user information", `GET http://u@a.example/ HTTP/1.1\r\n${host}\r\n`, 400],
   ["CONNECT", `CONNECT a.example:443 HTTP/1.1\r\n${host}\r\n`, 405],
   ["a method with a bracket", `GE(T / HTTP/1.1\r\n${host}\r\n`, 400],
-  ["an endless method", `${"G".repeat(30)} / HTTP/1.1\r\n${host}\r\n`, 400],
+  ["an oversized method", `${"G".repeat(30)} / HTTP/1.1\r\n${host}\r\n`, 400],
   ["Connection that names Content-Length", `${get}${host}Connection: Content-Length\r\n\r\n`, 400],
   ["Connection that names Host", `${get}${host}Connection: close, Host\r\n\r\n`, 400],
   ["Connection with a bad token", `${get}${host}Connection: a b\r\n\r\n`, 400],
-  ["another expectation", `${get}${host}Expect: wonders\r\n\r\n`, 417],
+  ["an unknown expectation", `${get}${host}Expect: wonders\r\n\r\n`, 417],
   ["a head that is too large", `${get}${host}A: ${longName}\r\n\r\n`, 431],
-  ["a head that is too large and not at its end", `${get}${host}A: ${longName}`, 431],
+  ["an oversized incomplete head", `${get}${host}A: ${longName}`, 431],
   ["a target that is too long", `GET /${longName}`, 414],
   ["too many fields", `${get}${host}${"A: b\r\n".repeat(101)}\r\n`, 431],
 ];
 
-t.test("a request head that two programs could read in two ways is refused", async (t) => {
+t.test("parseRequestHead rejects ambiguous and malformed heads", async (t) => {
   t.ok(malformed.length >= 62);
   for (const [name, text, status] of malformed) {
     t.strictSame(parse(text), { kind: "malformed", status }, name);
@@ -139,21 +139,21 @@ const good: readonly (readonly [name: string, text: string])[] = [
   ["a bare GET", `${get}${host}\r\n`],
   ["a body with a length", `POST / HTTP/1.1\r\n${host}Content-Length: 5\r\n\r\nhello`],
   ["a chunked body", `POST / HTTP/1.1\r\n${host}Transfer-Encoding: Chunked\r\n\r\n`],
-  ["blanks round a value", `${get}${host}A: \t b \t\r\n\r\n`],
+  ["whitespace around a value", `${get}${host}A: \t b \t\r\n\r\n`],
   ["an empty value", `${get}${host}A:\r\n\r\n`],
-  ["8-bit octets in a value", `${get}${host}A: \xe4\xff\r\n\r\n`],
+  ["non-ASCII bytes in a value", `${get}${host}A: \xe4\xff\r\n\r\n`],
   ["an IPv6 host with a port", `${get}Host: [::1]:8080\r\n\r\n`],
   ["HTTP/1.0 without Host", "GET / HTTP/1.0\r\n\r\n"],
   ["OPTIONS with an asterisk", `OPTIONS * HTTP/1.1\r\n${host}\r\n`],
   ["absolute-form that agrees with Host", `GET http://A.example/x?y HTTP/1.1\r\n${host}\r\n`],
-  ["a method of its own", `PROPFIND / HTTP/1.1\r\n${host}\r\n`],
+  ["an extension method", `PROPFIND / HTTP/1.1\r\n${host}\r\n`],
   [
     "Expect: 100-continue",
     `PUT / HTTP/1.1\r\n${host}Content-Length: 9\r\nExpect: 100-Continue\r\n\r\n`,
   ],
 ];
 
-t.test("a proper request head is read, and asks for more while it is cut", async (t) => {
+t.test("parseRequestHead accepts valid heads, and reports each prefix as incomplete", async (t) => {
   for (const [name, text] of good) {
     t.equal(parse(text).kind, "request", name);
     const end = text.indexOf("\r\n\r\n") + 4;
@@ -165,12 +165,12 @@ t.test("a proper request head is read, and asks for more while it is cut", async
   }
 });
 
-t.test("the absolute form is passed on in origin-form", async (t) => {
+t.test("absolute-form is converted to origin-form", async (t) => {
   const head = parse(`GET http://a.example?x HTTP/1.1\r\n${host}\r\n`);
   t.match(head, { kind: "request", target: "/?x", startLine: "GET /?x HTTP/1.1\r\n" });
 });
 
-t.test("hop-by-hop, forwarding and named fields do not travel on", async (t) => {
+t.test("hop-by-hop, forwarding and Connection-listed fields are stripped", async (t) => {
   const text =
     `${get}${host}A: 1\r\nConnection: close, X-Hop\r\nX-Hop: 2\r\nKeep-Alive: 3\r\nB: 4\r\n` +
     "X-Forwarded-For: 6.6.6.6\r\nForwarded: for=6.6.6.6\r\nX-Forwarded-Proto: https\r\n" +
@@ -180,7 +180,7 @@ t.test("hop-by-hop, forwarding and named fields do not travel on", async (t) => 
   if (head.kind !== "request") throw new Error("The head was not read.");
   t.equal(keptFields(head), `${host}A: 1\r\nB: 4\r\nC: 5\r\n`);
   t.equal(head.asksClose, true);
-  t.equal(head.upgrade, undefined, "an Upgrade that Connection does not name is none");
+  t.equal(head.upgrade, undefined, "Upgrade is ignored unless Connection lists it");
 });
 
 const badAnswers: readonly (readonly [name: string, text: string])[] = [
@@ -195,16 +195,16 @@ const badAnswers: readonly (readonly [name: string, text: string])[] = [
   ["a status below 100", "HTTP/1.1 099 OK\r\n\r\n"],
   ["a bare LF", "HTTP/1.1 200 OK\nA: b\r\n\r\n"],
   ["HTTP/1.2", "HTTP/1.2 200 OK\r\n\r\n"],
-  ["no blank behind the version", "HTTP/1.1-200 OK\r\n\r\n"],
-  ["a status with the octet before 0", "HTTP/1.1 20/ OK\r\n\r\n"],
-  ["a status with the octet behind 9", "HTTP/1.1 20: OK\r\n\r\n"],
+  ["no space after the version", "HTTP/1.1-200 OK\r\n\r\n"],
+  ["a status with the byte before 0", "HTTP/1.1 20/ OK\r\n\r\n"],
+  ["a status with the byte after 9", "HTTP/1.1 20: OK\r\n\r\n"],
   ["a status of four digits", "HTTP/1.1 2000\r\n\r\n"],
   ["a bare CR", "HTTP/1.1 200 OK\r \r\n"],
   ["two LFs", "HTTP/1.1 200 OK\n\n\r\n"],
   ["HTTP/2", "HTTP/2.0 200 OK\r\n\r\n"],
 ];
 
-t.test("an answer that is not proper is a 502", async (t) => {
+t.test("parseResponseHead rejects a malformed head with 502", async (t) => {
   for (const [name, text] of badAnswers) {
     const bytes = Buffer.from(text, "latin1");
     t.strictSame(
@@ -217,7 +217,7 @@ t.test("an answer that is not proper is a 502", async (t) => {
 
 const earlier = "the message before this one\r\n";
 
-/** Reads a head out of the middle of a buffer, which holds `stale` behind what has come. */
+/** Parses a head from the middle of a buffer that has `stale` bytes after the input. */
 function within<Head>(
   read: (bytes: Buffer, start: number, end: number) => Head,
   text: string,
@@ -227,7 +227,7 @@ function within<Head>(
   return read(bytes, earlier.length, earlier.length + text.length);
 }
 
-/** What is known of a head whose fields say nothing to the proxy. */
+/** Returns the expected result for a head with no fields that the proxy interprets. */
 function plainHead(line: string, fields: string) {
   const fieldsStart = earlier.length + line.length;
   return {
@@ -244,7 +244,7 @@ function plainHead(line: string, fields: string) {
   };
 }
 
-t.test("a request is read from where it begins up to its body", async (t) => {
+t.test("parseRequestHead reads from the start offset up to the body", async (t) => {
   for (const [line, fields, name, target, startLine] of [
     [get, host, "a.example", "/", get],
     ["GET /a?b HTTP/1.0\r\n", "", "", "/a?b", "GET /a?b HTTP/1.0\r\n"],
@@ -262,7 +262,7 @@ t.test("a request is read from where it begins up to its body", async (t) => {
   }
 });
 
-t.test("an answer is read from where it begins, with or without a reason", async (t) => {
+t.test("parseResponseHead reads from the start offset, with or without a reason phrase", async (t) => {
   for (const [line, status] of [
     ["HTTP/1.1 100 Continue\r\n", 100],
     ["HTTP/1.0 204\r\n", 204],
@@ -273,7 +273,7 @@ t.test("an answer is read from where it begins, with or without a reason", async
   }
 });
 
-t.test("a cut head asks for more, whatever the buffer holds behind the cut", async (t) => {
+t.test("a truncated head is incomplete regardless of stale bytes in the buffer", async (t) => {
   for (const [read, text] of [
     [parseRequestHead, `${get}${host}A: \t b\r\n\r\n`],
     [parseResponseHead, "HTTP/1.1 200 OK\r\nA: b\r\n\r\n"],
@@ -288,12 +288,12 @@ t.test("a cut head asks for more, whatever the buffer holds behind the cut", asy
   }
 });
 
-t.test("a bad first line is refused as soon as it is all there", async (t) => {
+t.test("an invalid start line is rejected as soon as it is complete", async (t) => {
   t.strictSame(within(parseRequestHead, "GET / HTTP/2.0\r\n"), { kind: "malformed", status: 505 });
   t.strictSame(within(parseResponseHead, "HTTP/2.0 200\r\n"), { kind: "malformed", status: 502 });
 });
 
-t.test("the method says whether a request may be sent twice", async (t) => {
+t.test("methods are classified by retry safety", async (t) => {
   for (const [method, names] of Object.entries({
     get: ["GET"],
     head: ["HEAD"],
@@ -304,7 +304,7 @@ t.test("the method says whether a request may be sent twice", async (t) => {
   }
 });
 
-t.test("each part of a request may be as large as its limit, no larger", async (t) => {
+t.test("the size limits of a request are enforced exactly", async (t) => {
   const open = (n: number) => `${get}${host}A: `.padEnd(n, "b");
   for (const [name, limit, textOf, kind, status] of [
     ["method", 20, (n: number) => `${"M".repeat(n)} / HTTP/1.0\r\n\r\n`, "request", 400],
@@ -319,7 +319,7 @@ t.test("each part of a request may be as large as its limit, no larger", async (
   t.equal(parse(`${get}${host}${"A:\r\n".repeat(99)}`).kind, "incomplete", "cut at the last field");
 });
 
-t.test("each part of an answer may be as large as its limit, no larger", async (t) => {
+t.test("the size limits of a response are enforced exactly", async (t) => {
   for (const [name, limit, textOf, kind] of [
     ["reason", 65_536, (n: number) => "HTTP/1.1 200 ".padEnd(n, "k"), "incomplete"],
     ["unfinished head", 65_536, (n: number) => "HTTP/1.1 200\r\nA: ".padEnd(n, "b"), "incomplete"],

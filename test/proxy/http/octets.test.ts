@@ -11,7 +11,7 @@ import {
 
 const octets = Array.from({ length: 256 }, (_, octet) => String.fromCharCode(octet));
 
-t.test("each table allows the octets of its grammar, and no other", async (t) => {
+t.test("each table allows exactly the bytes of its grammar", async (t) => {
   for (const [name, table, grammar] of [
     ["tokens", isToken, /[\w!#$%&'*+.^`|~-]/],
     ["hosts", isHostText, /[\w.~!$&'()*+,;=:[\]%-]/],
@@ -22,7 +22,7 @@ t.test("each table allows the octets of its grammar, and no other", async (t) =>
   }
 });
 
-t.test("names are the same in any case, and when folded with any separator", async (t) => {
+t.test("equalsIgnoringCase ignores case, and equalsFolded also separators", async (t) => {
   const name = bytesOf("x-ip6");
   for (const [text, isSame, isSameFolded] of [
     ["x-ip6", true, true],

@@ -28,7 +28,9 @@ import {
 import { startRuled } from "../fixtures/ruled-rig.ts";
 import { hostRoute, startSecureRig } from "../fixtures/secure-rig.ts";
 
-/** By service and route, what is not 0: answers by class, those broken off, and those timed. */
+/**
+ * Takes the non-zero counts by service and route: status classes, truncated and timed responses.
+ */
 function taken({ engine }: Pick<Rig, "engine">) {
   const entries = engine.takeTraffic().map(({ service, name, row }) => {
     const counts = {
@@ -48,7 +50,7 @@ const byPath: RequestListener = ({ url = "", socket }, response) => {
   else if (url !== "/hang") response.writeHead(Number(url.slice(1)) || 200).end();
 };
 
-t.test("[N4] each route counts its requests by status, of both versions of HTTP", async (t) => {
+t.test("[N4] each route counts HTTP/1 and HTTP/2 requests by status class", async (t) => {
   const replica = local("a", (await startBackend(t, "a", byPath)).port);
   const api = { ...hostRoute("a.test", replica), path: "/api" };
   const rig = await startSecureRig(t, [hostRoute("a.test", replica), api]);
@@ -62,10 +64,10 @@ t.test("[N4] each route counts its requests by status, of both versions of HTTP"
     "shop/web a.test/": { "2xx": 2, "3xx": 2, "4xx": 2, "5xx": 2, timed: 8 },
     "shop/web a.test/api": { "2xx": 2, timed: 2 },
   });
-  t.strictSame(taken(rig), {}, "nothing is told twice");
+  t.strictSame(taken(rig), {}, "taking the counts resets them");
 });
 
-t.test("a replica that speaks HTTP/2 is counted alike", async (t) => {
+t.test("requests to an h2c replica are counted", async (t) => {
   const port = await startH2cServer(t, (stream) =>
     stream.respond({ ":status": 503 }, { endStream: true }),
   );
@@ -74,7 +76,7 @@ t.test("a replica that speaks HTTP/2 is counted alike", async (t) => {
   t.strictSame(taken(rig), { "shop/web a.test/": { "5xx": 1, timed: 1 } });
 });
 
-t.test("a request that crosses machines is counted where it enters, once", async (t) => {
+t.test("a cross-node request is counted once, on the entry node", async (t) => {
   const { port } = await startBackend(t, "far");
   const [near, far] = await Promise.all([startRig(t, "n1"), startRig(t, "n2")]);
   await far.route({
@@ -87,30 +89,30 @@ t.test("a request that crosses machines is counted where it enters, once", async
   t.strictSame([taken(near), taken(far)], [{ "shop/web a.test/": { "2xx": 1, timed: 1 } }, {}]);
 });
 
-t.test("what goes wrong is counted once, as what the client has got", async (t) => {
+t.test("a failed request is counted once, with the status that the client got", async (t) => {
   const rig = await startRuled(t, [{ timeout: "1s" }], { handler: byPath });
   const counted = () => taken(rig)["shop/web a.test/"];
   t.equal((await rig.get("/drop")).status, 502);
-  t.strictSame(counted(), { "5xx": 1, timed: 1 }, "however often it was sent");
+  t.strictSame(counted(), { "5xx": 1, timed: 1 }, "retries are not counted");
   await t.rejects(rig.get("/half"));
   t.strictSame(counted(), { "2xx": 1, broken: 1, timed: 1 });
 
   t.equal((await rig.get("/hang")).status, 504);
   const late = trafficFigures(sumOfTraffic(rig.engine.takeTraffic().map(({ row }) => row)));
   t.match(late, { requestsPerSecond: 1, failuresPerSecond: 1 });
-  t.ok((late.p50Ms ?? 0) >= 700, `it has waited: ${late.p50Ms} ms`);
+  t.ok((late.p50Ms ?? 0) >= 700, `the latency includes the wait: ${late.p50Ms} ms`);
 
   await rig.change([{}]);
   const asked = rig.replica.seen.requests;
   const client = connect(rig.httpPort, "127.0.0.1");
   client.write("GET /hang HTTP/1.1\r\nHost: a.test\r\n\r\n");
-  await until(() => rig.replica.seen.requests > asked, "the replica has it");
+  await until(() => rig.replica.seen.requests > asked, "the replica has the request");
   await once(client.resetAndDestroy(), "close");
-  await until(() => rig.engine.stats().connections === 0, "the proxy has seen it go");
-  t.strictSame(counted(), { "4xx": 1, timed: 1 }, "a client that leaves is no failure");
+  await until(() => rig.engine.stats().connections === 0, "the proxy notices the disconnect");
+  t.strictSame(counted(), { "4xx": 1, timed: 1 }, "a client disconnect is not a server error");
 });
 
-t.test("answers of the proxy itself count, but their time does not", async (t) => {
+t.test("local responses are counted but not timed", async (t) => {
   const rig = await startRuled(t, [{ rate_limit: "1/h" }]);
   t.strictSame([(await rig.get("/")).status, (await rig.get("/")).status], [200, 429]);
   await rig.route({ hostRoutes: [hostRoute("a.test")] });
@@ -119,7 +121,7 @@ t.test("answers of the proxy itself count, but their time does not", async (t) =
 });
 
 t.test(
-  "a published port is a route, whose counts are not passed to its next service",
+  "a published port's counts do not carry over to its next service",
   async (t) => {
     const rig = await startRig(t);
     const route = published(await freePort(), [local("a", (await startBackend(t, "a")).port)]);
@@ -133,7 +135,7 @@ t.test(
   },
 );
 
-t.test("the routes of a service are those on which requests are read", async (t) => {
+t.test("listHttpRouteNames lists only routes on which HTTP is parsed", async (t) => {
   const ports = [
     "8080:80",
     "10.0.0.1:8081:80",
@@ -145,7 +147,7 @@ t.test("the routes of a service are those on which requests are read", async (t)
   t.strictSame(countedRoutesOf(spec).toSorted(), ["10.0.0.1:8081", ":8080", "a.test/"]);
 });
 
-t.test("[N4] traceparent and X-Request-Id reach the replica, and come back", async (t) => {
+t.test("[N4] traceparent and X-Request-Id pass through the proxy", async (t) => {
   const trace = {
     traceparent: "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01",
     tracestate: "shop=1",
@@ -164,7 +166,7 @@ t.test("[N4] traceparent and X-Request-Id reach the replica, and come back", asy
   }
 });
 
-t.test("a span is measured rightly where the ticks begin anew", async (t) => {
+t.test("ticksBetween handles counter wraparound", async (t) => {
   for (const startMs of [0, 2 ** 24 - 1, 2 ** 25 - 1, 400 * 86_400_000])
     t.equal(ticksBetween(tickAt(startMs), tickAt(startMs + 12.5)), tickAt(12.5));
 });

@@ -20,7 +20,7 @@ import {
 } from "../fixtures/rig.ts";
 import { hostRoute, keys, shakeHands } from "../fixtures/secure-rig.ts";
 
-/** So many connections all go to one of two workers once in 2^39 times. */
+/** The chance that this many connections all reach the same of two workers is 2^-39. */
 const crowd = 40;
 const many = <T>(one: () => Promise<T>) => Promise.all(Array.from({ length: crowd }, one));
 
@@ -44,7 +44,7 @@ engine.sweep();
 await started.promise;
 const quick = local("quick", (await startBackend(t, "quick")).port);
 
-/** A crowd of requests at the replica `slow`, until they are finished. */
+/** Holds a burst of requests at replica `slow`, and returns a function that finishes them. */
 async function keepBusy(t: Test) {
   const open: ServerResponse[] = [];
   const { port } = await startBackend(t, "slow", (_request, response) => open.push(response));
@@ -53,17 +53,17 @@ async function keepBusy(t: Test) {
     metered: [{ service: web }],
   });
   const answers = many(visit);
-  await until(() => open.length === crowd, "all have arrived");
+  await until(() => open.length === crowd, "all requests have arrived");
   return async () => {
     for (const response of open) response.end("slow");
     return new Set((await answers).map(({ body }) => String(body)));
   };
 }
 
-t.test("uses and load are counted over all workers, and all follow a table", async (t) => {
+t.test("the pool sums usage and load over its workers, and sends tables to all", async (t) => {
   const slow = taskId("slow");
   const finish = await keepBusy(t);
-  t.ok(engine.inUse(slow) > 0 && engine.inUse(slow) < crowd, "each has some");
+  t.ok(engine.inUse(slow) > 0 && engine.inUse(slow) < crowd, "each worker has some requests");
   t.has(await crew.stats(), { connections: crowd, requests: crowd });
   await crew.demand();
   t.equal(Math.round((await crew.demand())[web]?.concurrency ?? 0), crowd);
@@ -74,21 +74,21 @@ t.test("uses and load are counted over all workers, and all follow a table", asy
   t.strictSame(await crew.inUse([slow]), { slow: 0 });
   await t.resolves(
     many(async () => (await shakeHands(httpsPort)).destroy()),
-    "all have the keys",
+    "all workers have the keys",
   );
 });
 
-t.test("the requests of a route are counted over all workers, and told once", async (t) => {
+t.test("the pool collects route metrics from all workers exactly once", async (t) => {
   await route({ hostRoutes: [hostRoute("a.test", quick)] });
   await crew.traffic();
   await many(visit);
   const { routes } = await crew.traffic();
-  t.equal(routes.length, 2, "each has some");
+  t.equal(routes.length, 2, "each worker has some requests");
   t.equal(trafficFigures(sumOfTraffic(routes.map(({ row }) => row))).requestsPerSecond, crowd);
   t.strictSame((await crew.traffic()).routes, []);
 });
 
-t.test("a rate limit is one for all workers, and each route has its own", async (t) => {
+t.test("a rate limit is shared across workers and separate per route", async (t) => {
   const options = { rateLimit: { requests: 1, perMs: 3_600_000, burst: 5 } };
   const hosts = ["a.test", "b.test"];
   await route({ hostRoutes: hosts.map((host) => ({ ...hostRoute(host, quick), options })) });
@@ -98,7 +98,7 @@ t.test("a rate limit is one for all workers, and each route has its own", async 
   }
 });
 
-t.test("a service that sleeps is wanted, whichever worker holds its request", async (t) => {
+t.test("the pool reports held traffic from any worker", async (t) => {
   const metered = [{ service: web, holdMs: 60_000 }];
   for (let i = 0; i < 12; i += 1) {
     await route({ hostRoutes: [hostRoute("a.test")], metered });
@@ -110,7 +110,7 @@ t.test("a service that sleeps is wanted, whichever worker holds its request", as
 });
 
 t.test(
-  "a port is not shared with another program; all change it and leave it together",
+  "workers never share a port with another program, and rebind and release it together",
   async (t) => {
     const port = await freePort();
     const other = createServer().listen({ host: "127.0.0.1", port, reusePort: true });
@@ -128,7 +128,7 @@ t.test(
   },
 );
 
-t.test("at the end all let go of their ports, and finish what they have begun", async (t) => {
+t.test("close releases the ports of all workers and finishes in-flight requests", async (t) => {
   const finish = await keepBusy(t);
   await crew.close({ isReplaced: false });
   await t.rejects(visit(), { code: "ECONNREFUSED" });

@@ -38,7 +38,7 @@ const line = `PROXY TCP4 ${client} 192.0.2.1 4711 443\r\n`;
 const binary = (hex: string) => Buffer.from(`0d0a0d0a000d0a515549540a${hex}`, "hex");
 const request = "GET / HTTP/1.0\r\nHost: a.test\r\nX-Forwarded-For: 192.0.2.66\r\n\r\n";
 
-t.test("a trusted proxy is believed, and nobody else", async (t) => {
+t.test("forwarding headers are accepted only from trusted proxies", async (t) => {
   const entries = [{}, { path: "/far", trusted_proxies: ["127.0.0.0/8"] }];
   const wary = await startRuled(t, entries, { trustedProxies: ["10.0.0.0/8"] });
   const behind = await startRuled(t, [{}], { trustedProxies: ["127.0.0.1"] });
@@ -54,7 +54,7 @@ t.test("a trusted proxy is believed, and nobody else", async (t) => {
   });
 });
 
-t.test("the client is the last one in the chain that is not trusted", async (t) => {
+t.test("the client is the last untrusted hop", async (t) => {
   const peer = { address: "10.0.0.1", isTls: false, host: "a.test" };
   const caller = (...lines: string[]) =>
     callerBehind(peer, `${lines.join("\r\n")}\r\n`, (address) => address.startsWith("10."));
@@ -77,7 +77,7 @@ t.test("the client is the last one in the chain that is not trusted", async (t) 
   t.notMatch(JSON.stringify(passedOn), "192.0.2.66");
 });
 
-t.test("networks end where their length says", async (t) => {
+t.test("AddressRanges matches by prefix length", async (t) => {
   const ranges = new AddressRanges(["172.16.0.0/12", "2001:db8::/33", "::1"]);
   const inside = ["172.31.255.255", "::ffff:172.16.0.0", "2001:db8:7fff::", "0::1"];
   const outside = ["172.32.0.0", "2001:db8:8000::", "0.0.0.1", "unknown", ""];
@@ -90,7 +90,7 @@ t.test("networks end where their length says", async (t) => {
   ]);
 });
 
-t.test("the daemon's flags are checked", async (t) => {
+t.test("the trusted proxy flags are validated", async (t) => {
   t.has(
     readSettings(
       { trustedProxy: ["::1, private", "192.0.2.1"] },
@@ -102,7 +102,7 @@ t.test("the daemon's flags are checked", async (t) => {
   t.throws(() => readSettings({ proxyProtocol: "80" }, {}), /with --trusted-proxy/);
 });
 
-t.test("a PROXY header is read through any cut, and only when it is sound", async (t) => {
+t.test("PROXY headers round-trip at any split, and invalid ones are rejected", async (t) => {
   t.equal(`${writeProxyHeader("v1", ends)}`, line);
   t.strictSame(writeProxyHeader("v2", ends), binary("2111000ccb007109c0000201126701bb"));
   const mixed = { ...ends, source: { address: "2001:db8::1", port: 1 } };
@@ -128,7 +128,7 @@ t.test("a PROXY header is read through any cut, and only when it is sound", asyn
     t.equal(readProxyHeader(Buffer.from(bad)).kind, "malformed");
 });
 
-t.test("a relay names its client before HTTP, TLS and TCP, and a replica is told", async (t) => {
+t.test("the PROXY protocol works before HTTP, TLS and TCP, and is passed to replicas", async (t) => {
   const [httpPort, httpsPort, port] = [await freePort(), await freePort(), await freePort()];
   const settings = {
     httpPort,
@@ -138,7 +138,7 @@ t.test("a relay names its client before HTTP, TLS and TCP, and a replica is told
   };
   const rig = await startRuled(t, [{}], settings);
   t.match(await exchangeRaw(httpPort, line + request), `"x-forwarded-for":"${client}"`);
-  t.equal(await exchangeRaw(httpPort, request), "", "it must");
+  t.equal(await exchangeRaw(httpPort, request), "", "a trusted proxy must send the header");
   const socket = connect(httpsPort, "127.0.0.1");
   await new Promise((sent) => socket.write(writeProxyHeader("v2", ends), sent));
   t.match(

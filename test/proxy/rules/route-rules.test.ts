@@ -24,7 +24,7 @@ import { hostRoute, trusting } from "../fixtures/secure-rig.ts";
 const sentOn = ({ status, headers }: Answer) => `${status} ${headers["location"]}`;
 const basic = (pair: string) => `Basic ${Buffer.from(pair).toString("base64")}`;
 const as = (pair: string) => ({ headers: { authorization: basic(pair) } });
-/** Of `sé:cret`, by htpasswd and openssl. */
+/** Hashes of `sé:cret`, made with htpasswd and openssl. */
 const hashes = {
   bcrypt: "$2y$04$sEHj/UGDAbUQzGY2sApGGufAqPwtYRJwLtT.d9GqiCfJLur5AC0U6",
   apache: "$apr1$WwleYl8i$acWLCmQnDAzJjbx.1OV2j/",
@@ -32,7 +32,7 @@ const hashes = {
   sha: "{SHA}J+T7eNf5yfNY3emoIZ6bTWnLmRQ=",
 };
 
-t.test("a prefix is stripped or replaced, and nothing above it is reached", async (t) => {
+t.test("strip_prefix and rewrite change the path without allowing traversal", async (t) => {
   const { seen, get } = await startRuled(t, [
     { path: "/api", strip_prefix: true },
     { rewrite: "/public" },
@@ -56,12 +56,12 @@ t.test("a redirect keeps path, query and method, and needs no replica", async (t
   t.equal(
     sentOn(await get("/old//c.test")),
     "302 /c.test",
-    "never to a host of the client's choice",
+    "there is no open redirect",
   );
   t.equal(sentOn(await get("/old/\\c.test")), "302 /%5Cc.test");
 });
 
-t.test("HTTP is sent on to HTTPS, where alone HSTS is said", async (t) => {
+t.test("HTTP redirects to HTTPS, and HSTS is sent only over HTTPS", async (t) => {
   const entries = [
     { hsts: true },
     { path: "/far", trusted_proxies: ["127.0.0.1"] },
@@ -72,10 +72,10 @@ t.test("HTTP is sent on to HTTPS, where alone HSTS is said", async (t) => {
   const plain = await get("/a?b", claim);
   t.equal(sentOn(plain), `301 https://a.test:${port}/a?b`);
   t.equal(plain.headers["strict-transport-security"], undefined);
-  t.has(await get("/far", claim), { status: 200 }, "not where a trusted proxy says https");
+  t.has(await get("/far", claim), { status: 200 }, "no redirect if a trusted proxy reports https");
   t.equal(sentOn(await get("/far")), "301 https://a.test/far");
   t.has(await get("/.well-known/acme-challenge/x"), { status: 200 });
-  t.has(await get("/", { host: "b.test" }), { status: 200 }, "nor without a certificate");
+  t.has(await get("/", { host: "b.test" }), { status: 200 }, "no redirect without a certificate");
   const secure = await tlsExchange(port, "GET / HTTP/1.0\r\nHost: a.test\r\n\r\n", trusting);
   t.match(secure, /200 OK.*Strict-Transport-Security: max-age=31536000\r/s);
 });
@@ -95,7 +95,7 @@ t.test("headers are set and removed, in any spelling", async (t) => {
   t.strictSame([headers["server"], headers["x-a"]], [undefined, "$&"]);
 });
 
-t.test("a body may be as large as the limit, with a length or in chunks", async (t) => {
+t.test("max_body is enforced exactly, with Content-Length and chunked", async (t) => {
   const { get, seen } = await startRuled(t, [{ max_body: "100K" }]);
   for (const headers of [{}, { "transfer-encoding": "chunked" }]) {
     const post = (bytes: number) => ({ method: "POST", headers, body: Buffer.alloc(bytes) });
@@ -104,7 +104,7 @@ t.test("a body may be as large as the limit, with a length or in chunks", async 
   }
 });
 
-t.test("a replica that is late gives 504, and a silent stream is cut", async (t) => {
+t.test("timeout gives a 504, and idle_timeout aborts a silent stream", async (t) => {
   const { get, httpPort } = await startRuled(
     t,
     [{ timeout: "20ms" }, { path: "/stream", idle_timeout: "100ms" }],
@@ -121,11 +121,11 @@ t.test("a replica that is late gives 504, and a silent stream is cut", async (t)
     httpPort,
     "GET /stream HTTP/1.1\r\nHost: a.test\r\nConnection: close\r\n\r\n",
   );
-  // On a busy machine the time may be over before the first word.
+  // On a busy host, the timeout may expire before the first data.
   t.match(cut, /first\r\n$|^HTTP\/1.1 504/);
 });
 
-t.test("each client has a rate of its own, whatever else changes", async (t) => {
+t.test("rate limits are per client and survive unrelated route changes", async (t) => {
   const entry = { rate_limit: "2/h", trusted_proxies: ["private"] };
   const { get, change } = await startRuled(t, [entry]);
   const from = (address: string) => get("/", { headers: { "x-forwarded-for": address } });
@@ -135,7 +135,7 @@ t.test("each client has a rate of its own, whatever else changes", async (t) => 
   t.has(await from("2001:db8:1::1"), { status: 200 });
 });
 
-t.test("a bucket fills evenly, and only so many are kept", async (t) => {
+t.test("buckets refill evenly, and old ones are evicted", async (t) => {
   const limiter = new RateLimiter({ requests: 10, perMs: 1_000, burst: 2 });
   const waits = [0, 0, 0, 60, 100, 100, 900, 900, 900].map((nowMs) => limiter.take("a", nowMs));
   t.strictSame(waits, [0, 0, 100, 40, 0, 100, 0, 0, 100]);
@@ -146,7 +146,7 @@ t.test("a bucket fills evenly, and only so many are kept", async (t) => {
   t.strictSame([rememberedClients, 2 * rememberedClients].map(after), [100, 0]);
 });
 
-t.test("only who knows a password gets in, with any usual hash", async (t) => {
+t.test("basic auth accepts only valid passwords, with every supported hash", async (t) => {
   const users = Object.entries({ ...hashes, caddy: btoa(hashes.bcrypt) });
   const argon =
     "argon:$argon2id$v=19$m=256,t=2,p=1$c29tZXNhbHQ$nf65EOgLrQMR/uIPnA4rEsF5h7TKyQwu9U1bMCHGi/4";
@@ -163,17 +163,17 @@ t.test("only who knows a password gets in, with any usual hash", async (t) => {
     t.has(await seen("/", { ...as(pair), ...upload }), { bytes: 300_000 }, pair);
   }
   await change([{ basic_auth: [`other:${hashes.sha}`] }]);
-  t.has(await get("/", as("sha:sé:cret")), { status: 401 }, "who is taken out stays out");
+  t.has(await get("/", as("sha:sé:cret")), { status: 401 }, "a removed user is rejected despite the cache");
 });
 
-t.test("a redirect to below itself ends there", async (t) => {
+t.test("a redirect into its own path does not loop", async (t) => {
   const { get } = await startRuled(t, [{ redirect: "/app" }, { path: "/a/old", redirect: "/a" }]);
   t.equal(sentOn(await get("/apple")), "302 /app/apple");
   t.match(`${(await get("/app/apple")).body}`, /^404.*redirects to \/app, which needs a route/s);
   t.equal(sentOn(await get("/a/old/x")), "302 /a/x");
 });
 
-t.test("the answer for a replica that fails has the route's headers", async (t) => {
+t.test("an upstream error response has the route's headers", async (t) => {
   const rule = { response_headers: { "X-Own": "1" } };
   const { get, port } = await startRuled(t, [rule, { ...rule, path: "/timed", timeout: "1m" }], {
     handler: ({ socket }) => socket.end("nonsense\r\n\r\n"),
@@ -183,7 +183,7 @@ t.test("the answer for a replica that fails has the route's headers", async (t) 
   t.has(await askOver(await openSession(t, port)), { headers: { ":status": 502, "x-own": "1" } });
 });
 
-t.test("who guesses waits in a short queue, and who was right does not", async (t) => {
+t.test("password checks are limited per client, and cached credentials skip the queue", async (t) => {
   using passwords = new Passwords();
   const check = (word: string, address = "192.0.2.1") =>
     passwords.check(
@@ -191,14 +191,14 @@ t.test("who guesses waits in a short queue, and who was right does not", async (
       [{ name: "a", hash: hashes.sha }],
       address,
     );
-  t.equal(await check("sé:cret"), "right");
+  t.equal(await check("sé:cret"), "valid");
   const guesses = Array.from({ length: waitingPerClientMax }, (_, i) => check(`${i}`));
   t.equal(check("0"), guesses[0]);
-  t.strictSame([check("more"), check("sé:cret")], ["busy", "right"]);
-  t.equal(await check("more", "192.0.2.2"), "wrong");
+  t.strictSame([check("more"), check("sé:cret")], ["busy", "valid"]);
+  t.equal(await check("more", "192.0.2.2"), "invalid");
 });
 
-t.test("text is compressed for who asks for it, on a connection that lives on", async (t) => {
+t.test("text responses are compressed as negotiated, on a keep-alive connection", async (t) => {
   const text = randomBytes(300_000).toString("hex");
   const { get } = await startRuled(t, [{ compress: true }], {
     handler: ({ url }, response) => {
@@ -225,7 +225,7 @@ t.test("text is compressed for who asks for it, on a connection that lives on", 
     t.equal((await taking(path, "*")).headers["content-encoding"], undefined, path);
 });
 
-t.test("a compressed stream arrives piece by piece, and broken where it breaks", async (t) => {
+t.test("a compressed stream is flushed per write, and truncation propagates", async (t) => {
   let stream: ServerResponse | undefined;
   const { httpPort: port } = await startRuled(t, [{ compress: true }], {
     handler: (_request, response) => {
@@ -249,7 +249,7 @@ t.test("a compressed stream arrives piece by piece, and broken where it breaks",
   }
 });
 
-t.test("the same rules hold over HTTP/2", async (t) => {
+t.test("middleware applies over HTTP/2", async (t) => {
   const entry = { basic_auth: [`a:${hashes.sha}`], compress: true, max_body: "200K" };
   const { port } = await startRuled(t, [entry], {
     handler: (request, response) =>
@@ -276,7 +276,7 @@ t.test("the same rules hold over HTTP/2", async (t) => {
   session.destroy();
 });
 
-t.test("the page is shown during maintenance, and while no replica is ready", async (t) => {
+t.test("the maintenance page is served during maintenance, and while no replica is ready", async (t) => {
   const entry = { maintenance_page: "<p>Später" };
   const { get, change } = await startRuled(t, [entry]);
   t.has(await get("/"), { status: 200 });
@@ -290,7 +290,7 @@ t.test("the page is shown during maintenance, and while no replica is ready", as
   }
 });
 
-t.test("the page is shown when a service does not wake in time", async (t) => {
+t.test("the maintenance page is served if a service does not wake in time", async (t) => {
   const asleep = { ...hostRoute("a.test"), options: { maintenancePage: "<p>Soon" } };
   const { get, route } = await startRuled(t, []);
   await route({ hostRoutes: [asleep], metered: [{ service: asleep.backend.service, holdMs: 1 }] });
@@ -298,7 +298,7 @@ t.test("the page is shown when a service does not wake in time", async (t) => {
   t.equal(`${status} ${body}`, "503 <p>Soon");
 });
 
-t.test("a proxy that knows no rules gets no replica for a host that has some", async (t) => {
+t.test("downgradePlan removes the endpoints of hosts that an older proxy cannot protect", async (t) => {
   const [a, b] = [hostRoute("a.test", local("a", 1)), hostRoute("b.test", local("b", 1))];
   const wanted = plan({
     hostRoutes: [

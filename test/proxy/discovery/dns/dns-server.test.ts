@@ -15,7 +15,7 @@ const known: Readonly<Record<string, Resolution>> = {
   many: of(200),
   "1.2.0.192.in-addr.arpa": { kind: "pointer", name: "web.1.shop", ttlSeconds: 5 },
   unsure: { kind: "failure" },
-  unheard: { kind: "ignored" },
+  ignored: { kind: "ignored" },
 };
 
 async function resolve(name: string): Promise<Resolution> {
@@ -23,7 +23,7 @@ async function resolve(name: string): Promise<Resolution> {
   return known[name.toLowerCase()] ?? { kind: "none" };
 }
 
-t.test("a name is answered with authority, in the letters of the question", async (t) => {
+t.test("the server answers authoritatively and preserves the question's case", async (t) => {
   const { ask } = await serve(t, { resolve });
   t.hasStrict(await ask(query("wEb")), {
     id: 7,
@@ -37,7 +37,7 @@ t.test("a name is answered with authority, in the letters of the question", asyn
   });
 });
 
-t.test("other types of a name that exists are empty, never missing", async (t) => {
+t.test("other record types of an existing name get an empty answer, not NXDOMAIN", async (t) => {
   const { ask } = await serve(t, { resolve });
   for (const type of ["AAAA", "MX", "PTR"] as const) {
     const { rcode, flag_ra, answers } = await ask(query("web", type));
@@ -45,7 +45,7 @@ t.test("other types of a name that exists are empty, never missing", async (t) =
   }
 });
 
-t.test("c-ares understands each kind of answer", async (t) => {
+t.test("c-ares parses each kind of answer", async (t) => {
   const { port } = await serve(t, { resolve });
   const client = new Resolver({ tries: 1 });
   client.setServers([`127.0.0.1:${port}`]);
@@ -57,7 +57,7 @@ t.test("c-ares understands each kind of answer", async (t) => {
   await t.rejects(client.resolve4("broken"), { code: "ESERVFAIL" });
 });
 
-t.test("a datagram holds as many records as fit the size that was offered", async (t) => {
+t.test("a UDP answer has as many records as fit the advertised size", async (t) => {
   const { ask } = await serve(t, { resolve });
   for (const [offer, size, count] of [
     [{}, 512, 30],
@@ -71,7 +71,7 @@ t.test("a datagram holds as many records as fit the size that was offered", asyn
   }
 });
 
-t.test("each of several addresses comes first at times", async (t) => {
+t.test("the server rotates multiple addresses", async (t) => {
   const { askByTcp } = await serve(t, { resolve });
   const replies = await askByTcp(...Array.from({ length: 80 }, () => query("three")));
   t.equal(replies.length, 80);
@@ -79,7 +79,7 @@ t.test("each of several addresses comes first at times", async (t) => {
 });
 
 t.test(
-  "on one connection a slow question holds up no other, however the bytes arrive",
+  "a slow query does not block others on the same TCP connection",
   async (t) => {
     const slow = Promise.withResolvers<Resolution>();
     const { open } = await serve(t, {
@@ -100,19 +100,19 @@ t.test(
   },
 );
 
-t.test("what is no plain question is turned down, or gets no answer", async (t) => {
+t.test("malformed and unsupported queries are rejected or dropped", async (t) => {
   const { ask, askByTcp } = await serve(t, { resolve });
   t.equal((await ask(packet.encode(query("web")).subarray(0, -1))).rcode, "FORMERR");
   t.equal((await ask(query("web", "A", { flags: 5 << 11 }))).rcode, "NOTIMP");
   t.equal((await ask(query("web", "AXFR"))).rcode, "NOTIMP");
   const newer = await ask(query("web", "A", edns(512, { ednsVersion: 1 })));
   t.hasStrict(newer.additionals, [{ extendedRcode: 1, ednsVersion: 0 }]);
-  const unanswered = [Buffer.of(1), query("web", "A", { type: "response" }), query("unheard")];
+  const unanswered = [Buffer.of(1), query("web", "A", { type: "response" }), query("ignored")];
   t.equal((await ask(...unanswered, query("web", "A", { id: 8 }))).id, 8);
-  t.same(await askByTcp(query("unheard")), []);
+  t.same(await askByTcp(query("ignored")), []);
 });
 
-t.test("damaged bytes are no message, or one that can be written and read again", async (t) => {
+t.test("readMessage rejects corrupt input, or returns a message that round-trips", async (t) => {
   const random = seededRandom(1);
   const whole = packet.encode(
     query("far.test", "A", { ...edns(512), ...records(...addresses(3)) }),
@@ -126,7 +126,7 @@ t.test("damaged bytes are no message, or one that can be written and read again"
   t.ok(read.every((message) => readMessage(writeMessage(message, 60)) !== undefined));
 });
 
-t.test("one source cannot take the room of all for its questions", async (t) => {
+t.test("one source cannot exhaust the query quota", async (t) => {
   const held = Promise.withResolvers<Resolution>();
   let waiting = 0;
   const { askFrom } = await serve(t, {
@@ -142,10 +142,10 @@ t.test("one source cannot take the room of all for its questions", async (t) => 
   t.equal(waiting, 2);
   held.resolve(of(1));
   await first;
-  t.equal((await askFrom("127.0.0.2", query("d"))).rcode, "NOERROR", "and has room again");
+  t.equal((await askFrom("127.0.0.2", query("d"))).rcode, "NOERROR", "the source's quota is released afterwards");
 });
 
-t.test("connections end that are too many, that are idle, and with the server", async (t) => {
+t.test("TCP connections are closed over the limit, when idle and on dispose", async (t) => {
   const { open, server } = await serve(t, {
     resolve,
     connections: { each: 1, all: 2 },
@@ -158,9 +158,9 @@ t.test("connections end that are too many, that are idle, and with the server", 
     return socket;
   };
   const first = await served("127.0.0.2");
-  await t.resolves(once(open("127.0.0.2"), "close"), "of one source");
+  await t.resolves(once(open("127.0.0.2"), "close"), "per-source limit");
   await served("127.0.0.3");
-  await t.resolves(once(open("127.0.0.4"), "close"), "in all");
+  await t.resolves(once(open("127.0.0.4"), "close"), "total limit");
   server[Symbol.dispose]();
   await t.resolves(once(first, "close"));
   await t.resolves(once((await serve(t, { resolve, idleMs: 5 })).open(), "close"), "idle");

@@ -39,7 +39,7 @@ async function forwarding(t: Test, behave: Behaviour, options: Partial<DnsServer
   return { ...served, first, second };
 }
 
-t.test("the first server is asked, with ids and from ports that differ", async (t) => {
+t.test("queries go to the first upstream, with random ids and source ports", async (t) => {
   const { ask, first, second } = await forwarding(t, () => [
     { ...records(one), questions: far.questions },
   ]);
@@ -61,7 +61,7 @@ t.test("the first server is asked, with ids and from ports that differ", async (
   t.same(second.heard, []);
 });
 
-t.test("replies to other questions are passed over", async (t) => {
+t.test("replies that do not match the query are ignored", async (t) => {
   const { ask } = await forwarding(t, ({ id = 0 }) => [
     { ...records(two), id: id ^ 1 },
     { ...records(two), type: "query" },
@@ -73,7 +73,7 @@ t.test("replies to other questions are passed over", async (t) => {
   t.same(dataOf(await ask(far)), [one]);
 });
 
-t.test("that a name is missing is an answer; a refusal and a closed port are none", async (t) => {
+t.test("NXDOMAIN is final, but REFUSED and a closed port fail over", async (t) => {
   const replies = [nxDomain, { ...refused, questions: [] }];
   const { ask } = await forwarding(t, () => replies.splice(0, 1));
   t.equal((await ask(far)).rcode, "NXDOMAIN");
@@ -82,27 +82,27 @@ t.test("that a name is missing is an answer; a refusal and a closed port are non
   t.same(dataOf(await (await forwarding(t, () => [], { resolve })).ask(far)), [two]);
 });
 
-t.test("a server that does not know EDNS is asked without", async (t) => {
+t.test("a query is retried without EDNS after FORMERR", async (t) => {
   const { ask } = await forwarding(t, ({ additionals }) => [
     additionals?.length ? formErr : records(one),
   ]);
   t.same(dataOf(await ask(query("far.test", "A", edns(1232)))), [one]);
 });
 
-t.test("a silent server is not waited for again until it has answered", async (t) => {
+t.test("an unresponsive upstream loses its head start until it answers again", async (t) => {
   const back = Promise.withResolvers<void>();
   const behave = () => back.promise.then(() => delay(50, [records(one)]));
   const { ask, first } = await forwarding(t, behave, { patienceMs: 300 });
   t.same(dataOf(await ask(far)), [two]);
   t.same(dataOf(await ask(query("next.test"))), [two]);
   const repeats = first.heard.filter(({ questions }) => questions?.[0]?.name === "next.test");
-  t.equal(repeats.length, 1, "the answer came before it was time to ask once more");
+  t.equal(repeats.length, 1, "the fallback answered before the retransmit");
   back.resolve();
   await behave();
   t.same(dataOf(await ask(far)), [one]);
 });
 
-t.test("a lost question is sent again, and silence ends in a failure", async (t) => {
+t.test("a lost query is retransmitted, and a timeout gives SERVFAIL", async (t) => {
   const isOwn = (address: string) => address === "127.0.53.2";
   const replies = [[], [records(one)]];
   const lossy = await forwarding(t, () => replies.shift() ?? [], { isOwn, patienceMs: 5 });
@@ -112,14 +112,14 @@ t.test("a lost question is sent again, and silence ends in a failure", async (t)
   t.equal((await dead.ask(query("db"))).rcode, "SERVFAIL");
 });
 
-t.test("questions that wait for the outside leave room for names of the cluster", async (t) => {
+t.test("pending upstream queries do not block cluster names", async (t) => {
   const { ask } = await forwarding(t, () => [], { questions: { each: 2, all: 2 } });
   t.equal((await ask(far, far, far)).rcode, "SERVFAIL");
   t.same(dataOf(await ask(query("web"))), [one]);
 });
 
 t.test(
-  "an answer that is cut off is fetched by TCP, and passed on as far as it fits",
+  "a truncated answer is fetched over TCP and forwarded as far as it fits",
   async (t) => {
     const cut = { flags: packet.TRUNCATED_RESPONSE };
     const { ask, askByTcp } = await forwarding(t, (_, by) => [
@@ -135,7 +135,7 @@ t.test(
   },
 );
 
-t.test("an alias is followed by the records of its target", async (t) => {
+t.test("an alias answer includes the records of its target", async (t) => {
   const onward = { type: "CNAME", name: "near.test", data: "far.test" } as const;
   const answers = [onward, ...(records(one, two).answers ?? [])];
   const replies = [{ answers }, nxDomain];
@@ -147,7 +147,7 @@ t.test("an alias is followed by the records of its target", async (t) => {
   t.same(dataOf(await ask(query("db", "CNAME"))), ["near.test"]);
 });
 
-t.test("the machine's servers are those that its file names now", async (t) => {
+t.test("the host's upstreams follow changes to resolv.conf", async (t) => {
   const resolvConf = join(t.testdir(), "resolv.conf");
   const { ask } = await forwarding(t, () => [records(one)], {
     resolvConf,
@@ -161,7 +161,7 @@ t.test("the machine's servers are those that its file names now", async (t) => {
 
 const hasIpv6 = networkInterfaces()["lo"]?.some(({ address }) => address === "::1");
 
-t.test("a server is reached by IPv6", { skip: hasIpv6 ? false : "needs ::1" }, async (t) => {
+t.test("an IPv6 upstream works", { skip: hasIpv6 ? false : "needs ::1" }, async (t) => {
   const { port, host } = await upstream(t, () => [records(one)], "::1");
   const { ask } = await serve(t, {
     upstreamPort: port,

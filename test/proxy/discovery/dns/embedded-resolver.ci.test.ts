@@ -7,7 +7,7 @@ const skip =
 const resolver = "198.18.0.1";
 const asked = ["127.0.0.11", resolver, "127.0.0.11"];
 
-/** One socket asks both by turns. */
+/** One socket queries both addresses alternately. */
 const program = `
   import { createSocket } from "node:dgram";
   import { once } from "node:events";
@@ -31,10 +31,10 @@ const program = `
 const oldKernel = 'nft() { case $1 in *delete*) return 1 ;; esac; command nft "$1"; }';
 
 for (const [how, before, isTracked] of [
-  ["and no connection is tracked", ":", false],
-  ["by NAT where a rule cannot delete", oldKernel, true],
+  ["without conntrack", ":", false],
+  ["using NAT on older kernels", oldKernel, true],
 ] as const) {
-  t.test(`answers come from the address that was asked, ${how}`, { skip }, async (t) => {
+  t.test(`replies come from the queried address, ${how}`, { skip }, async (t) => {
     const rules = rulesCommand("nftables", resolver);
     const network = `ip link set lo up; ip address add ${resolver} dev lo`;
     const script = [before, network, rules, rules, 'exec "$@"'].join("; ");

@@ -22,14 +22,14 @@ async function flowsOf(t: Test) {
   const send = (port: number, ...texts: readonly string[]) => {
     const from = { address: "127.0.0.1", family: "IPv4", port, size: 0 } as const;
     for (const text of texts)
-      flows.pass("door", { socket, message: Buffer.from(text), from }, open);
+      flows.pass("listener", { socket, message: Buffer.from(text), from }, open);
     return new Promise(setImmediate);
   };
   return { flows, opened, send, socket };
 }
 
 t.test(
-  "datagrams of one socket keep their order and their flow, and answers find back",
+  "a socket's datagrams stay in order on one flow, and replies return to it",
   async (t) => {
     const { opened, send, socket } = await flowsOf(t);
     const { port } = socket.address();
@@ -45,7 +45,7 @@ t.test(
 );
 
 t.test(
-  "a flow ends after a minute of silence or with its task, and the next datagram opens one",
+  "an idle or stale flow is closed, and the next datagram opens a new one",
   async (t) => {
     const { flows, opened, send } = await flowsOf(t);
     for (const port of [1, 2, 3]) await send(port, "a");
@@ -61,7 +61,7 @@ t.test(
   },
 );
 
-t.test("flows and what waits for them are bounded", async (t) => {
+t.test("the number of flows and their buffered bytes are limited", async (t) => {
   const { opened, send } = await flowsOf(t);
   await send(1, ...Array(100).fill("x".repeat(65_000)));
   t.equal(opened[0]?.got.length, 65);
@@ -71,6 +71,6 @@ t.test("flows and what waits for them are bounded", async (t) => {
   t.strictSame(
     opened.flatMap(({ isClosed }, i) => (isClosed ? i : [])),
     [1],
-    "the one that was silent longest",
+    "the least recently used flow is evicted",
   );
 });

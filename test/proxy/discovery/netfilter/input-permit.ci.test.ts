@@ -19,7 +19,7 @@ await step("true", []);
 `;
 
 t.test(
-  "a firewall that denies by default gets one rule for each bridge, and is left as it was",
+  "permitInput adds one rule per bridge to a default-deny chain, and removes them again",
   { skip },
   async (t) => {
     const said = execFileSync(

@@ -6,7 +6,7 @@ import type { Firewall } from "../../../../src/proxy/discovery/io/netfilter/fire
 import { openIptables } from "../../../../src/proxy/discovery/io/netfilter/iptables.ts";
 import type { Wiring } from "../../../../src/proxy/discovery/wiring.ts";
 
-/** A program that does what a test tells it, in a network namespace of its own. */
+/** Runs a test's commands over IPC, inside its own network namespace. */
 
 const firewalls = new Map<string, Firewall>();
 
@@ -29,7 +29,7 @@ const orders = {
     return { isWhole, problems: firewall.problems, resolvers: await firewall.resolvers() };
   },
 
-  /** Each caller is told where it has arrived. */
+  /** Starts servers that reply with the address and port that the client reached. */
   async listen(port: number, host = "0.0.0.0") {
     const tcp = createServer((socket) =>
       socket.on("error", () => undefined).end(`${socket.localAddress}:${port}`),
@@ -43,7 +43,7 @@ const orders = {
     ]);
   },
 
-  /** `SOURCE HOST:PORT`, or with `/udp`. Gives the answer, `refused` or `dropped`. */
+  /** Connects as in `SOURCE HOST:PORT[/udp]`. Returns the reply, `refused` or `dropped`. */
   async call(what: string, waitMs: number): Promise<string> {
     const [source = "", host = "", port, protocol] = what.split(/[ :/]/);
     const signal = AbortSignal.timeout(waitMs);

@@ -13,7 +13,7 @@ const noPing = spawnSync("busybox", ["true"]).status === 0 ? false : "needs busy
 
 const [resolver, otherResolver] = ["198.18.0.1", "198.18.0.2"];
 const [web, db, shop] = ["198.18.1.1", "198.18.1.2", "198.18.1.3"];
-/** On the bridge: three containers that call, and two that are called. */
+/** Three client containers and two server containers on the bridge. */
 const [app, closed, unknown] = ["10.1.0.2", "10.1.0.3", "10.1.0.4"];
 const [friend, stranger] = ["10.1.0.5", "10.1.0.6"];
 const [gateway, lan, own] = ["10.1.0.1", "10.2.0.2", "0.0.0.0"];
@@ -60,12 +60,12 @@ function namespace(t: Test) {
       if (reply.error !== undefined) throw new Error(reply.error);
       if (reply.id === id) return reply.value;
     }
-    throw new Error("the guest has ended");
+    throw new Error("the guest process exited");
   }
   return Object.assign(tell, { pid: child.pid });
 }
 
-/** A machine with a bridge, a neighbour on its LAN, and a port that is published as Docker does. */
+/** Builds a host with a bridge, a LAN neighbour and a Docker-style published port. */
 async function build(t: Test) {
   const [machine, callers, called, outside] = [
     namespace(t),
@@ -112,14 +112,14 @@ async function build(t: Test) {
   return { machine, callers, expect };
 }
 
-t.test("with iptables", { skip }, async (t) => {
+t.test("the iptables backend", { skip }, async (t) => {
   const { machine, callers, expect } = await build(t);
   const rules = () => machine("sh", "for t in mangle nat filter; do iptables -t $t -S; done");
   const atFirst = await rules();
   await expect(t, [app, `${stranger}:22`, `${stranger}:22`], [lan, `${web}:22`, `${web}:22`]);
   t.beforeEach(() => machine("apply", wiring));
 
-  await t.test("a door leads to its listener for those who may", (t) =>
+  await t.test("redirects allowed clients to the listener", (t) =>
     expect(
       t,
       [app, `${web}:80`, `${web}:61000`],
@@ -129,11 +129,11 @@ t.test("with iptables", { skip }, async (t) => {
     ),
   );
 
-  await t.test("a fixed address answers a ping", { skip: noPing }, async (t) => {
+  await t.test("lets a virtual IP answer pings", { skip: noPing }, async (t) => {
     for (const from of [machine, callers]) await t.resolves(from("sh", `busybox ping -c1 ${web}`));
   });
 
-  await t.test("the rest of the range refuses, whoever else has the port", (t) =>
+  await t.test("rejects the rest of the range, even on ports that the host uses", (t) =>
     expect(
       t,
       [app, `${db}:80`, "refused"],
@@ -143,7 +143,7 @@ t.test("with iptables", { skip }, async (t) => {
     ),
   );
 
-  await t.test("others get to no door and no listener, and to all else as before", (t) =>
+  await t.test("blocks unknown and external sources from listeners, and nothing else", (t) =>
     expect(
       t,
       [unknown, `${web}:80`, "dropped"],
@@ -158,7 +158,7 @@ t.test("with iptables", { skip }, async (t) => {
   );
 
   await t.test(
-    "containers stay apart and inside, also once Docker has put itself first",
+    "isolates containers even after Docker inserts its rules first",
     async (t) => {
       await machine("sh", "iptables -I FORWARD -j ACCEPT");
       await expect(
@@ -177,13 +177,13 @@ t.test("with iptables", { skip }, async (t) => {
     },
   );
 
-  await t.test("a container that is expected is not reached before it is known", async (t) => {
+  await t.test("blocks traffic to a starting container until it is known", async (t) => {
     await expect(t, [friend, `${unknown}:22`, `${unknown}:22`]);
     await machine("apply", { ...wiring, expects: "apart" });
     await expect(t, [friend, `${unknown}:22`, "dropped"], [app, `${friend}:22`, `${friend}:22`]);
   });
 
-  await t.test("a container that is expected is kept in before it is known", async (t) => {
+  await t.test("blocks traffic from a starting container until it is known", async (t) => {
     await machine("apply", { ...wiring, expects: "apart" });
     await expect(t, [unknown, `${friend}:22`, "dropped"], [unknown, `${lan}:22`, `${lan}:22`]);
     await machine("apply", { ...wiring, expects: "internal" });
@@ -195,7 +195,7 @@ t.test("with iptables", { skip }, async (t) => {
     );
   });
 
-  await t.test("containers of another network are not held up for it", async (t) => {
+  await t.test("does not restrict other networks while a container starts", async (t) => {
     await machine("apply", { ...wiring, subnets: ["10.3.0.0/24"], expects: "internal" });
     await expect(
       t,
@@ -204,7 +204,7 @@ t.test("with iptables", { skip }, async (t) => {
     );
   });
 
-  await t.test("a change leaves the same rules as a new proxy does", async (t) => {
+  await t.test("writes the same rules incrementally as from scratch", async (t) => {
     const next = { ...wiring, circles: [{ members: [app], addresses: [db], neighbours: [] }] };
     await machine("apply", next);
     await expect(t, [app, `${web}:80`, "refused"], [app, `${db}:80`, `${db}:61000`]);
@@ -215,7 +215,7 @@ t.test("with iptables", { skip }, async (t) => {
     t.equal(await rules(), changed);
   });
 
-  await t.test("rules that were removed or overtaken are noticed, and put back", async (t) => {
+  await t.test("detects and restores removed or displaced rules", async (t) => {
     const whole = await rules();
     for (const harm of [
       "iptables -F",
@@ -234,12 +234,12 @@ t.test("with iptables", { skip }, async (t) => {
     });
   });
 
-  await t.test("it says so where it cannot see what crosses the bridge", async (t) => {
+  await t.test("reports when bridged traffic is not filtered", async (t) => {
     await machine("sh", `echo 0 >${bridgeSetting}`);
     t.match((await machine("examine", resolver)).problems.join(), /modprobe br_netfilter/);
   });
 
-  await t.test("two daemons start at once on one machine, and leave nothing behind", async (t) => {
+  await t.test("supports two daemons on one host, and removes all their rules", async (t) => {
     await machine("remove", resolver, resolver);
     const other: Wiring = {
       ...wiring,

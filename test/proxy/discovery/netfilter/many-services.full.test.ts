@@ -40,7 +40,7 @@ t.test(
     };
     await send();
     const before = megabytes();
-    // Thirty projects, one after the other.
+    // Deploy thirty projects in sequence.
     for (let i = 0; i < 300; i += 1) {
       const [project, name] = [`p${Math.floor(i / 10)}`, `s${i}x`];
       town.add(`${project}/${name}`, ["n1", "n2", "n3"]);
@@ -52,7 +52,7 @@ t.test(
       if (i % 10 === 9) await send();
     }
     t.strictSame([proxy.names.get()?.way, proxy.names.get()?.problems], ["nftables", []]);
-    await until(() => megabytes() - before < 30, "the tables before are collected").catch(
+    await until(() => megabytes() - before < 30, "earlier tables are garbage collected").catch(
       () => undefined,
     );
     const added = megabytes() - before;

@@ -28,7 +28,7 @@ function tablesOf(town: Town, expects?: Wiring["expects"]): readonly NftTable[] 
   return [ipTable(wiring), bridgeTable(wiring)];
 }
 
-/** What the kernel lists, without what depends on the order in which it was made. */
+/** Normalizes the kernel's ruleset, ignoring creation order. */
 function contentOf(listed: string) {
   const items: { rule?: { family: string; chain: string } }[] = JSON.parse(listed, (key, value) => {
     if (key === "handle") return undefined;
@@ -42,7 +42,7 @@ function contentOf(listed: string) {
 }
 
 t.test(
-  "rules that were changed step by step are those that would be written anew",
+  "incremental updates give the same ruleset as writing from scratch",
   { skip },
   async (t) => {
     const random = seededRandom(19);
@@ -76,7 +76,7 @@ t.test(
   },
 );
 
-t.test("a change on another machine writes only its own elements", async (t) => {
+t.test("a change on another node updates only the affected set elements", async (t) => {
   const town = new Town().add("web").add("db", ["n2"]);
   const before = tablesOf(town);
   const changes = () => tablesOf(town).flatMap((table, i) => scriptOf(before[i], table));
@@ -89,7 +89,7 @@ t.test("a change on another machine writes only its own elements", async (t) => 
   ]);
 });
 
-t.test("to expect a container removes no rule, for which its start would wait", async (t) => {
+t.test("startup isolation only appends rules, since deleting would delay the start", async (t) => {
   const town = new Town().add("web");
   const before = tablesOf(town);
   t.strictSame(
@@ -103,7 +103,7 @@ t.test("to expect a container removes no rule, for which its start would wait", 
   );
 });
 
-t.test("sets say who takes the kernel's way, and who has no way out", async (t) => {
+t.test("the sets list the fast paths and the internal containers", async (t) => {
   const town = new Town()
     .add("web", ["n1", "n2"])
     .add("db", ["n1"], { network: { attachments: [{ key: "x", isInternal: true }] } });
@@ -130,7 +130,7 @@ t.test("sets say who takes the kernel's way, and who has no way out", async (t) 
   );
 });
 
-t.test("a table's name tells its resolver, and nobody else's table is taken for one", async (t) => {
+t.test("table names round-trip to their resolver, and foreign names are rejected", async (t) => {
   for (const each of [resolver, "10.9.0.17"]) t.equal(resolverOfTable(tableNameOf(each)), each);
   for (const name of ["nat", "skein_mine", "my_skein_1_2_3_4", "skein_1_2_3_4_old"])
     t.equal(resolverOfTable(name), undefined);

@@ -38,7 +38,7 @@ async function options(t: { teardown(close: () => unknown): void }) {
   return { socketPath, command, configuration: settings, logger: silentLogger, clock: systemClock };
 }
 
-/** The pid that the proxy wrote into its log when it started last. */
+/** Reads the pid of the latest proxy from its log. */
 function proxyPid(socketPath: string): number {
   const lines = readFileSync(`${socketPath}.log`, "utf8").trim().split("\n");
   const started = lines.map((line) => JSON.parse(line)).findLast((e) => e.msg === "proxy started");
@@ -54,7 +54,7 @@ function isRunning(pid: number): boolean {
   }
 }
 
-t.test("a proxy outlives the daemon that fed it, and the next daemon goes on above", async (t) => {
+t.test("a proxy outlives its daemon, and the next daemon continues its table versions", async (t) => {
   const given = await options(t);
   const backend = await startBackend(t, "still here");
   const port = await freePort();
@@ -68,30 +68,30 @@ t.test("a proxy outlives the daemon that fed it, and the next daemon goes on abo
   feeder.stdout.on("data", (chunk: Buffer) => {
     said += chunk.toString();
   });
-  await until(() => said === "table 1\n", "the first daemon has fed the proxy");
-  t.equal(statSync(socketPath).mode & 0o777, 0o600, "only this user gives orders");
+  await until(() => said === "table 1\n", "the first daemon has sent a table");
+  t.equal(statSync(socketPath).mode & 0o777, 0o600, "the control socket is private");
   const pid = proxyPid(socketPath);
   t.equal((await ask(port)).body.toString(), "still here");
   const dead = new Promise((resolve) => feeder.once("exit", resolve));
   feeder.kill("SIGKILL");
   await dead;
-  t.equal((await ask(port)).body.toString(), "still here", "without a daemon");
+  t.equal((await ask(port)).body.toString(), "still here", "it serves without a daemon");
 
   const next = await startProxy(given);
   t.equal((await next.stats({ signal })).tableVersion, 1, "it is the same proxy");
-  t.strictSame(next.found, { ...routes, version: 1 }, "which tells what it goes by");
+  t.strictSame(next.found, { ...routes, version: 1 }, "the client reads its previous table");
   t.equal((await next.setTable(routes, { signal })).version, 2);
   await next.detach();
-  t.equal((await ask(port)).status, 200, "let go of, it goes on");
+  t.equal((await ask(port)).status, 200, "it serves after a detach");
   t.ok(isRunning(pid));
 
   const last = await startProxy(given);
   await last.stop();
-  await until(() => !isRunning(pid), "stopped, it ends");
-  t.notOk(existsSync(socketPath), "and leaves no socket behind");
+  await until(() => !isRunning(pid), "the proxy exits after a stop");
+  t.notOk(existsSync(socketPath), "the socket is removed");
 });
 
-t.test("while its daemon is down, a proxy finds what was updated elsewhere", async (t) => {
+t.test("a proxy without its daemon reaches a replica that another node has replaced", async (t) => {
   const given = await options(t);
   const other = await startRig(t, "n2");
   const backends = [await startBackend(t, "old"), await startBackend(t, "new")];
@@ -114,7 +114,7 @@ t.test("while its daemon is down, a proxy finds what was updated elsewhere", asy
   await (await startProxy(given)).stop();
 });
 
-t.test("a proxy that dies is started again and told everything again", async (t) => {
+t.test("a killed proxy is restarted with its configuration and table", async (t) => {
   const given = await options(t);
   const client = await startProxy(given);
   t.teardown(() => client.stop());
@@ -127,12 +127,12 @@ t.test("a proxy that dies is started again and told everything again", async (t)
   await until(() => !client.isAttached, "the client notices");
   await t.rejects(client.inUse([taskId("a")], { signal }), { code: "proxy_unreachable" });
   const again = await client.setTable(plan({ publishedPorts, stateIndex: 2 }), { signal });
-  t.ok(again.version >= 1, "a table waits for the restart");
+  t.ok(again.version >= 1, "setTable waits for the restart");
   t.equal((await ask(port)).status, 200);
 });
 
 t.test(
-  "clients of a proxy that was killed wait for the next one and are not refused",
+  "clients of a killed proxy wait for the next one instead of being refused",
   async (t) => {
     const given = await options(t);
     const client = await startProxy(given);
@@ -146,7 +146,7 @@ t.test(
     await client.setTable(plan({ publishedPorts: routes }), { signal });
     process.kill(proxyPid(given.socketPath), "SIGKILL");
     await until(() => !client.isAttached, "the client notices");
-    // Before the next one can have started.
+    // This happens before the next proxy can have started.
     await until(async () => (await connects(port)) && (await connects(tcp)), "the ports are held");
     t.notOk(client.isAttached);
     const half = connect({ port: tcp, host: "127.0.0.1", allowHalfOpen: true });
@@ -157,13 +157,13 @@ t.test(
     half.end("honk");
     const answers = Array.from({ length: 20 }, () => ask(port, { method: "POST", body: "x" }));
     for (const answer of answers) t.equal((await answer).body.toString(), "a");
-    await until(() => echoed === "honk", "a half-closed connection is answered as well");
-    t.equal((await ask(port)).status, 200, "and new ones are served");
+    await until(() => echoed === "honk", "a half-closed connection is served");
+    t.equal((await ask(port)).status, 200, "new connections are served");
   },
 );
 
 t.test(
-  "a proxy that ends lets go of ports that it was handed and never told to serve",
+  "a stopping proxy releases inherited ports that it never used",
   async (t) => {
     const socketPath = join(shortDirectory(t), "proxy.sock");
     const server = createServer();
@@ -184,7 +184,7 @@ function connects(port: number): Promise<boolean> {
   return promise.finally(() => socket.destroy());
 }
 
-t.test("only the newest table matters, and all who wait hear of it", async (t) => {
+t.test("setTable coalesces tables and resolves every caller", async (t) => {
   const given = await options(t);
   const client = await startProxy(given);
   t.teardown(() => client.stop());
@@ -200,7 +200,7 @@ t.test("only the newest table matters, and all who wait hear of it", async (t) =
   isTaken(t, acks.at(-1)?.problems, taken.port);
 });
 
-t.test("a port that is free again is no problem any more", async (t) => {
+t.test("a port problem clears once the port is free", async (t) => {
   const given = await options(t);
   const client = await startProxy(given);
   t.teardown(() => client.stop());
@@ -211,7 +211,7 @@ t.test("a port that is free again is no problem any more", async (t) => {
   await until(async () => (await client.problems({ signal })).length === 0, "it is bound");
 });
 
-t.test("requests under way are counted, idle connections are not", async (t) => {
+t.test("inUse counts in-flight requests, but not idle connections", async (t) => {
   const given = await options(t);
   const client = await startProxy(given);
   t.teardown(() => client.stop());
@@ -223,7 +223,7 @@ t.test("requests under way are counted, idle connections are not", async (t) => 
   const endpoint = local("a", backend.port);
   await client.setTable(plan({ publishedPorts: [published(port, [endpoint])] }), { signal });
   const answers = [ask(port), ask(port)];
-  await until(() => waiting.length === 2, "two requests are under way");
+  await until(() => waiting.length === 2, "two requests are in flight");
   await client.setTable(plan({ publishedPorts: [published(port, [])] }), { signal });
   const [task, other] = [taskId("a"), taskId("b")];
   const counts = await client.inUse([task, other], { signal });
@@ -233,7 +233,7 @@ t.test("requests under way are counted, idle connections are not", async (t) => 
       ["a", 2],
       ["b", 0],
     ],
-    "also when the table has dropped the task",
+    "a task that left the table is still counted",
   );
   for (const finish of waiting) finish();
   for (const answer of answers) t.equal((await answer).body.toString(), "done");
@@ -241,7 +241,7 @@ t.test("requests under way are counted, idle connections are not", async (t) => 
 });
 
 t.test(
-  "a proxy that is told to end finishes what is under way, beside its successor",
+  "a stopping proxy finishes in-flight requests while its successor runs",
   async (t) => {
     const given = await options(t);
     const client = await startProxy(given);
@@ -265,11 +265,11 @@ t.test(
     t.not(proxyPid(given.socketPath), pid);
     finish();
     t.equal((await answer).body.toString(), "begun");
-    await until(() => !isRunning(pid) && idle.destroyed, "then it ends");
+    await until(() => !isRunning(pid) && idle.destroyed, "the old proxy exits");
   },
 );
 
-t.test("a proxy of another protocol version is asked to end and replaced", async (t) => {
+t.test("a proxy with another protocol version is stopped and replaced", async (t) => {
   const given = await options(t);
   let wasStopped = false;
   const old = createServer((socket) => {
@@ -295,7 +295,7 @@ t.test("a proxy of another protocol version is asked to end and replaced", async
   t.equal((await client.setTable(plan(), { signal })).version, 1);
 });
 
-t.test("a proxy that cannot be started is said plainly", async (t) => {
+t.test("startProxy names the program that it cannot start", async (t) => {
   const given = await options(t);
   await t.rejects(startProxy({ ...given, command: ["/nonexistent/skein"] }), {
     code: "proxy_unreachable",
@@ -304,7 +304,7 @@ t.test("a proxy that cannot be started is said plainly", async (t) => {
 });
 
 t.test(
-  "two proxies do not share a control socket, and a stale socket is no obstacle",
+  "a live control socket blocks a second proxy, and a stale one does not",
   async (t) => {
     const socketPath = join(shortDirectory(t), "proxy.sock");
     const first = await startProxyServer({ socketPath, logger: silentLogger });
@@ -324,7 +324,7 @@ t.test(
 );
 
 t.test(
-  "a request that the proxy does not understand is refused, and changes nothing",
+  "an invalid configuration is refused and changes nothing",
   async (t) => {
     const given = await options(t);
     const client = await startProxy(given);
@@ -337,7 +337,7 @@ t.test(
   },
 );
 
-t.test("a cluster port that is taken fails the start, and leaves no proxy behind", async (t) => {
+t.test("startProxy fails and stops the proxy if the cluster port is taken", async (t) => {
   const given = await options(t);
   const holder = createServer().listen(
     given.configuration.edgePort,
@@ -349,10 +349,10 @@ t.test("a cluster port that is taken fails the start, and leaves no proxy behind
     code: "port_taken",
     message: new RegExp(`Port ${given.configuration.edgePort} .*taken`),
   });
-  await until(() => !isRunning(proxyPid(given.socketPath)), "the proxy ended");
+  await until(() => !isRunning(proxyPid(given.socketPath)), "the proxy exits");
 });
 
-t.test("a daemon that starts beside a frozen proxy names it", async (t) => {
+t.test("a daemon that finds a hung proxy reports its pid", async (t) => {
   t.jobs = 2;
   for (const remedy of ["SIGKILL", "SIGCONT"]) {
     void t.test(`and serves after ${remedy}`, async (t) => {
@@ -363,7 +363,7 @@ t.test("a daemon that starts beside a frozen proxy names it", async (t) => {
       process.kill(pid, "SIGSTOP");
       await (await startProxy(given)).detach();
       const mark = `${given.socketPath}.hangs`;
-      t.ok(existsSync(mark), "the next daemon need not find out again");
+      t.ok(existsSync(mark), "a marker records the hang for the next daemon");
       const client = await startProxy(given);
       t.match(client.trouble.get()?.message, new RegExp(`hangs.*: sudo kill -9 ${pid}$`));
       const [backend, port] = [await startBackend(t, "back"), await freePort()];

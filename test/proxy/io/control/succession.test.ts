@@ -19,7 +19,7 @@ import {
 
 const signal = AbortSignal.timeout(300_000);
 
-t.test("a proxy hands over amid requests, and goes on where its successor fails", async (t) => {
+t.test("a hot restart drops no request, and a failed one leaves the old proxy serving", async (t) => {
   const socketPath = join(shortDirectory(t), "proxy.sock");
   const command = [
     process.execPath,
@@ -56,7 +56,7 @@ t.test("a proxy hands over amid requests, and goes on where its successor fails"
   };
   await Promise.all([keepAsking(), control.request({ kind: "handOver", command }, { signal })]);
   t.strictSame([...statuses], [200]);
-  await until(() => markOf(first) === undefined, "the former has ended");
+  await until(() => markOf(first) === undefined, "the old proxy exits");
   t.equal((await ask(port)).status, 200);
   using next = await ControlConnection.open(socketPath);
   t.has(await next.request({ kind: "hello" }, { signal }), { pid: proxy.pid.get() });

@@ -10,7 +10,7 @@ import {
   startTcpServer,
 } from "../../fixtures/rig.ts";
 
-t.test("an answer before the end of its request leaves that connection to nobody", async (t) => {
+t.test("an upstream connection is not reused after an early response", async (t) => {
   const rig = await startRig(t);
   const seen: string[] = [];
   const target = await startTcpServer(t, (socket) => {
@@ -29,10 +29,10 @@ t.test("an answer before the end of its request leaves that connection to nobody
   await answered;
   t.equal((await ask(port)).status, 200);
   t.equal(seen.length, 2, "connections to the replica");
-  t.notMatch(seen[0], /GET/, "the next request is no part of the body");
+  t.notMatch(seen[0], /GET/, "the next request is not sent as part of the body");
 });
 
-t.test("interim answers count for their own request", async (t) => {
+t.test("the interim response limit is per request", async (t) => {
   const rig = await startRig(t);
   const target = await startTcpServer(t, (socket) => {
     socket.on("data", () =>
@@ -52,7 +52,7 @@ t.test("interim answers count for their own request", async (t) => {
   );
 });
 
-t.test("a body behind an answer that has none is no answer to the next client", async (t) => {
+t.test("a stray body after a HEAD response does not reach the next client", async (t) => {
   const rig = await startRig(t);
   const evil = "HTTP/1.1 200 OK\r\nContent-Length: 4\r\n\r\nevil";
   const late = new Set<Socket>();
@@ -71,7 +71,7 @@ t.test("a body behind an answer that has none is no answer to the next client", 
   t.equal((await ask(port)).body.toString(), "ok");
 });
 
-t.test("a connection that was to end with its answer gets no further request", async (t) => {
+t.test("an upstream connection is not reused after an HTTP/1.0 request", async (t) => {
   const rig = await startRig(t);
   let connections = 0;
   const target = await startTcpServer(t, (socket) => {

@@ -16,7 +16,7 @@ import {
   until,
 } from "../../fixtures/rig.ts";
 
-t.test("300 requests spread over three replicas, and keep connections on both sides", async (t) => {
+t.test("300 requests spread over three replicas, with keep-alive on both sides", async (t) => {
   const rig = await startRig(t);
   const names = ["a", "b", "c"];
   const backends = await Promise.all(names.map((name) => startBackend(t, name)));
@@ -36,10 +36,10 @@ t.test("300 requests spread over three replicas, and keep connections on both si
     t.ok(seen.connections <= 4, `over ${seen.connections} connections`);
   }
   t.equal(rig.engine.stats().requests, 300);
-  t.ok(rig.engine.stats().connections <= 6, "six connections of the client");
+  t.ok(rig.engine.stats().connections <= 6, "the client uses at most six connections");
 });
 
-t.test("forwarding fields are the proxy's own, and hop-by-hop fields stay behind", async (t) => {
+t.test("the proxy sets the forwarding headers and strips hop-by-hop headers", async (t) => {
   const rig = await startRig(t);
   let seen: NodeJS.Dict<string | string[]> = {};
   const { port: target } = await startBackend(t, "a", (request, response) => {
@@ -72,14 +72,16 @@ t.test("forwarding fields are the proxy's own, and hop-by-hop fields stay behind
   t.equal(seen["forwarded"], undefined);
 });
 
-/** Names under which applications look for the client's address, as a client could write them. */
+/**
+ * Headers in which applications look for the client address, in spellings that a client could use.
+ */
 const addressFields = [
   ...["Forwarded", "X-Forwarded", "Forwarded-For", "X-Original-Forwarded-For", "Client-IP"],
   ...["X-Real-IP", "X-Client-IP", "True-Client-IP", "X-Cluster-Client-IP", "CF-Connecting-IP"],
   ...["X_Forwarded_For", "X-Forwarded_For", "x_real_ip", "X.Forwarded.For", "X~Client~IP"],
 ];
 
-t.test("no client tells an application another address than its own", async (t) => {
+t.test("a client cannot spoof its address through any header", async (t) => {
   const rig = await startRig(t);
   let seen: readonly string[] = [];
   const { port: target } = await startBackend(t, "a", (request, response) => {
@@ -94,11 +96,11 @@ t.test("no client tells an application another address than its own", async (t) 
   await ask(port, { headers: { ...honest, ...lies, ...hosts } });
   const lied = seen.filter((_, i) => seen[i + 1] === "6.6.6.6");
   t.strictSame(lied, []);
-  t.equal(seen.filter((text) => text === "kept").length, 2, "other names travel on");
+  t.equal(seen.filter((text) => text === "kept").length, 2, "other headers are forwarded");
   t.equal(seen[seen.indexOf("X-Forwarded-For") + 1], "127.0.0.1");
 });
 
-t.test("6 MB go both ways unchanged, with a length and in chunks", async (t) => {
+t.test("a 6 MB body passes both ways unchanged, with Content-Length and chunked", async (t) => {
   const rig = await startRig(t);
   const { port: target } = await startBackend(t, "echo", (request, response) => {
     if (request.headers["content-length"] !== undefined) {
@@ -126,7 +128,7 @@ t.test("6 MB go both ways unchanged, with a length and in chunks", async (t) => 
   }
 });
 
-t.test("a slow client holds the replica back instead of filling memory", async (t) => {
+t.test("a slow client applies backpressure to the replica", async (t) => {
   const rig = await startRig(t);
   let sent = 0;
   const total = 64 * 1024 * 1024;
@@ -166,7 +168,7 @@ t.test("a slow client holds the replica back instead of filling memory", async (
   await until(() => received > total, "all of it arrives once the client reads");
 });
 
-t.test("a slow replica holds the client back", async (t) => {
+t.test("a slow replica applies backpressure to the client", async (t) => {
   const rig = await startRig(t);
   const held: Socket[] = [];
   const target = await startTcpServer(t, (socket) => {
@@ -198,7 +200,7 @@ t.test("a slow replica holds the client back", async (t) => {
   await until(() => received > total, "all of it arrives once the replica reads");
 });
 
-t.test("WebSocket messages are echoed through, and the tunnel counts as in use", async (t) => {
+t.test("WebSocket messages pass through, and the tunnel counts as in use", async (t) => {
   const rig = await startRig(t);
   const target = await startTcpServer(t, (socket) => {
     socket.once("data", (head: Buffer) => {
@@ -238,7 +240,7 @@ function unmasked(frame: Buffer): Buffer {
   return Buffer.concat([Buffer.from([frame[0] ?? 0, length]), payload]);
 }
 
-t.test("[A5] no request fails because one replica refuses", async (t) => {
+t.test("[A5] no request fails when one replica refuses connections", async (t) => {
   const rig = await startRig(t);
   const good = await startBackend(t, "good");
   const closed = await freePort();
@@ -260,7 +262,7 @@ t.test("[A5] no request fails because one replica refuses", async (t) => {
   t.ok(rig.engine.stats().retries > 0);
 });
 
-t.test("a replica that dies with a GET in hand is replaced by another one", async (t) => {
+t.test("a GET is retried on another replica when its connection drops", async (t) => {
   const rig = await startRig(t);
   const good = await startBackend(t, "good");
   const dying = await startTcpServer(t, (socket) => socket.once("data", () => socket.destroy()));
@@ -270,10 +272,10 @@ t.test("a replica that dies with a GET in hand is replaced by another one", asyn
   });
   for (let i = 0; i < 6; i += 1) t.equal((await ask(port)).status, 200);
   await rig.route({ publishedPorts: [published(port, [local("a", dying)])] });
-  t.equal((await ask(port, { method: "POST", body: "x" })).status, 502, "a POST is sent once only");
+  t.equal((await ask(port, { method: "POST", body: "x" })).status, 502, "a POST is not retried");
 });
 
-t.test("replicas that leave the table under load cost no request", async (t) => {
+t.test("no request fails when a replica leaves the table under load", async (t) => {
   const rig = await startRig(t);
   const slow = (name: string) =>
     startBackend(t, name, (_request, response) => setTimeout(() => response.end(name), 5));
@@ -299,14 +301,14 @@ t.test("replicas that leave the table under load cost no request", async (t) => 
   await until(() => rig.engine.inUse(taskId("b")) === 0, "its requests have ended");
   b.close();
   const left = a.seen.requests;
-  await until(() => a.seen.requests > left + 200, "the other one goes on alone");
+  await until(() => a.seen.requests > left + 200, "the remaining replica keeps serving");
   isOver = true;
   await Promise.all(load);
   t.strictSame(failures, []);
   t.strictSame([...statuses.keys()], [200]);
 });
 
-t.test("hosts and paths lead to their services; what leads nowhere is said plainly", async (t) => {
+t.test("requests are routed by host and path, and failures explain their cause", async (t) => {
   const rig = await startRig(t);
   const [a, b] = await Promise.all([startBackend(t, "a"), startBackend(t, "b")]);
   const at = (host: string, path: string, endpoints: ReturnType<typeof local>[]) => ({
@@ -336,7 +338,7 @@ t.test("hosts and paths lead to their services; what leads nowhere is said plain
   t.match(await get("dead.example"), /^502 .*No replica of shop\/web accepted a connection/s);
 });
 
-t.test("a proxy that has no routes yet sends nobody away who could go elsewhere", async (t) => {
+t.test("the HTTP port stays closed until the first table", async (t) => {
   const rig = await startRig(t);
   const { httpPort } = rig.configuration;
   await t.rejects(ask(httpPort), { code: "ECONNREFUSED" });
@@ -344,7 +346,7 @@ t.test("a proxy that has no routes yet sends nobody away who could go elsewhere"
   t.equal((await ask(httpPort)).status, 404);
 });
 
-t.test("malformed requests are answered and never reach a replica", async (t) => {
+t.test("malformed requests are rejected before they reach a replica", async (t) => {
   const rig = await startRig(t);
   const target = await startBackend(t, "a");
   const port = await freePort();
@@ -359,7 +361,7 @@ t.test("malformed requests are answered and never reach a replica", async (t) =>
   t.match(await exchangeRaw(port, `${chunked}1\r\nx\r\n+2\r\n`), /^HTTP\/1\.1 400 /);
 });
 
-t.test("pipelined requests are answered in order, HTTP/1.0 ones with a close", async (t) => {
+t.test("pipelined requests are answered in order, and HTTP/1.0 closes the connection", async (t) => {
   const rig = await startRig(t);
   const { port: target } = await startBackend(t, "a", (request, response) => {
     setTimeout(() => response.end(request.url), request.url === "/1" ? 50 : 0);
@@ -375,7 +377,7 @@ t.test("pipelined requests are answered in order, HTTP/1.0 ones with a close", a
   t.notMatch(old, /chunked/i);
 });
 
-t.test("bare LFs in the head of an answer become CRLFs, and those of its body stay", async (t) => {
+t.test("bare LFs become CRLFs in a response head, but not in its body", async (t) => {
   const rig = await startRig(t);
   for (const head of [
     "HTTP/1.1 200 OK\r\nA: b\n\n",
@@ -392,7 +394,7 @@ t.test("bare LFs in the head of an answer become CRLFs, and those of its body st
   }
 });
 
-/** Answers that a replica must not give, each over a fresh connection. */
+/** Invalid responses, each sent over a new connection. */
 const badAnswers: readonly (readonly [name: string, text: string])[] = [
   ["two lengths", "HTTP/1.1 200 OK\r\nContent-Length: 1\r\nContent-Length: 2\r\n\r\nx"],
   [
@@ -401,10 +403,10 @@ const badAnswers: readonly (readonly [name: string, text: string])[] = [
   ],
   ["two lengths and bare LFs", "HTTP/1.1 200 OK\nContent-Length: 1\nContent-Length: 2\n\nx"],
   ["no HTTP", "220 mail.example ESMTP\r\n\r\n"],
-  ["an upgrade that nobody asked for", "HTTP/1.1 101 Switching Protocols\r\n\r\n"],
+  ["an unrequested upgrade", "HTTP/1.1 101 Switching Protocols\r\n\r\n"],
 ];
 
-t.test("an answer that is not valid HTTP is a 502", async (t) => {
+t.test("an invalid upstream response becomes a 502", async (t) => {
   const rig = await startRig(t);
   for (const [name, text] of badAnswers) {
     const target = await startTcpServer(t, (socket) =>
@@ -418,7 +420,7 @@ t.test("an answer that is not valid HTTP is a 502", async (t) => {
   }
 });
 
-t.test("bytes beyond an answer end the connection and reach nobody", async (t) => {
+t.test("bytes after a response are discarded and close the upstream connection", async (t) => {
   const rig = await startRig(t);
   let connections = 0;
   const target = await startTcpServer(t, (socket) => {
@@ -434,7 +436,7 @@ t.test("bytes beyond an answer end the connection and reach nobody", async (t) =
   t.equal(connections, 3);
 });
 
-t.test("an answer that breaks off is not passed off as whole", async (t) => {
+t.test("a truncated response does not look complete to the client", async (t) => {
   const rig = await startRig(t);
   const target = await startTcpServer(t, (socket) =>
     socket.once("data", () => socket.end("HTTP/1.1 200 OK\r\nContent-Length: 100\r\n\r\nhalf")),
@@ -444,7 +446,7 @@ t.test("an answer that breaks off is not passed off as whole", async (t) => {
   await t.rejects(ask(port));
 });
 
-t.test("an answer without a length ends with its connection", async (t) => {
+t.test("a response without a length ends when the connection closes", async (t) => {
   const rig = await startRig(t);
   const target = await startTcpServer(t, (socket) =>
     socket.once("data", () => socket.end("HTTP/1.0 200 OK\r\n\r\nuntil the end")),
@@ -456,7 +458,7 @@ t.test("an answer without a length ends with its connection", async (t) => {
   t.equal(headers["connection"], "close");
 });
 
-t.test("idle connections to a replica end when their time is over, or it leaves", async (t) => {
+t.test("idle upstream connections close on timeout, and when the replica leaves the table", async (t) => {
   const rig = await startRig(t);
   let open = 0;
   const target = await startTcpServer(t, (socket) => {
@@ -471,7 +473,7 @@ t.test("idle connections to a replica end when their time is over, or it leaves"
   await rig.route({ publishedPorts: [published(port, [local("a", target)])] });
   await ask(port);
   t.equal(open, 1);
-  t.equal(rig.engine.inUse(taskId("a")), 0, "idle is not in use");
+  t.equal(rig.engine.inUse(taskId("a")), 0, "an idle connection is not in use");
   for (const time of ["first", "second"]) {
     rig.engine.sweep(performance.now() + upstreamIdleTimeoutMs + 1);
     await until(() => open === 0, `it is closed for the ${time} time`);

@@ -22,7 +22,7 @@ import {
   web,
 } from "../../fixtures/rig.ts";
 
-/** Publishes one replica twice: from its own node, and by way of another one. */
+/** Publishes one replica on its own node and on another. */
 async function publishTwice(t: Test, replica: number, appProtocol?: "tcp") {
   const [own, other] = [await startRig(t, "n1"), await startRig(t, "n2")];
   const [near, far] = [await freePort(), await freePort()];
@@ -34,11 +34,11 @@ async function publishTwice(t: Test, replica: number, appProtocol?: "tcp") {
   await other.route({ publishedPorts: [published(far, [endpoint], appProtocol)] });
   return [
     ["on its own node", near],
-    ["by way of another node", far],
+    ["through another node", far],
   ] as const;
 }
 
-/** Sends `head`, then one piece after another until something comes back or the connection ends. */
+/** Sends `head`, then more data until a response arrives or the connection ends. */
 async function sendUntilAnswered(port: number, head: string): Promise<string> {
   const socket = connect(port, "127.0.0.1");
   const { promise, resolve } = Promise.withResolvers<string>();
@@ -56,7 +56,7 @@ async function sendUntilAnswered(port: number, head: string): Promise<string> {
   return await promise.finally(() => socket.destroy());
 }
 
-/** Answers what comes first, and closes with all that follows unread. */
+/** Starts a server that responds to the first read and closes with the rest unread. */
 function startRefusing(t: Test, answer: string): Promise<number> {
   return startTcpServer(t, (socket) => {
     socket.once("data", () => {
@@ -66,7 +66,7 @@ function startRefusing(t: Test, answer: string): Promise<number> {
   });
 }
 
-t.test("an upload that is refused at once hears so, and that the connection ends", async (t) => {
+t.test("an early error response reaches a client that is still uploading", async (t) => {
   const answer = "HTTP/1.1 413 Content Too Large\r\nContent-Length: 8\r\n\r\ntoo long";
   const head = "POST / HTTP/1.1\r\nHost: a\r\nContent-Length: 1000000000\r\n\r\n";
   for (const [way, port] of await publishTwice(t, await startRefusing(t, answer))) {
@@ -77,7 +77,7 @@ t.test("an upload that is refused at once hears so, and that the connection ends
   }
 });
 
-t.test("what a server says last reaches a client of plain TCP that still sends", async (t) => {
+t.test("a server's final data reaches a TCP client that is still sending", async (t) => {
   const replica = await startRefusing(t, "quota exceeded");
   for (const [way, port] of await publishTwice(t, replica, "tcp")) {
     for (let i = 0; i < 5; i += 1) {
@@ -86,7 +86,7 @@ t.test("what a server says last reaches a client of plain TCP that still sends",
   }
 });
 
-t.test("what a server says last reaches the client of an upgraded connection", async (t) => {
+t.test("a server's final data reaches the client of an upgraded connection", async (t) => {
   const upgrade = "HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: x\r\n\r\n";
   const head = "GET / HTTP/1.1\r\nHost: a\r\nConnection: Upgrade\r\nUpgrade: x\r\n\r\n";
   for (const [way, port] of await publishTwice(t, await startRefusing(t, `${upgrade}bye`))) {
@@ -94,7 +94,7 @@ t.test("what a server says last reaches the client of an upgraded connection", a
   }
 });
 
-t.test("a client that sends for ever to a server that has gone is hung up on", async (t) => {
+t.test("a client that keeps sending after the server has closed is disconnected", async (t) => {
   const rig = await startRig(t);
   const replica = await startRefusing(t, "bye");
   const port = await freePort();
@@ -108,10 +108,10 @@ t.test("a client that sends for ever to a server that has gone is hung up on", a
   socket.resume();
   const sending = setInterval(() => socket.write("log line\n"), 10);
   t.teardown(() => clearInterval(sending));
-  await until(() => isClosed, "it learns that nobody takes what it sends");
+  await until(() => isClosed, "the client is disconnected");
 });
 
-/** One HTTP connection whose clock the test moves. */
+/** Serves one HTTP connection with a manual clock. */
 async function serveSlowly(t: Test, endpoints: readonly Endpoint[], nowMs: () => number) {
   const { promise: accepted, resolve: accept } = Promise.withResolvers<Socket>();
   const server = createServer({ allowHalfOpen: true }, accept);
@@ -127,18 +127,18 @@ async function serveSlowly(t: Test, endpoints: readonly Endpoint[], nowMs: () =>
   return { client, socket, connection: serveHttp(socket, () => ({ backend }), context) };
 }
 
-t.test("the end of the last answer waits as long as the client reads", async (t) => {
+t.test("a slow reader receives all pipelined responses before the close", async (t) => {
   const body = "x".repeat(12_000);
   const { port } = await startBackend(t, body);
   let nowMs = 0;
   const { client, socket, connection } = await serveSlowly(t, [local("a", port)], () => nowMs);
   const get = (more: string) => `GET / HTTP/1.1\r\nHost: a\r\n${more}\r\n`;
   const count = 2_000;
-  // More than the kernel keeps for a client that does not read yet.
+  // Request more than the kernel buffers for a client that is not reading.
   client.pause();
   client.write(get("").repeat(count - 1) + get("Connection: close\r\n"));
-  await until(() => socket.writableNeedDrain, "the answers pile up");
-  t.ok(socket.writableLength < 100_000, "and further requests wait");
+  await until(() => socket.writableNeedDrain, "responses back up");
+  t.ok(socket.writableLength < 100_000, "further requests wait");
   nowMs = 60_000;
   connection.checkDeadline(nowMs);
   let received = 0;
@@ -147,23 +147,23 @@ t.test("the end of the last answer waits as long as the client reads", async (t)
   });
   client.resume();
   await until(() => socket.destroyed, "both sides have ended");
-  t.ok(received > count * body.length, `${received} octets`);
+  t.ok(received > count * body.length, `${received} bytes`);
 });
 
-t.test("a client that reads nothing for two minutes is given up", async (t) => {
+t.test("a client that reads nothing for two minutes is disconnected", async (t) => {
   const { port } = await startBackend(t, "x".repeat(12_000));
   const { client, socket, connection } = await serveSlowly(t, [local("a", port)], () => 0);
   client.pause();
   const last = "GET / HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n";
   client.write("GET / HTTP/1.1\r\nHost: a\r\n\r\n".repeat(2_000) + last);
-  await until(() => socket.writableNeedDrain, "the answers pile up");
+  await until(() => socket.writableNeedDrain, "responses back up");
   connection.checkDeadline(119_999);
   t.notOk(socket.destroyed);
   connection.checkDeadline(120_000);
   t.ok(socket.destroyed);
 });
 
-t.test("an answer that broke off where only its connection tells its end is reset", async (t) => {
+t.test("a truncated close-delimited response resets the client connection", async (t) => {
   const rig = await startRig(t);
   const replica = await startTcpServer(t, (socket) =>
     socket.once("data", () =>
@@ -180,7 +180,7 @@ t.test("an answer that broke off where only its connection tells its end is rese
   t.equal(await promise, "ECONNRESET");
 });
 
-t.test("a port that goes away ends each connection with an answer that says so", async (t) => {
+t.test("a removed port ends each connection with a Connection: close response", async (t) => {
   const rig = await startRig(t);
   const { promise: asked, resolve: ask } = Promise.withResolvers<() => void>();
   const replica = await startTcpServer(t, (socket) =>
@@ -200,17 +200,17 @@ t.test("a port that goes away ends each connection with an answer that says so",
   const ended = new Promise((resolve) => socket.once("end", resolve));
   socket.write("GET / HTTP/1.1\r\nHost: a\r\n\r\n");
   const finish = await asked;
-  await until(() => received.endsWith("be"), "the answer has begun without a word of the end");
+  await until(() => received.endsWith("be"), "a keep-alive response has started");
   await rig.route({ publishedPorts: routes.slice(1) });
   finish();
-  await until(() => received.endsWith("begun"), "it is completed");
+  await until(() => received.endsWith("begun"), "the response completes");
   received = "";
   socket.write("GET / HTTP/1.1\r\nHost: a\r\n\r\n");
   await ended;
-  t.match(received, /^HTTP\/1\.1 404 .*\r\nConnection: close\r\n/s, "the next one says it");
+  t.match(received, /^HTTP\/1\.1 404 .*\r\nConnection: close\r\n/s, "the next response closes the connection");
 });
 
-t.test("a whole request whose client then ends its side is answered", async (t) => {
+t.test("a client that half-closes after its request gets the response", async (t) => {
   const rig = await startRig(t);
   const { port: replica } = await startBackend(t, "a", (request, response) => {
     request.pipe(response);

@@ -17,7 +17,7 @@ async function startAnswering(t: Test) {
   return { passed, logged };
 }
 
-t.test("an answer that can mean one thing only goes on, as a proper one", async (t) => {
+t.test("a non-conforming but unambiguous response is repaired", async (t) => {
   const { passed, logged } = await startAnswering(t);
   const sized = `${ok}A: b c\r\nContent-Length: 2\r\n\r\nok`;
   for (const odd of [
@@ -38,7 +38,7 @@ t.test("an answer that can mean one thing only goes on, as a proper one", async 
   t.strictSame(logged, []);
 });
 
-t.test("any other is a 502 that says what is wrong, as the log does", async (t) => {
+t.test("an ambiguous response becomes a 502, with its fault in the body and the log", async (t) => {
   const { passed, logged } = await startAnswering(t);
   for (const [fault, answer] of Object.entries({
     "does not begin with HTTP": "SSH-2.0-OpenSSH_9\r\n",
@@ -60,7 +60,7 @@ t.test("any other is a 502 that says what is wrong, as the log does", async (t) 
 });
 
 t.test(
-  "a replica that dies after an interim answer, or within its head, gives a 502",
+  "a replica that dies after an interim response or within its head gives a 502",
   async (t) => {
     const { passed } = await startAnswering(t);
     const post = "POST / HTTP/1.1\r\nHost: a\r\n\r\n";
@@ -72,7 +72,7 @@ t.test(
   },
 );
 
-t.test("an answer that has begun is cut, whichever side breaks a chunk", async (t) => {
+t.test("a malformed chunk from either side aborts a started response", async (t) => {
   const { open } = await startEnds(t);
   for (const side of ["replica", "client"] as const) {
     const ends = await open(get("Transfer-Encoding: chunked\r\n"));
@@ -96,7 +96,7 @@ t.test("a POST with a body may switch protocols", async (t) => {
 });
 
 t.test(
-  "however a head is damaged, what is mended has proper lines and the same body",
+  "a repaired response always has a valid head and an unchanged body",
   async (t) => {
     const random = seededRandom(21);
     const head = `${ok}A: b\r\nContent-Length: 4\r\nConnection: x`;
@@ -104,7 +104,7 @@ t.test(
       const at = randomBelow(random, head.length);
       const damage = "\r \t:,\0x"[randomBelow(random, 7)];
       return mendAnswer(Buffer.from(`${head.slice(0, at)}${damage}${head.slice(at)}\n\nb\n\ny`));
-    }).flatMap((each) => (each.kind === "mended" ? String(each.bytes) : []));
+    }).flatMap((each) => (each.kind === "repaired" ? String(each.bytes) : []));
     t.ok(mended.length > 100);
     t.strictSame(
       mended.filter((text) => !/^([\t -~]+\r\n)+\r\nb\n\ny$/.test(text)),
@@ -113,7 +113,7 @@ t.test(
   },
 );
 
-t.test("a flood of failures is a few lines of the log, which count all of them", async (t) => {
+t.test("FailureLog condenses a flood into a few lines that count every failure", async (t) => {
   const lines: { repeats?: number }[] = [];
   const log = new FailureLog({ ...silentLogger, warn: (line) => void lines.push(line) });
   for (let i = 0; i < 1_000; i += 1) log.note(`reason ${i % 50}`, i);

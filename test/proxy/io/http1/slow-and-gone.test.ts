@@ -20,7 +20,7 @@ const done = "HTTP/1.1 200 OK\r\nContent-Length: 4\r\nConnection: close\r\n\r\nd
 const events = "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n2\r\nhi\r\n";
 
 t.test(
-  "300 abandoned event streams and long polls end, and who stays may wait for ever",
+  "300 abandoned event streams and long polls are closed, and a live one never times out",
   async (t) => {
     const { engine, open, sweepIn } = await startEnds(t);
     const staying = await open(get());
@@ -37,7 +37,7 @@ t.test(
     await until(() => {
       sweepIn(1_000);
       return engine.inUse(task) === 1;
-    }, "they hold up no update");
+    }, "only the live request is in use");
     await Promise.all(replicas.map(({ ended }) => ended));
     sweepIn(86_400_000);
     staying.replica.socket.write(done);
@@ -45,7 +45,7 @@ t.test(
   },
 );
 
-t.test("a replica on another node is let go too, though it never closes", async (t) => {
+t.test("a client disconnect releases a remote replica that never closes", async (t) => {
   const { engine, settings, open } = await startEnds(t);
   const [front, port] = [await startRig(t, "n2"), await freePort()];
   await front.route({ publishedPorts: [published(port, [remote("a", "n1", settings.edgePort)])] });
@@ -55,11 +55,11 @@ t.test("a replica on another node is let go too, though it never closes", async 
   await until(() => {
     front.engine.sweep();
     return engine.inUse(task) === 0;
-  }, "it is free");
+  }, "the replica is not in use");
 });
 
 t.test(
-  "a client that has only ended its request is answered, however late and large",
+  "a half-closed client gets its response, however late, for any body size",
   async (t) => {
     const { open, sweepIn } = await startEnds(t);
     for (const length of [1, 2_000, 13_000, 70_000, 300_000]) {
@@ -69,7 +69,7 @@ t.test(
       await until(() => {
         sweepIn(3_600_000);
         return client.text !== "";
-      }, "the proxy asks whether it is there");
+      }, "the proxy probes the client");
       sweepIn(3_600_000);
       replica.socket.write(done);
       await client.ended;
@@ -78,7 +78,7 @@ t.test(
   },
 );
 
-t.test("all requests that were sent ahead of the client's end are answered", async (t) => {
+t.test("all requests that were pipelined before EOF are answered", async (t) => {
   const { send, settings } = await startEnds(t);
   const client = send(get().repeat(3_000), settings.httpPort);
   client.socket.end();
@@ -86,7 +86,7 @@ t.test("all requests that were sent ahead of the client's end are answered", asy
   t.equal(client.text.match(/HTTP\/1.1 404/g)?.length, 3_000);
 });
 
-t.test("a body that stalls is a 408 where the client is waited for, else a 504", async (t) => {
+t.test("a stalled body gives 408 if the client is slow, and 504 if the replica is", async (t) => {
   const { open, sweepIn, logged } = await startEnds(t);
   const long = "Content-Length: 99000000\r\n";
   const slow = await open(get(long));
@@ -103,18 +103,18 @@ t.test("a body that stalls is a 408 where the client is waited for, else a 504",
     if (!error && unread.client.text === "") unread.client.socket.write(piece, sendOn);
   };
   sendOn();
-  await until(isStopped, "the proxy makes the client wait");
+  await until(isStopped, "the proxy pauses the client");
   sweepIn(61_000);
   await slow.client.ended;
   t.match(slow.client.text, /^HTTP\/1.1 408 /);
   t.equal(unasked.client.text + unread.client.text, "");
-  await until(isStopped, "it still does");
+  await until(isStopped, "the client is still paused");
   sweepIn(301_000);
   await Promise.all([unasked.client.hears(" 504 "), unread.client.hears(" 504 ")]);
   t.match(logged[0], { reason: "took nothing" });
 });
 
-t.test("a head without an end is refused by its size, or by its time", async (t) => {
+t.test("an unterminated head is rejected by size or by timeout", async (t) => {
   const { send, open, sweepIn } = await startEnds(t);
   const begun = get().slice(0, -2);
   const dripping = send(begun);
@@ -132,11 +132,11 @@ t.test("a head without an end is refused by its size, or by its time", async (t)
   await t.resolves(dripping.hears("HTTP/1.1 408 "));
 });
 
-t.test("at the limit of connections an idle one makes room, and never a busy one", async (t) => {
+t.test("at the connection limit, only idle connections are evicted", async (t) => {
   const { engine, send, open } = await startEnds(t, { connectionsMax: 3 });
   const busy = await open(get());
   const idle = [send(""), send("GET / HT")];
-  await until(() => engine.stats().connections === 3, "it is full");
+  await until(() => engine.stats().connections === 3, "the limit is reached");
   for (const { ended } of idle) await Promise.all([open(get()), ended]);
   await send(get()).ended;
   t.equal(engine.inUse(task), 3);
@@ -145,7 +145,7 @@ t.test("at the limit of connections an idle one makes room, and never a busy one
 });
 
 t.test(
-  "bodies that share the proxy's one buffer do not mix, also where they must wait",
+  "concurrent bodies do not mix in the shared buffer, even under backpressure",
   async (t) => {
     const [rig, port] = [await startRig(t), await freePort()];
     const echo = await startBackend(t, "echo", async (request, response) => {

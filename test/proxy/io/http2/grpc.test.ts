@@ -14,9 +14,9 @@ const nextCall = async (): Promise<Call> => (await once(calls, "call"))[0];
 
 async function startServer(name: string) {
   const server = new grpc.Server();
-  const unary: grpc.handleUnaryCall<Buffer, Buffer> = ({ request, metadata }, answer) => {
-    if (`${request}` === "fail") answer({ code: grpc.status.NOT_FOUND, details: "não há\n☺" });
-    else answer(null, request.length > 0 ? request : Buffer.from(name), metadata);
+  const unary: grpc.handleUnaryCall<Buffer, Buffer> = ({ request, metadata }, callback) => {
+    if (`${request}` === "fail") callback({ code: grpc.status.NOT_FOUND, details: "não há\n☺" });
+    else callback(null, request.length > 0 ? request : Buffer.from(name), metadata);
   };
   server.register("/t.T/Unary", unary, same, same, "unary");
   server.register("/t.T/Stream", (call: Call) => calls.emit("call", call), same, same, "bidi");
@@ -33,7 +33,7 @@ const [near, far] = [await startServer("near"), await startServer("far")];
 const owner = await startRig(t, "n2");
 await owner.route({ local: [lend("far", far.port)] });
 const elsewhere = hostRoute("a.test", remote("far", "n2", owner.configuration.edgePort));
-// No rule says what the replicas speak.
+// The route does not declare h2c.
 const rig = await startSecureRig(t, [elsewhere]);
 
 function clientOf(port: number, credentials: grpc.ChannelCredentials): grpc.Client {
@@ -61,10 +61,10 @@ async function unary(
     same,
     Buffer.from(request),
     metadata,
-    (_error, answer) => resolve(answer),
+    (_error, response) => resolve(response),
   );
   const status: grpc.StatusObject = (await once(call, "status"))[0];
-  return { ...status, answer: await promise };
+  return { ...status, response: await promise };
 }
 
 function stream(options: grpc.CallOptions = {}) {
@@ -73,20 +73,20 @@ function stream(options: grpc.CallOptions = {}) {
   return { call, status: new Promise<grpc.StatusObject>((resolve) => call.on("status", resolve)) };
 }
 
-t.test("unary calls, their metadata and their errors pass, with TLS and without", async (t) => {
+t.test("unary calls, metadata and errors pass through, with and without TLS", async (t) => {
   const large = randomBytes(1_000_000);
   const metadata = new grpc.Metadata();
   metadata.add("mark-bin", Buffer.of(0, 255));
   for (const client of [secure, plain]) {
     const result = await unary(large, { client, metadata });
-    t.ok(result.answer?.equals(large));
-    t.strictSame(result.metadata.get("mark-bin"), [Buffer.of(0, 255)], "back as a trailer");
+    t.ok(result.response?.equals(large));
+    t.strictSame(result.metadata.get("mark-bin"), [Buffer.of(0, 255)], "metadata returns as a trailer");
     t.has(await unary("fail", { client }), { code: grpc.status.NOT_FOUND, details: "não há\n☺" });
     t.has(await unary("", { client, path: "/t.T/None" }), { code: grpc.status.UNIMPLEMENTED });
   }
 });
 
-t.test("each side of a stream speaks when it likes, and ends by itself", async (t) => {
+t.test("both directions of a stream send and end independently", async (t) => {
   const { call, status } = stream();
   const served = await nextCall();
   served.write(Buffer.from("first"));
@@ -101,10 +101,10 @@ t.test("each side of a stream speaks when it likes, and ends by itself", async (
 
   const unfinished = stream();
   (await nextCall()).end();
-  t.has(await unfinished.status, { code: grpc.status.OK }, "also the server before the client");
+  t.has(await unfinished.status, { code: grpc.status.OK }, "the server may end before the client");
 });
 
-t.test("a cancel and a deadline reach the replica", async (t) => {
+t.test("cancellation and deadlines reach the replica", async (t) => {
   const { call } = stream({ deadline: Date.now() + 3_600_000 });
   const served = await nextCall();
   t.ok(Number.isFinite(Number(served.getDeadline())));
@@ -123,14 +123,14 @@ t.test("the calls of one channel are balanced, and a stream outlives its route",
     hostRoutes: [hostRoute("a.test", local("a", near.port), local("b", far.port))],
   });
   const names = new Set<string>();
-  for (let i = 0; i < 20; i += 1) names.add(`${(await unary("")).answer}`);
+  for (let i = 0; i < 20; i += 1) names.add(`${(await unary("")).response}`);
   t.strictSame([...names].sort(), ["far", "near"]);
   served.write(Buffer.from("still"));
   served.end();
   t.equal(`${await call.toArray()}`, "still");
 });
 
-t.test("a replica that dies, and one that is not there, are UNAVAILABLE", async (t) => {
+t.test("a dying or missing replica gives UNAVAILABLE", async (t) => {
   await rig.route({ hostRoutes: [elsewhere] });
   const { call, status } = stream();
   (await nextCall()).write(Buffer.from("begun"));

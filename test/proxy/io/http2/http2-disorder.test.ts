@@ -20,7 +20,7 @@ const random = seededRandom(1);
 const pick = <T>(...choices: T[]) => choices[randomBelow(random, choices.length)] as T;
 const body = Buffer.from("body");
 
-/** Frames that are well formed, at moments when nobody expects them. */
+/** Returns a random well-formed frame, regardless of the stream's state. */
 function anyFrame(): Buffer {
   const stream = pick(1, 1, 3);
   return pick(
@@ -79,9 +79,9 @@ function answerAnyhow(socket: Socket): void {
   });
 }
 
-// `node:http2` ends the process, by an exception or an assertion, when it is called at a wrong moment.
+// `node:http2` crashes the process, by exception or assertion, if it is called at the wrong time.
 t.test(
-  "whatever clients and replicas do in whatever order, the proxy lives and forgets them",
+  "the proxy survives random frame sequences from clients and replicas without leaks",
   async (t) => {
     const port = await startTcpServer(t, answerAnyhow);
     const rig = await startSecureRig(t, [
@@ -103,8 +103,8 @@ t.test(
     hurry(t);
     await until(
       () => rig.engine.stats().connections + rig.engine.inUse(taskId("a")) === 0,
-      "nothing is left",
+      "all connections are released",
     );
-    t.ok(rig.engine.stats().requests > rounds / 2, "many have got as far as a replica");
+    t.ok(rig.engine.stats().requests > rounds / 2, "many requests reach a replica");
   },
 );

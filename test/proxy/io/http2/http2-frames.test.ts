@@ -26,7 +26,7 @@ const open = (stream: number, fields = {}) =>
 const times = (count: number, make: (stream: number) => Buffer[]) =>
   Array.from({ length: count }, (_, i) => make(2 * i + 1)).flat();
 const x = Buffer.from("x");
-/** RFC 9113 §5.4.1 lets the error of a stream be treated as one of the connection. */
+/** RFC 9113 §5.4.1 allows treating a stream error as a connection error. */
 const malformed = /^(reset|goaway) 1$/;
 
 const cases: readonly (readonly [string, Buffer[], RegExp])[] = [
@@ -36,10 +36,10 @@ const cases: readonly (readonly [string, Buffer[], RegExp])[] = [
     [head(1, {}, flags.endStream), frame("continuation", 1, undefined, flags.endHeaders)],
     /^data ok$/,
   ],
-  ["a window of one octet", [setting(4, 1), head(1)], /^data o$/],
+  ["a one-byte window", [setting(4, 1), head(1)], /^data o$/],
   ["a frame that is too large", [frame("headers", 1, Buffer.alloc(16_385))], /^goaway 6$/],
   [
-    "a head that cannot be unpacked",
+    "invalid HPACK",
     [frame("headers", 1, Buffer.of(0x80), flags.whole)],
     /^goaway 9$/,
   ],
@@ -54,32 +54,32 @@ const cases: readonly (readonly [string, Buffer[], RegExp])[] = [
   ["a push", [open(1), frame("push", 1, uint32(2), flags.endHeaders)], /^goaway 1$/],
   ["too many streams", times(129, (stream) => [open(stream)]), /^reset 7$/],
   ["no path", [head(1, { ":path": undefined })], malformed],
-  ["a line within the path", [head(1, { ":path": "/ HTTP/1.1\r\nevil: 1\r\nx: " })], malformed],
-  ["a blank within the method", [head(1, { ":method": "GET /x" })], malformed],
-  ["a line within the host", [head(1, { ":authority": "a.test\r\nevil: 1" })], malformed],
-  ["a line within a value, which is dropped", [head(1, { a: "b\r\nevil: 1" })], /^data ok$/],
+  ["a line break in the path", [head(1, { ":path": "/ HTTP/1.1\r\nevil: 1\r\nx: " })], malformed],
+  ["a space in the method", [head(1, { ":method": "GET /x" })], malformed],
+  ["a line break in the host", [head(1, { ":authority": "a.test\r\nevil: 1" })], malformed],
+  ["a line break in a value, which is dropped", [head(1, { a: "b\r\nevil: 1" })], /^data ok$/],
   ["a colon within a name, which is dropped", [head(1, { "evil:a": "1" })], /^data ok$/],
   ["a capital letter", [head(1, { Evil: "1" })], malformed],
   ["chunks", [open(1, { "transfer-encoding": "chunked" })], malformed],
   ["an upgrade", [head(1, { connection: "upgrade", upgrade: "h2c" })], malformed],
   [
-    "more than its length",
+    "a body longer than its length",
     [open(1, { "content-length": "0" }), frame("data", 1, x, flags.endStream)],
     /^(reset|goaway) [12]$/,
   ],
-  ["less than its length", [head(1, { "content-length": "5" })], malformed],
+  ["a body shorter than its length", [head(1, { "content-length": "5" })], malformed],
 ];
 
-t.test("frames are judged as RFC 9113 says, and none smuggles a line into HTTP/1", async (t) => {
+t.test("frames are validated per RFC 9113, and none injects a line into HTTP/1", async (t) => {
   for (const [name, frames, expected] of cases) {
     const socket = send(frames);
     t.match(await verdict(socket), expected, name);
     socket.destroy();
   }
-  await until(() => rig.engine.stats().connections === 0, "nothing is left of them");
+  await until(() => rig.engine.stats().connections === 0, "all connections are closed");
 });
 
-t.test("who floods is sent away, and another client stays", async (t) => {
+t.test("flooding clients are disconnected, and other clients are unaffected", async (t) => {
   const other = await openSession(t, rig.port);
   const floods = {
     resets: times(1_500, (stream) => [head(stream), frame("reset", stream, uint32(8))]),
@@ -87,7 +87,7 @@ t.test("who floods is sent away, and another client stays", async (t) => {
     settings: times(500, () => [setting(4, 100)]),
     pings: times(30_000, () => [frame("ping", 0, Buffer.alloc(8))]),
     unknown: times(50, () => [frame("unknown", 0, Buffer.alloc(16_000))]),
-    crumbs: [open(1), ...times(2_000, () => [frame("data", 1, x)])],
+    tinyFrames: [open(1), ...times(2_000, () => [frame("data", 1, x)])],
     endless: [head(1, {}, 0), ...times(100, () => [frame("continuation", 1)])],
   };
   const before = rig.engine.stats().requests;
@@ -103,11 +103,11 @@ t.test("who floods is sent away, and another client stays", async (t) => {
     return [send(frames).resume(), greeted];
   });
   await until(() => sockets.every((socket) => socket.destroyed), "all are closed");
-  t.ok(rig.engine.stats().requests - before < 100, "replicas are spared");
+  t.ok(rig.engine.stats().requests - before < 100, "few requests reach the replica");
   t.has(await askOver(other), { body: "ok" });
 });
 
-t.test("a client may give up all that it has asked, but not each as it asks", async (t) => {
+t.test("cancelling all open streams is allowed, but rapid reset is not", async (t) => {
   const cancel = (stream: number) => frame("reset", stream, uint32(8));
   const verdictOn = async (frames: readonly Buffer[]) => {
     const socket = send([]);
@@ -124,7 +124,7 @@ t.test("a client may give up all that it has asked, but not each as it asks", as
   );
 });
 
-t.test("small frames are gathered, in their order", async (t) => {
+t.test("small frames are coalesced in order", async (t) => {
   const stream = new PassThrough();
   const pieces: string[] = [];
   gatherSmallFrames(
@@ -140,7 +140,7 @@ t.test("small frames are gathered, in their order", async (t) => {
   t.equal(pieces.length, 11);
 });
 
-t.test("a body of small frames that exceeds every window arrives", async (t) => {
+t.test("a body of small frames that exceeds all windows is delivered", async (t) => {
   const stream = (await openSession(t, rig.port)).request({
     ":method": "POST",
     ":authority": "a.test",
@@ -152,7 +152,7 @@ t.test("a body of small frames that exceeds every window arrives", async (t) => 
   t.has(await result, { body: "ok" });
 });
 
-t.test("a client that cancels and uploads much is no flood", async (t) => {
+t.test("steady cancellations and large uploads are not a flood", async (t) => {
   const conduct = new Conduct(0);
   for (let second = 1; second <= 60; second += 1) {
     for (let i = 0; i < 200; i += 1) conduct.streamWasVain();
@@ -165,7 +165,7 @@ t.test("a client that cancels and uploads much is no flood", async (t) => {
 });
 
 t.test(
-  "who stalls is given up: in the handshake, between requests, sending or reading",
+  "a client times out when it stalls in the handshake, while idle, sending or reading",
   async (t) => {
     const before = replica.seen.requests;
     const hello = connect(rig.port, "127.0.0.1").resume();

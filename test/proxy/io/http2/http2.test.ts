@@ -36,7 +36,7 @@ async function before(t: Test, replicaPort: number) {
 const beforeHttp1 = async (t: Test, handler: RequestListener) =>
   await before(t, (await startBackend(t, "a", handler)).port);
 
-/** A replica whose requests the test answers. */
+/** Starts a replica whose requests the test answers itself. */
 async function byHand(t: Test) {
   const events = new EventEmitter();
   const rig = await beforeHttp1(t, (...both) => events.emit("request", ...both));
@@ -46,7 +46,7 @@ async function byHand(t: Test) {
   };
 }
 
-t.test("a stream reaches a replica of HTTP/1 as any request does", async (t) => {
+t.test("an HTTP/2 request is translated for an HTTP/1 replica", async (t) => {
   const { session, configuration } = await beforeHttp1(t, ({ headers, url }, response) => {
     response.writeHead(url === "/none" ? 204 : 200, {
       "Set-Cookie": ["a=1", "b=2"],
@@ -77,10 +77,10 @@ t.test("a stream reaches a replica of HTTP/1 as any request does", async (t) => 
   ] as const)
     t.has(await askOver(session, asked), { headers: { ":status": status }, code: 0 });
   const plain = await openSession(t, configuration.httpPort, "http");
-  t.match((await askOver(plain)).body, '"x-forwarded-proto":"http"', "also by prior knowledge");
+  t.match((await askOver(plain)).body, '"x-forwarded-proto":"http"', "prior knowledge works without TLS");
 });
 
-t.test("bodies of any size pass both ways, with a length and without", async (t) => {
+t.test("bodies of any size pass both ways, with and without a length", async (t) => {
   const { session } = await beforeHttp1(t, (request, response) => request.pipe(response));
   for (const body of ["", "short", large]) {
     const both = await Promise.all(
@@ -88,12 +88,12 @@ t.test("bodies of any size pass both ways, with a length and without", async (t)
     );
     t.ok(
       both.every((each) => each.body === body && each.code === 0),
-      `${body.length} octets`,
+      `${body.length} bytes`,
     );
   }
 });
 
-t.test("trailers pass between all versions, but none that says what a head may not", async (t) => {
+t.test("trailers pass between all HTTP versions, except forbidden fields", async (t) => {
   const old = await startBackend(t, "a", async (request, response) => {
     response.write(await text(request));
     response.addTrailers({ seen: Object.keys(request.trailers).join() });
@@ -121,7 +121,7 @@ t.test("trailers pass between all versions, but none that says what a head may n
   }
 });
 
-t.test("half a message never looks whole, and who leaves is missed at once", async (t) => {
+t.test("truncation and resets propagate in both directions", async (t) => {
   const { session, next, engine } = await byHand(t);
   const broken = session.request({ ":authority": "a.test" });
   const result = resultOf(broken);
@@ -142,7 +142,7 @@ t.test("half a message never looks whole, and who leaves is missed at once", asy
   await until(() => engine.stats().connections === 0, "the connection is closed");
 });
 
-t.test("a proxy that stops says so, and finishes its streams", async (t) => {
+t.test("a stopping proxy sends GOAWAY and finishes its streams", async (t) => {
   const { session, next, engine } = await byHand(t);
   const result = askOver(session);
   const [, response] = await next();
@@ -154,7 +154,7 @@ t.test("a proxy that stops says so, and finishes its streams", async (t) => {
   t.equal(engine.stats().connections, 0);
 });
 
-t.test("a WebSocket within a stream is an upgrade to the replica", async (t) => {
+t.test("an extended CONNECT becomes a WebSocket upgrade to the replica", async (t) => {
   const port = await startTcpServer(t, (socket) =>
     socket.once("data", (head) => {
       const isAsked = /^GET \/ws .*sec-websocket-key: \S{22}==\r.*upgrade: websocket/is.test(
@@ -177,7 +177,7 @@ t.test("a WebSocket within a stream is an upgrade to the replica", async (t) => 
 });
 
 t.test(
-  "a replica of h2c on another machine is asked over one connection, by any client",
+  "clients of all HTTP versions share one connection to a remote h2c replica",
   async (t) => {
     const sessions = new Set<unknown>();
     const port = await startH2cServer(t, (stream) => {
@@ -211,11 +211,11 @@ t.test(
     );
     t.equal(sessions.size, 1);
     await rig.route({});
-    await until(() => owner.engine.inUse(taskId("a")) === 0, "the replica may be stopped");
+    await until(() => owner.engine.inUse(taskId("a")) === 0, "the replica is not in use");
   },
 );
 
-t.test("what a replica refuses as it takes leave of a connection is sent again", async (t) => {
+t.test("streams that a replica's GOAWAY refuses are replayed", async (t) => {
   const bodies: string[] = [];
   const port = await startH2cServer(t, (stream) => {
     stream.session?.close();
@@ -230,10 +230,10 @@ t.test("what a replica refuses as it takes leave of a connection is sent again",
     answers.map(({ body }) => body),
     ["a", "b"],
   );
-  t.strictSame(bodies.sort(), ["a", "b"], "each once");
+  t.strictSame(bodies.sort(), ["a", "b"], "each request is processed once");
 });
 
-t.test("a replica that was said to speak h2c and does not is named", async (t) => {
+t.test("a replica that is declared h2c but is not gives a descriptive 502", async (t) => {
   const { port } = await startBackend(t, "a");
   const session = await openSession(
     t,
@@ -246,7 +246,7 @@ t.test("a replica that was said to speak h2c and does not is named", async (t) =
 });
 
 t.test(
-  "published ports: h2c is read on request, and host names take nothing from a service",
+  "published ports parse h2c only if declared, and ingress hosts do not capture a service's traffic",
   async (t) => {
     const replica = local(
       "s",
@@ -270,7 +270,7 @@ t.test(
   },
 );
 
-t.test("a slow client gets all of an answer whose replica has hung up behind it", async (t) => {
+t.test("a slow client gets the whole response after the replica has closed", async (t) => {
   const answer = Buffer.concat([
     frame("settings", 0),
     frame("settings", 0, undefined, flags.acknowledged),
@@ -294,7 +294,7 @@ t.test("a slow client gets all of an answer whose replica has hung up behind it"
   t.strictSame([body.length, code], [250_000, 0]);
 });
 
-t.test("the rules of a route hold for streams, and for answers by h2c", async (t) => {
+t.test("middleware applies to HTTP/2 requests and h2c responses", async (t) => {
   const port = await startH2cServer(t, (stream, headers) => {
     stream.resume().on("end", () => {
       if (stream.destroyed) return;
@@ -312,7 +312,7 @@ t.test("the rules of a route hold for streams, and for answers by h2c", async (t
   });
 });
 
-t.test("no odd line of a replica's answer breaks a client's connection", async (t) => {
+t.test("a malformed response header does not break the client's session", async (t) => {
   const lines = ["A B: 1", "A : 1", "A: 1\r\n b", "none", ":status: 1", "A: \0", "Ä: 1", "TE: a"];
   const left = [...lines];
   const port = await startTcpServer(t, (socket) =>
@@ -323,7 +323,7 @@ t.test("no odd line of a replica's answer breaks a client's connection", async (
     t.match(await askOver(session), { body: /^(body$|502)/, code: 0 }, JSON.stringify(line));
 });
 
-t.test("a replica of h2c that is silent and accepts nobody gets no more streams", async (t) => {
+t.test("an h2c session gets no new streams once its replica is silent and refuses connections", async (t) => {
   const server = createServer();
   const silent = local("a", await listen(server));
   const rig = await startSecureRig(t, [h2cRoute(silent)]);

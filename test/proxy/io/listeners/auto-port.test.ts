@@ -24,7 +24,7 @@ import {
 
 type Client = { readonly socket: Socket; received: string; isEnded: boolean };
 
-/** A client that connects and says nothing yet. */
+/** Connects a client that sends nothing yet. */
 function connectSilently(t: Test, port: number): Client {
   const socket = connect({ port, host: "127.0.0.1", allowHalfOpen: true });
   t.teardown(() => socket.destroy());
@@ -39,7 +39,7 @@ function connectSilently(t: Test, port: number): Client {
   return client;
 }
 
-/** A silent client of a port whose clock the test moves. */
+/** Serves a silent client with a manual clock. */
 async function serveUndecided(
   t: Test,
   { endpoints, nowMs }: { readonly endpoints: readonly Endpoint[]; readonly nowMs: () => number },
@@ -59,16 +59,16 @@ async function serveUndecided(
   return { client, socket, connection: new UndecidedConnection(socket, () => backend, context) };
 }
 
-/** One request on a connection that stays open; resolves with the body, the replica's name. */
+/** Sends a keep-alive request, and resolves with the body, which is the replica's name. */
 async function askOn(client: Client): Promise<string> {
   client.received = "";
   client.socket.write("GET / HTTP/1.1\r\nHost: a.example\r\n\r\n");
-  await until(() => /\r\n\r\n\w+$/.test(client.received) || client.isEnded, "an answer comes");
+  await until(() => /\r\n\r\n\w+$/.test(client.received) || client.isEnded, "a response arrives");
   return client.received.split("\r\n\r\n")[1] ?? "";
 }
 
 t.test(
-  "a client that connects early stays with a replica only for as long as that is there",
+  "a client that connects early is pinned to a replica until that is removed",
   async (t) => {
     const rig = await startRig(t);
     const [a, b] = [await startBackend(t, "a"), await startBackend(t, "b")];
@@ -76,19 +76,19 @@ t.test(
     const [atA, atB] = [local("a", a.port), local("b", b.port)];
     await rig.route({ publishedPorts: [published(port, [atA, atB])] });
     const client = connectSilently(t, port);
-    await until(() => a.seen.connections + b.seen.connections === 1, "a replica may speak first");
-    t.equal(rig.engine.inUse(taskId("a")) + rig.engine.inUse(taskId("b")), 0, "none is in use");
+    await until(() => a.seen.connections + b.seen.connections === 1, "a replica is connected");
+    t.equal(rig.engine.inUse(taskId("a")) + rig.engine.inUse(taskId("b")), 0, "no replica is in use");
     const answers = [await askOn(client), await askOn(client), await askOn(client)];
     t.equal(new Set(answers).size, 1);
     const [old, next] = answers[0] === "a" ? [a, atB] : [b, atA];
     await rig.route({ publishedPorts: [published(port, [next])] });
     old.close();
     for (let i = 0; i < 3; i += 1)
-      t.equal(await askOn(client), next.taskId, "an update goes unnoticed");
+      t.equal(await askOn(client), next.taskId, "requests move to the remaining replica");
   },
 );
 
-t.test("one request each of clients that connect early reaches all replicas", async (t) => {
+t.test("single requests from clients that connect early reach all replicas", async (t) => {
   const rig = await startRig(t);
   const backends = [await startBackend(t, "a"), await startBackend(t, "b")];
   const port = await freePort();
@@ -99,13 +99,13 @@ t.test("one request each of clients that connect early reaches all replicas", as
   for (let i = 0; i < 4; i += 1) {
     const before = connections();
     const client = connectSilently(t, port);
-    await until(() => connections() > before, "a replica may speak first");
+    await until(() => connections() > before, "a replica is connected");
     answers.add(await askOn(client));
   }
   t.strictSame(answers, new Set(["a", "b"]));
 });
 
-t.test("a silent client does not notice that replicas come and go", async (t) => {
+t.test("a silent client survives the replacement of replicas", async (t) => {
   const rig = await startRig(t);
   const open = new Map<string, number>();
   const start = (name: string) =>
@@ -113,24 +113,24 @@ t.test("a silent client does not notice that replicas come and go", async (t) =>
       open.set(name, (open.get(name) ?? 0) + 1);
       socket.on("close", () => open.set(name, (open.get(name) ?? 0) - 1));
       socket.on("end", () => socket.end());
-      socket.on("data", (chunk: Buffer) => socket.write(`${name} heard ${chunk}`));
+      socket.on("data", (chunk: Buffer) => socket.write(`${name} received ${chunk}`));
     });
   const [a, b] = [local("a", await start("a")), local("b", await start("b"))];
   const port = await freePort();
   await rig.route({ publishedPorts: [published(port, [a])] });
   const client = connectSilently(t, port);
-  await until(() => open.get("a") === 1, "it may hear the first replica");
+  await until(() => open.get("a") === 1, "the first replica is connected");
   await rig.route({ publishedPorts: [published(port, [b])] });
-  await until(() => open.get("a") === 0 && open.get("b") === 1, "and then its successor");
+  await until(() => open.get("a") === 0 && open.get("b") === 1, "its successor is connected");
   await rig.route({ publishedPorts: [published(port, [])] });
-  await until(() => open.get("b") === 0, "and nobody while there is none");
+  await until(() => open.get("b") === 0, "no replica is connected");
   await rig.route({ publishedPorts: [published(port, [a])] });
   client.socket.write("honk");
-  await until(() => client.received === "a heard honk", "it is served when it speaks");
+  await until(() => client.received === "a received honk", "the client is served once it sends");
   t.notOk(client.isEnded);
 });
 
-t.test("what is not HTTP goes on over the connection that was there", async (t) => {
+t.test("non-HTTP traffic uses the replica connection that is already open", async (t) => {
   const rig = await startRig(t);
   let connections = 0;
   const echo = await startTcpServer(t, (socket) => {
@@ -140,16 +140,16 @@ t.test("what is not HTTP goes on over the connection that was there", async (t) 
   const port = await freePort();
   await rig.route({ publishedPorts: [published(port, [local("a", echo)])] });
   const client = connectSilently(t, port);
-  await until(() => connections === 1, "the server may speak first");
+  await until(() => connections === 1, "the replica is connected");
   client.socket.write("honk");
   await until(() => client.received === "honk", "it is echoed");
   t.equal(connections, 1);
-  t.equal(rig.engine.inUse(taskId("a")), 1, "now it is in use");
+  t.equal(rig.engine.inUse(taskId("a")), 1, "the replica is now in use");
   client.socket.end();
-  await until(() => client.isEnded && rig.engine.inUse(taskId("a")) === 0, "it ends by itself");
+  await until(() => client.isEnded && rig.engine.inUse(taskId("a")) === 0, "the connection ends");
 });
 
-t.test("a server that takes its time is still the first to speak", async (t) => {
+t.test("a slow server-first greeting is relayed", async (t) => {
   const rig = await startRig(t);
   const { promise: accepted, resolve: accept } = Promise.withResolvers<Socket>();
   const mail = await startTcpServer(t, accept);
@@ -157,17 +157,17 @@ t.test("a server that takes its time is still the first to speak", async (t) => 
   await rig.route({ publishedPorts: [published(port, [local("a", mail)])] });
   const client = connectSilently(t, port);
   (await accepted).write("220 mail.example ESMTP\r\n");
-  await until(() => client.received === "220 mail.example ESMTP\r\n", "the client hears it");
-  t.equal(rig.engine.inUse(taskId("a")), 1, "from then on it is in use");
+  await until(() => client.received === "220 mail.example ESMTP\r\n", "the client receives the greeting");
+  t.equal(rig.engine.inUse(taskId("a")), 1, "the replica is now in use");
   client.socket.write("GET / HTTP/1.1\r\n\r\n");
   const heard = await new Promise<Buffer>((resolve) =>
     accepted.then((s) => s.once("data", resolve)),
   );
-  t.equal(heard.toString(), "GET / HTTP/1.1\r\n\r\n", "and relayed, whatever the client says");
+  t.equal(heard.toString(), "GET / HTTP/1.1\r\n\r\n", "later client data is relayed unparsed");
 });
 
 t.test(
-  "a server of another node may speak first, and is not kept by those that wait for it",
+  "a remote replica may speak first, and silent clients do not block its drain",
   async (t) => {
     const near = await startRig(t, "n1");
     const far = await startRig(t, "n2");
@@ -181,16 +181,16 @@ t.test(
     const endpoint = remote("a", "n2", far.configuration.edgePort);
     await near.route({ publishedPorts: [published(port, [endpoint])] });
     const [first, second] = [connectSilently(t, port), connectSilently(t, port)];
-    await until(() => greeters.length === 2, "it may speak first to both");
+    await until(() => greeters.length === 2, "both connections reach the replica");
     greeters[0]?.write("hello");
-    await until(() => first.received + second.received === "hello", "one of them hears it");
+    await until(() => first.received + second.received === "hello", "one client receives the greeting");
     await near.route({ publishedPorts: [published(port, [])] });
-    await until(() => far.engine.inUse(taskId("a")) === 1, "the other one does not keep it");
+    await until(() => far.engine.inUse(taskId("a")) === 1, "the silent client releases the replica");
     t.notOk(first.isEnded || second.isEnded);
   },
 );
 
-t.test("no request passes unread, whatever its method and however it is cut", async (t) => {
+t.test("no request bypasses the parser, for any method or split", async (t) => {
   const rig = await startRig(t);
   let heard = "";
   const replica = await startTcpServer(t, (socket) => {
@@ -211,53 +211,53 @@ t.test("no request passes unread, whatever its method and however it is cut", as
   const before = heard;
   const client = connectSilently(t, port);
   client.socket.write("PURG");
-  await until(() => heard !== before, "what may be no request is relayed");
+  await until(() => heard !== before, "an unclear start is relayed");
   client.socket.write(`E /${rest}`);
-  await until(() => client.socket.destroyed || client.isEnded, "it is hung up on");
-  t.match(heard, /^PURGE \/ HTTP\/1\.1\r\n/, "methods of all kinds are served");
+  await until(() => client.socket.destroyed || client.isEnded, "the client is disconnected");
+  t.match(heard, /^PURGE \/ HTTP\/1\.1\r\n/, "extension methods are served");
   t.notMatch(heard, /6\.6\.6\.6/);
 });
 
-t.test("a client that ends its side without a word is answered", async (t) => {
+t.test("a client that half-closes without sending gets the server's reply", async (t) => {
   const rig = await startRig(t);
   const counter = await startTcpServer(t, (socket) => {
     socket.resume();
-    socket.on("end", () => socket.end("0 octets"));
+    socket.on("end", () => socket.end("0 bytes"));
   });
   const port = await freePort();
   await rig.route({ publishedPorts: [published(port, [local("a", counter)])] });
   const client = connectSilently(t, port);
   client.socket.end();
-  await until(() => client.isEnded, "the server has heard of the end");
-  t.equal(client.received, "0 octets");
+  await until(() => client.isEnded, "the server sees the EOF");
+  t.equal(client.received, "0 bytes");
 });
 
-t.test("a removed port ends its silent connections", async (t) => {
+t.test("removing a port closes its silent connections", async (t) => {
   const rig = await startRig(t);
   const web = await startBackend(t, "web");
   const port = await freePort();
   await rig.route({ publishedPorts: [published(port, [local("a", web.port)])] });
   const client = connectSilently(t, port);
-  await until(() => web.seen.connections === 1, "the server may speak first");
+  await until(() => web.seen.connections === 1, "the replica is connected");
   await rig.route({});
-  await until(() => client.isEnded, "it is closed in order");
+  await until(() => client.isEnded, "the connection closes gracefully");
 });
 
-t.test("a server that closes at once refuses; one that closes later has stopped", async (t) => {
+t.test("an immediate server close refuses the client, and a later one reconnects", async (t) => {
   const accepted: Socket[] = [];
   const port = await startTcpServer(t, (socket) => accepted.push(socket));
   let nowMs = 0;
   const { client } = await serveUndecided(t, { endpoints: [local("a", port)], nowMs: () => nowMs });
-  await until(() => accepted.length === 1, "the server may speak first");
+  await until(() => accepted.length === 1, "the replica is connected");
   nowMs = 5_000;
   accepted[0]?.destroy();
-  await until(() => accepted.length === 2, "the next one may, too");
+  await until(() => accepted.length === 2, "the proxy reconnects");
   t.notOk(client.isEnded);
   accepted[1]?.end();
-  await until(() => client.isEnded, "the client is refused as by the server itself");
+  await until(() => client.isEnded, "the client is closed");
 });
 
-t.test("a connection on which nobody speaks is closed after a minute", async (t) => {
+t.test("a connection on which neither side sends is closed after a minute", async (t) => {
   const { connection, socket } = await serveUndecided(t, { endpoints: [], nowMs: () => 0 });
   connection.checkDeadline(59_999);
   t.notOk(socket.destroyed);
@@ -265,7 +265,7 @@ t.test("a connection on which nobody speaks is closed after a minute", async (t)
   t.ok(socket.destroyed);
 });
 
-t.test("a protocol that begins with an HTTP method is relayed, however it is cut", async (t) => {
+t.test("a protocol that starts with an HTTP method is relayed at any split", async (t) => {
   const echo = createServer((socket) => socket.on("error", () => undefined).pipe(socket));
   t.teardown(() => echo.close());
   const endpoints = [local("t1", await listen(echo))];

@@ -26,7 +26,7 @@ import {
 const target = 80;
 
 t.test(
-  "requests reach replicas of other nodes over mutual TLS, and connections are kept",
+  "requests reach remote replicas over reused mTLS tunnels",
   async (t) => {
     const near = await startRig(t, "n1");
     const far = await startRig(t, "n2");
@@ -43,7 +43,7 @@ t.test(
     t.ok(replica.seen.connections <= 2, `${replica.seen.connections} tunnels for 20 requests`);
     const body = randomBytes(6 * 1024 * 1024);
     t.ok((await ask(port, { method: "POST", body })).body.equals(body), "6 MB both ways");
-    t.ok(far.engine.inUse(taskId("a")) > 0, "the owner counts tunnels");
+    t.ok(far.engine.inUse(taskId("a")) > 0, "the replica's node counts tunnels");
     await near.route({ publishedPorts: [published(port, [])] });
     await until(
       () => far.engine.inUse(taskId("a")) === 0,
@@ -53,7 +53,7 @@ t.test(
 );
 
 t.test(
-  "TCP goes through the data path with its half-closes, and the server may speak first",
+  "a TCP tunnel supports half-close and server-first protocols",
   async (t) => {
     const near = await startRig(t, "n1");
     const far = await startRig(t, "n2");
@@ -74,13 +74,13 @@ t.test(
     socket.on("data", (chunk: Buffer) => {
       received += chunk.toString();
     });
-    await until(() => received === "hello ", "the server has spoken");
+    await until(() => received === "hello ", "the greeting arrives");
     socket.end("honk");
-    await until(() => received === "hello you said honk", "it answers after the half-close");
+    await until(() => received === "hello you said honk", "the server replies after the half-close");
   },
 );
 
-t.test("an endpoint that its owner does not know, or cannot reach, is passed over", async (t) => {
+t.test("an endpoint that its node does not know or cannot reach is skipped", async (t) => {
   const near = await startRig(t, "n1");
   const far = await startRig(t, "n2");
   const replica = await startBackend(t, "good");
@@ -94,7 +94,7 @@ t.test("an endpoint that its owner does not know, or cannot reach, is passed ove
   }
 });
 
-t.test("a node whose certificate names another node gets no request", async (t) => {
+t.test("a node with another node's certificate gets no requests", async (t) => {
   const near = await startRig(t, "n1");
   const far = await startRig(t, "n2");
   const replica = await startBackend(t, "secret");
@@ -106,7 +106,7 @@ t.test("a node whose certificate names another node gets no request", async (t) 
   t.equal(replica.seen.requests, 0);
 });
 
-t.test("a certificate that names its node by common name is as good", async (t) => {
+t.test("a certificate may identify its node by common name", async (t) => {
   const near = await startRig(t, "n1");
   const tls = await authority.issue(nodeId("n2"), "common-name");
   const far = await startRig(t, "n2", { tls });
@@ -118,7 +118,7 @@ t.test("a certificate that names its node by common name is as good", async (t) 
   t.equal((await ask(port)).status, 200);
 });
 
-t.test("a further connection to a node goes on with the session of the last one", async (t) => {
+t.test("later connections to a node resume the TLS session", async (t) => {
   const reused: boolean[] = [];
   const far = createTlsServer({
     ...(await authority.issue(nodeId("n2"))),
@@ -138,13 +138,13 @@ t.test("a further connection to a node goes on with the session of the last one"
   await near.route({ publishedPorts: [published(port, endpoints, "tcp")] });
   for (let i = 0; i < 3; i += 1) t.equal(await exchangeRaw(port, ""), "served");
   t.strictSame(reused, [false, true, true]);
-  // What was proved before counts for one node only.
+  // A session is valid only for the node that it was verified for.
   const other = [remote("a", "n3", farPort)];
   await near.route({ publishedPorts: [published(port, other, "tcp")] });
   t.equal(await exchangeRaw(port, ""), "");
 });
 
-t.test("the data path refuses strangers", async (t) => {
+t.test("the data path rejects unauthenticated peers", async (t) => {
   const rig = await startRig(t, "n1");
   const replica = await startBackend(t, "secret");
   await rig.route({ local: [lend("a", replica.port)] });
@@ -157,7 +157,7 @@ t.test("the data path refuses strangers", async (t) => {
   t.equal(
     await tlsExchange(edgePort, preamble, { ...data, ...stranger }),
     "",
-    "of another cluster",
+    "with another cluster's certificate",
   );
   t.equal(
     await tlsExchange(edgePort, preamble, { ...data, ...member, maxVersion: "TLSv1.2" }),
@@ -179,11 +179,11 @@ t.test("the data path refuses strangers", async (t) => {
     received += chunk.toString("latin1");
   });
   socket.write(preamble);
-  await until(() => received === "\0", "a member is let in");
+  await until(() => received === "\0", "a member is accepted");
 });
 
 t.test(
-  "another node's proxy is not trusted when another cluster issued its certificate",
+  "a remote proxy with another cluster's certificate is not trusted",
   async (t) => {
     const near = await startRig(t, "n1");
     const tls = await (await makeAuthority("another cluster")).issue(nodeId("n2"));
@@ -197,7 +197,7 @@ t.test(
   },
 );
 
-t.test("a removed node's tunnels are closed, and it opens no others", async (t) => {
+t.test("a removed node's tunnels are closed, and new ones are rejected", async (t) => {
   const near = await startRig(t, "n1");
   const far = await startRig(t, "n2");
   const replica = await startTcpServer(t, (socket) => socket.write("hello"));
@@ -222,15 +222,15 @@ t.test("a removed node's tunnels are closed, and it opens no others", async (t) 
     return { isClosed: () => isClosed, received };
   };
   const before = await open();
-  t.equal(before.received, "hello", "another node's removal is nothing to it");
+  t.equal(before.received, "hello", "another node's removal has no effect");
   await far.route({ local, removedNodes: [nodeId("n3"), nodeId("n1")] });
-  await until(before.isClosed, "what was open is closed");
+  await until(before.isClosed, "the open tunnel is closed");
   t.equal((await open()).received, "");
   await far.route({ local, removedNodes: [nodeId("n3")] });
-  t.equal((await open()).received, "hello", "it was let in again with a new token");
+  t.equal((await open()).received, "hello", "a rejoined node is accepted");
 });
 
-t.test("a proxy without its daemon hears from others who was removed", async (t) => {
+t.test("a proxy without its daemon learns of removals from peers", async (t) => {
   const [n1, n2, n3] = [await startRig(t, "n1"), await startRig(t, "n2"), await startRig(t, "n3")];
   const place = ({ configuration: { nodeId, edgePort } }: typeof n1) => ({
     nodeId,
@@ -240,7 +240,7 @@ t.test("a proxy without its daemon hears from others who was removed", async (t)
   const replica = await startBackend(t, "secret");
   const removedReplica = await startBackend(t, "removed");
   const [own, via3] = [await freePort(), await freePort()];
-  // n2 still believes in n3, and n3 in itself.
+  // Neither n2 nor n3 knows that n3 was removed.
   await n2.route({
     local: [lend("a", replica.port)],
     publishedPorts: [published(own, [remote("b", "n3", n3.configuration.edgePort)])],
@@ -251,20 +251,20 @@ t.test("a proxy without its daemon hears from others who was removed", async (t)
   });
   t.equal((await ask(via3)).body.toString(), "secret");
   t.equal((await ask(own)).body.toString(), "removed");
-  // The removed one is first to accuse others.
+  // The removed node reports another as removed first.
   await n3.route({ removedNodes: [nodeId("n1")], unattendedNodes: [place(n2)] });
-  await until(() => n2.engine.table?.removedNodes?.length === 1, "it is heard");
+  await until(() => n2.engine.table?.removedNodes?.length === 1, "the first notice is applied");
   const publishedPorts = [published(via3, [remote("a", "n2", n2.configuration.edgePort)])];
   await n3.route({ publishedPorts });
   await n1.route({ removedNodes: [nodeId("n3")], unattendedNodes: [place(n2)] });
-  await until(() => n2.engine.table?.removedNodes?.length === 2, "so is the other one");
+  await until(() => n2.engine.table?.removedNodes?.length === 2, "the second notice is applied");
   t.equal((await ask(via3)).status, 502, "the removed node reaches no container");
-  t.equal((await ask(own)).status, 503, "and gets no requests");
+  t.equal((await ask(own)).status, 503, "the removed node gets no requests");
   await n2.route({ local: [lend("a", replica.port)] });
-  t.equal((await ask(via3)).status, 200, "a daemon that comes back knows better");
+  t.equal((await ask(via3)).status, 200, "a new table from the daemon overrides the notices");
 });
 
-t.test("nobody but members of whom the daemon thinks well has a say in removals", async (t) => {
+t.test("removal notices are accepted only from current members", async (t) => {
   const notice = JSON.stringify({ removedNodes: ["n1"] });
   const attended = await startRig(t, "n1", { isDaemonAttached: true });
   const alone = await startRig(t, "n1");
@@ -287,16 +287,16 @@ t.test("nobody but members of whom the daemon thinks well has a say in removals"
     return answer;
   };
   const member = await authority.issue(nodeId("n2"));
-  t.equal(await tell(alone, {}), "", "a stranger");
-  t.equal(await tell(alone, await authority.issue(nodeId("n3"))), "", "a removed node");
+  t.equal(await tell(alone, {}), "", "an unauthenticated peer is rejected");
+  t.equal(await tell(alone, await authority.issue(nodeId("n3"))), "", "a removed node is rejected");
   t.strictSame(alone.engine.table?.removedNodes, ["n3"]);
-  t.equal(await tell(attended, member), "\0", "one whose daemon knows already");
+  t.equal(await tell(attended, member), "\0", "a proxy with a daemon confirms without applying");
   t.equal(attended.engine.table?.removedNodes, undefined);
   t.equal(await tell(alone, member), "\0");
   t.strictSame(alone.engine.table?.removedNodes, ["n3", "n1"]);
 });
 
-t.test("the one port tells libp2p, the API and strangers apart", async (t) => {
+t.test("the cluster port demultiplexes libp2p and the API, and rejects the rest", async (t) => {
   const libp2p = await startTcpServer(t, (socket) => socket.pipe(socket));
   const apiSocketPath = join(shortDirectory(t), "api.sock");
   const api = createUnixServer((socket) => socket.once("data", () => socket.end("from the API")));
@@ -320,12 +320,12 @@ t.test("the one port tells libp2p, the API and strangers apart", async (t) => {
   t.equal(await tlsExchange(edgePort, "GET / HTTP/1.1\r\n\r\n", http), "from the API");
   t.match(await exchangeRaw(edgePort, "GET / HTTP/1.1\r\n\r\n"), /^HTTP\/1\.1 400 /);
   const started = performance.now();
-  t.equal(await exchangeRaw(edgePort, ""), "", "who says nothing is shown out");
+  t.equal(await exchangeRaw(edgePort, ""), "", "a silent client is disconnected");
   const waitedMs = performance.now() - started;
   t.ok(waitedMs > 1_500 && waitedMs < 4_000, `after ${waitedMs} ms`);
 });
 
-t.test("without a daemon its connections are refused at once, and traffic goes on", async (t) => {
+t.test("without a daemon, libp2p and API connections are refused immediately", async (t) => {
   const libp2p = await startTcpServer(t, (socket) => socket.pipe(socket));
   const rig = await startRig(t, "n1", { libp2p: { host: "127.0.0.1", port: libp2p } });
   const { edgePort } = rig.configuration;
@@ -334,7 +334,7 @@ t.test("without a daemon its connections are refused at once, and traffic goes o
   t.match(await tlsExchange(edgePort, "GET / HTTP/1.1\r\n\r\n", http), /^HTTP\/1\.1 503 /);
 });
 
-t.test("connections that show nothing are bounded", async (t) => {
+t.test("unclassified connections are limited per source and in total", async (t) => {
   const rig = await startRig(t, "n1");
   const { edgePort } = rig.configuration;
   const from = (localAddress: string) => {
@@ -351,15 +351,15 @@ t.test("connections that show nothing are bounded", async (t) => {
     );
   };
   for (let i = 0; i < 70; i += 1) from("127.0.0.2");
-  await until(() => rig.engine.stats().connections === 64, "as many as one source may have");
-  t.ok((await closedAfterMs("127.0.0.2")) < 1_000, "one more of it is closed at once");
+  await until(() => rig.engine.stats().connections === 64, "the per-source limit is reached");
+  t.ok((await closedAfterMs("127.0.0.2")) < 1_000, "another from that source is closed immediately");
   t.match(await exchangeRaw(edgePort, "GET / HTTP/1.1\r\n\r\n"), /400/, "others are served");
   for (let i = 0; i < 7 * 64; i += 1) from(`127.0.0.${3 + Math.floor(i / 64)}`);
-  await until(() => rig.engine.stats().connections === 512, "as many as there may be in all");
+  await until(() => rig.engine.stats().connections === 512, "the total limit is reached");
   t.ok((await closedAfterMs("127.0.0.20")) < 1_000, "one more is closed at once");
 });
 
-t.test("connections to the API are bounded per source", async (t) => {
+t.test("API connections are limited per source", async (t) => {
   const apiSocketPath = join(shortDirectory(t), "api.sock");
   const api = createUnixServer((socket) => socket.resume());
   t.teardown(() => api.close());
@@ -378,10 +378,10 @@ t.test("connections to the API are bounded per source", async (t) => {
   }
   t.equal(closed, 0);
   t.match(await tlsExchange(port, "GET / HTTP/1.1\r\n\r\n", {}), /^HTTP\/1\.1 503 /);
-  t.equal(closed, 0, "those that are open stay");
+  t.equal(closed, 0, "open connections are unaffected");
 });
 
-t.test("young connections to libp2p are bounded, grown ones are not", async (t) => {
+t.test("only recent libp2p connections count towards the limit", async (t) => {
   const open = new Set<unknown>();
   const libp2p = await startTcpServer(t, (socket) => {
     open.add(socket);
@@ -399,15 +399,15 @@ t.test("young connections to libp2p are bounded, grown ones are not", async (t) 
     socket.on("connect", () => socket.write("\x13/multistream/1.0.0\n"));
   };
   for (let i = 0; i < 60; i += 1) knock("127.0.0.2");
-  await until(() => open.size === 48, "as many as one source may have");
+  await until(() => open.size === 48, "the per-source limit is reached");
   knock("127.0.0.3");
-  await until(() => open.size === 49, "another source gets in");
+  await until(() => open.size === 49, "another source is accepted");
   const retry = setInterval(() => knock("127.0.0.2"), 100);
   t.teardown(() => clearInterval(retry));
-  await until(() => open.size > 60, "and the first one again, once its own have grown up");
+  await until(() => open.size > 60, "the first source is accepted once its connections have aged");
 });
 
-t.test("requests that wait for a node that went silent go elsewhere", async (t) => {
+t.test("requests that wait on an unresponsive node fail over", async (t) => {
   const near = await startRig(t, "n1");
   const far = await startRig(t, "n2");
   const hanging = await startBackend(t, "hanging", () => undefined);
@@ -424,10 +424,10 @@ t.test("requests that wait for a node that went silent go elsewhere", async (t) 
   await near.route({ publishedPorts: [published(port, [gone])] });
   const get = ask(port);
   const post = ask(port, { method: "POST", body: "x" });
-  await until(() => hanging.seen.requests === 2, "both wait");
+  await until(() => hanging.seen.requests === 2, "both requests are waiting");
   const publishedPorts = [published(port, [here])];
   await near.route({ publishedPorts, silentNodes: [{ nodeId: nodeId("n2"), isLost: false }] });
-  t.equal((await get).body.toString(), "good", "a GET is repeated");
+  t.equal((await get).body.toString(), "good", "a GET is retried");
   await until(() => far.engine.inUse(taskId("a")) === 1, "the GET's tunnel is closed");
   await near.route({ publishedPorts, silentNodes: [{ nodeId: nodeId("n2"), isLost: true }] });
   t.equal((await post).status, 502, "a POST waits, and fails only when the node is lost");

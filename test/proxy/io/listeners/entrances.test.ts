@@ -13,7 +13,7 @@ import { web } from "../../../compose/parse.ts";
 import { put, stateAfter } from "../../../model/state/states.ts";
 import { backend, freePort, local, published, startBackend, startRig } from "../../fixtures/rig.ts";
 
-/** The body of the answer, or the code of the error. */
+/** Returns the response body or the error code. */
 async function get(address: string, port: number, host = "other.test"): Promise<string> {
   const socket = connect(port, address);
   socket.write(`GET / HTTP/1.1\r\nHost: ${host}\r\nConnection: close\r\n\r\n`);
@@ -26,7 +26,7 @@ async function get(address: string, port: number, host = "other.test"): Promise<
 const replica = async (name: string) => local(name, (await startBackend(t, name)).port);
 const [a, b] = [await replica("a"), await replica("b")];
 
-t.test("a port that moves from all addresses to two answers on these alone", async (t) => {
+t.test("a port that changes from all addresses to two is served only on those", async (t) => {
   const rig = await startRig(t, "n1", { isEverywhere: true });
   const port = await freePort();
   await rig.route({ publishedPorts: [published(port, [a])] });
@@ -38,10 +38,10 @@ t.test("a port that moves from all addresses to two answers on these alone", asy
   t.equal(await get("127.0.0.1", port), "a");
   t.equal(await get("127.0.0.2", port), "b");
   t.equal(await get("127.0.0.3", port), "ECONNREFUSED");
-  t.strictSame(rig.engine.problems, [], "an address of another machine is no problem");
+  t.strictSame(rig.engine.problems, [], "another host's address is not a problem");
 });
 
-t.test("on the HTTP port a service gets what no host name claims", async (t) => {
+t.test("a service on the HTTP port gets the requests that match no ingress host", async (t) => {
   const rig = await startRig(t, "n1", { isEverywhere: true });
   const { httpPort: port } = rig.configuration;
   const hostRoutes = [{ host: "a.test", path: "/", backend: backend(a) }];
@@ -56,7 +56,7 @@ t.test("on the HTTP port a service gets what no host name claims", async (t) => 
   t.strictSame(rig.engine.problems, []);
 });
 
-t.test("nothing that an older proxy reads names a port of one address", async (t) => {
+t.test("address-specific ports are hidden from an older proxy, and reported as closed", async (t) => {
   const { ports } = web('ports: ["127.0.0.1:53:53", "127.0.0.1:53:53/udp"]');
   const observations = { members: new Map(), reports: new Map() };
   const routes = planRoutes({
@@ -71,7 +71,7 @@ t.test("nothing that an older proxy reads names a port of one address", async (t
   t.strictSame(told(4), []);
 });
 
-t.test("a server name is found however its ClientHello is cut, and no damage throws", async (t) => {
+t.test("parseClientHello handles any record split, and never throws on corrupt input", async (t) => {
   const socket = new Duplex({
     read: () => undefined,
     write: (chunk) => void socket.emit("sent", chunk),

@@ -43,13 +43,13 @@ async function getOver(socket: TLSSocket): Promise<string | undefined> {
   return (await text(socket)).split("\r\n\r\n").at(-1);
 }
 
-/** The body, or the code of the error. */
+/** Returns the body or the error code. */
 const get = (port: number, options?: ConnectionOptions) =>
   shakeHands(port, options).then(getOver, ({ code }) => code);
 const shows = (socket: TLSSocket, { chainPem }: { readonly chainPem: string }) =>
   socket.getPeerCertificate().fingerprint === new X509Certificate(chainPem).fingerprint;
 
-t.test("a routed name with a certificate is served by TLS 1.2 and 1.3, and no other", async (t) => {
+t.test("only routed names with a certificate are served, over TLS 1.2 and 1.3", async (t) => {
   const { port } = await startSecureRig(t, hostRoutes);
   t.equal(await get(port, { minVersion: "TLSv1.3" }), page);
   t.equal(await get(port, { maxVersion: "TLSv1.2", servername: "X.w.test" }), page);
@@ -63,12 +63,12 @@ t.test("a routed name with a certificate is served by TLS 1.2 and 1.3, and no ot
 });
 
 const hasIpv6 = networkInterfaces()["lo"]?.some(({ address }) => address === "::1");
-t.test("it answers on IPv6", { skip: !hasIpv6 && "no IPv6 here" }, async (t) => {
+t.test("HTTPS is served over IPv6", { skip: !hasIpv6 && "no IPv6 here" }, async (t) => {
   const { port } = await startSecureRig(t, hostRoutes, { isEverywhere: true });
   t.equal(await get(port, { host: "::1" }), "https ::1");
 });
 
-t.test("a session of one machine is resumed by another with the same ticket keys", async (t) => {
+t.test("a TLS session resumes on another node with the same ticket keys", async (t) => {
   const [one, other] = [await startSecureRig(t, hostRoutes), await startSecureRig(t, hostRoutes)];
   for (const maxVersion of ["TLSv1.2", "TLSv1.3"] as const) {
     const first = connectTls({ ...trusting, port: one.port, maxVersion });
@@ -82,7 +82,7 @@ t.test("a session of one machine is resumed by another with the same ticket keys
   }
 });
 
-t.test("a new certificate counts at once, cuts nobody, and a bad one harms no other", async (t) => {
+t.test("a new certificate applies immediately, keeps open connections, and tolerates a bad one", async (t) => {
   const { port, engine } = await startSecureRig(t, hostRoutes);
   const open = await shakeHands(port);
   const renewed = await authority.issueFor("a.test");
@@ -95,7 +95,7 @@ t.test("a new certificate counts at once, cuts nobody, and a bad one harms no ot
   t.equal(await getOver(open), page);
 });
 
-t.test("an issuer gets its proofs, and nobody else does", async (t) => {
+t.test("ACME challenge responses are served only for challenge requests", async (t) => {
   const { port, engine, configuration } = await startSecureRig(t, hostRoutes);
   const proof = { ...(await authority.issueFor("a.test")), name: "a.test" };
   engine.setKeys({ ...keys, challenges: { http: [{ token: "t", answer: "t.k" }], alpn: [proof] } });
@@ -106,10 +106,10 @@ t.test("an issuer gets its proofs, and nobody else does", async (t) => {
   const answer = async (token: string) =>
     `${(await ask(configuration.httpPort, { host: "a.test", path: `/.well-known/acme-challenge/${token}` })).body}`;
   t.equal(await answer("t"), "t.k");
-  t.equal(await answer("u"), "http 127.0.0.1", "the service may have an order of its own");
+  t.equal(await answer("u"), "http 127.0.0.1", "unknown tokens go to the service");
 });
 
-t.test("who publishes the port gets all other names unread", async (t) => {
+t.test("a service that publishes the HTTPS port gets all other names by passthrough", async (t) => {
   const { chainPem: cert, keyPem: key } = await authority.issueFor(
     "b.test",
     "unrouted.test",
@@ -126,7 +126,7 @@ t.test("who publishes the port gets all other names unread", async (t) => {
     const early = connect(port, "127.0.0.1");
     await get(port, { servername: "b.test" });
     await route({ hostRoutes, publishedPorts: [own] });
-    t.equal(await get(port, { socket: early, servername: "b.test" }), "service", "nobody is cut");
+    t.equal(await get(port, { socket: early, servername: "b.test" }), "service", "an open connection survives the change");
     t.equal(await get(port), page);
     for (const servername of ["b.test", "unrouted.test", "bare.test"])
       t.equal(await get(port, { servername }), "service");
@@ -136,7 +136,7 @@ t.test("who publishes the port gets all other names unread", async (t) => {
   }
 });
 
-t.test("the port is free without host names, and for a task in mode host", async (t) => {
+t.test("the HTTPS port stays unbound without TLS routes, or for a host mode task", async (t) => {
   const { port, route, engine } = await startSecureRig(t, []);
   t.equal(await get(port), "ECONNREFUSED");
   await route({ hostRoutes });
@@ -148,7 +148,7 @@ t.test("the port is free without host names, and for a task in mode host", async
   matchWhole(t, engine.problems, [{ port, message: /belongs to service shop\/web/ }]);
 });
 
-t.test("a port that another program had stays that program's, until it is asked for", async (t) => {
+t.test("an HTTPS port that another program held stays ceded until it is configured explicitly", async (t) => {
   const other = createServer();
   const httpsPort = await listen(other, "127.0.0.1", await freePort());
   const unasked = { httpsPort, httpsLeftPath: join(shortDirectory(t), "left") };
@@ -157,26 +157,26 @@ t.test("a port that another program had stays that program's, until it is asked 
   await once(other.close(), "close");
   await first.route({ hostRoutes });
   await startSecureRig(t, hostRoutes, unasked);
-  t.equal(await get(httpsPort), "ECONNREFUSED", "neither by that proxy nor by the next");
+  t.equal(await get(httpsPort), "ECONNREFUSED", "neither this proxy nor the next binds it");
   await startSecureRig(t, hostRoutes, { httpsPort });
   t.equal(await get(httpsPort), page);
 });
 
-t.test("who names nobody gets the certificate of the address, if that is routed", async (t) => {
+t.test("a client without SNI gets the certificate of a routed IP address", async (t) => {
   const { port, engine } = await startSecureRig(t, [hostRoute("127.0.0.1")]);
   const own = await authority.issueFor("127.0.0.1");
   engine.setKeys({ ...keys, certificates: [own] });
   t.ok(shows(await shakeHands(port, { servername: "", rejectUnauthorized: false }), own));
 });
 
-t.test("handshakes that never end make room for others", { skip: notLong ?? false }, async (t) => {
+t.test("stalled handshakes are evicted for new ones", { skip: notLong ?? false }, async (t) => {
   const { port, engine } = await startSecureRig(t, hostRoutes);
   const heard = Promise.withResolvers<Buffer>();
   const listener = await startTcpServer(t, (socket) => socket.once("data", heard.resolve));
   const client = connectTls({ ...trusting, port: listener });
   const hello = await heard.promise;
   client.destroy();
-  // So that none of them is ended by its deadline.
+  // Freeze the clock, so that no handshake times out.
   t.capture(performance, "now", () => 0);
   for (let i = 0; i < clientHandshakesMax + 100; i += 1) {
     const socket = connect(port, "127.0.0.1");

@@ -16,7 +16,7 @@ import {
   until,
 } from "../../fixtures/rig.ts";
 
-t.test("an auto port serves HTTP and plain TCP, whoever speaks first", async (t) => {
+t.test("an auto port serves HTTP, client-first TCP and server-first TCP", async (t) => {
   const rig = await startRig(t);
   const web = await startBackend(t, "web");
   const echo = await startTcpServer(t, (socket) => socket.pipe(socket));
@@ -40,7 +40,7 @@ t.test("an auto port serves HTTP and plain TCP, whoever speaks first", async (t)
   t.equal(rig.engine.inUse(taskId("b")), 1, "an open relay is in use");
   socket.end("PRI * HTTP/2.0");
   await until(() => received.endsWith("PRI * HTTP/2.0"), "a half-closed relay still answers");
-  await until(() => rig.engine.inUse(taskId("b")) === 0, "and ends");
+  await until(() => rig.engine.inUse(taskId("b")) === 0, "the relay ends");
   const greeting = connect(mailPort, "127.0.0.1");
   let greeted = "";
   greeting.on("data", (chunk: Buffer) => {
@@ -50,7 +50,7 @@ t.test("an auto port serves HTTP and plain TCP, whoever speaks first", async (t)
   greeting.destroy();
 });
 
-t.test("HTTP/2 with prior knowledge is relayed as it is", async (t) => {
+t.test("HTTP/2 with prior knowledge is relayed unchanged", async (t) => {
   const rig = await startRig(t);
   let seen = "";
   const target = await startTcpServer(t, (socket) =>
@@ -65,7 +65,7 @@ t.test("HTTP/2 with prior knowledge is relayed as it is", async (t) => {
   t.equal(seen, "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n");
 });
 
-t.test("tcp forces a relay, http forces HTTP", async (t) => {
+t.test("app protocol tcp forces a relay, and http forces parsing", async (t) => {
   const rig = await startRig(t);
   let seen = "";
   const target = await startTcpServer(t, (socket) =>
@@ -87,7 +87,7 @@ t.test("tcp forces a relay, http forces HTTP", async (t) => {
   t.match(await exchangeRaw(http, "\x01\x02\x03\r\n\r\n"), /^HTTP\/1\.1 400 /);
 });
 
-t.test("a relay goes to the next replica when one refuses", async (t) => {
+t.test("a relay fails over when a replica refuses", async (t) => {
   const rig = await startRig(t);
   const good = await startTcpServer(t, (socket) => socket.pipe(socket));
   const closed = await freePort();
@@ -126,15 +126,15 @@ t.test("a removed port stops accepting, and lets its connections finish", async 
   socket.write("one ");
   await until(() => received === "one ", "it is relayed");
   await rig.route({ publishedPorts: [published(other, [local("a", echo)], "tcp")] });
-  t.equal(await exchangeRaw(port, "x"), "", "nobody listens there any more");
+  t.equal(await exchangeRaw(port, "x"), "", "the port is closed");
   socket.write("two");
-  await until(() => received === "one two", "the open connection goes on");
+  await until(() => received === "one two", "the open connection still works");
   t.equal(rig.engine.inUse(taskId("a")), 1);
   socket.end();
-  await until(() => rig.engine.inUse(taskId("a")) === 0, "until it ends by itself");
+  await until(() => rig.engine.inUse(taskId("a")) === 0, "the connection ends");
 });
 
-t.test("a port taken by another process is a problem, and is bound once it is free", async (t) => {
+t.test("a port that another process holds is reported, and bound once it is free", async (t) => {
   const rig = await startRig(t);
   const good = await startBackend(t, "good");
   const other = await startBackend(t, "other process");
@@ -155,10 +155,10 @@ t.test("a port taken by another process is a problem, and is bound once it is fr
 const hasIpv6 = Object.values(networkInterfaces()).some((list) =>
   list?.some(({ address }) => address === "::1"),
 );
-const skip = hasIpv6 ? false : "this machine has no IPv6";
+const skip = hasIpv6 ? false : "this host has no IPv6";
 
 t.test(
-  "ports answer over IPv4 and IPv6, and over one where the other is taken",
+  "ports are dual-stack, and fall back to IPv4 if the IPv6 port is taken",
   { skip },
   async (t) => {
     const rig = await startRig(t, "n1", { isEverywhere: true });

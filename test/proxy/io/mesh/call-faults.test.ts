@@ -36,15 +36,15 @@ import {
   until,
 } from "../../fixtures/rig.ts";
 
-// Five of them wait for a connect timeout.
+// Five tests wait for a connect timeout.
 t.jobs = 5;
 
-/** What it gives without any waiting. */
+/** Returns the result if the promise settles within this event loop turn. */
 function atOnce<T>(promise: Promise<T>): Promise<T | "waits"> {
   return Promise.race([promise, new Promise<"waits">((resolve) => setImmediate(resolve, "waits"))]);
 }
 
-t.test("a cut costs one timeout; after it new calls pass, and old ones go on", async (t) => {
+t.test("a partition costs one timeout, and new and old connections work after it heals", async (t) => {
   const { call, accept, wayTo, cable, links } = await startCarriers(t);
   const port = await startEcho(t);
   const old = await call(port);
@@ -54,14 +54,14 @@ t.test("a cut costs one timeout; after it new calls pass, and old ones go on", a
   t.equal(await atOnce(carry(wayTo(port))), "unreachable");
   await until(() => cable.connections > 1, "a probe is lost");
   cable.mend();
-  await until(async () => (await carry(wayTo(port))) === undefined, "a call passes");
+  await until(async () => (await carry(wayTo(port))) === undefined, "a connection succeeds");
   t.equal(await echoed(client, "new"), "new");
   t.equal(links[1]?.isSessionReused(), true);
   cable.resend();
   t.equal(await echoed(old.client, "old"), "old");
 });
 
-t.test("a cut that is over before the next call costs nothing", async (t) => {
+t.test("a partition that heals before the next connection causes no failure", async (t) => {
   const { a, call, cable } = await startCarriers(t);
   const port = await startEcho(t);
   const old = await call(port);
@@ -74,7 +74,7 @@ t.test("a cut that is over before the next call costs nothing", async (t) => {
   t.equal(await echoed(old.client, "old"), "old");
 });
 
-t.test("a node that is frozen from the start costs one timeout too", async (t) => {
+t.test("a node that is unresponsive from the start costs only one timeout", async (t) => {
   const { accept, wayTo, cable } = await startCarriers(t);
   cable.cut();
   const { carry } = await accept();
@@ -82,7 +82,7 @@ t.test("a node that is frozen from the start costs one timeout too", async (t) =
   t.equal(await atOnce(carry(wayTo(80))), "unreachable");
 });
 
-t.test("a call that is judged too late does not count against the node", async (t) => {
+t.test("a slow authorization does not mark the node unreachable", async (t) => {
   const verdict = Promise.withResolvers<undefined>();
   const { call, cable, open } = await startCarriers(t, async ({ port }) =>
     port === slow ? verdict.promise : undefined,
@@ -96,7 +96,7 @@ t.test("a call that is judged too late does not count against the node", async (
   t.equal(cable.connections, 1);
 });
 
-t.test("a call that is held up on a busy line is waited for", async (t) => {
+t.test("a connection on a congested link gets extra time", async (t) => {
   const { call, cable } = await startCarriers(t);
   const port = await startTcpServer(t, (socket) => {
     const talk = setInterval(() => socket.write("more"), 50);
@@ -110,7 +110,7 @@ t.test("a call that is held up on a busy line is waited for", async (t) => {
   t.equal((await calling).failure, undefined);
 });
 
-t.test("the call that finds its link forgotten gets a new one", async (t) => {
+t.test("a connection whose link was reset retries on a new one", async (t) => {
   const { call, cable } = await startCarriers(t);
   const port = await startEcho(t);
   const ending = endingOf((await call(port)).client);
@@ -123,7 +123,7 @@ for (const [side, other] of [
   ["a", "b"],
   ["b", "a"],
 ] as const) {
-  t.test(`calls end when ${side} has lost ${other}, unless its proxy answers`, async (t) => {
+  t.test(`connections end when ${side} considers ${other} lost, unless its proxy answers a ping`, async (t) => {
     const pair = await startCarriers(t);
     const note = (isLost: boolean) =>
       pair[side].noteNodes({ silentNodes: [{ nodeId: nodeId(other), isLost }] });
@@ -131,28 +131,28 @@ for (const [side, other] of [
     const { client } = await pair.call(port);
     const sweepLater = () => pair[side].sweep(performance.now() + linkDoubtMs);
     note(true);
-    // The answer to the ping is here before the second of them.
+    // The pong arrives before the second echo.
     for (const word of ["one", "two"]) await echoed(client, word);
     sweepLater();
     t.equal(await echoed(client, "alive"), "alive");
     pair.cable.cut();
     note(false);
     sweepLater();
-    t.equal(pair.open[side], 1, "a suspicion ends nothing");
+    t.equal(pair.open[side], 1, "a suspect node keeps its connections");
     note(true);
     sweepLater();
-    await t.resolves(until(() => pair.open[side] === 0, "the call ends"));
+    await t.resolves(until(() => pair.open[side] === 0, "the connection ends"));
   });
 
-  t.test(`${side} gives up a link on which ${other} says nothing for a minute`, async (t) => {
+  t.test(`${side} closes a link on which ${other} is silent for a minute`, async (t) => {
     const pair = await startCarriers(t);
     await pair.call(await startEcho(t));
     pair.cable.cut();
     for (const nowMs of [0, linkPingMs, linkSilenceMaxMs]) pair[side].sweep(nowMs);
-    await t.resolves(until(() => pair.open[side] === 0, "the call ends"));
+    await t.resolves(until(() => pair.open[side] === 0, "the connection ends"));
   });
 
-  t.test(`when ${side} knows ${other} as removed, calls are cut and refused`, async (t) => {
+  t.test(`once ${side} knows that ${other} was removed, connections are reset and refused`, async (t) => {
     const { a, edge, call } = await startCarriers(t);
     const port = await startEcho(t);
     const { client } = await call(port);
@@ -163,7 +163,7 @@ for (const [side, other] of [
   });
 }
 
-t.test("a certificate of another cluster brings no call", async (t) => {
+t.test("another cluster's certificate cannot open a link", async (t) => {
   const { dialer, call, links } = await startCarriers(t);
   const foreign = await (await makeAuthority("other")).issue(nodeId("a"));
   dialer.configure(tlsIdentity({ ...foreign, ca: configurations.a.tls.ca }), undefined);
@@ -171,7 +171,7 @@ t.test("a certificate of another cluster brings no call", async (t) => {
   t.equal(links.length, 0);
 });
 
-t.test("an idle call outlasts hours and new certificates; an idle link ends", async (t) => {
+t.test("an idle connection survives hours and certificate rotation, and an unused link closes", async (t) => {
   const { a, dialer, edge, call, cable, links, open } = await startCarriers(t);
   const { client } = await call(await startEcho(t));
   dialer.configure(tlsIdentity((await configuration("a")).tls), undefined);
@@ -185,14 +185,14 @@ t.test("an idle call outlasts hours and new certificates; an idle link ends", as
     t.equal(await echoed(client, "there"), "there");
   }
   client.end();
-  await until(() => open.a === 0, "the call ends");
+  await until(() => open.a === 0, "the connection ends");
   a.sweep(performance.now() + peerIdleMs);
   await until(() => links[0]?.destroyed === true, "the link ends");
 });
 
-t.test("a node that only dials out is called by way of the daemons", async (t) => {
+t.test("a dial-out-only node is reached through the daemons' relay", async (t) => {
   const { dialer, cable, edgePort, node, accept } = await startCarriers(t);
-  const path = join(shortDirectory(t), "detour");
+  const path = join(shortDirectory(t), "relay");
   const daemons = createServer(async (socket) => {
     await once(
       socket.on("error", () => undefined),
@@ -209,7 +209,7 @@ t.test("a node that only dials out is called by way of the daemons", async (t) =
   t.equal(await echoed(client, "round"), "round");
 });
 
-t.test("frames that break the protocol end their link, and no other", async (t) => {
+t.test("a protocol violation closes only its own link", async (t) => {
   const { dialer, node, call, open } = await startCarriers(t);
   const { client } = await call(await startEcho(t));
   const frame = (kind: FrameKind, id: number, payload = "") => {
@@ -220,11 +220,11 @@ t.test("frames that break the protocol end their link, and no other", async (t) 
   const deaf = JSON.stringify(callTo(await startTcpServer(t, () => undefined)));
   const { data, end } = frameKinds;
   const breaches = {
-    "no frame": [Buffer.from("GET / HTTP/1.1\r\n")],
-    "no call": [frame(frameKinds.open, 2, "{}")],
-    "a number twice": [frame(frameKinds.open, 1, deaf)],
-    "a stream that never was": [frame(data, 2, "x")],
-    "data before the answer": [frame(frameKinds.open, 2, deaf), frame(data, 2, "x")],
+    "not a frame": [Buffer.from("GET / HTTP/1.1\r\n")],
+    "an invalid open": [frame(frameKinds.open, 2, "{}")],
+    "a reused stream id": [frame(frameKinds.open, 1, deaf)],
+    "an unknown stream": [frame(data, 2, "x")],
+    "data before the reply": [frame(frameKinds.open, 2, deaf), frame(data, 2, "x")],
     "data after the end": [frame(end, 1), frame(data, 1, "x")],
     "data without credit": Array(384).fill(frame(data, 1, "x".repeat(payloadMaxBytes))),
   };
@@ -237,5 +237,5 @@ t.test("frames that break the protocol end their link, and no other", async (t) 
     link.destroy();
     t.equal(await echoed(client, name), name, name);
   }
-  await until(() => open.b === 1, "their calls end");
+  await until(() => open.b === 1, "their connections end");
 });

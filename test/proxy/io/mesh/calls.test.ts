@@ -15,25 +15,25 @@ import {
 } from "../../fixtures/carriers.ts";
 import { freePort, startTcpServer, until } from "../../fixtures/rig.ts";
 
-/** A server for one connection. */
+/** Starts a server for one connection. */
 async function startTask(t: Test) {
   const { promise: accepted, resolve } = Promise.withResolvers<Socket>();
   return { port: await startTcpServer(t, resolve), accepted };
 }
 
 for (const kind of ["local", "node"] as const) {
-  t.test(`${kind}: a task may speak and end first, and sees the caller's address`, async (t) => {
+  t.test(`${kind}: a task may send and half-close first, and sees the client's address`, async (t) => {
     const { call, open } = await startCarriers(t);
     const { port, accepted } = await startTask(t);
     void accepted.then((task) => task.end(`hello ${task.remoteAddress}`));
     const { client } = await call(port, kind);
     t.equal(await text(client.iterator({ destroyOnReturn: false })), `hello ${callerAddress}`);
-    client.end("still heard");
-    t.equal(await text(await accepted), "still heard");
-    await until(() => open.a === 0 && open.b === 0, "the call ends");
+    client.end("still open");
+    t.equal(await text(await accepted), "still open");
+    await until(() => open.a === 0 && open.b === 0, "the connection ends");
   });
 
-  t.test(`${kind}: megabytes of several calls arrive whole, both ways at once`, async (t) => {
+  t.test(`${kind}: concurrent large transfers arrive intact in both directions`, async (t) => {
     const { call, cable } = await startCarriers(t);
     const port = await startEcho(t);
     const results = [];
@@ -46,10 +46,10 @@ for (const kind of ["local", "node"] as const) {
     t.equal(cable.connections, kind === "node" ? 1 : 0);
   });
 
-  t.test(`${kind}: a reset is passed on as a reset, also right behind data`, async (t) => {
+  t.test(`${kind}: a reset propagates as a reset, even directly after data`, async (t) => {
     const { call, open } = await startCarriers(t);
     for (const by of ["caller", "task"]) {
-      for (const words of ["", "half an answer"]) {
+      for (const words of ["", "partial data"]) {
         const { port, accepted } = await startTask(t);
         const { client } = await call(port, kind);
         const [one, other] = by === "task" ? [await accepted, client] : [client, await accepted];
@@ -58,20 +58,20 @@ for (const kind of ["local", "node"] as const) {
         t.equal(await endingOf(other), "ECONNRESET", `by the ${by} after "${words}"`);
       }
     }
-    await until(() => open.a === 0 && open.b === 0, "the calls end");
+    await until(() => open.a === 0 && open.b === 0, "the connections end");
   });
 
-  t.test(`${kind}: after a failure the caller's first words reach the next task`, async (t) => {
+  t.test(`${kind}: after a failed attempt, the client's early data reaches the next task`, async (t) => {
     const { accept, wayTo, open } = await startCarriers(t);
     const { client, carry } = await accept();
-    client.end("first words");
+    client.end("early data");
     t.equal(await carry(wayTo(await freePort(), kind)), "absent");
     t.equal(open.b, 0);
     t.equal(await carry(wayTo(await startEcho(t), kind)), undefined);
-    t.equal(await text(client), "first words");
+    t.equal(await text(client), "early data");
   });
 
-  t.test(`${kind}: an end that was seen before the call is passed on`, async (t) => {
+  t.test(`${kind}: an EOF that was read before connecting is propagated`, async (t) => {
     const { accept, wayTo } = await startCarriers(t);
     const { client, caller, carry } = await accept();
     client.end();
@@ -80,26 +80,26 @@ for (const kind of ["local", "node"] as const) {
     t.equal(await endingOf(client), "end");
   });
 
-  t.test(`${kind}: the answer of a task that refuses an upload arrives`, async (t) => {
+  t.test(`${kind}: a task's early response to an upload is delivered`, async (t) => {
     const { call, open } = await startCarriers(t);
     const { port, accepted } = await startTask(t);
     const { client } = await call(port, kind);
     const task = await accepted;
     task.once("data", () => task.write("too large", () => task.resetAndDestroy()));
     t.equal(await echoed(client, "x".repeat(500_000)), "too large");
-    await until(() => open.a === 0 && open.b === 0, "the call ends");
+    await until(() => open.a === 0 && open.b === 0, "the connection ends");
   });
 
-  t.test(`${kind}: a caller that is cut while it waits leaves nothing open`, async (t) => {
+  t.test(`${kind}: a client that is destroyed while connecting leaks nothing`, async (t) => {
     const { accept, wayTo, open } = await startCarriers(t);
     const { caller, carry } = await accept();
     const carrying = carry(wayTo(await startEcho(t), kind));
     caller.destroy();
     t.equal(await carrying, undefined);
-    await until(() => open.a === 0 && open.b === 0, "the call ends");
+    await until(() => open.a === 0 && open.b === 0, "the connection ends");
   });
 
-  t.test(`${kind}: who does not read holds back its own sender, and nobody else`, async (t) => {
+  t.test(`${kind}: a slow reader stalls only its own sender`, async (t) => {
     const { accept, call, wayTo } = await startCarriers(t);
     const { port, accepted } = await startTask(t);
     const { client, caller, carry } = await accept();
@@ -111,11 +111,11 @@ for (const kind of ["local", "node"] as const) {
       before = caller.writableLength;
       for (let round = 0; round < 20; round++) await echoed(other.client, "moving");
     }
-    t.ok(caller.writableLength < size / 6, `the proxy holds ${caller.writableLength} octets`);
+    t.ok(caller.writableLength < size / 6, `the proxy buffers ${caller.writableLength} bytes`);
     t.equal((await buffer(client)).length, size);
   });
 
-  t.test(`${kind}: datagrams keep their borders, and a flow ends with its task`, async (t) => {
+  t.test(`${kind}: datagram boundaries are preserved, and a flow ends with its task`, async (t) => {
     const { a, wayTo, open } = await startCarriers(t);
     const task = createSocket("udp4").unref();
     const sources = new Set<string>();
@@ -133,7 +133,7 @@ for (const kind of ["local", "node"] as const) {
     assert(typeof flow !== "string", "the flow opens");
     const sent = [1, 0, 65_507, 2].map((size) => randomBytes(size));
     for (const datagram of sent) flow.send(datagram);
-    await until(() => got.length === sent.length, "all come back");
+    await until(() => got.length === sent.length, "all datagrams are echoed");
     t.strictSame(
       got,
       sent.map((datagram) => datagram.toString("hex")),
@@ -149,20 +149,20 @@ for (const kind of ["local", "node"] as const) {
   });
 }
 
-t.test("the other node judges the call and who brings it", async (t) => {
+t.test("the remote node authorizes a connection with the peer's identity", async (t) => {
   const asked: unknown[] = [];
-  const { call } = await startCarriers(t, async (call, nodes) => {
-    asked.push(call, nodes.includes(nodeId("a")));
+  const { call } = await startCarriers(t, async (connection, nodes) => {
+    asked.push(connection, nodes.includes(nodeId("a")));
     return "refused";
   });
   t.equal((await call(80)).failure, "refused");
   t.strictSame(asked, [callTo(80), true]);
 });
 
-t.test("source ports are not the kernel's, and one that is taken is passed over", async (t) => {
+t.test("source ports are chosen explicitly, skipping those in use", async (t) => {
   const port = await startTcpServer(t, (socket) => socket.end(`${socket.remotePort}`));
   const { call } = await startCarriers(t);
-  // Both carriers begin with the same port.
+  // Both transports start with the same port.
   for (const kind of ["local", "node"] as const) {
     const [source] = await once((await call(port, kind)).client, "data");
     t.ok(Number(source) >= 62_000, `port ${source}`);

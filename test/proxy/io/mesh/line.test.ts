@@ -15,7 +15,7 @@ import { startTcpServer } from "../../fixtures/rig.ts";
 const word = "not for the wire";
 const tlsData = 0x17;
 
-/** What passes the cable for a word and its echo, on a new link. */
+/** Captures the network traffic for one message and its echo on a new link. */
 async function overheard(t: Test, protocols?: readonly string[]): Promise<Buffer[]> {
   const { call, cable, dialer, node } = await startCarriers(t);
   if (protocols !== undefined) {
@@ -28,7 +28,7 @@ async function overheard(t: Test, protocols?: readonly string[]): Promise<Buffer
   const chunks: Buffer[] = [];
   cable.tap = (chunk) => chunks.push(chunk);
   t.equal(await echoed(client, word), word);
-  t.notOk(Buffer.concat(chunks).includes(word), "it is not in the clear");
+  t.notOk(Buffer.concat(chunks).includes(word), "the message is encrypted");
   return chunks;
 }
 
@@ -48,17 +48,17 @@ t.test("nodes agree on a hybrid key exchange", async (t) => {
   link.destroy();
 });
 
-t.test("a hello carries no key but that of the hybrid exchange", async (t) => {
+t.test("the ClientHello has only the hybrid key share", async (t) => {
   const { cable, dialer, node } = await startCarriers(t);
   const chunks: Buffer[] = [];
   cable.tap = (chunk) => chunks.push(chunk);
   (await dialer.dialCalls(node)).destroy();
-  // RFC 8446, 4.2.8: the extension 51 with a list of one key of the group 0x11ec, of 1,216 octets.
+  // RFC 8446 §4.2.8: extension 51 with one 1,216-byte key share of group 0x11ec.
   const keyShares = Buffer.from("0033" + "04c6" + "04c4" + "11ec" + "04c0", "hex");
   t.ok(Buffer.concat(chunks).includes(keyShares));
 });
 
-t.test("a resumed session has keys of its own", async (t) => {
+t.test("a resumed session uses fresh keys", async (t) => {
   const { call, cable, links } = await startCarriers(t);
   const port = await startEcho(t);
   const records = new Set<string>();
@@ -74,7 +74,7 @@ t.test("a resumed session has keys of its own", async (t) => {
   t.equal(records.size, 4);
 });
 
-t.test("with a proxy that knows no records, calls stay within TLS", async (t) => {
+t.test("traffic with a peer that offers only skein-calls/1 stays in TLS", async (t) => {
   const chunks = await overheard(t, ["skein-calls/1"]);
   t.strictSame(
     chunks.map(([kind]) => kind),
@@ -83,7 +83,7 @@ t.test("with a proxy that knows no records, calls stay within TLS", async (t) =>
 });
 
 t.test(
-  "a record that is changed on its way resets the calls, and the next has a new link",
+  "a corrupted record resets the link's connections, and the next opens a new link",
   async (t) => {
     const { call, cable } = await startCarriers(t);
     const port = await startEcho(t);
@@ -98,7 +98,7 @@ t.test(
   },
 );
 
-t.test("a link whose dialler is doubted before it has greeted carries calls", async (t) => {
+t.test("a link works if its dialler is suspected before the first ping", async (t) => {
   const { b, call, cable } = await startCarriers(t);
   const serve = b.serve.bind(b);
   b.serve = (socket, nodes) => {
@@ -112,11 +112,11 @@ t.test("a link whose dialler is doubted before it has greeted carries calls", as
   if (!t.equal(failure, undefined)) return;
   await echoed(client, word);
   b.sweep(performance.now() + linkDoubtMs);
-  t.equal(await echoed(client, word), word, "the doubt is over");
+  t.equal(await echoed(client, word), word, "the suspicion is cleared");
   t.equal(cable.connections, 1);
 });
 
-t.test("a retiring proxy keeps a link on which only it speaks", async (t) => {
+t.test("a stopping proxy keeps a link on which only it is sending", async (t) => {
   const { call, edge } = await startCarriers(t);
   const served = t.capture(edge, "serve", edge.serve);
   const dots = 30;

@@ -39,7 +39,7 @@ function instantOutbox(t: Test, onWrite: (bytes: Uint8Array) => void): Outbox {
 }
 
 t.test(
-  "on a full line a sender waits; an answer overtakes its data, and its end does not",
+  "on a congested link, senders wait and control frames overtake data, but end frames do not",
   async (t) => {
     const line = new PassThrough({ highWaterMark: 1 });
     const outbox = outboxOn(line);
@@ -50,13 +50,13 @@ t.test(
     const kinds: number[] = [];
     const reader = new FrameReader(({ kind }) => kinds.push(kind) > 0);
     line.on("data", (chunk) => reader.read(chunk));
-    await until(() => outbox.isEmpty, "all has left");
+    await until(() => outbox.isEmpty, "all frames are sent");
     t.strictSame(kinds, [data, data, opened, ...Array(taken - 1).fill(data), end]);
     t.equal(wakes, 1);
   },
 );
 
-t.test("the longest frames leave in pairs, and the odd one at the end of the turn", async (t) => {
+t.test("maximum-size frames are written in pairs, and a leftover at the end of the turn", async (t) => {
   const writes: number[] = [];
   const write = ({ length }: Uint8Array) => writes.push(length / (headerBytes + payloadMaxBytes));
   const outbox = instantOutbox(t, write);
@@ -66,7 +66,7 @@ t.test("the longest frames leave in pairs, and the odd one at the end of the tur
   t.strictSame(writes, [2, 2, 1]);
 });
 
-t.test("short frames of one turn leave together, and those of a quiet link at once", async (t) => {
+t.test("short frames are batched per turn, and sent immediately on a quiet link", async (t) => {
   const writes: number[] = [];
   const write = (bytes: Uint8Array) => writes.push(bytes.length / headerBytes);
   const outbox = instantOutbox(t, write);
@@ -84,7 +84,7 @@ t.test("short frames of one turn leave together, and those of a quiet link at on
   t.equal(writes.length, 101);
 });
 
-t.test("what a turn has for a link leaves before what came on it is handed on", async (t) => {
+t.test("a turn's link writes are flushed before its link reads are delivered", async (t) => {
   const order: string[] = [];
   const write = () => order.push("sent");
   const outbox = instantOutbox(t, write);
@@ -95,7 +95,7 @@ t.test("what a turn has for a link leaves before what came on it is handed on", 
   t.strictSame(order, ["sent", "came"]);
 });
 
-t.test("no frame overtakes the opening of its stream, however many wait", async (t) => {
+t.test("no frame overtakes the open frame of its stream", async (t) => {
   const line = new PassThrough({ highWaterMark: 1 });
   const outbox = outboxOn(line);
   for (let stream = 1; stream <= 1_000; stream++) {
@@ -105,11 +105,11 @@ t.test("no frame overtakes the opening of its stream, however many wait", async 
   const last = new Map<number, number>();
   const reader = new FrameReader(({ kind, stream }) => last.set(stream, kind).size > 0);
   line.on("data", (chunk) => reader.read(chunk));
-  await until(() => outbox.isEmpty, "all has left");
+  await until(() => outbox.isEmpty, "all frames are sent");
   t.equal([...last.values()].filter((kind) => kind === frameKinds.reset).length, 1_000);
 });
 
-t.test("who asks and never reads is hung up on", async (t) => {
+t.test("a peer that never reads is disconnected at the frame limit", async (t) => {
   const line = new PassThrough({ highWaterMark: 1 });
   const outbox = outboxOn(line);
   for (let i = 0; i < linkBacklogFramesMax; i++) outbox.add(pong, 0, nothing);

@@ -3,7 +3,7 @@ import { nodeId } from "../../../../src/lib/index.ts";
 import { RemovalTeller } from "../../../../src/proxy/io/mesh/removal-teller.ts";
 import { emptyRouteTable } from "../../../../src/proxy/route-table.ts";
 
-t.test("a node is told until it confirms, ever more rarely, and again of more", async (t) => {
+t.test("the notifier retries with backoff until confirmed, and sends again for a new removal", async (t) => {
   let nowMs = 0;
   let isThere = false;
   const told: string[] = [];
@@ -37,5 +37,5 @@ t.test("a node is told until it confirms, ever more rarely, and again of more", 
   t.strictSame(told, ["n2 at 100000: n3,n4"]);
   teller.apply(emptyRouteTable);
   await passTo(200_000);
-  t.equal(told.length, 1, "who is back needs no notice");
+  t.equal(told.length, 1, "a node whose daemon is back gets no notice");
 });

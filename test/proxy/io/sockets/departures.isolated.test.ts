@@ -4,7 +4,7 @@ import { endsAtOnce, endsPerMs } from "../../../../src/proxy/io/limits.ts";
 import { Departures } from "../../../../src/proxy/io/sockets/departures.ts";
 import { until } from "../../fixtures/rig.ts";
 
-t.test("a crowd goes in order, and holds up neither a lone client nor the next few", async (t) => {
+t.test("a mass disconnect is handled in order, without delaying later single ones", async (t) => {
   const departures = new Departures();
   const crowd = Array.from({ length: 200 }, (_, i) => i);
   const admitted = () => crowd.filter(() => departures.admits()).length;
@@ -12,15 +12,15 @@ t.test("a crowd goes in order, and holds up neither a lone client nor the next f
   t.equal(admitted(), endsAtOnce);
   for (const each of crowd) departures.putOff(() => gone.push(each));
   departures.onArrival();
-  t.strictSame(gone, [0], "one goes for one that comes");
+  t.strictSame(gone, [0], "each accept releases one disconnect");
   await nextTurn();
   t.equal(admitted(), 1);
-  await until(() => gone.length === crowd.length, "all have gone");
+  await until(() => gone.length === crowd.length, "all disconnects are handled");
   t.strictSame(gone, crowd);
   t.equal(admitted(), endsAtOnce);
 });
 
-t.test("nobody goes while ends still pour in", async (t) => {
+t.test("the pacer waits while disconnects are still arriving", async (t) => {
   const timers = t.capture(globalThis, "setInterval", () => 0);
   const departures = new Departures();
   const tick = () => timers.calls[0]?.args[0]();

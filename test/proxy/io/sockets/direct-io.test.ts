@@ -14,13 +14,13 @@ import {
 import { startEcho } from "../../fixtures/carriers.ts";
 import { listen, until } from "../../fixtures/rig.ts";
 
-t.test("this Node lets all reads of a connected socket go into one buffer", async (t) => {
+t.test("readBorrowed reads into one shared buffer on this Node.js version", async (t) => {
   const socket = connect(await startEcho(t), "127.0.0.1");
   await once(socket, "connect");
   const reads: Uint8Array[] = [];
   readLent(socket, (bytes) => reads.push(bytes));
   socket.write("one");
-  await until(() => reads.length === 1, "the first word is back");
+  await until(() => reads.length === 1, "the first echo arrives");
   await once(socket.end("two"), "close");
   t.strictSame(
     reads.map((bytes) => Buffer.from(bytes).toString()),
@@ -28,10 +28,10 @@ t.test("this Node lets all reads of a connected socket go into one buffer", asyn
   );
 });
 
-t.test("what a socket has read before is neither lost nor overtaken", async (t) => {
+t.test("readBorrowed preserves data that the stream has already buffered", async (t) => {
   const socket = connect(await startEcho(t), "127.0.0.1");
   socket.write("one");
-  await until(() => socket.readableLength > 0, "the first word is back");
+  await until(() => socket.readableLength > 0, "the first echo arrives");
   let read = "";
   readLent(socket, (bytes) => {
     read += Buffer.from(bytes);
@@ -41,14 +41,14 @@ t.test("what a socket has read before is neither lost nor overtaken", async (t) 
 });
 
 t.test(
-  "this Node lets reads bypass the stream, until a time-out has to know of them",
+  "reads bypass the stream until an idle timeout is set",
   async (t) => {
     const socket = connect(await startEcho(t), "127.0.0.1");
     await once(socket, "connect");
     const byStream: boolean[] = [];
     readLent(socket, () => byStream.push(`${new Error("here").stack}`.includes("onStreamRead")));
     socket.write("one");
-    await until(() => byStream.length === 1, "the first word is back");
+    await until(() => byStream.length === 1, "the first echo arrives");
     afterSilence(socket, 60_000, () => undefined);
     await once(socket.end("two"), "close");
     t.strictSame(byStream, [false, true]);
@@ -59,7 +59,7 @@ for (const [leave, told] of [
   ["destroy", "end"],
   ["resetAndDestroy", "error"],
 ] as const) {
-  t.test(`of a crowd that leaves, a few in each turn tell their ${told}`, async (t) => {
+  t.test(`in a mass disconnect, only a few sockets emit ${told} per turn`, async (t) => {
     const count = 20 * endsAtOnce;
     const greeted: Socket[] = [];
     let heard = 0;
@@ -72,7 +72,7 @@ for (const [leave, told] of [
     const port = await listen(server);
     const clients = Array.from({ length: count }, () => connect(port, "127.0.0.1"));
     for (const client of clients) client.write("hello");
-    await until(() => greeted.length === count, "all have greeted");
+    await until(() => greeted.length === count, "all clients have sent data");
     for (const client of clients) client[leave]();
     let most = 0;
     while (heard < count) {

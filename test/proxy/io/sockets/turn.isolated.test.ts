@@ -2,7 +2,7 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 import t from "tap";
 import { turn } from "../../../../src/proxy/io/sockets/turn.ts";
 
-t.test("a write waits while connections keep coming, for a millisecond at most", async (t) => {
+t.test("a flush is postponed for at most 1 ms while connections arrive", async (t) => {
   let nowMs = 1;
   t.capture(performance, "now", () => nowMs);
   const turnsWith = async (connections: number) => {
@@ -20,7 +20,7 @@ t.test("a write waits while connections keep coming, for a millisecond at most",
   t.equal(await turnsWith(3), 4);
 });
 
-t.test("the longer it is quiet the fewer wait, and all do again under load", async (t) => {
+t.test("batching backs off while quiet, and resumes under load", async (t) => {
   const untilOneWaits = () => {
     let count = 0;
     while (!turn.admits()) count += 1;
@@ -33,7 +33,7 @@ t.test("the longer it is quiet the fewer wait, and all do again under load", asy
   }
   t.strictSame(counts.slice(-2), [512, 512]);
   untilOneWaits();
-  t.ok(turn.admits(), "a second one in that turn");
+  t.ok(turn.admits(), "a second operation in that turn is deferred");
   await nextTurn();
   t.equal(untilOneWaits(), 0);
 });

@@ -24,13 +24,13 @@ async function listen(t: Test) {
   };
 }
 
-/** Writes until one waits: after a quiet time the first ones leave at once. */
+/** Writes until a write is deferred, since a quiet batcher sends the first ones immediately. */
 function makeBusy(wire: Wire): void {
   do wire.write(".");
   while (wire.isFlushed);
 }
 
-t.test("a write that waits for the end of the turn leaves by itself", async (t) => {
+t.test("a deferred write is flushed at the end of the turn", async (t) => {
   const { wire, far } = await (await listen(t))();
   makeBusy(wire);
   wire.write("last");
@@ -42,7 +42,7 @@ t.test("a write that waits for the end of the turn leaves by itself", async (t) 
 });
 
 for (const closing of ["end", "destroy"] as const) {
-  t.test(`nothing overtakes a write that waits, nor does ${closing} lose it`, async (t) => {
+  t.test(`a deferred write keeps its order and survives ${closing}`, async (t) => {
     const { wire, far } = await (await listen(t))();
     const long = "l".repeat(singleWriteMaxBytes + 1);
     makeBusy(wire);
@@ -56,7 +56,7 @@ for (const closing of ["end", "destroy"] as const) {
   });
 }
 
-t.test("each gets its own octets where one turn writes more than the buffer holds", async (t) => {
+t.test("sockets get their own bytes when a turn's writes overflow the batch", async (t) => {
   const open = await listen(t);
   const pairs = [];
   for (let i = 0; i < 20; i += 1) pairs.push(await open());
@@ -74,7 +74,7 @@ t.test("each gets its own octets where one turn writes more than the buffer hold
   for (const [place, { far }] of pairs.entries()) t.equal(await text(far), `${ownOf(place)}`);
 });
 
-t.test("the write of a socket that has closed does not reach the heir of its number", async (t) => {
+t.test("a closed socket's deferred write does not reach a reused file descriptor", async (t) => {
   const { wire, socket, far } = await (await listen(t))();
   const directory = t.testdir();
   const number = (socket as unknown as { _handle: { fd: number } })._handle.fd;
@@ -82,14 +82,14 @@ t.test("the write of a socket that has closed does not reach the heir of its num
   wire.write("private");
   socket.destroy();
   const opened = [];
-  while (opened.at(-1) !== number) opened.push(openSync(`${directory}/heir`, "a"));
+  while (opened.at(-1) !== number) opened.push(openSync(`${directory}/reused`, "a"));
   await nextTurn();
   for (const each of opened) closeSync(each);
-  t.equal(readFileSync(`${directory}/heir`, "utf8"), "");
+  t.equal(readFileSync(`${directory}/reused`, "utf8"), "");
   t.notMatch(await text(far), "private");
 });
 
-t.test("reads that wait keep their octets and their order", async (t) => {
+t.test("deferred reads keep their bytes and order", async (t) => {
   const open = await listen(t);
   const [busy, client] = [await open(), await open()];
   const { wire } = client;
@@ -111,7 +111,7 @@ t.test("reads that wait keep their octets and their order", async (t) => {
   for (const { socket, far } of [busy, client]) for (const each of [socket, far]) each.destroy();
 });
 
-t.test("a wire's second read of a turn leaves the waiting read of another whole", async (t) => {
+t.test("a socket's second read in a turn does not corrupt another's deferred read", async (t) => {
   const open = await listen(t);
   const pairs = [await open(), await open(), await open()] as const;
   const [busy, one, other] = pairs;
@@ -127,7 +127,7 @@ t.test("a wire's second read of a turn leaves the waiting read of another whole"
   for (const { socket, far } of pairs) for (const each of [socket, far]) each.destroy();
 });
 
-/** A connection to a replica whose reads the test makes, in a turn in which they wait. */
+/** Creates an upstream connection whose reads the test injects while reads are being deferred. */
 async function busyUpstream(t: Test) {
   const busy = await (await listen(t))();
   t.teardown(() => void [busy.socket.destroy(), busy.far.destroy()]);
@@ -139,7 +139,7 @@ async function busyUpstream(t: Test) {
 }
 
 for (const end of ["end", "close"]) {
-  t.test(`an answer that waits is not overtaken by the ${end} of its connection`, async (t) => {
+  t.test(`a deferred response is delivered before the connection's ${end}`, async (t) => {
     const { socket, connection, beBusy } = await busyUpstream(t);
     const heard: string[] = [];
     const exchange = {
@@ -159,31 +159,31 @@ for (const end of ["end", "close"]) {
   });
 }
 
-t.test("what comes between two answers does not wait for the next request", async (t) => {
+t.test("unsolicited data on an idle upstream connection closes it immediately", async (t) => {
   const { socket, beBusy } = await busyUpstream(t);
   beBusy();
   socket.emit("data", Buffer.from("HTTP/1.1 200 OK\r\n\r\n"));
   t.ok(socket.destroyed);
 });
 
-t.test("nothing overtakes what the kernel did not take, and direct writes follow it", async (t) => {
+t.test("writes queue behind a backlog, and are direct again once it drains", async (t) => {
   const { wire, socket, far } = await (await listen(t))();
   const long = Buffer.alloc(2 ** 25, "l");
   t.equal(wire.writeLent("", long, ""), false);
   t.ok(wire.needsDrain);
   const before = socket.writableLength;
   wire.write("a");
-  t.equal(socket.writableLength, before + 1, "it queues behind the rest");
+  t.equal(socket.writableLength, before + 1, "the write queues behind the backlog");
   const all = text(far);
   await once(socket, "drain");
   const streamed = socket.bytesWritten;
   wire.write("b");
   wire.end();
-  t.equal(socket.bytesWritten, streamed, "the stream has not seen it");
+  t.equal(socket.bytesWritten, streamed, "the write bypasses the stream");
   t.equal((await all).slice(long.length - 1), "lab");
 });
 
-t.test("a TLS client that reads late gets none of what others were sent meanwhile", async (t) => {
+t.test("a slow TLS client receives no other client's data", async (t) => {
   const open = await listen(t);
   const [plain, other] = [await open(), await open()];
   const authority = await makeAuthority();
@@ -205,7 +205,7 @@ t.test("a TLS client that reads late gets none of what others were sent meanwhil
   };
   for (const ahead of ["a", ""]) {
     await send(ahead);
-    await until(() => wire.isFlushed, "the stream holds nothing");
+    await until(() => wire.isFlushed, "the stream is flushed");
   }
   while (!wire.needsDrain) await send();
   wire.end();

@@ -27,7 +27,7 @@ import {
 
 const crowd = 40;
 
-/** A crowd asks for a replica whose machine takes connections, and answers only those that are let in. */
+/** Sends a burst of requests to a remote replica whose connections stall until they are let in. */
 async function startCrowd(t: Test, handler?: RequestListener) {
   const [here, there] = [await startRig(t, "n1"), await startRig(t, "n2")];
   const replica = await startBackend(t, "far", handler);
@@ -49,9 +49,9 @@ async function startCrowd(t: Test, handler?: RequestListener) {
     answers.push(`${(await ask(port, { method: "POST", body: "x" })).body}`);
   });
   const haveAsked = (count: number) =>
-    until(() => here.engine.stats().requests === count, "all have asked");
+    until(() => here.engine.stats().requests === count, "all requests have arrived");
   await haveAsked(crowd);
-  await until(() => door.waiting.length >= dialsAtFirst, "the first connect");
+  await until(() => door.waiting.length >= dialsAtFirst, "the first dials arrive");
   const open = async () => {
     door.isOpen = true;
     for (const socket of door.waiting.splice(0)) letIn(socket);
@@ -60,7 +60,7 @@ async function startCrowd(t: Test, handler?: RequestListener) {
   return { here, port, replica, door, letIn, far, near, route, answers, haveAsked, open };
 }
 
-t.test("requests share the first connection that is made to a slow machine", async (t) => {
+t.test("queued requests reuse the first connection to a slow node", async (t) => {
   const { replica, door, letIn, answers, open } = await startCrowd(t);
   t.equal(door.waiting.length, dialsAtFirst);
   door.waiting.splice(0, 1).map(letIn);
@@ -71,7 +71,7 @@ t.test("requests share the first connection that is made to a slow machine", asy
   t.strictSame(answers, Array(crowd).fill("far"));
 });
 
-t.test("requests that last each get a connection", async (t) => {
+t.test("long-lived requests each get a connection", async (t) => {
   const begun: ServerResponse[] = [];
   const { answers, open } = await startCrowd(t, (_request, response) => {
     if (begun.push(response) === crowd) for (const each of begun) each.end("together");
@@ -81,7 +81,7 @@ t.test("requests that last each get a connection", async (t) => {
 });
 
 for (const fate of ["leaves the table", "refuses one of them"]) {
-  t.test(`those that wait go elsewhere when their replica ${fate}`, async (t) => {
+  t.test(`queued requests fail over when their replica ${fate}`, async (t) => {
     const { here, door, far, near, route, answers, open } = await startCrowd(t);
     const refusals = fate === "leaves the table" ? 0 : 1;
     await route(near, ...(refusals === 0 ? [] : [far]));
@@ -89,24 +89,24 @@ for (const fate of ["leaves the table", "refuses one of them"]) {
     const others = crowd - dialsAtFirst + refusals;
     await until(() => answers.length >= others, "the others are answered");
     t.strictSame(answers, Array(others).fill("near"));
-    t.equal(here.engine.stats().retries, refusals, "without trying it");
+    t.equal(here.engine.stats().retries, refusals, "queued requests do not dial it");
     await open();
   });
 }
 
-t.test("a request whose client has left meanwhile is not sent", async (t) => {
+t.test("a queued request is dropped if its client disconnects", async (t) => {
   const { here, port, replica, haveAsked, open } = await startCrowd(t);
   const client = connect(port, "127.0.0.1");
   client.write("POST / HTTP/1.1\r\nHost: a\r\nContent-Length: 0\r\n\r\n");
   await haveAsked(crowd + 1);
   client.resetAndDestroy();
-  await until(() => here.engine.stats().connections === crowd, "it is seen to be gone");
+  await until(() => here.engine.stats().connections === crowd, "the proxy notices the disconnect");
   await open();
   await ask(port);
   t.equal(replica.seen.requests, crowd + 1);
 });
 
-t.test("a crowd makes one connection to a replica that speaks HTTP/2", async (t) => {
+t.test("a burst of requests opens one connection to an h2c replica", async (t) => {
   const rig = await startRig(t);
   const replica = await startH2cServer(t, (stream) => stream.end("shared"));
   let connections = 0;
@@ -119,13 +119,13 @@ t.test("a crowd makes one connection to a replica that speaks HTTP/2", async (t)
   const fromMs = performance.now();
   const answers = await Promise.all(Array.from({ length: crowd }, () => askOver(session)));
   t.strictSame(new Set(answers.map(({ body }) => body)), new Set(["shared"]));
-  // One more for each pause of this host, in which the replica seems silent.
-  t.ok(connections <= 1 + (performance.now() - fromMs) / slowAnswerMs, `${connections} made`);
+  // Allow one more for each stall of this host, which makes the replica look silent.
+  t.ok(connections <= 1 + (performance.now() - fromMs) / slowAnswerMs, `${connections} connections`);
 });
 
 for (const where of ["this", "another"]) {
   t.test(
-    `a replica on ${where} machine that takes two streams a connection gets all`,
+    `an h2c replica on ${where} node with a limit of two streams serves all requests`,
     { timeout: 60_000 },
     async (t) => {
       const [here, there] = [await startRig(t, "n1"), await startRig(t, "n2")];
@@ -147,7 +147,7 @@ for (const where of ["this", "another"]) {
   );
 }
 
-/** How many connect at a time to a busy replica, after connections that took so long. */
+/** Returns the dial concurrency to a busy replica after dials with the given durations. */
 async function dialsAfter(...timesMs: readonly number[]): Promise<number> {
   let nowMs = 0;
   const queue = new DialQueue({
@@ -173,10 +173,10 @@ async function dialsAfter(...timesMs: readonly number[]): Promise<number> {
   return ends.length;
 }
 
-t.test("fewer connect at a time while connecting is slow", async (t) => {
+t.test("dial concurrency drops while dials are slow", async (t) => {
   const [slowMs, many] = [crowdedDialMs + 1, dialsAtFirst + crowd * dialsPerUse];
   t.equal(await dialsAfter(5, crowdedDialMs), many);
   t.equal(await dialsAfter(5, slowMs), dialsAtFirst);
-  t.equal(await dialsAfter(5, slowMs, 5), many, "until it is quick again");
-  t.equal(await dialsAfter(slowMs, slowMs), many, "not where the machine is only far away");
+  t.equal(await dialsAfter(5, slowMs, 5), many, "it recovers after a fast dial");
+  t.equal(await dialsAfter(slowMs, slowMs), many, "constant high latency does not reduce it");
 });

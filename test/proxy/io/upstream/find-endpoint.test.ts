@@ -8,7 +8,7 @@ import { UpstreamEndpoint } from "../../../../src/proxy/io/upstream/upstream-end
 import { contextWith } from "../../fixtures/context.ts";
 import { remote } from "../../fixtures/rig.ts";
 
-/** Each attempt takes all the time that it has; only `good` accepts, and `old` has left the table. */
+/** Every dial takes its full timeout. Only `good` accepts, and `old` has left the table. */
 async function search(...names: string[]) {
   const asked: string[] = [];
   const usage = new LocalUsage();
@@ -24,12 +24,12 @@ async function search(...names: string[]) {
   return { found: found?.endpoint.taskId, attempts: asked.length };
 }
 
-t.test("slow machines do not use up a request's chance of a replica that works", async (t) => {
+t.test("findEndpoint reaches a working replica after slow failures", async (t) => {
   t.strictSame(await search("a", "b", "good"), { found: "good", attempts: 3 });
   t.strictSame(await search("old", "a", "b", "good"), { found: "good", attempts: 4 });
 });
 
-t.test("a search that is late ends after three replicas, or after all", async (t) => {
+t.test("findEndpoint gives up past its deadline after three replicas, or after all", async (t) => {
   t.strictSame(await search("a", "b", "c", "good"), { found: undefined, attempts: 3 });
   t.strictSame(await search("a", "b"), { found: undefined, attempts: 2 });
 });

@@ -15,88 +15,88 @@ import {
   until,
 } from "../../fixtures/rig.ts";
 
-/** One that has just been asked, and whose timer runs when the test says so. */
+/** Starts a monitor that watches one endpoint, with a manual timer. */
 function startVigil(t: Test) {
   const timers = t.capture(globalThis, "setInterval", () => setTimeout(() => undefined));
   const stops = t.capture(globalThis, "clearInterval");
   const machine = {
     isOn: true,
-    knocks: 0,
+    probes: 0,
     isInUse: true,
-    isGivenUp: false,
+    isUnreachable: false,
     machineIsMute: () => {
-      machine.isGivenUp = true;
+      machine.isUnreachable = true;
     },
   };
   const knock = async () => {
-    machine.knocks += 1;
+    machine.probes += 1;
     return machine.isOn;
   };
   const vigil = new NodeVigil({ patienceMs: 1_000, knock });
   vigil.asked(machine);
-  const isResting = () => stops.calls.length > 0;
-  const look = async (times: number) => {
-    for (let i = 0; i < times && !isResting(); i += 1) {
+  const isStopped = () => stops.calls.length > 0;
+  const tick = async (times: number) => {
+    for (let i = 0; i < times && !isStopped(); i += 1) {
       timers.calls[0]?.args[0]();
       await nextTurn();
     }
   };
-  return { vigil, machine, look, isResting };
+  return { vigil, machine, tick, isStopped };
 }
 
-t.test("a machine without a sign of life is doubted, then given up", async (t) => {
-  const { vigil, machine, look } = startVigil(t);
+t.test("a silent node becomes suspect, then unreachable", async (t) => {
+  const { vigil, machine, tick } = startVigil(t);
   machine.isOn = false;
-  await look(1);
+  await tick(1);
   t.notOk(vigil.isInDoubt);
-  await look(3);
-  t.strictSame([vigil.isInDoubt, machine.isGivenUp], [true, false]);
-  await look(1);
-  t.strictSame([vigil.isInDoubt, machine.isGivenUp], [true, true]);
+  await tick(3);
+  t.strictSame([vigil.isInDoubt, machine.isUnreachable], [true, false]);
+  await tick(1);
+  t.strictSame([vigil.isInDoubt, machine.isUnreachable], [true, true]);
   vigil.heard();
   t.notOk(vigil.isInDoubt);
 });
 
-t.test("a slow replica and lost packets are borne, and the knocking ends", async (t) => {
-  const { machine, look, isResting } = startVigil(t);
+t.test("a slow replica and a few lost probes are tolerated, and probing stops eventually", async (t) => {
+  const { machine, tick, isStopped } = startVigil(t);
   machine.isOn = false;
-  await look(3);
+  await tick(3);
   machine.isOn = true;
-  await look(50);
-  t.strictSame([machine.isGivenUp, isResting()], [false, true]);
+  await tick(50);
+  t.strictSame([machine.isUnreachable, isStopped()], [false, true]);
 });
 
-t.test("one that keeps newcomers waiting for its upgrade is not given up", async (t) => {
-  const { vigil, machine, look } = startVigil(t);
+t.test("a suspended monitor does not mark an upgrading node unreachable", async (t) => {
+  const { vigil, machine, tick } = startVigil(t);
   machine.isOn = false;
   vigil.isExcused = true;
-  await look(20);
-  t.strictSame([vigil.isInDoubt, machine.isGivenUp], [false, false]);
+  await tick(20);
+  t.strictSame([vigil.isInDoubt, machine.isUnreachable], [false, false]);
   vigil.isExcused = false;
-  await look(5);
-  t.ok(machine.isGivenUp);
+  await tick(5);
+  t.ok(machine.isUnreachable);
 });
 
-t.test("nobody knocks while answers come, or nothing waits", async (t) => {
-  const { vigil, machine, look, isResting } = startVigil(t);
+t.test("no probe is sent while responses arrive or nothing is waiting", async (t) => {
+  const { vigil, machine, tick, isStopped } = startVigil(t);
   vigil.heard();
-  await look(1);
+  await tick(1);
   machine.isInUse = false;
-  await look(1);
-  t.strictSame([machine.knocks, isResting()], [0, true]);
+  await tick(1);
+  t.strictSame([machine.probes, isStopped()], [0, true]);
 });
 
-t.test("a machine is there whether it accepts or refuses", async (t) => {
+t.test("probeNode succeeds whether the node accepts or refuses", async (t) => {
   for (const port of [await startTcpServer(t, () => undefined), await freePort()])
     t.ok(await knockAt({ host: "127.0.0.1", port, timeoutMs: 60_000 }));
 });
 
-t.test("a machine is not there when a knock gets no answer in time", async (t) => {
+t.test("probeNode fails on timeout", async (t) => {
   t.capture(Socket.prototype, "connect");
   t.notOk(await knockAt({ host: "127.0.0.1", port: await freePort(), timeoutMs: 1 }));
 });
 
-t.test("the route table says which machine that is", async (t) => {
+t.test("the route table's isUpgrading suspends the monitor", async (t) => {
   const asked = t.capture(NodeVigil.prototype, "asked");
   const [n1, n2] = [await startRig(t, "n1", { machinePatienceMs: 1_000 }), await startRig(t, "n2")];
   const [port, far] = [await freePort(), remote("a", "n2", n2.configuration.edgePort)];
@@ -109,7 +109,7 @@ t.test("the route table says which machine that is", async (t) => {
   }
 });
 
-t.test("of what waits for a mute machine, a GET moves and a POST is told", async (t) => {
+t.test("when a node becomes unreachable, a GET is retried and a POST fails", async (t) => {
   const asked = t.capture(NodeVigil.prototype, "asked");
   const [n1, n2] = [await startRig(t, "n1", { machinePatienceMs: 1_000 }), await startRig(t, "n2")];
   const [mute, sound] = [await startBackend(t, "", () => undefined), await startBackend(t, "b")];
@@ -117,7 +117,7 @@ t.test("of what waits for a mute machine, a GET moves and a POST is told", async
   await n2.route({ local: [lend("a", mute.port)] });
   await n1.route({ publishedPorts: [published(port, [far], "http")] });
   const [read, written] = [ask(port), ask(port, { method: "POST", body: "x" })];
-  await until(() => mute.seen.requests === 2, "both have arrived");
+  await until(() => mute.seen.requests === 2, "both requests have arrived");
   await n1.route({ publishedPorts: [published(port, [far, local("b", sound.port)], "http")] });
   asked.calls[0]?.args[0].machineIsMute();
   t.equal(`${(await read).body}`, "b");

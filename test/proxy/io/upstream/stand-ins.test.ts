@@ -20,14 +20,14 @@ import {
 
 const member = { ALPNProtocols: ["skein-data/2"], ...(await authority.issue(nodeId("n2"))) };
 
-t.test("a proxy whose routes are old reaches the replicas of today", async (t) => {
+t.test("a proxy with a stale table reaches the current replicas", async (t) => {
   const [n1, n2, n3] = [await startRig(t, "n1"), await startRig(t, "n2"), await startRig(t, "n3")];
   const replica = await startBackend(t, "new");
   const port = await freePort();
   const [edge1, edge3] = [n1.configuration.edgePort, n3.configuration.edgePort];
   const old = [remote("old1", "n1", edge1), remote("old3", "n3", edge3)];
   await n2.route({ publishedPorts: [published(port, old)] });
-  // After the update there is one replica, and two nodes know of it.
+  // After the update there is one replica, which two nodes know about.
   await n1.route({
     publishedPorts: [published(await freePort(), [local("new", replica.port)])],
     local: [lend("new", replica.port)],
@@ -37,13 +37,13 @@ t.test("a proxy whose routes are old reaches the replicas of today", async (t) =
     const answer = await ask(port, { method: "POST", body: "x" });
     t.equal(answer.body.toString(), "new");
   }
-  t.equal(n2.engine.stats().retries, 0, "each node that it knew finds one");
-  t.ok(n1.engine.inUse(taskId("new")) > 0, "which is in use, and not the old one");
+  t.equal(n2.engine.stats().retries, 0, "each remote node finds a fallback");
+  t.ok(n1.engine.inUse(taskId("new")) > 0, "the fallback counts as in use");
   await n2.route({ publishedPorts: [published(port, [])] });
-  await until(() => n1.engine.inUse(taskId("new")) === 0, "it ends on every node of the way");
+  await until(() => n1.engine.inUse(taskId("new")) === 0, "the tunnels close on every hop");
 });
 
-t.test("who answers for a task that has ended", async (t) => {
+t.test("a tunnel to an ended task gets no fallback", async (t) => {
   const [n1, n3] = [await startRig(t, "n1"), await startRig(t, "n3")];
   const replica = await startBackend(t, "new");
   const edgePort = n1.configuration.edgePort;
@@ -55,21 +55,21 @@ t.test("who answers for a task that has ended", async (t) => {
   const isBack = [remote("new", "n1", edgePort)];
   await n1.route({ publishedPorts: [published(await freePort(), isElsewhere)] });
   await n3.route({ publishedPorts: [published(await freePort(), isBack)] });
-  t.equal(await askFor(wanted), "\x01", "nobody, where two nodes think that the other one has it");
+  t.equal(await askFor(wanted), "\x01", "if two nodes each route to the other");
 
   await n1.route({ local: [lend("new", replica.port)] });
-  t.equal(await askFor(wanted), "\x01", "nobody, where the service is not published");
+  t.equal(await askFor(wanted), "\x01", "if the service is not published");
 
   const publishedPorts = [published(await freePort(), [local("new", replica.port)])];
   await n1.route({ publishedPorts, local: [lend("new", replica.port)] });
-  t.equal(await askFor({ ...wanted, service: undefined }), "\x01", "nobody, where none is wanted");
-  t.equal(await askFor({ ...wanted, target: 81 }), "\x01", "nobody, for another port");
+  t.equal(await askFor({ ...wanted, service: undefined }), "\x01", "if the preamble has no service");
+  t.equal(await askFor({ ...wanted, target: 81 }), "\x01", "for another port");
   const other = serviceKey("shop", "other");
-  t.equal(await askFor({ ...wanted, service: other }), "\x01", "nobody of another service");
+  t.equal(await askFor({ ...wanted, service: other }), "\x01", "from another service");
   t.equal(replica.seen.connections, 0);
 });
 
-t.test("a replica that only fails is left to its asker, who knows others", async (t) => {
+t.test("a failing replica that is still routed gets no fallback", async (t) => {
   const rig = await startRig(t, "n1");
   const [good, closed] = [await startBackend(t, "good"), await freePort()];
   const endpoints = [local("a", closed), local("b", good.port)];
@@ -81,7 +81,7 @@ t.test("a replica that only fails is left to its asker, who knows others", async
   t.equal(await tlsExchange(rig.configuration.edgePort, preamble, member), "\x02");
 });
 
-t.test("a proxy that knows no services is asked in the way that it understands", async (t) => {
+t.test("a peer with the older data protocol gets a preamble without a service", async (t) => {
   const { key, cert, ca } = await authority.issue(nodeId("n1"));
   const preambles: string[] = [];
   const earlier = createTlsServer({ key, cert, ca, ALPNProtocols: ["skein-data/1", "http/1.1"] });
