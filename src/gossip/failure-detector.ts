@@ -1,24 +1,26 @@
+// SWIM failure detection with Lifeguard's local health: direct pings, then indirect probes.
+
 import { backoffMs, type Clock, type NodeId, type Random, randomBelow } from "../lib/index.ts";
 import type { MemberEntry } from "./member-table.ts";
 import type { GossipTiming } from "./presets.ts";
 import { isRefusal, type Reach } from "./prober.ts";
 import { watchedBy } from "./watch-ring.ts";
 
-/** Members asked to try a silent one. */
+/** Number of members that probe an unresponsive member on this node's behalf. */
 const helpers = 3;
-/** Rounds for which a node that was late itself believes nobody to be silent. */
+/** Rounds after a local stall during which timeouts do not raise a suspicion. */
 const forgivingRounds = 4;
 /**
- * Of an interval: who was heard so recently is not asked. More than half, as a log's heartbeats
- * come twice in an interval; and less than an interval that ends early, so that the answer to the
- * last ping is no reason to leave out the next.
+ * A member seen within this fraction of the ping interval is not pinged. It exceeds one half
+ * because Raft heartbeats arrive twice per interval. It is below the shortest interval, so that the
+ * ack of the last ping does not suppress the next one.
  */
 const recentShare = 0.6;
-/** The longest pause between two tries at a member that was given up. */
+/** Maximum backoff between pings to a failed member. */
 const maxRetryMs = 5_000;
-/** A connection that carries nothing for so many times a silence is stalled, and not just busy. */
+/** A connection with no traffic for this multiple of `silenceMs` is stalled, not just busy. */
 const stalledAfterSilences = 5;
-/** By then a new connection has failed, too. */
+/** After this multiple of `silenceMs`, the replacement connection has failed too. */
 const brokenAfterSilences = 7;
 
 export type FailureDetectorOptions = {
@@ -27,32 +29,37 @@ export type FailureDetectorOptions = {
   readonly clock: Clock;
   readonly random: Random;
   readonly members: () => readonly MemberEntry[];
-  /** When a member was last heard by other means than {@link FailureDetector.heardFrom}. */
+  /**
+   * Time of the last contact that was not reported through {@link FailureDetector.recordContact}.
+   */
   readonly heardMs: (node: NodeId) => number | undefined;
-  /** Whether the end of the member's process would show at once: {@link FailureDetector.brokeOff}. */
+  /**
+   * Whether a stream is open, so that a process exit triggers {@link
+   * FailureDetector.onStreamBroken}.
+   */
   readonly isOpenTo: (node: NodeId) => boolean;
-  /** Rejects when the member does not answer. */
+  /** Rejects if the member does not respond. */
   readonly ping: (node: NodeId, signal: AbortSignal) => Promise<void>;
-  /** How `helper` reached `target`; undefined when the helper did not answer either. */
+  /** Probes `target` through `helper`. Returns undefined if the helper does not respond either. */
   readonly indirectPing: (
     helper: NodeId,
     target: NodeId,
     signal: AbortSignal,
   ) => Promise<Reach | undefined>;
   /**
-   * Neither this node nor those that it asked reach the member; `isGone` when its machine told
-   * all of them that nothing listens there.
+   * Called when direct and indirect probes both fail. `isGone` means that the host refused every
+   * connection, so the process has exited.
    */
   readonly onSilent: (node: NodeId, isGone: boolean) => void;
-  /** Nobody answers, not even those who were asked about others: true; false when one does. */
+  /** Called with true when no member responds, helpers included, and with false once one does. */
   readonly onIsolated: (isIsolated: boolean) => void;
-  /** Others have long reached the member, and this node has not. Repeated while that lasts. */
+  /** Called repeatedly while a member stays reachable only through other members. */
   readonly onStalled: (node: NodeId) => void;
-  /** The member is watched no more. */
+  /** Called when the member is no longer watched. */
   readonly onReleased: (node: NodeId) => void;
   /**
-   * Suspicions may end. While this node makes up for having stood still itself, only those that
-   * rest on more than silence.
+   * Called each round to expire suspicions. During the grace period after a local stall, only those
+   * based on refused connections may expire.
    */
   readonly onTick: (options: { readonly isGoneOnly: boolean }) => void;
 };
@@ -61,27 +68,27 @@ type Watch = {
   lastHeardMs: number;
   isPinging: boolean;
   isProbing: boolean;
-  /** Whether the last ping was refused rather than unanswered. */
+  /** Whether the last ping was refused instead of timing out. */
   isRefused: boolean;
-  /** Whether it ever answered a ping of this node's. */
+  /** Whether the member has ever acknowledged a ping from this node. */
   hasAnswered: boolean;
-  /** Whether others may be asked about it: it was not given up already. */
+  /** False once the member is marked failed, which stops indirect probes. */
   isSuspectable: boolean;
-  /** When a broken connection was followed up last, and how often a ping failed in a row. */
+  /** When a broken stream last triggered an immediate ping. */
   followedUpMs: number;
   failures: number;
   nextPingMs: number;
-  /** Since when only others reach it. */
+  /** When the member became reachable only through others. */
   unreachedSinceMs: number | undefined;
-  /** When that was told last. */
+  /** When `onStalled` was last called. */
   stalledMs: number;
 };
 
 /**
- * Watches this node's successors on the ring: a ping each interval, indirect ones through
- * others after a silence, and silence only counts when somebody else confirms it. A node
- * that is cut off, or that was itself frozen, blames nobody (Lifeguard's local health); the
- * former only knows of itself that it is alone.
+ * Pings this node's successors on the hash ring every interval. After a timeout it probes them
+ * indirectly, and suspects a member only if a helper confirms the failure. A node that is
+ * partitioned or was itself paused suspects no member (Lifeguard's local health); a partitioned
+ * node reports itself as isolated.
  */
 export class FailureDetector {
   readonly #options: FailureDetectorOptions;
@@ -89,7 +96,7 @@ export class FailureDetector {
   #forgiving = 0;
   #signal = AbortSignal.abort();
   #isIsolated = false;
-  /** From anybody. */
+  /** Last contact with any member. */
   #lastHeardMs: number;
 
   constructor(options: FailureDetectorOptions) {
@@ -97,7 +104,7 @@ export class FailureDetector {
     this.#lastHeardMs = options.clock.monotonic();
   }
 
-  /** Any sign of life counts. */
+  /** Records any message from the member as proof that it is alive. */
   heardFrom(node: NodeId): void {
     this.#lastHeardMs = this.#options.clock.monotonic();
     const watch = this.#watches.get(node);
@@ -110,8 +117,8 @@ export class FailureDetector {
   }
 
   /**
-   * What was open to a member broke. A process that ends looks like this, so it is asked at once;
-   * one that breaks off again and again waits for its turn.
+   * Pings a member immediately, since a broken stream may mean that its process exited. Limited to
+   * once per interval for a flapping connection.
    */
   brokeOff(node: NodeId): void {
     const { clock, timing } = this.#options;
@@ -122,7 +129,9 @@ export class FailureDetector {
     this.#ping(node, watch, this.#signal);
   }
 
-  /** Watched members that have long answered others, and not this node. Nothing is decided by it. */
+  /**
+   * Lists watched members that have long been reachable only through others. For diagnostics only.
+   */
   unreached(): readonly NodeId[] {
     const { clock, timing } = this.#options;
     const untilMs = clock.monotonic() - brokenAfterSilences * timing.silenceMs;
@@ -140,7 +149,7 @@ export class FailureDetector {
       const isLate = clock.monotonic() - dueMs > timing.pingIntervalMs / 2;
       if (isLate) this.#forgive();
       else if (this.#forgiving > 0) this.#forgiving -= 1;
-      // What came while this node stood still is not read yet: an objection may be among it.
+      // Messages that arrived during a local stall are still unread and may hold a refutation.
       if (!isLate) onTick({ isGoneOnly: this.#forgiving > 0 });
       this.#round(signal);
       dueMs = clock.monotonic() + timing.pingIntervalMs;
@@ -155,7 +164,7 @@ export class FailureDetector {
     this.#options.onIsolated(isIsolated);
   }
 
-  /** Silence may well have been our own: everybody starts anew. */
+  /** Resets all contact times after a local stall, which may have caused the timeouts. */
   #forgive(): void {
     this.#forgiving = forgivingRounds;
     const nowMs = this.#options.clock.monotonic();
@@ -167,8 +176,8 @@ export class FailureDetector {
     const { self, members, heardMs, clock, timing, onReleased } = this.#options;
     const here = members().filter(({ status }) => status !== "left");
     const idsOf = (list: readonly MemberEntry[]) => list.map(({ nodeId }) => nodeId);
-    // Those who failed are tried on, for they may return, but watch nobody: whom they watched
-    // is watched by the next ones on the ring.
+    // Failed members are still pinged, since they may return. Their own targets pass to their
+    // neighbours on the ring.
     const running = here.filter(({ status }) => status !== "failed");
     const suspectable = new Set(idsOf(running));
     const watched = new Set([...watchedBy(self, idsOf(running)), ...watchedBy(self, idsOf(here))]);
@@ -179,7 +188,7 @@ export class FailureDetector {
     }
     const alive = new Set(idsOf(here.filter(({ status }) => status === "alive")));
     const nowMs = clock.monotonic();
-    // Also those that are not watched: whoever hears this node so does not ask it either.
+    // Include unwatched members: those that receive other traffic from this node do not ping it.
     for (const { nodeId } of here) {
       this.#lastHeardMs = Math.max(this.#lastHeardMs, heardMs(nodeId) ?? 0);
     }
@@ -188,7 +197,7 @@ export class FailureDetector {
       this.#watches.set(node, watch);
       const heardAtMs = heardMs(node) ?? 0;
       watch.lastHeardMs = Math.max(watch.lastHeardMs, heardAtMs);
-      // What others see of a member that was given up would change nothing.
+      // An indirect probe of a failed member would change nothing.
       watch.isSuspectable = suspectable.has(node);
       const isReached = heardAtMs > (watch.unreachedSinceMs ?? Infinity);
       if (isReached || !alive.has(node)) watch.unreachedSinceMs = undefined;
@@ -200,9 +209,9 @@ export class FailureDetector {
   }
 
   /**
-   * Whether a ping would tell nothing new. Of two that watch each other one asks, as its question
-   * is a sign of life, too. Only one that has answered once is known to be gone when its machine
-   * refuses.
+   * Whether recent contact makes a ping redundant. When two nodes watch each other, one ping proves
+   * both alive. The first ping is never skipped, because a refused connection proves an exit only
+   * after an earlier ack.
    */
   #talksAnyway(node: NodeId, { lastHeardMs, hasAnswered }: Watch): boolean {
     const { clock, timing, isOpenTo } = this.#options;
@@ -221,9 +230,9 @@ export class FailureDetector {
           watch.failures = 0;
           watch.hasAnswered = true;
         },
-        // Success is noted where the answer is read, and most failures show as silence. But a
-        // process that has ended is refused at once, and others are asked at once, also by a node
-        // that was late itself: that explains silence, and no refusal.
+        // Acks are recorded where they are read, and most failures surface as timeouts. A refusal
+        // suggests that the process exited, so probe indirectly at once. This also applies after a
+        // local stall, which can explain a timeout but not a refusal.
         (error: unknown) => {
           watch.isRefused = isRefusal(error);
           this.#putOff(watch);
@@ -236,7 +245,7 @@ export class FailureDetector {
       });
   }
 
-  /** Tries at a member that was given up become rare: it tells of its return itself. */
+  /** Backs off pings to a failed member, which announces its own return. */
   #putOff(watch: Watch): void {
     const { clock, timing, random } = this.#options;
     const pauseMs = backoffMs(watch.failures, {
@@ -259,12 +268,12 @@ export class FailureDetector {
         if (reach === "answered") watch.lastHeardMs = this.#options.clock.monotonic();
         const hasSpoken = watch.lastHeardMs > startedAtMs;
         const isUnreached = reach === "silent" || reach === "refused";
-        // A newcomer may be turned away by members who have not learnt of it yet. That looks the
-        // same, so that a refusal proves the end only of one who has let this node in before.
+        // Members also refuse a new node that they do not know yet. A refusal therefore proves an
+        // exit only if the member has accepted this node before.
         const isGone = reach === "refused" && watch.isRefused && watch.hasAnswered;
         if (this.#forgiving > 0 && !isGone) return;
         if (isUnreached && !hasSpoken) this.#options.onSilent(node, isGone);
-        // A helper's lost answer is no isolation while anybody else is heard.
+        // A lost response from a helper does not mean isolation while other traffic arrives.
         if (reach === undefined && !hasSpoken && this.#hearsNobody()) this.#setIsolated(true);
       })
       .finally(() => {
@@ -287,14 +296,14 @@ export class FailureDetector {
     return clock.monotonic() - this.#lastHeardMs > timing.silenceMs;
   }
 
-  /** Undefined: those who were asked did not answer either, so it is rather us who are cut off. */
+  /** Returns undefined if no helper responds, which suggests that this node is partitioned. */
   async #reachByOthers(node: NodeId, signal: AbortSignal): Promise<Reach | undefined> {
     const { self, members, random, indirectPing } = this.#options;
     const candidates = members()
       .filter(({ nodeId, status }) => status === "alive" && nodeId !== node && nodeId !== self)
       .map(({ nodeId }) => nodeId)
       .sort();
-    // With nobody to ask, our own word has to do.
+    // Without helpers, the result of the direct ping decides.
     if (candidates.length === 0) return this.#watches.get(node)?.isRefused ? "refused" : "silent";
     const asked: NodeId[] = [];
     while (asked.length < helpers && candidates.length > 0) {

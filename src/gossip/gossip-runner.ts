@@ -1,3 +1,6 @@
+// Runs gossip on one node: connects the failure detector, the member table, signed records and
+// anti-entropy.
+
 import { Cell, messageOf, type NodeId, type ReadableCell } from "../lib/index.ts";
 import type { NodeWarning } from "../model/reasons/schemas.ts";
 import { nodeWarning } from "../model/reasons/warning.ts";
@@ -21,24 +24,24 @@ import {
 const memberTopic = "skein/members/1";
 const stateTopic = "skein/state/1";
 
-/** A message with a larger record would be over what gossip carries; it is fetched instead. */
+/** Larger records exceed the gossip message limit, so they are announced and then fetched. */
 const maxPublishedRecordBytes = 15 * 1024;
-/** Newcomers that are asked for what they are, at once; of more at a time others tell. */
+/** Maximum number of new members to sync with at once. Gossip delivers the state of the rest. */
 const maxGreeted = 8;
-/** A request holds 1 MiB; the rest of a large difference follows with the next exchange. */
+/** Requests are limited to 1 MiB. The rest of a large difference follows in the next sync. */
 const maxSyncBytes = 768 * 1024;
 
 const twinProblem = (node = "this node") =>
-  `something was said in ${node}'s name that it does not know of`;
-/** Two that run go above each other with every exchange of records. */
+  `something was said in ${node}'s name by another process with the same identity`;
+/** The warning expires after this time. Two live duplicates overtake each other in every sync. */
 const twinSilentMs = 300_000;
 const twinRemedy =
-  "If its data directory was copied, stop one of the two daemons: a node that votes twice can end in two truths.";
+  "If its data directory was copied, stop one of the two daemons: a node that votes twice can cause a split brain.";
 
 /** Starts failure detection and the exchange of records with the other members. */
 export async function startGossip(options: GossipOptions): Promise<Gossip> {
   const { incarnation } = options;
-  // Above everything that was used before, and on disk before it is used.
+  // The incarnation must exceed all earlier ones and be durable before its first use.
   const first = incarnation.load() + 1;
   incarnation.save(first);
   return new RunningGossip(options, first);
@@ -51,11 +54,11 @@ class RunningGossip implements Gossip {
   readonly #members = new Cell<ReadonlyMap<NodeId, KnownMember>>(new Map());
   readonly #records = new Cell<ReadonlyMap<NodeId, StateRecord>>(new Map());
   readonly #ownRecordId: OwnRecordId;
-  /** Members who handed on what its owner did not write. Said once of each. */
+  /** Members that relayed a record with an invalid signature. Each is logged once. */
   readonly #forgers = new Set<NodeId>();
-  /** Members that seem lost, and are asked once more before what is open to them is closed. */
+  /** Members with a final ping in flight, which decides whether their connection is dropped. */
   readonly #lastTried = new Set<NodeId>();
-  /** When something was last heard that only a twin of this node can have said. */
+  /** When the last record arrived that only a duplicate of this node can have signed. */
   #twinHeardMs = Number.NEGATIVE_INFINITY;
   readonly #stopping = new AbortController();
   readonly #loops: readonly Promise<void>[];
@@ -117,10 +120,11 @@ class RunningGossip implements Gossip {
       onIsolated: (isIsolated) => {
         this.#isIsolated = isIsolated;
         this.#update();
-        // This machine's address may be another one since: its connections would stay silent.
+        // The host's address may have changed, which leaves its connections half-open.
         if (isIsolated) for (const node of network.connected.get()) this.#dropIfSilent(node);
       },
-      // TCP tries ever more rarely, up to two minutes apart: a mended link would go unused so long.
+      // TCP retransmission backs off to two minutes, so a repaired link would stay unused that
+      // long.
       onStalled: (node) => network.drop(node),
       onReleased: (node) => this.#prober.release(node),
       onTick: (options) => this.#expire(options),
@@ -149,7 +153,7 @@ class RunningGossip implements Gossip {
   publish(body: Uint8Array): void {
     if (body.length > maxRecordBytes) {
       const sizes = { bytes: body.length, maxBytes: maxRecordBytes };
-      this.#options.logger.error(sizes, "record too large, the one before it stays");
+      this.#options.logger.error(sizes, "record too large, keeping the previous one");
       return;
     }
     const unsigned = { ...this.#ownRecordId.next(), body };
@@ -164,7 +168,7 @@ class RunningGossip implements Gossip {
       this.#sentAtMs = clock.monotonic();
       this.#sendOwnRecord();
     };
-    // The first change goes at once; those that follow it closely go together.
+    // Send the first change immediately and coalesce those that follow closely.
     const waitMs = this.#sentAtMs + timing.coalesceMs - clock.monotonic();
     if (waitMs <= 0) send();
     else clock.sleep(waitMs, { signal: this.#stopping.signal }).then(send, () => undefined);
@@ -191,7 +195,7 @@ class RunningGossip implements Gossip {
 
   async [Symbol.asyncDispose](): Promise<void> {
     for (const undo of this.#undo) undo();
-    this.#stopping.abort(new Error("gossip stops"));
+    this.#stopping.abort(new Error("gossip stopped"));
     await Promise.all(this.#loops);
   }
 
@@ -203,7 +207,7 @@ class RunningGossip implements Gossip {
         this.#hear(message.claims, from);
         break;
       case "record":
-        // Only the owner itself may publish its record.
+        // Only the owner may publish its record.
         if (message.record.owner === from) this.#takeRecords([message.record], from);
         break;
       case "announce":
@@ -236,7 +240,7 @@ class RunningGossip implements Gossip {
         continue;
       }
       const answer = this.#table.hear(claim, clock.monotonic());
-      // News from a topic has reached the others the same way; only an objection is to be told.
+      // Other members received the claim from the topic too, so only a refutation is broadcast.
       if (claim.nodeId === network.self && answer !== undefined) {
         logger.info({ by: from, incarnation: answer.incarnation }, "refuting a suspicion");
         this.#tell(answer);
@@ -282,9 +286,9 @@ class RunningGossip implements Gossip {
 
   #send(topic: string, message: GossipMessage): void {
     const { network, logger } = this.#options;
-    // What gets lost is caught up by the next exchange of digests.
+    // Anti-entropy repairs lost messages.
     network.publish(topic, encode(message)).catch((error: unknown) => {
-      logger.debug({ topic, error: messageOf(error) }, "not published");
+      logger.debug({ topic, error: messageOf(error) }, "gossip publish failed");
     });
   }
 
@@ -296,12 +300,12 @@ class RunningGossip implements Gossip {
     this.#recordTable.keepOnly(new Set([...members, network.self]));
     const newcomers = [...members].filter((node) => this.#table.get(node) === undefined);
     for (const node of newcomers) {
-      // Of a member that was never heard nothing is known: no work and no traffic until it is.
+      // A new member starts as suspect, so it gets no tasks or traffic before its first contact.
       this.#table.suspect(node, network.self, clock.monotonic());
     }
     this.#update();
     if (!this.#isStarted) return;
-    // What a newcomer said of itself came before it was known here that it may.
+    // Messages that a new member sent before this node admitted it were dropped.
     for (const node of newcomers.slice(0, maxGreeted)) this.#exchange.begin(node);
   }
 
@@ -325,9 +329,9 @@ class RunningGossip implements Gossip {
   }
 
   #takeIn({ claims, digest, records }: Sync, from: NodeId): void {
-    // A removed member that goes on, or one that is not known here yet: its word counts for nothing.
+    // Ignore members that were removed or are not yet known here.
     if (!this.#isAdmitted(from)) return;
-    // Only a member's own suspicion counts as a confirmation; what it passes on does not.
+    // Only first-hand suspicions count as confirmations, so drop relayed ones.
     this.#hear(
       claims.filter(({ status, nodeId }) => status !== "suspect" || nodeId === this.#table.self),
       from,
@@ -337,7 +341,9 @@ class RunningGossip implements Gossip {
     this.#takeRecords(records, from);
   }
 
-  /** Only this node's key signs its records, so that a newer one than its own tells of a copy. */
+  /**
+   * Only this node's key signs its records, so a newer one than its own proves a duplicate node.
+   */
   #lookForTwin(records: readonly StateRecord[]): void {
     const { network, signer, clock, logger } = this.#options;
     const { self } = network;
@@ -350,7 +356,9 @@ class RunningGossip implements Gossip {
     this.#twinHeardMs = clock.monotonic();
   }
 
-  /** Whoever holds a record of this node that it did not write would ignore what it writes now. */
+  /**
+   * Republishes above any newer id that peers hold for this node, or they would ignore its records.
+   */
   #goAbove(held: readonly RecordId[]): void {
     const { self } = this.#options.network;
     let isOvertaken = false;
@@ -366,10 +374,10 @@ class RunningGossip implements Gossip {
 
   #takeRecords(records: readonly StateRecord[], from: NodeId): void {
     const { network, signer, logger } = this.#options;
-    // One of each owner, so that a long list of forgeries costs no more than a short one.
+    // Verify one record per owner, which bounds the cost of a long list of forgeries.
     for (const record of newestOf(records)) {
       const { owner, epoch } = record;
-      // Nobody knows this node better than itself, not even its own past.
+      // The local record is authoritative, even over one from an earlier run.
       if (owner === network.self) continue;
       if (!this.#isCredible({ about: owner, from, incarnation: epoch })) continue;
       if (!isNewer(record, this.#recordTable.records.get(owner))) continue;
@@ -377,13 +385,13 @@ class RunningGossip implements Gossip {
         this.#recordTable.put(record);
       } else if (!this.#forgers.has(from)) {
         this.#forgers.add(from);
-        logger.warn({ from, owner }, "record refused: its owner has not signed it");
+        logger.warn({ from, owner }, "record rejected: invalid owner signature");
       }
     }
     this.#update();
   }
 
-  /** Shows what has changed. Most of what is heard changes nothing, and must cost nothing. */
+  /** Publishes changes to the cells. Most messages change nothing, so that path must be cheap. */
   #update(): void {
     const { revision } = this.#table;
     const isIsolated = this.#isIsolated;
@@ -400,8 +408,8 @@ class RunningGossip implements Gossip {
   }
 
   /**
-   * A connection to a member that failed is in the way when it returns. But others may be wrong,
-   * or lie, about one that answers: what is open to it stays.
+   * Drops a stale connection, which would delay a failed member's return. Pings first, because the
+   * failure claim may be mistaken or malicious.
    */
   #dropIfSilent(member: NodeId): void {
     const { network, timing } = this.#options;

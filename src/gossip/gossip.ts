@@ -1,3 +1,5 @@
+// The interface and options of the gossip component.
+
 import type { Clock, Logger, NodeId, Random, ReadableCell } from "../lib/index.ts";
 import type { NodeWarning } from "../model/reasons/schemas.ts";
 import type { NodeSigner, PeerNetwork } from "../transport/index.ts";
@@ -8,13 +10,13 @@ import type { StateRecord } from "./record-table.ts";
 export type GossipOptions = {
   readonly network: PeerNetwork;
   readonly signer: NodeSigner;
-  /** Who belongs to the cluster; others' claims and records are not kept. */
+  /** The cluster's members. Claims and records of other nodes are dropped. */
   readonly admitted: ReadableCell<ReadonlySet<NodeId>>;
-  /** This node's incarnation on disk: a lower one than before would be ignored by all. */
+  /** Persists this node's incarnation. Peers ignore one that is lower than before. */
   readonly incarnation: { load(): number; save(value: number): void };
   /**
-   * When another part of the daemon last heard a member, on the monotonic clock: who talks anyway
-   * need not be asked whether it lives.
+   * Monotonic time at which another component last received a message from the member. Recent
+   * contact replaces a ping.
    */
   readonly heardMs?: (node: NodeId) => number | undefined;
   readonly clock: Clock;
@@ -23,21 +25,21 @@ export type GossipOptions = {
   readonly timing: GossipTiming;
 };
 
-/** Who is alive, and what each member says of itself. */
+/** Tracks which members are alive and replicates the record that each one publishes. */
 export interface Gossip extends AsyncDisposable {
   /** All members, this node included. */
   readonly members: ReadableCell<ReadonlyMap<NodeId, KnownMember>>;
   /** The newest record of each member, this node's own included. */
   readonly records: ReadableCell<ReadonlyMap<NodeId, StateRecord>>;
   /**
-   * Replaces this node's own record; changes in quick succession travel as one. A body that is
-   * too large is logged and not taken: the record before it stays.
+   * Replaces this node's record. Rapid changes are coalesced. An oversized body is logged and
+   * dropped, and the previous record stays.
    */
   publish(body: Uint8Array): void;
-  /** What somebody should see to: that another process speaks in this node's name. */
+  /** Returns a warning if another process uses this node's identity. */
   warnings(): readonly NodeWarning[];
-  /** Of the few that this node watches, those that others reach and it does not. */
+  /** Lists the watched members that others can reach but this node cannot. */
   unreached(): readonly NodeId[];
-  /** Says goodbye: the others need not find out. */
+  /** Announces a graceful shutdown, so that peers need not detect a failure. */
   leave(): Promise<void>;
 }

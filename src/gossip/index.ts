@@ -1,6 +1,6 @@
 /**
- * Who is alive and what each member says of itself, on every node and without a master.
- * Knows nothing of containers: records are opaque.
+ * Masterless membership, failure detection and replication of per-node records. Records are opaque:
+ * this component knows nothing about containers.
  */
 export type { Gossip, GossipOptions } from "./gossip.ts";
 export { startGossip } from "./gossip-runner.ts";

@@ -1,43 +1,45 @@
+// The SWIM membership table: claims, incarnations, suspicion timeouts and refutation.
+
 import type { NodeId } from "../lib/index.ts";
 import { watchersAmong } from "./watch-ring.ts";
 
-/** As in SWIM; `left` is said by the member itself. */
+/** SWIM member states. Only the member itself announces `left`. */
 export type MemberStatus = "alive" | "suspect" | "failed" | "left";
 
-/** What is said about a member. Only the member itself raises its incarnation. */
+/** A statement about a member's status. Only the member itself raises its incarnation. */
 export type Claim = {
   readonly nodeId: NodeId;
   readonly status: MemberStatus;
   readonly incarnation: number;
-  /** Of one that failed: its machine said that nothing listens there. */
+  /** Set on a failed member whose host refused connections, so its process has exited. */
   readonly isGone?: boolean | undefined;
 };
 
-/** Only what others are told of an entry. */
+/** Strips an entry to the fields that are sent to peers. */
 export function claimOf({ nodeId, status, incarnation, isGone = false }: Claim): Claim {
   const claim = { nodeId, status, incarnation };
   return isGone && status === "failed" ? { ...claim, isGone } : claim;
 }
 
 export type MemberEntry = Claim & {
-  /** When this node took over the present status, by a clock that never jumps. */
+  /** Monotonic time at which this node adopted the current status. */
   readonly sinceMs: number;
-  /** Members that say so themselves, while it is suspect. */
+  /** Members that suspect it first-hand. */
   readonly suspectedBy: ReadonlySet<NodeId>;
-  /** All who tried were told by its machine that nothing listens there. */
+  /** Whether its host refused every probe, so its process has exited. */
   readonly isGone: boolean;
 };
 
-/** How long a suspicion lasts. */
+/** Limits of the suspicion timeout. */
 export type SuspicionBounds = {
   readonly minMs: number;
   readonly maxMs: number;
   readonly goneMs: number;
-  /** Whether only suspicions of members that are {@link MemberEntry.isGone} may end now. */
+  /** Expires only suspicions of members with {@link MemberEntry.isGone}. */
   readonly isGoneOnly?: boolean;
 };
 
-/** At equal incarnation the worse news wins: a member that is well refutes with a higher one. */
+/** At equal incarnations the worse status wins. A healthy member refutes with a higher one. */
 const strength: Readonly<Record<MemberStatus, number>> = {
   alive: 0,
   suspect: 1,
@@ -45,7 +47,7 @@ const strength: Readonly<Record<MemberStatus, number>> = {
   left: 3,
 };
 
-/** Whether `claim` replaces what is known (SWIM §4.2, with `left` above all). */
+/** Whether `claim` overrides the known one (SWIM §4.2, with `left` ranked highest). */
 export function supersedes(claim: Claim, known: Claim | undefined): boolean {
   if (known === undefined) return true;
   if (claim.incarnation !== known.incarnation) return claim.incarnation > known.incarnation;
@@ -53,12 +55,12 @@ export function supersedes(claim: Claim, known: Claim | undefined): boolean {
 }
 
 /**
- * The most by which others may raise a member's numbers at once. Near the end of what a number
- * holds nobody could go above a lie any more, so that it would stand for ever.
+ * Maximum by which a third party may raise a member's incarnation or epoch at once. A false claim
+ * near the integer limit could never be refuted.
  */
 const maxLeap = 2 ** 20;
 
-/** Whether what `from` says can be so. Of itself a member may say any number. */
+/** Whether an incarnation reported by `from` is plausible. A member may report any for itself. */
 export function isPlausible(
   said: { readonly about: NodeId; readonly from: NodeId | undefined; readonly incarnation: number },
   knownIncarnation: number,
@@ -66,7 +68,7 @@ export function isPlausible(
   return said.about === said.from || said.incarnation - knownIncarnation <= maxLeap;
 }
 
-/** Of several claims about one member the one that wins: a list is answered once, not often. */
+/** Keeps the winning claim for each member, so that a list triggers at most one refutation. */
 export function strongest(claims: readonly Claim[]): readonly Claim[] {
   const winners = new Map<NodeId, Claim>();
   for (const claim of claims) {
@@ -78,8 +80,8 @@ export function strongest(claims: readonly Claim[]): readonly Claim[] {
 const enoughConfirmations = 2;
 
 /**
- * How long a suspicion lasts. Each independent confirmation brings the end nearer, from
- * `maxMs` down to `minMs` with `enough` of them (Lifeguard §IV-B).
+ * Returns the suspicion timeout. Each independent confirmation shortens it, from `maxMs` down to
+ * `minMs` at `expected` confirmations (Lifeguard §IV-B).
  */
 export function suspicionTimeoutMs(
   confirmations: number,
@@ -91,7 +93,7 @@ export function suspicionTimeoutMs(
   return Math.max(minMs, maxMs - (maxMs - minMs) * share);
 }
 
-/** What this node believes of all members. Pure: time comes in as an argument. */
+/** This node's view of every member's status. Pure: the caller passes in the time. */
 export class MemberTable {
   readonly self: NodeId;
   #incarnation: number;
@@ -124,14 +126,14 @@ export class MemberTable {
     return this.#entries.get(node);
   }
 
-  /** Grows with every change. */
+  /** Increases with every change. */
   get revision(): number {
     return this.#revision;
   }
 
   /**
-   * Members that the cluster no longer admits are forgotten, and whatever is still said of
-   * them, or was on its way, is not taken in: the set is their tombstone.
+   * Forgets members that are no longer admitted and ignores later claims about them, so the set
+   * acts as their tombstone.
    */
   keepOnly(admitted: ReadonlySet<NodeId>): boolean {
     this.#admitted = admitted;
@@ -145,8 +147,8 @@ export class MemberTable {
   }
 
   /**
-   * Voids what only removed members suspect. The accused may have known of the removal before this
-   * node did, and then it did not hear them, so that it could not object.
+   * Clears suspicions raised only by removed members. The suspect may have learned of the removal
+   * first, ignored their claims, and so never refuted them.
    */
   acquit(nowMs: number): void {
     for (const { suspectedBy, ...claim } of this.entries()) {
@@ -161,8 +163,8 @@ export class MemberTable {
   }
 
   /**
-   * Takes in what is said about a member. Resolves to what has to be told to the others:
-   * the claim where it is news, or a refutation where it is about this node and untrue.
+   * Applies a claim and returns the claim to broadcast: the same one if it is new, or a refutation
+   * if it is a false claim about this node.
    */
   hear(claim: Claim, nowMs: number): Claim | undefined {
     if (claim.nodeId === this.self) return this.#refute(claim, nowMs);
@@ -172,7 +174,7 @@ export class MemberTable {
     return claim;
   }
 
-  /** This node itself has an answer, fresh, from a member: it is alive whatever was said. */
+  /** Records direct contact with a member as an `alive` claim at the given incarnation. */
   heardFrom(node: NodeId, incarnation: number, nowMs: number): Claim | undefined {
     const known = this.#entries.get(node);
     if (known?.status === "alive" && known.incarnation >= incarnation) return undefined;
@@ -180,8 +182,8 @@ export class MemberTable {
   }
 
   /**
-   * Suspects a member on `by`'s word: of the incarnation that `by` speaks of, else of the known
-   * one. Returns what to tell, where it is news.
+   * Records that `by` suspects a member at the given incarnation, by default the known one. Returns
+   * the claim to broadcast if the suspicion is new.
    */
   suspect(
     node: NodeId,
@@ -191,16 +193,16 @@ export class MemberTable {
   ): Claim | undefined {
     if (!this.#mayBeKnown(node)) return undefined;
     const entry = this.#entries.get(node);
-    const said = incarnation ?? entry?.incarnation ?? 0;
-    if (entry !== undefined && said < entry.incarnation) return undefined;
-    // A newer incarnation was well in between: what was said of the older one is void.
-    const isKnown = entry !== undefined && said === entry.incarnation;
+    const claimed = incarnation ?? entry?.incarnation ?? 0;
+    if (entry !== undefined && claimed < entry.incarnation) return undefined;
+    // A newer incarnation voids the suspicions of the older one.
+    const isKnown = entry !== undefined && claimed === entry.incarnation;
     const known: MemberEntry = isKnown
       ? entry
       : {
           nodeId: node,
           status: "alive",
-          incarnation: said,
+          incarnation: claimed,
           sinceMs: nowMs,
           suspectedBy: new Set(),
           isGone: false,
@@ -220,11 +222,11 @@ export class MemberTable {
     return { nodeId: node, status: "suspect", incarnation: known.incarnation };
   }
 
-  /** Suspicions that have lasted long enough become failures; returns what to tell. */
+  /** Marks members failed whose suspicion has timed out. Returns the claims to broadcast. */
   expire(nowMs: number, bounds: SuspicionBounds): readonly Claim[] {
     const failed: Claim[] = [];
     const here = this.entries().filter(({ status }) => status === "alive" || status === "suspect");
-    // A small cluster has fewer watchers: it waits for no more confirmations than can come.
+    // A small cluster has fewer watchers, so expect no more confirmations than it can produce.
     const enough = Math.min(enoughConfirmations, watchersAmong(here.length) - 1);
     for (const entry of this.#entries.values()) {
       if (entry.status !== "suspect" || (bounds.isGoneOnly === true && !entry.isGone)) continue;
@@ -240,7 +242,7 @@ export class MemberTable {
     return failed;
   }
 
-  /** This node's own goodbye. */
+  /** Marks this node as having left. */
   leave(nowMs: number): Claim {
     const claim = this.#ownClaim("left");
     this.#put(claim, nowMs);
@@ -252,7 +254,7 @@ export class MemberTable {
     if (own?.status === "left" || claim.status === "alive") return undefined;
     if (claim.incarnation < this.#incarnation) return undefined;
     this.#incarnation = claim.incarnation + 1;
-    // On disk first: after a crash an incarnation that was used must not come again.
+    // Persist first, so that no incarnation is reused after a crash.
     this.#saveIncarnation(this.#incarnation);
     const answer = this.#ownClaim("alive");
     this.#put(answer, nowMs);

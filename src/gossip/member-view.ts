@@ -1,12 +1,14 @@
+// Derives the member list that other components read from the member table.
+
 import type { Clock, NodeId } from "../lib/index.ts";
 import type { MemberEntry, MemberStatus } from "./member-table.ts";
 
 export type KnownMember = {
   readonly status: MemberStatus;
   readonly sinceMs: number;
-  /** Which of its lives and refutations the status is about; it only grows. */
+  /** The incarnation that the status refers to. It increases with restarts and refutations. */
   readonly incarnation: number;
-  /** Of one that failed: its machine says that its daemon does not run. */
+  /** Set on a failed member whose host refused connections, so its daemon is not running. */
   readonly isGone?: boolean | undefined;
 };
 
@@ -16,16 +18,16 @@ export type MemberChange = {
   readonly was: MemberStatus | undefined;
 };
 
-/** One moment; `atMs` is the table's own time. */
+/** One instant on both clocks. `atMs` is monotonic. */
 type Moment = { readonly atMs: number; readonly wallMs: number };
 
-/** What this node shows of its beliefs: with times as people read them. */
+/** The public view of the member table, with wall-clock times. */
 export class MemberView {
   readonly #self: NodeId;
   readonly #clock: Clock;
   /** When each member's status began. */
   #since: ReadonlyMap<NodeId, Moment> = new Map();
-  /** Since when this node hears nobody. */
+  /** When this node lost contact with all members. */
   #isolatedSince: Moment | undefined;
   #members: ReadonlyMap<NodeId, KnownMember> = new Map();
 
@@ -34,12 +36,12 @@ export class MemberView {
     this.#clock = clock;
   }
 
-  /** The same map as before where nothing has changed. */
+  /** Keeps its identity while nothing changes. */
   get members(): ReadonlyMap<NodeId, KnownMember> {
     return this.#members;
   }
 
-  /** Takes over the beliefs; returns whose status is another one than before. */
+  /** Updates the view and returns the members whose status changed. */
   show(entries: readonly MemberEntry[], isIsolated: boolean): readonly MemberChange[] {
     const since = new Map(entries.map((entry) => [entry.nodeId, this.#wallTimeOf(entry)]));
     this.#since = since;
@@ -47,7 +49,8 @@ export class MemberView {
     this.#isolatedSince = isolatedSince;
     const members = new Map(
       entries.map(({ nodeId, status, incarnation, sinceMs: atMs, isGone }) => {
-        // Nobody is blamed for it, but what cannot be reached is no place to send requests to.
+        // An isolated node shows its peers as suspect locally, so that it routes no requests to
+        // them.
         const isOutOfReach = isIsolated && status === "alive" && nodeId !== this.#self;
         const own = since.get(nodeId) ?? { atMs, wallMs: atMs };
         const isLater = isOutOfReach && isolatedSince !== undefined && isolatedSince.atMs > atMs;
@@ -69,7 +72,7 @@ export class MemberView {
     return { atMs: this.#clock.monotonic(), wallMs: Math.round(this.#clock.now()) };
   }
 
-  /** Fixed once for each change: the wall clock may jump later. */
+  /** Converts once per status change, because the wall clock may jump later. */
   #wallTimeOf(entry: MemberEntry): Moment {
     const known = this.#since.get(entry.nodeId);
     if (known?.atMs === entry.sinceMs) return known;

@@ -1,3 +1,5 @@
+// Wire format of gossip messages, pings and anti-entropy syncs.
+
 import { z } from "zod";
 import { nodeId } from "../lib/index.ts";
 import { PeerCodec } from "../transport/index.ts";
@@ -6,7 +8,7 @@ import type { RecordId, StateRecord } from "./record-table.ts";
 
 const packr = new PeerCodec({ maxValues: 2 ** 18 });
 
-/** A node that runs more than a thousand tasks says so in less; one exchange holds one of these. */
+/** Enough for a node with over a thousand tasks, and small enough to fit in one sync. */
 export const maxRecordBytes = 512 * 1024;
 const maxSignatureBytes = 64;
 const maxMembers = 10_000;
@@ -29,7 +31,7 @@ const isSmallEnough = ({ body, signature }: Pick<StateRecord, "body" | "signatur
   body.length <= maxRecordBytes && signature.length <= maxSignatureBytes;
 const record = anyRecord.refine(isSmallEnough);
 
-/** Fields of a newer version are dropped, not refused. */
+/** Unknown fields from a newer version are dropped, not rejected. */
 const messageSchema = z.discriminatedUnion("kind", [
   z.object({ kind: z.literal("claims"), claims: z.array(claim).max(maxMembers) }),
   z.object({ kind: z.literal("record"), record }),
@@ -42,7 +44,7 @@ const indirectSchema = z.object({ target: node });
 const syncSchema = z.object({
   claims: z.array(claim).max(maxMembers),
   digest: z.array(recordId).max(maxMembers),
-  // One that is too large is left out: the rest of the exchange is still worth having.
+  // Skip an oversized record instead of failing the whole sync.
   records: z
     .array(anyRecord)
     .max(maxMembers)
@@ -54,7 +56,7 @@ export type GossipMessage =
   | { readonly kind: "record"; readonly record: StateRecord }
   | { readonly kind: "announce"; readonly id: RecordId };
 
-/** `about` is what the sender believes of the receiver, so that it can refute. */
+/** `about` is the sender's claim about the receiver, which lets the receiver refute it. */
 export type Ping = { readonly incarnation: number; readonly about?: Claim };
 export type Sync = {
   readonly claims: readonly Claim[];
@@ -68,7 +70,7 @@ export function encode(
   return packr.pack(value);
 }
 
-/** Undefined for whatever is no message. */
+/** Returns undefined for a malformed message. */
 export function decodeMessage(bytes: Uint8Array): GossipMessage | undefined {
   try {
     return messageSchema.parse(packr.unpack(bytes));
@@ -77,7 +79,7 @@ export function decodeMessage(bytes: Uint8Array): GossipMessage | undefined {
   }
 }
 
-/** These answer requests, whose failures the asker sees: they throw. */
+/** The request decoders throw on malformed input, so that the caller receives the error. */
 export function decodePing(bytes: Uint8Array): Ping {
   const { incarnation, about } = pingSchema.parse(packr.unpack(bytes));
   return about === undefined ? { incarnation } : { incarnation, about };

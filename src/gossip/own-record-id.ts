@@ -2,8 +2,8 @@ import type { NodeId } from "../lib/index.ts";
 import { isNewer, type RecordId } from "./record-table.ts";
 
 /**
- * Numbers this node's own records, above whatever anybody holds of it. That may be more than
- * this life has written: its incarnation may be lost with a disk, or another member lies.
+ * Issues ids for this node's records, above any id that a peer holds. A peer can hold a higher id
+ * than this process has issued if the incarnation was lost with a disk or a member forges one.
  */
 export class OwnRecordId {
   #id: RecordId;
@@ -21,7 +21,7 @@ export class OwnRecordId {
     return this.#id;
   }
 
-  /** Takes note of an id that somebody holds. Whether it is above all that was given out. */
+  /** Advances to an id that a peer holds. Returns whether it was above every id issued so far. */
   passOver({ epoch, version }: RecordId): boolean {
     const held = { owner: this.#id.owner, epoch, version };
     if (!isNewer(held, this.#id)) return false;

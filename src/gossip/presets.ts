@@ -1,22 +1,22 @@
-/** How fast failures are noticed, and how sure one has to be. All in milliseconds. */
+/** Gossip intervals and timeouts, which trade detection speed against false positives. */
 export type GossipTiming = {
-  /** Between two pings of a watched member. */
+  /** Interval between pings to a watched member. */
   readonly pingIntervalMs: number;
-  /** For one answer. */
+  /** Timeout of one ping. */
   readonly pingTimeoutMs: number;
-  /** Silence of a watched member after which others are asked to try it. */
+  /** Time without contact after which a watched member is probed indirectly. */
   readonly silenceMs: number;
-  /** For a helper's own try at a silent member, and for its word to come back. */
+  /** Timeout of the helper's ping. `indirectTimeoutMs` covers the whole indirect probe. */
   readonly helperPingTimeoutMs: number;
   readonly indirectTimeoutMs: number;
-  /** From suspect to failed: at most, and at least with confirmations of other watchers. */
+  /** Time from suspect to failed. Confirmations by other watchers lower it to the minimum. */
   readonly suspicionMaxMs: number;
   readonly suspicionMinMs: number;
-  /** The same for one whose machine says that nothing listens there, to all who tried. */
+  /** Time from suspect to failed if the host refused every probe. */
   readonly suspicionGoneMs: number;
-  /** Changes of the own record within this time travel as one. */
+  /** Changes to the local record within this window are sent as one. */
   readonly coalesceMs: number;
-  /** Between two exchanges of digests with a random member. */
+  /** Interval between anti-entropy syncs with a random member. */
   readonly syncIntervalMs: number;
 };
 
@@ -34,8 +34,8 @@ const lan: GossipTiming = {
 };
 
 /**
- * `lan`: machines in one place. `local`: several nodes on one machine. `wan`: machines up to
- * half a second apart, over lines that lose and delay. Only the differences.
+ * Timing presets. `lan`: one site. `local`: several nodes on one host. `wan`: lossy links with up
+ * to half a second of latency.
  */
 export const gossipTimings = {
   lan,

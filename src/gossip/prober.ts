@@ -1,3 +1,5 @@
+// The direct and indirect ping protocols of the failure detector.
+
 import { type Clock, codeOf, deadline, type NodeId } from "../lib/index.ts";
 import { NetworkError, type PeerNetwork } from "../transport/index.ts";
 import { type Claim, claimOf } from "./member-table.ts";
@@ -13,29 +15,29 @@ export type ProberOptions = {
   readonly clock: Clock;
   readonly timing: GossipTiming;
   readonly incarnation: () => number;
-  /** What this node believes of a member. */
+  /** Returns this node's current claim about a member. */
   readonly known: (node: NodeId) => Claim | undefined;
-  /** A member asks, and says what it believes of this node where that is no good. */
+  /** Called when a ping carries a claim that this node is not alive. */
   readonly onAsked: (about: Claim, from: NodeId) => void;
-  /** A sign of life, with the incarnation that it is of. */
+  /** Called for every ping or ack, with the sender's incarnation. */
   readonly onHeard: (node: NodeId, incarnation: number) => void;
-  /** What was open to a watched member broke: its process may have ended. */
+  /** Called when the stream to a watched member breaks, which may mean that its process exited. */
   readonly onBroken: (node: NodeId) => void;
   readonly signal: AbortSignal;
 };
 
 /**
- * What came of trying a member through another. `refused`: its machine says that nothing listens
- * there, so its process has ended; `silent` may be anything.
+ * Result of an indirect probe. `refused` means that the host refused the connection, so the process
+ * has exited. `silent` is a timeout or any other failure.
  */
 export type Reach = "answered" | "refused" | "silent";
 
-/** Whether an attempt failed because somebody said so, not because nobody said anything. */
+/** Whether an attempt was actively refused instead of timing out. */
 export function isRefusal(error: unknown): boolean {
   return codeOf(error) === "unreachable";
 }
 
-/** Asks members whether they live, directly and through others, and answers such questions. */
+/** Sends and serves direct and indirect pings. */
 export class Prober {
   readonly #options: ProberOptions;
   readonly #streams: WatchStreams;
@@ -53,20 +55,20 @@ export class Prober {
     network.handle(pingProtocol, async (from, body) => this.#answer(from, body));
     network.handle(indirectProtocol, async (_, body, { signal }) => {
       const { target } = decodeIndirect(body);
-      // Shorter than the asker's patience: a "no" in time is what confirms a failure.
+      // Shorter than the caller's timeout, because only a timely nack confirms a failure.
       await this.askOnce(target, { atMostMs: timing.helperPingTimeoutMs, signal });
       return new Uint8Array();
     });
   }
 
-  /** A ping to a member that is watched. @throws when the member does not answer in time. */
+  /** Pings a watched member over its stream. @throws if the member does not respond in time. */
   async ping(node: NodeId, signal: AbortSignal): Promise<void> {
     const { clock, timing } = this.#options;
     using bounded = deadline(clock, { timeoutMs: timing.pingTimeoutMs, signal });
     await this.#streams.ask(node, this.#pingTo(node), bounded.signal);
   }
 
-  /** A ping to any member. @throws when the member does not answer in time. */
+  /** Pings any member with a single request. @throws if the member does not respond in time. */
   async askOnce(
     node: NodeId,
     { atMostMs, signal }: { readonly atMostMs: number; readonly signal: AbortSignal },
@@ -77,12 +79,12 @@ export class Prober {
     onHeard(node, decodePing(answer).incarnation);
   }
 
-  /** Whether the end of the member's process would show here at once. */
+  /** Whether a stream is open, so that the member's exit would be noticed immediately. */
   isOpenTo(node: NodeId): boolean {
     return this.#streams.isOpenTo(node);
   }
 
-  /** The member is watched no more. */
+  /** Closes the stream to a member that is no longer watched. */
   release(node: NodeId): void {
     this.#streams.release(node);
   }
@@ -105,7 +107,7 @@ export class Prober {
     return encode({ incarnation: incarnation() });
   }
 
-  /** How `helper` reached `target`; undefined when the helper itself did not answer. */
+  /** Probes `target` through `helper`. Returns undefined if the helper does not respond. */
   async indirectPing(
     helper: NodeId,
     target: NodeId,

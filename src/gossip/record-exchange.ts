@@ -1,3 +1,5 @@
+// Push-pull anti-entropy for gossip claims and records.
+
 import {
   type Clock,
   deadline,
@@ -21,20 +23,20 @@ export type RecordExchangeOptions = {
   readonly random: Random;
   readonly logger: Logger;
   readonly timing: GossipTiming;
-  /** All claims, and the records that somebody with this digest lacks. */
+  /** Returns all claims, and the records that a peer with this digest lacks. */
   readonly offer: (digest: readonly RecordId[]) => Sync;
   readonly takeIn: (theirs: Sync, from: NodeId) => void;
   readonly signal: AbortSignal;
 };
 
 /**
- * Brings what a message failed to bring: two members compare what they hold, when they meet and
- * from time to time, and both end up with the newer of each record and claim.
+ * Repairs lost gossip messages. Two members compare digests when they connect and periodically
+ * afterwards, and both keep the newer version of each record and claim.
  */
 export class RecordExchange {
   readonly #options: RecordExchangeOptions;
   #linked: ReadonlySet<NodeId> = new Set();
-  /** Exchanges under way, and whether another has been asked for since. */
+  /** Syncs in flight, and whether another was requested meanwhile. */
   readonly #underWay = new Map<NodeId, { isWantedAgain: boolean }>();
 
   constructor(options: RecordExchangeOptions) {
@@ -46,13 +48,13 @@ export class RecordExchange {
     });
   }
 
-  /** Exchanges with whoever is newly connected. */
+  /** Syncs with every newly connected peer. */
   meet(linked: ReadonlySet<NodeId>): void {
     for (const node of linked) if (!this.#linked.has(node)) this.begin(node);
     this.#linked = linked;
   }
 
-  /** One exchange with each member at a time; however often it is asked for, one more follows. */
+  /** Starts a sync. Calls during a sync with the same member are coalesced into one follow-up. */
   begin(node: NodeId): void {
     const { signal, logger } = this.#options;
     const underWay = this.#underWay.get(node);
@@ -65,7 +67,7 @@ export class RecordExchange {
     this.#exchange(node)
       .catch((error: unknown) => {
         if (signal.aborted) return;
-        logger.debug({ node, error: messageOf(error) }, "no exchange");
+        logger.debug({ node, error: messageOf(error) }, "anti-entropy sync failed");
       })
       .finally(() => {
         this.#underWay.delete(node);
@@ -74,7 +76,7 @@ export class RecordExchange {
       .catch(() => undefined);
   }
 
-  /** With one random member after the other, until the signal aborts; never rejects. */
+  /** Periodically syncs with a random member until the signal aborts. Never rejects. */
   async run(): Promise<void> {
     const { clock, random, timing, network, signal } = this.#options;
     while (!signal.aborted) {

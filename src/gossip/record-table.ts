@@ -1,19 +1,22 @@
 import type { NodeId } from "../lib/index.ts";
 
-/** What a member says of itself, opaque to gossip. Newer `(epoch, version)` wins, never a clock. */
+/**
+ * The state that a member publishes about itself, opaque to gossip. The higher `(epoch, version)`
+ * wins; clocks play no part.
+ */
 export type StateRecord = {
   readonly owner: NodeId;
-  /** The owner's incarnation at its start. */
+  /** The owner's incarnation when its process started. */
   readonly epoch: number;
   readonly version: number;
   readonly body: Uint8Array;
-  /** The owner's, of all of the above: whoever hands it on can change none of it. */
+  /** The owner's signature over all other fields, so that a relaying member cannot alter them. */
   readonly signature: Uint8Array;
 };
 
 export type RecordId = Omit<StateRecord, "body" | "signature">;
 
-/** What the owner of a record signs. The first line keeps it apart from all else that it signs. */
+/** Returns the bytes that the owner signs. The first line is a domain separator. */
 export function signedBytes({ owner, epoch, version, body }: Omit<StateRecord, "signature">) {
   return Buffer.concat([Buffer.from(`skein-record 1\n${owner}\n${epoch}\n${version}\n`), body]);
 }
@@ -23,7 +26,7 @@ export function isNewer(a: RecordId, b: RecordId | undefined): boolean {
   return a.epoch === b.epoch ? a.version > b.version : a.epoch > b.epoch;
 }
 
-/** The newest of each owner's. */
+/** Keeps the newest record of each owner. */
 export function newestOf(records: readonly StateRecord[]): readonly StateRecord[] {
   const newest = new Map<NodeId, StateRecord>();
   for (const record of records) {
@@ -41,7 +44,7 @@ export class RecordTable {
     return this.#records;
   }
 
-  /** Whether the record was news. */
+  /** Stores the record if it is newer. Returns whether it was stored. */
   put(record: StateRecord): boolean {
     if (this.#owners?.has(record.owner) === false) return false;
     if (!isNewer(record, this.#records.get(record.owner))) return false;
@@ -49,7 +52,7 @@ export class RecordTable {
     return true;
   }
 
-  /** Drops the records of all others, and takes in none of theirs from now on. */
+  /** Drops the records of all other owners and rejects them from now on. */
   keepOnly(owners: ReadonlySet<NodeId>): boolean {
     this.#owners = owners;
     const kept = new Map([...this.#records].filter(([owner]) => owners.has(owner)));
@@ -66,7 +69,7 @@ export class RecordTable {
     }));
   }
 
-  /** What somebody with this digest lacks. */
+  /** Returns the records that a peer with this digest lacks. */
   newerThan(digest: readonly RecordId[]): readonly StateRecord[] {
     const known = new Map(digest.map((id) => [id.owner, id]));
     return [...this.#records.values()].filter((record) => isNewer(record, known.get(record.owner)));

@@ -1,16 +1,18 @@
+// Assigns each member the peers that it pings, using a hash ring.
+
 import type { NodeId } from "../lib/index.ts";
 
-/** Each member is watched by so many others: one busy watcher decides nothing alone. */
+/** Watchers per member. With several, one overloaded watcher cannot decide alone. */
 const watchers = 3;
 
-/** How many watch each of so many members. */
+/** Returns the number of watchers per member in a cluster of this size. */
 export function watchersAmong(members: number): number {
   return Math.min(watchers, members - 1);
 }
 
 /**
- * Whom `self` watches: its next members on a ring ordered by a hash of the ids, so that
- * every member has the same number of watchers and the cost of a node never grows.
+ * Returns the members that `self` watches: its successors on a ring ordered by id hash. Every
+ * member has the same number of watchers, and the cost per node is constant.
  */
 export function watchedBy(self: NodeId, members: Iterable<NodeId>): readonly NodeId[] {
   const ring = [...new Set([self, ...members])].sort(
@@ -21,7 +23,7 @@ export function watchedBy(self: NodeId, members: Iterable<NodeId>): readonly Nod
   return Array.from({ length: count }, (_, i) => ring[(start + 1 + i) % ring.length] as NodeId);
 }
 
-/** FNV-1a, 32 bits: spreads ids that begin alike. */
+/** 32-bit FNV-1a, which spreads ids with a common prefix. */
 function hash(text: string): number {
   let value = 0x811c9dc5;
   for (let i = 0; i < text.length; i += 1) {

@@ -1,3 +1,5 @@
+// Long-lived streams that carry pings to and from watched members.
+
 import { messageOf, type NodeId } from "../lib/index.ts";
 import {
   NetworkError,
@@ -7,30 +9,30 @@ import {
 } from "../transport/index.ts";
 
 const watchProtocol = "/skein/watch/1";
-/** A ping, or its answer, is some tens of octets. */
+/** Generous limit: a ping or ack is a few tens of bytes. */
 const maxPingBytes = 1_024;
-/** Pings on one stream that may go without an answer, before another stream is tried. */
+/** Unacknowledged pings after which a stream is replaced. */
 const maxUnanswered = 5;
 
 export type WatchStreamsOptions = {
   readonly network: PeerNetwork;
-  /** What this node answers to a ping; throws for what is none. */
+  /** Returns the ack for a ping. Throws if the ping is malformed. */
   readonly answer: (from: NodeId, ping: Uint8Array) => Uint8Array;
-  /** Throws for what is no answer. */
+  /** Throws if the ack is malformed. */
   readonly onAnswer: (from: NodeId, answer: Uint8Array) => void;
-  /** A stream to a watched member broke while nothing was asked. */
+  /** Called when a stream to a watched member breaks with no ping in flight. */
   readonly onBroken: (node: NodeId) => void;
   readonly signal: AbortSignal;
 };
 
 /**
- * Pings as small frames on one long-lived stream to each watched member. A stream of its own for
- * each ping would cost several times as much, and would not tell when the member's process ends.
+ * Sends pings as small frames on one long-lived stream per watched member. A stream per ping would
+ * cost several times as much and would not reveal when the member's process exits.
  */
 export class WatchStreams {
   readonly #options: WatchStreamsOptions;
   readonly #asking = new Map<NodeId, AskingStream>();
-  /** One for each member that watches this node. */
+  /** One stream per member that watches this node. */
   readonly #answering = new Map<NodeId, PeerStream>();
 
   constructor(options: WatchStreamsOptions) {
@@ -38,33 +40,33 @@ export class WatchStreams {
     const { network, signal } = options;
     network.handleStream(watchProtocol, (from, stream) => this.#serve(from, stream));
     const close = (): void => {
-      const over = new NetworkError("unreachable", "This node stops watching.");
+      const over = new NetworkError("unreachable", "The failure detector has stopped.");
       for (const stream of this.#asking.values()) stream.end(over);
       for (const stream of this.#answering.values()) stream.abort(over);
     };
     signal.addEventListener("abort", close, { once: true });
   }
 
-  /** Resolves with the next answer. @throws when none comes, or nothing leads to the member. */
+  /** Resolves on the next ack. @throws on timeout, or if the member is unreachable. */
   async ask(node: NodeId, ping: Uint8Array, signal: AbortSignal): Promise<void> {
     const open = this.#asking.get(node);
     if (open !== undefined && open.unanswered >= maxUnanswered) this.release(node);
     else if (open !== undefined && (await open.ask(ping, signal))) return;
-    // What broke may be the connection alone: that nothing leads there is what the next one tells.
+    // Only the connection may have failed. A new stream shows whether the member is unreachable.
     const isAnswered = await (await this.#open(node, signal)).ask(ping, signal);
-    if (!isAnswered) throw new NetworkError("timed_out", `The new stream to ${node} broke, too.`);
+    if (!isAnswered) throw new NetworkError("timed_out", `The new ping stream to node ${node} also broke.`);
   }
 
-  /** Whether the end of the member's process would show here at once. */
+  /** Whether a stream is open, so that the member's exit would be noticed immediately. */
   isOpenTo(node: NodeId): boolean {
     return this.#asking.has(node);
   }
 
-  /** Watches the member no more. */
+  /** Closes the stream to a member. */
   release(node: NodeId): void {
     const stream = this.#asking.get(node);
     this.#asking.delete(node);
-    stream?.end(new NetworkError("unreachable", "Nothing is asked on this stream any more."));
+    stream?.end(new NetworkError("unreachable", "The ping stream is no longer needed."));
   }
 
   async #open(node: NodeId, signal: AbortSignal): Promise<AskingStream> {
@@ -87,10 +89,10 @@ export class WatchStreams {
 
   async #serve(from: NodeId, stream: PeerStream): Promise<void> {
     const { answer, signal } = this.#options;
-    // A member that opens another one has lost the one before.
+    // A member opens a new stream only after losing the previous one.
     const before = this.#answering.get(from);
     this.#answering.set(from, stream);
-    before?.abort(new NetworkError("unreachable", "Another stream took its place."));
+    before?.abort(new NetworkError("unreachable", "The ping stream was replaced by a newer one."));
     try {
       for await (const ping of stream.frames()) {
         await stream.send(answer(from, withinLimit(ping)), { signal });
@@ -105,16 +107,16 @@ export class WatchStreams {
 type AskingOptions = {
   readonly peer: NodeId;
   readonly onAnswer: (answer: Uint8Array) => void;
-  /** Not when this side ended it. */
+  /** Not called if this side closed the stream. */
   readonly onBroken: (wasAsked: boolean) => void;
 };
 
-/** The end of the one who asks. */
+/** The pinging side of a watch stream. */
 class AskingStream {
   unanswered = 0;
   readonly #stream: PeerStream;
   readonly #options: AskingOptions;
-  /** Resolves with whether an answer came before the end. */
+  /** Resolves to true on an ack, or false when the stream ends. */
   #waiting: PromiseWithResolvers<boolean> | undefined;
   #hasEnded = false;
 
@@ -124,13 +126,13 @@ class AskingStream {
     void this.#read();
   }
 
-  /** Resolves with whether it is answered: false when the stream broke. */
+  /** Resolves to true on an ack, or false if the stream broke. */
   async ask(ping: Uint8Array, signal: AbortSignal): Promise<boolean> {
     if (this.#hasEnded) return false;
     this.#waiting ??= Promise.withResolvers();
     const { promise } = this.#waiting;
     this.unanswered += 1;
-    // A stream that breaks ends the waiting, too.
+    // A send error can be ignored, because a broken stream also ends the wait.
     this.#stream.send(ping, { signal }).catch(() => undefined);
     return await orInterrupted(promise, { signal, peer: this.#options.peer });
   }
@@ -169,5 +171,5 @@ class AskingStream {
 /** @throws NetworkError `too_large` */
 function withinLimit(frame: Uint8Array): Uint8Array {
   if (frame.byteLength <= maxPingBytes) return frame;
-  throw new NetworkError("too_large", `A ping of ${frame.byteLength} bytes is none.`);
+  throw new NetworkError("too_large", `Ping of ${frame.byteLength} bytes exceeds the size limit.`);
 }

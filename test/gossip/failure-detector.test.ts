@@ -7,7 +7,7 @@ import { type NodeId, nodeId, seededRandom } from "../../src/lib/index.ts";
 import { NetworkError } from "../../src/transport/index.ts";
 import { VirtualClock } from "../agent/virtual-clock.ts";
 
-/** What the detector concludes from who answers whom, with everybody else scripted. */
+/** Tests the failure detector against scripted peers. */
 
 const timing = gossipTimings.lan;
 const self = nodeId("self");
@@ -15,13 +15,13 @@ const target = nodeId("target");
 
 type Script = {
   readonly others?: Readonly<Record<string, MemberStatus>>;
-  /** Who answers this node's own pings. */
+  /** Whether a node acknowledges direct pings. */
   readonly answers?: (node: NodeId) => boolean;
-  /** What a helper says of the target; undefined where it does not answer either. */
+  /** The result of an indirect probe. Undefined if the helper does not respond. */
   readonly helper?: (helper: NodeId, target: NodeId) => boolean | "refused" | undefined;
-  /** Whom this node hears all the time without asking. */
+  /** Whether a node constantly sends other traffic. */
   readonly talks?: (node: NodeId) => boolean;
-  /** Whether those that do not answer have ended, so that their machine says so at once. */
+  /** Whether failed pings are refused instead of timing out. */
   readonly isRefused?: boolean;
 };
 
@@ -35,7 +35,7 @@ class Bench implements AsyncDisposable {
   readonly stalled: NodeId[] = [];
   readonly asked: (readonly [NodeId, NodeId])[] = [];
   script: Script;
-  /** For how long this node stood still: its timers come that much late. */
+  /** Duration of a simulated local stall, by which timers are late. */
   frozenMs = 0;
   ticks = 0;
   readonly detector: FailureDetector;
@@ -104,7 +104,7 @@ class Bench implements AsyncDisposable {
   }
 }
 
-/** Few enough for everybody to be watched by this node. */
+/** Small enough that this node watches every member. */
 const few = { target: "alive", h1: "alive", h2: "alive" } as const;
 const many = { ...few, h3: "alive", h4: "alive" } as const;
 const allButTarget = (node: NodeId) => node !== target;
@@ -116,43 +116,43 @@ const cases: readonly {
   readonly isIsolated: boolean;
 }[] = [
   {
-    name: "who answers is not silent, and nobody is asked about it",
+    name: "a responsive member is neither suspected nor probed indirectly",
     script: { others: few, answers: () => true },
     isSilent: false,
     isIsolated: false,
   },
   {
-    name: "who answers neither this node nor its helpers is silent",
+    name: "a member that fails direct and indirect probes is suspected",
     script: { others: few, answers: allButTarget, helper: () => false },
     isSilent: true,
     isIsolated: false,
   },
   {
-    name: "who answers one of the helpers is not",
+    name: "a member that one helper reaches is not suspected",
     script: { others: few, answers: allButTarget, helper: (helper) => helper === "h1" },
     isSilent: false,
     isIsolated: false,
   },
   {
-    name: "helpers that do not answer confirm nothing, and while others are heard prove nothing",
+    name: "unresponsive helpers cause neither suspicion nor isolation while other traffic arrives",
     script: { others: few, answers: allButTarget, helper: () => undefined },
     isSilent: false,
     isIsolated: false,
   },
   {
-    name: "who hears nobody at all is alone and blames nobody",
+    name: "a node that reaches no member is isolated and suspects none",
     script: { others: few, answers: () => false, helper: () => undefined },
     isSilent: false,
     isIsolated: true,
   },
   {
-    name: "with nobody to ask the own word has to do",
+    name: "without helpers, a failed direct ping causes a suspicion",
     script: { others: { target: "alive" }, answers: () => false },
     isSilent: true,
     isIsolated: false,
   },
   {
-    name: "those who failed or are suspect themselves are not asked",
+    name: "failed and suspect members are not used as helpers",
     script: {
       others: { target: "alive", h1: "failed", h2: "suspect" },
       answers: allButTarget,
@@ -173,7 +173,7 @@ for (const { name, script, isSilent, isIsolated } of cases) {
   });
 }
 
-t.test("nobody is silent before the time that the preset gives it", async (t) => {
+t.test("no member is suspected before silenceMs has passed", async (t) => {
   await using bench = new Bench({ others: few, answers: allButTarget, helper: () => false });
   await bench.clock.advance(timing.silenceMs);
   t.strictSame(bench.silent, []);
@@ -181,7 +181,7 @@ t.test("nobody is silent before the time that the preset gives it", async (t) =>
   t.strictSame([...new Set(bench.silent)], [target]);
 });
 
-t.test("who answers only others is unreached after a while, until it answers", async (t) => {
+t.test("a member that only others reach is listed as unreached until it responds", async (t) => {
   const cut = { others: few, answers: allButTarget, helper: () => true };
   await using bench = new Bench(cut);
   const after = async (ms: number, script: Script = cut) => {
@@ -189,36 +189,36 @@ t.test("who answers only others is unreached after a while, until it answers", a
     await bench.clock.advance(ms);
     return bench.detector.unreached();
   };
-  t.strictSame(await after(6 * timing.silenceMs), [], "it may be busy");
+  t.strictSame(await after(6 * timing.silenceMs), [], "not yet, since it may be busy");
   t.strictSame(await after(3 * timing.silenceMs), [target]);
   t.strictSame(await after(timing.pingIntervalMs, { ...cut, answers: () => true }), []);
   t.strictSame(await after(9 * timing.silenceMs), [target]);
   t.strictSame(
     await after(3 * timing.silenceMs, { ...cut, helper: () => false }),
     [],
-    "it is lost",
+    "not if the helpers fail too",
   );
   t.strictSame(await after(9 * timing.silenceMs), [target]);
   const left = { ...cut, others: { ...few, target: "failed" } } as const;
-  t.strictSame(await after(timing.pingIntervalMs, left), [], "or given up");
+  t.strictSame(await after(timing.pingIntervalMs, left), [], "not if it is marked failed");
 });
 
-t.test("a stalled connection is given up before its link is called broken", async (t) => {
+t.test("a stalled connection is reported before the member is listed as unreached", async (t) => {
   const cut = { others: few, answers: allButTarget, helper: () => true };
   await using bench = new Bench(cut);
   await bench.clock.advance(5 * timing.silenceMs);
-  t.strictSame(bench.stalled, [], "it may be busy");
+  t.strictSame(bench.stalled, [], "not yet, since it may be busy");
   await bench.clock.advance(2 * timing.silenceMs);
   t.strictSame([bench.stalled, bench.detector.unreached()], [[target], []]);
   await bench.clock.advance(5 * timing.silenceMs);
-  t.strictSame(bench.stalled, [target, target], "and so is the next, in its time");
+  t.strictSame(bench.stalled, [target, target], "the replacement connection is reported too");
   bench.script = { ...cut, talks: () => true };
   await bench.clock.advance(20 * timing.silenceMs);
-  t.strictSame(bench.stalled, [target, target], "but none that carries anything");
+  t.strictSame(bench.stalled, [target, target], "a connection with traffic is not");
   t.strictSame(bench.detector.unreached(), []);
 });
 
-t.test("a helper's late word does not count as the member's own", async (t) => {
+t.test("a helper's late ack does not count as direct contact", async (t) => {
   const bench: Bench = new Bench(
     { others: few, answers: () => true },
     {
@@ -235,20 +235,20 @@ t.test("a helper's late word does not count as the member's own", async (t) => {
   t.strictSame(bench.detector.unreached(), [target]);
 });
 
-t.test("three helpers are asked, never the target and never oneself", async (t) => {
+t.test("an indirect probe uses three helpers, excluding the target and this node", async (t) => {
   await using bench = new Bench({ others: many, answers: () => false, helper: () => false });
   await bench.clock.advance(timing.silenceMs + timing.pingIntervalMs);
   const byTarget = Map.groupBy(bench.asked, ([, node]) => node);
-  t.equal(byTarget.size, 3, "of the five others three are watched");
+  t.equal(byTarget.size, 3, "three of the five peers are watched");
   for (const [node, asked] of byTarget) {
     const names = asked.map(([helper]) => helper);
-    t.equal(new Set(names).size, 3, `three different ones about ${node}`);
+    t.equal(new Set(names).size, 3, `three distinct helpers for ${node}`);
     t.notOk(names.includes(self) || names.includes(node));
   }
 });
 
 t.test(
-  "who hears somebody by other means is not alone, whether it watches that one or not",
+  "traffic from an unwatched member prevents isolation",
   async (t) => {
     const others = Object.keys(many).map(nodeId);
     const watched = watchedBy(self, others);
@@ -260,34 +260,34 @@ t.test(
   },
 );
 
-t.test("any sign of life ends being alone", async (t) => {
+t.test("any contact ends isolation", async (t) => {
   await using bench = new Bench({ others: few, answers: () => false, helper: () => undefined });
   await bench.clock.advance(4_000);
-  t.strictSame(bench.isolated, [true], "said once");
+  t.strictSame(bench.isolated, [true], "reported once");
   bench.detector.heardFrom(nodeId("h2"));
   t.strictSame(bench.isolated, [true, false]);
 });
 
-t.test("who talks anyway is not asked, and as soon as it is silent it is", async (t) => {
+t.test("a member with other traffic is pinged only once that traffic stops", async (t) => {
   const talks = (node: NodeId) => node === target;
   await using bench = new Bench({ others: few, answers: () => true, talks });
   await bench.clock.advance(10_000);
   const pings = (node: NodeId) => bench.pinged.filter((pinged) => pinged === node).length;
-  t.equal(pings(target), 1, "one ping opens what would break with its process");
+  t.equal(pings(target), 1, "one ping opens the watch stream");
   t.ok(pings(nodeId("h1")) > 10);
   bench.script = { others: few, answers: allButTarget, helper: () => false };
   await bench.clock.advance(timing.silenceMs + timing.pingIntervalMs);
   t.strictSame([...new Set(bench.silent)], [target]);
 });
 
-t.test("whoever is suspect is asked, also when it talks", async (t) => {
+t.test("a suspect member is pinged despite other traffic", async (t) => {
   const others = { ...few, target: "suspect" } as const;
   await using bench = new Bench({ others, answers: () => true, talks: () => true });
   await bench.clock.advance(5_000);
-  t.ok(bench.pinged.filter((node) => node === target).length > 5, "only its answer acquits it");
+  t.ok(bench.pinged.filter((node) => node === target).length > 5, "only an ack clears the suspicion");
 });
 
-t.test("a member that failed is tried on, but nobody is asked about it", async (t) => {
+t.test("a failed member is still pinged, but not probed indirectly", async (t) => {
   await using bench = new Bench({
     others: { ...few, target: "failed" },
     answers: allButTarget,
@@ -295,18 +295,18 @@ t.test("a member that failed is tried on, but nobody is asked about it", async (
   });
   await bench.clock.advance(60_000);
   const tries = bench.pinged.filter((node) => node === target).length;
-  t.ok(tries >= 12 && tries < 40, `it may return: tried ${tries} times in a minute`);
+  t.ok(tries >= 12 && tries < 40, `pinged ${tries} times in a minute`);
   t.strictSame([bench.asked, bench.silent, bench.isolated], [[], [], []]);
 });
 
-t.test("a member that left is not tried", async (t) => {
+t.test("a member that left is not pinged", async (t) => {
   await using bench = new Bench({ others: { ...few, target: "left" }, answers: () => true });
   await bench.clock.advance(5_000);
   t.notOk(bench.pinged.includes(target));
   t.ok(bench.pinged.includes(nodeId("h1")));
 });
 
-t.test("a node that was frozen itself believes nobody to be silent for some rounds", async (t) => {
+t.test("after a local stall, no member is suspected for several rounds", async (t) => {
   await using bench = new Bench({ others: few, answers: () => true });
   await bench.clock.advance(2_000);
   bench.script = { others: few, answers: allButTarget, helper: () => false };
@@ -314,14 +314,14 @@ t.test("a node that was frozen itself believes nobody to be silent for some roun
   bench.frozenMs = 10_000;
   await bench.clock.advance(timing.pingIntervalMs);
   await bench.clock.advance(2 * timing.pingIntervalMs);
-  t.strictSame(bench.silent, [], "the silence was its own");
-  t.equal(bench.ticks, before, "nor does a suspicion run out meanwhile");
+  t.strictSame(bench.silent, [], "the stall explains the timeout");
+  t.equal(bench.ticks, before, "no suspicion expires meanwhile");
   await bench.clock.advance(10_000);
-  t.ok(bench.silent.includes(target), "but one that lasts is noticed");
+  t.ok(bench.silent.includes(target), "a lasting failure is detected");
   t.ok(bench.ticks > before);
 });
 
-t.test("a ping that hangs is not repeated, so that slow members get no more of them", async (t) => {
+t.test("a member has at most one ping in flight", async (t) => {
   const clock = new VirtualClock();
   const stopping = new AbortController();
   let pings = 0;
@@ -362,12 +362,12 @@ t.test("a ping that hangs is not repeated, so that slow members get no more of t
 });
 
 for (const [name, isRefused, helper, wanted] of [
-  ["all who try are refused", true, "refused", "gone"],
-  ["another only hears nothing", true, false, "silent"],
-  ["only others are refused", false, "refused", "not yet"],
-  ["another reaches it", true, true, "not yet"],
+  ["all probes are refused", true, "refused", "gone"],
+  ["a helper's probe times out", true, false, "silent"],
+  ["only the helpers are refused", false, "refused", "not yet"],
+  ["a helper reaches it", true, true, "not yet"],
 ] as const) {
-  t.test(`before a second of silence a member is ${wanted} where ${name}`, async (t) => {
+  t.test(`before silenceMs, the verdict is "${wanted}" if ${name}`, async (t) => {
     await using bench = new Bench({ others: few, answers: () => true });
     await bench.clock.advance(100);
     bench.script = { others: few, answers: allButTarget, helper: () => helper, isRefused };
@@ -377,20 +377,20 @@ for (const [name, isRefused, helper, wanted] of [
   });
 }
 
-t.test("a newcomer that was never let in takes no refusal for an end", async (t) => {
+t.test("a refusal does not prove an exit before the member's first ack", async (t) => {
   const script = { others: few, answers: allButTarget, isRefused: true } as const;
   await using bench = new Bench({ ...script, helper: () => "refused" });
   await bench.clock.advance(4 * timing.pingIntervalMs);
-  t.ok(bench.silent.includes(target), "though it is suspect like one that is silent");
+  t.ok(bench.silent.includes(target), "the member is still suspected");
   t.strictSame(bench.gone, []);
   bench.script = { others: few, answers: () => true };
   await bench.clock.advance(timing.pingIntervalMs);
   bench.script = { ...script, helper: () => "refused" };
   await bench.clock.advance(timing.pingIntervalMs);
-  t.ok(bench.gone.includes(target), "but believes one that it was let in by");
+  t.ok(bench.gone.includes(target), "it does after an ack");
 });
 
-t.test("a member whose connection breaks is asked at once, and others about it", async (t) => {
+t.test("a broken stream triggers an immediate ping and indirect probe", async (t) => {
   await using bench = new Bench({ others: few, answers: () => true });
   await bench.clock.advance(timing.pingIntervalMs + 100);
   bench.script = { others: few, answers: allButTarget, helper: () => "refused", isRefused: true };
@@ -399,7 +399,7 @@ t.test("a member whose connection breaks is asked at once, and others about it",
   t.strictSame(bench.gone, [target]);
 });
 
-t.test("others are asked at once also about one that had failed and talks since", async (t) => {
+t.test("a broken stream also triggers a probe of a member that recovered from a failure", async (t) => {
   await using bench = new Bench({ others: { ...few, target: "failed" }, answers: () => true });
   await bench.clock.advance(timing.pingIntervalMs);
   bench.script = { others: few, answers: () => true, talks: (node) => node === target };
@@ -411,7 +411,7 @@ t.test("others are asked at once also about one that had failed and talks since"
 });
 
 t.test(
-  "a member that talks is asked until it has answered once, so that its end counts",
+  "a member with other traffic is pinged until its first ack, so that its exit is detected",
   async (t) => {
     const talks = (node: NodeId) => node === target;
     await using bench = new Bench({ others: few, answers: allButTarget, talks });
@@ -425,7 +425,7 @@ t.test(
   },
 );
 
-t.test("a member that breaks off again and again is not asked each time", async (t) => {
+t.test("a flapping stream does not trigger a ping each time", async (t) => {
   await using bench = new Bench({ others: few, answers: () => true });
   await bench.clock.advance(timing.pingIntervalMs + 100);
   const before = bench.pinged.length;
@@ -435,10 +435,10 @@ t.test("a member that breaks off again and again is not asked each time", async 
   }
   t.equal(bench.pinged.length - before, 1);
   bench.detector.brokeOff(nodeId("stranger"));
-  t.equal(bench.pinged.length - before, 1, "nor is one that is not watched");
+  t.equal(bench.pinged.length - before, 1, "an unwatched member is not pinged");
 });
 
-t.test("a node that was late itself still believes a machine that refuses", async (t) => {
+t.test("a refused connection proves an exit even after a local stall", async (t) => {
   await using bench = new Bench({ others: few, answers: () => true });
   await bench.clock.advance(2_000);
   bench.script = { others: few, answers: allButTarget, helper: () => "refused", isRefused: true };
@@ -448,7 +448,7 @@ t.test("a node that was late itself still believes a machine that refuses", asyn
 });
 
 t.test(
-  "pauses between tries at a failed member double up to a limit, until it answers",
+  "pings to a failed member back off exponentially until it responds",
   async (t) => {
     const others = { target: "failed" } as const;
     const options = { timing: { ...timing, pingIntervalMs: 250 }, random: { next: () => 0.5 } };
@@ -460,18 +460,18 @@ t.test(
     bench.script = { others };
     await bench.clock.advance(1_000);
     t.strictSame(bench.targetPingedMs, [17_250, 17_500, 17_750, 18_250]);
-    t.strictSame(bench.silent, [], "its refusals are no news");
+    t.strictSame(bench.silent, [], "it is not suspected again");
   },
 );
 
-t.test("a member that is not given up yet is pinged in every round", async (t) => {
+t.test("a member that is not marked failed is pinged every round", async (t) => {
   await using bench = new Bench({ others: few, answers: allButTarget });
   await bench.clock.advance(4_000);
   t.strictSame(bench.targetPingedMs, [0, 1_000, 2_000, 3_000, 4_000]);
 });
 
 t.test(
-  "the next on the ring is watched in the place of a failed member, until it returns",
+  "the next member on the ring is watched while a watched one is failed",
   async (t) => {
     const all = Object.keys(many).map(nodeId);
     const [failed = target] = watchedBy(self, all);
@@ -494,7 +494,7 @@ for (const [lateMs, wanted] of [
   [501, [false, true, true, true, false, false]],
 ] as const) {
   t.test(
-    `a round that is ${lateMs} ms late ${lateMs > 500 ? "holds" : "does not hold"} suspicions up`,
+    `a round that is ${lateMs} ms late ${lateMs > 500 ? "delays" : "does not delay"} suspicion expiry`,
     async (t) => {
       const goneOnly: boolean[] = [];
       await using bench = new Bench({}, { onTick: ({ isGoneOnly }) => goneOnly.push(isGoneOnly) });
@@ -505,7 +505,7 @@ for (const [lateMs, wanted] of [
   );
 }
 
-t.test("a round may share its wake-up with others, within a sixth of the interval", async (t) => {
+t.test("the round timer has a slack of one sixth of the interval", async (t) => {
   const clock = new VirtualClock();
   const sleeps = t.capture(clock, "sleep", clock.sleep);
   await using _ = new Bench({}, { clock, timing: { ...timing, pingIntervalMs: 600 } });
@@ -513,10 +513,10 @@ t.test("a round may share its wake-up with others, within a sixth of the interva
 });
 
 for (const [name, heardMs, isOpen, frozenMs, pings] of [
-  ["heard 599 ms ago is not pinged", 401, true, 0, 1],
-  ["heard 600 ms ago is pinged", 400, true, 0, 2],
-  ["just heard is pinged where nothing is open to it", 1_000, false, 0, 2],
-  ["just heard is pinged by a node that stood still", 2_000, true, 1_000, 2],
+  ["seen 599 ms ago is not pinged", 401, true, 0, 1],
+  ["seen 600 ms ago is pinged", 400, true, 0, 2],
+  ["just seen is pinged if no stream is open", 1_000, false, 0, 2],
+  ["just seen is pinged after a local stall", 2_000, true, 1_000, 2],
 ] as const) {
   t.test(`a member that was ${name}`, async (t) => {
     const options = { heardMs: () => heardMs, isOpenTo: () => isOpen };
@@ -527,7 +527,7 @@ for (const [name, heardMs, isOpen, frozenMs, pings] of [
   });
 }
 
-t.test("a node that is alone pings also those who talk, for an answer ends that", async (t) => {
+t.test("an isolated node also pings members with other traffic, since an ack ends isolation", async (t) => {
   await using bench = new Bench({ others: few, answers: () => true });
   bench.script = { others: few };
   await bench.clock.advance(2_000);
@@ -537,7 +537,7 @@ t.test("a node that is alone pings also those who talk, for an answer ends that"
 });
 
 t.test(
-  "others are asked once the silence is exceeded, and their success begins it anew",
+  "an indirect probe starts after silenceMs, and its success restarts that timer",
   async (t) => {
     const script = { others: few, answers: allButTarget, helper: () => true };
     await using bench = new Bench(script, { timing: { ...timing, silenceMs: 2_000 } });
@@ -550,7 +550,7 @@ t.test(
   },
 );
 
-t.test("a node is alone once the silence of the last that it heard is exceeded", async (t) => {
+t.test("a node is isolated once silenceMs has passed since its last contact", async (t) => {
   await using bench = new Bench({ others: few });
   await bench.clock.advance(2_000 - timing.silenceMs);
   bench.detector.heardFrom(nodeId("h1"));
@@ -560,7 +560,7 @@ t.test("a node is alone once the silence of the last that it heard is exceeded",
   t.strictSame(bench.isolated, [true]);
 });
 
-t.test("the same draws pick the same helpers, in whatever order members are known", async (t) => {
+t.test("helper selection does not depend on member order", async (t) => {
   const others = { h2: "alive", target: "alive", h1: "alive" } as const;
   await using bench = new Bench({ others, answers: allButTarget }, { random: { next: () => 0 } });
   await bench.clock.advance(2_000);
@@ -573,13 +573,13 @@ t.test("the same draws pick the same helpers, in whatever order members are know
 for (const [name, happen, wanted] of [
   ["counts once, however long it takes", () => undefined, [target]],
   [
-    "is void where the member has spoken since",
+    "is ignored if the member has been seen since",
     (bench: Bench) => bench.detector.heardFrom(target),
     [],
   ],
-  ["is void where this node has stopped since", (bench: Bench) => bench[Symbol.asyncDispose](), []],
+  ["is ignored if this node has stopped since", (bench: Bench) => bench[Symbol.asyncDispose](), []],
 ] as const) {
-  t.test(`the helpers' word ${name}`, async (t) => {
+  t.test(`an indirect probe's result ${name}`, async (t) => {
     const word = Promise.withResolvers<Reach>();
     await using bench = new Bench(
       { others: few, answers: allButTarget },
@@ -598,7 +598,7 @@ for (const [isRefused, asked] of [
   [true, 8],
 ] as const) {
   t.test(
-    `a node that stood still blames nobody on ${isRefused ? "a refusal that only it gets" : "silence"}`,
+    `after a local stall, no member is suspected for ${isRefused ? "a refusal that only this node gets" : "silence"}`,
     async (t) => {
       await using bench = new Bench({ others: few, answers: () => true });
       bench.script = { others: few, answers: allButTarget, helper: () => false, isRefused };
@@ -611,7 +611,7 @@ for (const [isRefused, asked] of [
   );
 }
 
-t.test("a member is not gone where only others are refused", async (t) => {
+t.test("a member is not marked gone if only the helpers are refused", async (t) => {
   await using bench = new Bench({ others: few, answers: () => true });
   bench.script = { others: few, answers: allButTarget, helper: () => "refused" };
   await bench.clock.advance(2_000);
@@ -619,7 +619,7 @@ t.test("a member is not gone where only others are refused", async (t) => {
 });
 
 t.test(
-  "a broken connection is followed up once in an interval, and not after a stop",
+  "a broken stream triggers at most one ping per interval, and none after a stop",
   async (t) => {
     await using bench = new Bench({ others: few, answers: () => true });
     for (const afterMs of [100, 999, 1]) {

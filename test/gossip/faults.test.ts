@@ -4,7 +4,7 @@ import { gossipTimings } from "../../src/gossip/index.ts";
 import type { NodeId } from "../../src/lib/index.ts";
 import { failedWithinMs, GossipWorld, timing } from "./gossip-world.ts";
 
-/** The whole life of a member under faults, with fixed seeds: what fails once fails always. */
+/** Tests membership under faults. Seeds are fixed, so failures are reproducible. */
 
 const text = (bytes: Uint8Array | undefined) => Buffer.from(bytes ?? []).toString();
 
@@ -18,7 +18,7 @@ function isEverywhere(world: GossipWorld, owner: NodeId, body: string): boolean 
 }
 
 for (const preset of ["lan", "local"] as const) {
-  t.test(`a crash is known to all within what the preset ${preset} promises`, async (t) => {
+  t.test(`all nodes detect a crash within the bound of the ${preset} preset`, async (t) => {
     const promised = gossipTimings[preset];
     for (const seed of [1, 2, 3]) {
       const world = new GossipWorld(5, seed, promised);
@@ -29,19 +29,19 @@ for (const preset of ["lan", "local"] as const) {
         world.isTrueEverywhere(),
       );
       t.not(tookMs, undefined, `seed ${seed}: after ${tookMs} ms`);
-      t.ok((tookMs ?? 0) >= promised.suspicionGoneMs, "and never without a chance to object");
+      t.ok((tookMs ?? 0) >= promised.suspicionGoneMs, "the member had time to refute");
     }
   });
 }
 
-t.test("many crashes at once are all known in time, and all returns", async (t) => {
+t.test("simultaneous crashes and the restarts are all detected in time", async (t) => {
   const world = new GossipWorld(10, 41);
   await world.startAll();
   await world.until(5_000, () => world.isTrueEverywhere());
   const slander = world.watchForSlander();
   const victims = world.ids.slice(2, 6);
   for (const victim of victims) world.crash(victim);
-  // The helpers that are asked may be among the dead: a round more for each of them.
+  // Helpers may be dead too, so allow one more round for each.
   const limitMs = failedWithinMs + 3 * timing.indirectTimeoutMs;
   t.not(await world.until(limitMs, () => world.isTrueEverywhere()), undefined);
   t.strictSame(slander, []);
@@ -49,7 +49,7 @@ t.test("many crashes at once are all known in time, and all returns", async (t) 
   t.not(await world.until(5_000, () => world.isTrueEverywhere()), undefined);
 });
 
-t.test("a small and a large part of a cluster find together again, with what is new", async (t) => {
+t.test("both sides of a healed partition converge, including new records", async (t) => {
   for (const seed of [51, 52]) {
     const world = new GossipWorld(10, seed);
     await world.startAll();
@@ -60,7 +60,7 @@ t.test("a small and a large part of a cluster find together again, with what is 
     const isSplit = () =>
       small.every((on) => large.every((of) => world.view(of, on) === "failed")) &&
       large.every((on) => small.every((of) => world.view(of, on) === "failed"));
-    t.not(await world.until(3 * failedWithinMs, isSplit), undefined, `seed ${seed}: given up`);
+    t.not(await world.until(3 * failedWithinMs, isSplit), undefined, `seed ${seed}: marked failed`);
     world.gossip(left).publish(Buffer.from("left"));
     world.gossip(right).publish(Buffer.from("right"));
     await world.clock.advance(1_000);
@@ -69,11 +69,11 @@ t.test("a small and a large part of a cluster find together again, with what is 
       world.isTrueEverywhere() &&
       isEverywhere(world, left, "left") &&
       isEverywhere(world, right, "right");
-    t.not(await world.until(5_000, isWhole), undefined, `seed ${seed}: together again`);
+    t.not(await world.until(5_000, isWhole), undefined, `seed ${seed}: converged`);
   }
 });
 
-t.test("one lost answer makes nobody believe to be alone while others are heard", async (t) => {
+t.test("a lost ack does not cause isolation while other traffic arrives", async (t) => {
   for (const seed of [61, 62]) {
     const world = new GossipWorld(3, seed);
     await world.startAll();
@@ -95,11 +95,11 @@ t.test("one lost answer makes nobody believe to be alone while others are heard"
     await world.clock.advance(120_000);
     t.ok(outOfReach <= 4, `seed ${seed}: ${outOfReach} times in two minutes`);
     const perNodeSecond = (world.sent - before) / 2 / 120;
-    t.ok(perNodeSecond < 6, `${perNodeSecond.toFixed(1)} messages a second and node for the dead`);
+    t.ok(perNodeSecond < 6, `${perNodeSecond.toFixed(1)} messages per second and node with a dead member`);
   }
 });
 
-t.test("a wall clock that jumps ends no suspicion early, nor keeps one for ever", async (t) => {
+t.test("a wall clock jump neither shortens nor extends a suspicion", async (t) => {
   const hourMs = 3_600_000;
   const world = new GossipWorld(4, 71);
   await world.startAll();
@@ -112,17 +112,17 @@ t.test("a wall clock that jumps ends no suspicion early, nor keeps one for ever"
   t.not(await world.until(5_000, isSuspected), undefined);
   world.wallClockErrorMs = hourMs;
   await world.clock.advance(1_000);
-  t.equal(world.view(victim, first), "suspect", "an hour by the wall is a second in truth");
+  t.equal(world.view(victim, first), "suspect", "still suspect after the clock jumped an hour");
   world.join([victim], others);
   t.not(await world.until(5_000, () => world.isTrueEverywhere()), undefined);
   t.strictSame(slander, []);
 
   const sinceMs = () => world.gossip(first).members.get().get(victim)?.sinceMs;
   const before = sinceMs();
-  t.ok(Math.abs((before ?? 0) - world.clock.now() - hourMs) < 10_000, "people read the wall clock");
+  t.ok(Math.abs((before ?? 0) - world.clock.now() - hourMs) < 10_000, "sinceMs uses the wall clock");
   world.wallClockErrorMs = 0;
   await world.clock.advance(2_000);
-  t.equal(sinceMs(), before, "what has begun has begun");
+  t.equal(sinceMs(), before, "sinceMs does not change afterwards");
 
   world.crash(victim);
   t.not(await world.until(5_000, isSuspected), undefined);
@@ -130,7 +130,7 @@ t.test("a wall clock that jumps ends no suspicion early, nor keeps one for ever"
   t.not(await world.until(failedWithinMs, () => world.isTrueEverywhere()), undefined);
 });
 
-t.test("a member that lost its disk is heard again, with its records", async (t) => {
+t.test("a member that lost its disk becomes alive again and its records propagate", async (t) => {
   const world = new GossipWorld(4, 81);
   await world.startAll();
   await world.until(5_000, () => world.isTrueEverywhere());
@@ -151,7 +151,7 @@ t.test("a member that lost its disk is heard again, with its records", async (t)
   t.not(await world.until(5_000, isBack), undefined);
 });
 
-t.test("a goodbye is no failure, and is no obstacle to coming back", async (t) => {
+t.test("a graceful leave is not a failure and does not prevent a return", async (t) => {
   const world = new GossipWorld(5, 91);
   await world.startAll();
   await world.until(5_000, () => world.isTrueEverywhere());
@@ -161,20 +161,20 @@ t.test("a goodbye is no failure, and is no obstacle to coming back", async (t) =
   await world.clock.advance(200);
   world.crash(leaver);
   const hasLeft = () => others.every((on) => world.view(leaver, on) === "left");
-  t.ok(hasLeft(), "known at once");
+  t.ok(hasLeft(), "detected immediately");
   await world.clock.advance(2 * failedWithinMs);
-  t.ok(hasLeft(), "and not turned into a failure");
+  t.ok(hasLeft(), "never becomes failed");
   await world.start(leaver);
   t.not(await world.until(3_000, () => world.isTrueEverywhere()), undefined);
 });
 
-t.test("who hears nobody keeps no connection that may be dead", async (t) => {
+t.test("an isolated node drops its possibly dead connections", async (t) => {
   const world = new GossipWorld(4, 81);
   await world.startAll();
   await world.until(5_000, () => world.isTrueEverywhere());
   const [alone, ...others] = world.ids;
   const node = some(alone);
-  // Packets vanish: nothing tells either side that its connections are of no use any more.
+  // Total packet loss leaves the connections half-open.
   world.faults = { lossRate: 1, duplicateRate: 0 };
   const linked = () => world.networkOf(node).connected.get().size;
   t.equal(linked(), others.length);

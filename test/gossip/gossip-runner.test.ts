@@ -5,7 +5,7 @@ import { maxRecordBytes } from "../../src/gossip/message.ts";
 import { nodeId } from "../../src/lib/index.ts";
 import { amongPeers, claim, nameOf, record, self } from "./scripted-peers.ts";
 
-/** What one node says and believes, message by message. */
+/** Tests one gossip node message by message. */
 
 const timing = gossipTimings.lan;
 const told = (...claims: Claim[]) => claims.map((each) => ({ kind: "claims", claims: [each] }));
@@ -14,7 +14,7 @@ const own = (version: number, bytes = 1) => ({
   record: record(self, { epoch: 5, version, bytes }),
 });
 
-t.test("a node starts above its last life, says so, and greets each member once", async (t) => {
+t.test("a node starts with a higher incarnation, announces it, and syncs once with each member", async (t) => {
   const { saved, atStart } = await amongPeers(t);
   t.strictSame(saved, [5]);
   t.strictSame(atStart.published, told(claim(self, "alive", 5)));
@@ -22,7 +22,7 @@ t.test("a node starts above its last life, says so, and greets each member once"
   t.strictSame(atStart.exchanges, [{ claims, digest: [], records: [] }]);
 });
 
-t.test("the first change of a record goes at once, and those close behind it as one", async (t) => {
+t.test("the first record change is sent immediately and later ones are coalesced", async (t) => {
   const { gossip, clock, a, held } = await amongPeers(t);
   await clock.advance(100);
   for (let times = 0; times < 3; times += 1) gossip.publish(Buffer.alloc(1));
@@ -34,10 +34,10 @@ t.test("the first change of a record goes at once, and those close behind it as 
   await clock.advance(timing.coalesceMs);
   for (let times = 0; times < 2; times += 1) gossip.publish(Buffer.alloc(1));
   await clock.advance(0);
-  t.strictSame(a.published, [own(4)], "after a pause, at once again");
+  t.strictSame(a.published, [own(4)], "immediate again after a pause");
 });
 
-t.test("by its size a record is published, announced or refused", async (t) => {
+t.test("a record is published, announced or rejected depending on its size", async (t) => {
   const { gossip, clock, a, logged } = await amongPeers(t);
   for (const bytes of [15 * 1024, 15 * 1024 + 1, maxRecordBytes, maxRecordBytes + 1]) {
     gossip.publish(Buffer.alloc(bytes));
@@ -50,7 +50,7 @@ t.test("by its size a record is published, announced or refused", async (t) => {
   t.strictSame(logged("record too large"), [{ bytes: 524_289, maxBytes: 524_288 }]);
 });
 
-t.test("what cannot be published is logged, and is no obstacle to leaving", async (t) => {
+t.test("a publish failure is logged and does not prevent leaving", async (t) => {
   const { gossip, network, logged, statusOf } = await amongPeers(t);
   network.publish = () => Promise.reject(new Error("no peers"));
   gossip.publish(Buffer.alloc(1));
@@ -59,7 +59,7 @@ t.test("what cannot be published is logged, and is no obstacle to leaving", asyn
   t.equal(statusOf(self), "left");
 });
 
-t.test("a node that leaves tells the others", async (t) => {
+t.test("a leaving node broadcasts its status", async (t) => {
   const { gossip, clock, a } = await amongPeers(t);
   await gossip.leave();
   await clock.advance(0);
@@ -67,7 +67,7 @@ t.test("a node that leaves tells the others", async (t) => {
 });
 
 t.test(
-  "a node that has stopped keeps nothing open, says nothing and follows nothing",
+  "a stopped node closes its streams, sends nothing and ignores membership changes",
   async (t) => {
     const { gossip, clock, a, admit, stop, statusOf } = await amongPeers(t);
     for (let times = 0; times < 2; times += 1) gossip.publish(Buffer.alloc(1));
@@ -79,7 +79,7 @@ t.test(
   },
 );
 
-t.test("a suspicion of oneself is refuted, whichever way it comes", async (t) => {
+t.test("a node refutes a suspicion from a topic, a sync or a ping", async (t) => {
   const { a, b, saved, logged } = await amongPeers(t);
   await a.tell(claim(self, "suspect", 5));
   await b.exchange({ claims: [claim(self, "suspect", 6)] });
@@ -96,7 +96,7 @@ t.test("a suspicion of oneself is refuted, whichever way it comes", async (t) =>
   ]);
 });
 
-t.test("news of others is believed and logged, and not told again", async (t) => {
+t.test("claims about other members are applied and logged, but not rebroadcast", async (t) => {
   const { a, logged } = await amongPeers(t);
   await a.tell(claim("b", "alive", 2));
   await a.tell(claim("b", "suspect", 2));
@@ -108,7 +108,7 @@ t.test("news of others is believed and logged, and not told again", async (t) =>
   t.strictSame(a.published, []);
 });
 
-t.test("a failure that is handed on in an exchange counts, and a suspicion does not", async (t) => {
+t.test("a failure relayed in a sync is applied, but a suspicion is not", async (t) => {
   const { a, statusOf } = await amongPeers(t);
   await a.exchange({ claims: [claim("b", "suspect")] });
   t.equal(statusOf("b"), "alive");
@@ -117,7 +117,7 @@ t.test("a failure that is handed on in an exchange counts, and a suspicion does 
 });
 
 t.test(
-  "others may raise a member's numbers by 2^20 above the known one, and no more",
+  "a third party may raise a member's incarnation or epoch by at most 2^20",
   async (t) => {
     const { a, statusOf, held } = await amongPeers(t);
     const say = (epoch: number) =>
@@ -129,7 +129,7 @@ t.test(
   },
 );
 
-t.test("the word of one who is not admitted counts for nothing", async (t) => {
+t.test("messages from an unadmitted peer are ignored", async (t) => {
   const { connect, statusOf, saved, held } = await amongPeers(t);
   const stranger = connect("stranger");
   await stranger.tell(claim("a", "left"));
@@ -138,7 +138,7 @@ t.test("the word of one who is not admitted counts for nothing", async (t) => {
   t.strictSame([statusOf("a"), statusOf("stranger"), saved, held()], ["alive", undefined, [5], []]);
 });
 
-t.test("a removed member takes its record, its suspicions and its stream with it", async (t) => {
+t.test("removing a member drops its record, its suspicions and its stream", async (t) => {
   const { a, b, admit, clock, statusOf, held } = await amongPeers(t);
   await a.exchange({ records: [record("a"), record("b")] });
   await a.tell(claim("b", "suspect"));
@@ -148,7 +148,7 @@ t.test("a removed member takes its record, its suspicions and its stream with it
   t.strictSame([a.openStreams, b.openStreams], [0, 1]);
 });
 
-t.test("newcomers are suspect until heard, and eight of them are asked at once", async (t) => {
+t.test("new members start as suspect, and at most eight are synced at once", async (t) => {
   const { a, connect, admit, clock, statusOf } = await amongPeers(t);
   const names = [..."cdefghijk"];
   const newcomers = names.map(connect);
@@ -163,7 +163,7 @@ t.test("newcomers are suspect until heard, and eight of them are asked at once",
   t.strictSame([statusOf("a"), a.exchanges], ["alive", []]);
 });
 
-t.test("a published record is taken from its owner only, however well it is signed", async (t) => {
+t.test("a published record is accepted only from its owner, even if validly signed", async (t) => {
   const { a, held } = await amongPeers(t);
   for (const owner of ["a", "b"]) await a.publish({ kind: "record", record: record(owner) });
   t.strictSame(held(), ["a 1.1"]);
@@ -182,7 +182,7 @@ t.test("a record is fetched when its owner announces a newer one", async (t) => 
   t.strictSame(held(), ["a 1.2"]);
 });
 
-t.test("whoever hands on forgeries is named once", async (t) => {
+t.test("a member that relays forged records is logged once", async (t) => {
   const { a, b, logged, held } = await amongPeers(t);
   for (const peer of [a, a, b]) await peer.exchange({ records: [record("b", { by: "a" })] });
   t.strictSame(logged("record refused"), [
@@ -192,7 +192,7 @@ t.test("whoever hands on forgeries is named once", async (t) => {
   t.strictSame(held(), []);
 });
 
-t.test("no signature is checked of a record that would not be kept", async (t) => {
+t.test("signatures are verified only for records that would be stored", async (t) => {
   let checks = 0;
   const signer = simSigner(self, { onVerify: () => (checks += 1) });
   const { a, held, gossip } = await amongPeers(t, { signer });
@@ -201,7 +201,7 @@ t.test("no signature is checked of a record that would not be kept", async (t) =
   t.strictSame([checks, held(), gossip.warnings()], [1, ["a 1.1"], []]);
 });
 
-t.test("an exchange carries 768 KiB of records, and the rest follows with the next", async (t) => {
+t.test("a sync carries 768 KiB of records, and the rest follows in the next", async (t) => {
   const { gossip, a, b } = await amongPeers(t);
   const large = [record("a", { bytes: 512 * 1024 }), record("b", { bytes: 256 * 1024 })];
   await a.exchange({ records: large });
@@ -210,11 +210,11 @@ t.test("an exchange carries 768 KiB of records, and the rest follows with the ne
   t.strictSame((await b.exchange({ digest: large })).records.map(nameOf), ["self 5.1"]);
 });
 
-t.test("a node writes its record anew above a credible one that others hold of it", async (t) => {
+t.test("a node republishes its record above a plausible id that a peer holds", async (t) => {
   const { gossip, a, held } = await amongPeers(t);
   const id = (epoch: number, version: number, owner = self) => ({ owner, epoch, version });
   await a.exchange({ digest: [id(6, 1)] });
-  t.strictSame(held(), [], "as soon as it has one");
+  t.strictSame(held(), [], "not before it has a record");
   gossip.publish(Buffer.alloc(1));
   await a.exchange({ digest: [id(6, 2), id(9, 9, nodeId("a")), id(2 ** 20 + 6, 1)] });
   t.strictSame(held(), ["self 6.2"]);
@@ -222,7 +222,7 @@ t.test("a node writes its record anew above a credible one that others hold of i
   t.strictSame(held(), ["self 7.4"]);
 });
 
-t.test("a twin is found among others' records, and warned of for five minutes", async (t) => {
+t.test("a duplicate node is detected from its records and causes a five-minute warning", async (t) => {
   const { gossip, a, clock } = await amongPeers(t, { timing: { ...timing, pingIntervalMs: 1e6 } });
   gossip.publish(Buffer.alloc(1));
   await clock.advance(100);
@@ -233,7 +233,7 @@ t.test("a twin is found among others' records, and warned of for five minutes", 
   t.strictSame(gossip.warnings(), []);
 });
 
-t.test("a member whose process ends is suspected at once, and soon told to be gone", async (t) => {
+t.test("a member whose process exits is suspected immediately and soon marked gone", async (t) => {
   const { a, b, admit, clock, dropped } = await amongPeers(t);
   await admit("a");
   await a.network[Symbol.asyncDispose]();
@@ -244,7 +244,7 @@ t.test("a member whose process ends is suspected at once, and soon told to be go
   t.strictSame(dropped, [], "there is no connection to close");
 });
 
-t.test("a member that another part of the daemon hears is pinged only once", async (t) => {
+t.test("a member in contact with another component is pinged only once", async (t) => {
   const { a, b, clock } = await amongPeers(t, {
     heardMs: (node) => (node === "a" ? 3_000 : undefined),
   });
@@ -253,7 +253,7 @@ t.test("a member that another part of the daemon hears is pinged only once", asy
 });
 
 t.test(
-  "the connection to a failed member is closed when one last ping stays unanswered",
+  "the connection to a failed member is dropped if a final ping fails",
   async (t) => {
     const { a, b, clock, dropped } = await amongPeers(t);
     await a.tell(claim("b", "failed"));
@@ -272,11 +272,11 @@ t.test(
 
 type Stage = Awaited<ReturnType<typeof amongPeers>>;
 for (const [name, happen] of Object.entries({
-  "the member objects": ({ a }: Stage) => a.tell(claim("b", "alive", 2)),
+  "the member refutes": ({ a }: Stage) => a.tell(claim("b", "alive", 2)),
   "the member is removed": ({ admit }: Stage) => admit("a"),
   "this node stops": ({ stop }: Stage) => stop(),
 })) {
-  t.test(`a connection stays where ${name} during the last ping`, async (t) => {
+  t.test(`a connection is kept if ${name} during the final ping`, async (t) => {
     const stage = await amongPeers(t);
     stage.b.isSilent = true;
     await stage.a.tell(claim("b", "failed"));
@@ -287,7 +287,7 @@ for (const [name, happen] of Object.entries({
 }
 
 t.test(
-  "a node that hears nobody closes its connections, and is alone until a member speaks",
+  "an isolated node drops its connections and stays isolated until a member makes contact",
   async (t) => {
     const { a, b, connect, clock, dropped, statusOf } = await amongPeers(t);
     for (const peer of [a, b]) peer.isSilent = true;

@@ -12,10 +12,10 @@ import type { PeerNetwork } from "../../src/transport/index.ts";
 export const timing = gossipTimings.lan;
 export const failedWithinMs = failedWithin({ timing });
 
-/** A cluster of the simulator that does what a test says, and nothing else happens to it. */
+/** A simulated gossip cluster with no faults except those that a test injects. */
 export class GossipWorld {
   readonly ids: readonly NodeId[];
-  /** What was sent, to whom. */
+  /** The network trace. */
   readonly trace: string[] = [];
   readonly clock = {
     now: () => 1_700_000_000_000 + this.#cluster.queue.now,
@@ -54,7 +54,7 @@ export class GossipWorld {
     network.weather = { ...network.weather, lossRate, duplicateRate };
   }
 
-  /** By how much the clocks that people read are wrong. */
+  /** Sets the wall clock offset of all running nodes. */
   set wallClockErrorMs(errorMs: number) {
     for (const { machine } of this.#cluster.running) {
       if (machine !== undefined) machine.wallErrorMs = errorMs;
@@ -71,34 +71,34 @@ export class GossipWorld {
     for (const id of this.ids) await this.start(id);
   }
 
-  /** Ends a node without a word. */
+  /** Kills a node's process. */
   crash(id: NodeId): void {
     this.#cluster.crash(this.#node(id));
   }
 
-  /** Loses what a node keeps on disk. */
+  /** Wipes a node's stored incarnation. */
   loseDisk(id: NodeId): void {
     Object.assign(this.#node(id), { incarnation: 0, usedIncarnation: 0 });
   }
 
   gossip(id: NodeId): Gossip {
     const { gossip } = this.#node(id);
-    if (gossip === undefined) throw new Error(`${id} does not run`);
+    if (gossip === undefined) throw new Error(`${id} is not running`);
     return gossip;
   }
 
   networkOf(id: NodeId): PeerNetwork {
     const { network } = this.#node(id);
-    if (network === undefined) throw new Error(`${id} does not run`);
+    if (network === undefined) throw new Error(`${id} is not running`);
     return network;
   }
 
-  /** What a node believes of another. */
+  /** Returns the status of `subject` as seen by `observer`. */
   view(of: NodeId, on: NodeId): MemberStatus | undefined {
     return this.gossip(on).members.get().get(of)?.status;
   }
 
-  /** Between these nothing is refused: it is silent, as behind a cable that is cut. */
+  /** Partitions two groups. Their traffic is dropped, not refused. */
   separate(left: readonly NodeId[], right: readonly NodeId[]): void {
     this.#eachWay(left, right, (from, to) => this.#cluster.network.cut(from, to));
   }
@@ -107,12 +107,12 @@ export class GossipWorld {
     this.#eachWay(left, right, (from, to) => this.#cluster.network.heal(from, to));
   }
 
-  /** Passes time until the condition holds; resolves with how long it took, undefined past the limit. */
+  /** Advances time until the condition holds. Returns the elapsed time, or undefined on timeout. */
   until(limitMs: number, test: () => boolean): Promise<number | undefined> {
     return this.#cluster.until(limitMs, test);
   }
 
-  /** Whether all running nodes believe the same of each: alive where it runs, failed elsewhere. */
+  /** Whether every running node sees running nodes as alive and all others as failed. */
   isTrueEverywhere(): boolean {
     const running = new Set(this.#cluster.running.map(({ id }) => id));
     return [...running].every((on) =>
@@ -120,7 +120,7 @@ export class GossipWorld {
     );
   }
 
-  /** Notes whoever is called failed while it runs. Returns what was noted. */
+  /** Returns a live list of running nodes that get marked failed. */
   watchForSlander(): readonly string[] {
     const slander: string[] = [];
     for (const { id: on, gossip } of this.#cluster.running) {
@@ -136,7 +136,7 @@ export class GossipWorld {
 
   #node(id: NodeId): SimNode {
     const node = this.#cluster.nodes.get(id);
-    if (node === undefined) throw new Error(`there is no ${id}`);
+    if (node === undefined) throw new Error(`unknown node ${id}`);
     return node;
   }
 

@@ -6,7 +6,7 @@ import { signedBytes } from "../../src/gossip/record-table.ts";
 import { type NodeId, nodeId, randomBelow, seededRandom } from "../../src/lib/index.ts";
 import { failedWithinMs, GossipWorld } from "./gossip-world.ts";
 
-/** An admitted member that lies, and what its lies are allowed to do: little, and not for long. */
+/** Tests that a malicious admitted member can cause only small, temporary damage. */
 
 const memberTopic = "skein/members/1";
 const stateTopic = "skein/state/1";
@@ -30,7 +30,7 @@ class Stage {
     this.world = world;
     const [honest, victim, liar] = world.ids;
     if (honest === undefined || victim === undefined || liar === undefined) {
-      throw new Error("there are three");
+      throw new Error("the world needs three nodes");
     }
     [this.honest, this.victim, this.liar] = [honest, victim, liar];
   }
@@ -48,7 +48,7 @@ class Stage {
     await this.publish(memberTopic, encode({ kind: "claims", claims }));
   }
 
-  /** Whether the other answered; what it thinks of the body is its own business. */
+  /** Returns whether the request succeeded. */
   async ask(to: NodeId, protocol: string, body: Uint8Array): Promise<boolean> {
     const { signal } = new AbortController();
     const asked = this.world.networkOf(this.liar).request(to, protocol, body, { signal });
@@ -88,7 +88,7 @@ const lies: readonly (readonly [string, (victim: NodeId) => Claim])[] = (
   }),
 );
 
-t.test("no lie about a member outlasts a moment, nor its next life", async (t) => {
+t.test("a false claim is corrected quickly and does not affect the member's restart", async (t) => {
   for (const [name, lie] of lies) {
     const stage = await set(5);
     const { world, victim } = stage;
@@ -97,13 +97,13 @@ t.test("no lie about a member outlasts a moment, nor its next life", async (t) =
     t.not(await world.until(5_000, () => world.isTrueEverywhere()), undefined, name);
     world.crash(victim);
     const isGivenUp = await world.until(failedWithinMs, () => world.isTrueEverywhere());
-    t.not(isGivenUp, undefined, `${name}: its death is noticed`);
+    t.not(isGivenUp, undefined, `${name}: its crash is detected`);
     await world.start(victim);
     t.not(await world.until(5_000, () => world.isTrueEverywhere()), undefined, `${name}: returns`);
   }
 });
 
-t.test("what is open to a member that answers stays open, whatever is said of it", async (t) => {
+t.test("false failure claims do not drop the connection to a responsive member", async (t) => {
   const stage = await set(12);
   const { world, honest, victim } = stage;
   const { connected } = world.networkOf(honest);
@@ -121,11 +121,11 @@ t.test("what is open to a member that answers stays open, whatever is said of it
     await stage.tell({ nodeId: victim, status: "failed", incarnation });
   }
   await world.clock.advance(5_000);
-  t.ok(beliefs > 0, "it was believed");
+  t.ok(beliefs > 0, "the claims were applied");
   t.equal(losses, 0);
 });
 
-t.test("a list of many lies about one member is answered once", async (t) => {
+t.test("a list of false claims about one member is refuted once", async (t) => {
   const stage = await set(6);
   const { world, victim } = stage;
   const claims = Array.from({ length: 300 }, (_, at): Claim => {
@@ -141,7 +141,7 @@ t.test("a list of many lies about one member is answered once", async (t) => {
   t.not(await world.until(5_000, () => world.isTrueEverywhere()), undefined);
 });
 
-t.test("nobody but the owner publishes its record", async (t) => {
+t.test("only the owner can publish its record", async (t) => {
   const stage = await set(7);
   const { world, victim, honest } = stage;
   const id = { owner: victim, epoch: 99, version: 99 };
@@ -152,7 +152,7 @@ t.test("nobody but the owner publishes its record", async (t) => {
   t.equal(stage.bodyOf(victim, honest), "mine");
 });
 
-t.test("a record forged in an exchange is refused by everybody", async (t) => {
+t.test("every node rejects a record forged in a sync", async (t) => {
   for (const [epoch, version] of [
     [1, 50],
     [99, 1],
@@ -179,11 +179,11 @@ t.test("a record forged in an exchange is refused by everybody", async (t) => {
   }
 });
 
-t.test("what an owner signed cannot be changed by whoever hands it on", async (t) => {
+t.test("a relaying member cannot alter a signed record", async (t) => {
   const stage = await set(8);
   const { world, victim, honest } = stage;
   const own = world.gossip(honest).records.get().get(victim);
-  if (own === undefined) throw new Error("there is a record");
+  if (own === undefined) throw new Error("the record is missing");
   for (const change of [
     { version: own.version + 1 },
     { epoch: own.epoch + 1 },
@@ -193,10 +193,10 @@ t.test("what an owner signed cannot be changed by whoever hands it on", async (t
     t.ok(await stage.exchange(honest, { records: [{ ...own, ...change }] }));
     t.strictSame(world.gossip(honest).records.get().get(victim), own);
   }
-  t.not(stage.bodyOf(stage.liar, honest), "mine", "nor is it the record of another");
+  t.not(stage.bodyOf(stage.liar, honest), "mine", "it cannot be attributed to another node");
 });
 
-t.test("a long list of forgeries is looked at once", async (t) => {
+t.test("a long list of forgeries costs few signature checks", async (t) => {
   const stage = await set(8);
   const { victim, honest, liar } = stage;
   const forgeries = Array.from({ length: 2_000 }, (_, at) =>
@@ -208,7 +208,7 @@ t.test("a long list of forgeries is looked at once", async (t) => {
   t.equal(stage.bodyOf(victim, honest), "mine");
 });
 
-t.test("a member's own record and number may be anything: that harms itself alone", async (t) => {
+t.test("a member with extreme counters affects only itself", async (t) => {
   const stage = await set(9);
   const { world, liar, victim, honest } = stage;
   const last = { owner: liar, epoch: farthest, version: farthest };
@@ -223,7 +223,7 @@ t.test("a member's own record and number may be anything: that harms itself alon
   }
 });
 
-t.test("strangers are not kept, however many are named", async (t) => {
+t.test("claims and records of unknown nodes are not stored", async (t) => {
   const stage = await set(10);
   const { world, honest } = stage;
   const strangers = Array.from({ length: 5_000 }, (_, at) => nodeId(`stranger-${at}`));
@@ -238,7 +238,7 @@ t.test("strangers are not kept, however many are named", async (t) => {
   t.equal(world.gossip(honest).records.get().size, world.ids.length);
 });
 
-t.test("however often something is announced, few exchanges ask for it", async (t) => {
+t.test("a flood of announcements causes few syncs", async (t) => {
   const stage = await set(11);
   const { world, liar, honest } = stage;
   const asked = () =>
@@ -250,20 +250,20 @@ t.test("however often something is announced, few exchanges ask for it", async (
   }
   await world.clock.advance(1_000);
   const each = (asked() - before) / (world.ids.length - 1);
-  t.ok(each >= 1 && each <= 3, `${each} exchanges of each member`);
+  t.ok(each >= 1 && each <= 3, `${each} syncs per member`);
   t.equal(stage.bodyOf(stage.victim, honest), "mine");
 });
 
-t.test("an own record that is too large is not taken, and harms no exchange", async (t) => {
+t.test("an oversized local record is dropped and does not break syncs", async (t) => {
   const stage = await set(12);
   const { world, victim, honest } = stage;
   world.gossip(victim).publish(new Uint8Array(maxRecordBytes + 1));
   await world.clock.advance(1_000);
-  t.equal(stage.bodyOf(victim, victim), "mine", "the one before it stays");
+  t.equal(stage.bodyOf(victim, victim), "mine", "the previous record stays");
   world.crash(honest);
   await world.start(honest);
   await world.clock.advance(1_000);
-  t.equal(stage.bodyOf(victim, honest), "mine", "and reaches a newcomer");
+  t.equal(stage.bodyOf(victim, honest), "mine", "it reaches a restarted node");
 
   world.gossip(victim).publish(new Uint8Array(maxRecordBytes).fill(7));
   const isFetched = () =>
@@ -271,7 +271,7 @@ t.test("an own record that is too large is not taken, and harms no exchange", as
   t.not(await world.until(3_000, isFetched), undefined, "the largest allowed one is fetched");
 });
 
-t.test("a large record of somebody else that is in an exchange costs only itself", async (t) => {
+t.test("an oversized record in a sync does not affect the other records", async (t) => {
   const stage = await set(13);
   const { liar, victim, honest, world } = stage;
   const id = { epoch: 9, version: 9 };
@@ -284,7 +284,7 @@ t.test("a large record of somebody else that is in an exchange costs only itself
   t.ok(world.isTrueEverywhere());
 });
 
-/** Bytes, shapes and numbers that no honest member sends. */
+/** Malformed messages that no honest member sends. */
 const shapes: readonly unknown[] = [
   null,
   7,
@@ -316,7 +316,7 @@ const shapes: readonly unknown[] = [
   Object.fromEntries(Array.from({ length: 1_000 }, (_, at) => [`field-${at}`, at])),
 ];
 
-t.test("what is no message changes nothing and ends nothing", async (t) => {
+t.test("malformed messages change no state and crash no node", async (t) => {
   const stage = await set(14);
   const { world, victim, honest } = stage;
   const random = seededRandom(14);
@@ -340,10 +340,10 @@ t.test("what is no message changes nothing and ends nothing", async (t) => {
   t.equal(stage.bodyOf(victim, honest), "mine");
   t.strictSame([...world.gossip(honest).members.get().keys()].sort(), [...world.ids].sort());
   const seconds = bodies.length * 6;
-  t.ok((world.sent - before) / world.ids.length / seconds < 20, "nor does it cause much traffic");
+  t.ok((world.sent - before) / world.ids.length / seconds < 20, "they cause little traffic");
 });
 
-t.test("lies without end from one member make nobody be given up who runs", async (t) => {
+t.test("repeated false suspicions never get a running member marked failed", async (t) => {
   const stage = await set(15);
   const { world, honest, victim } = stage;
   for (let round = 0; round < 60; round += 1) {

@@ -2,14 +2,14 @@ import t from "tap";
 import { maxRecordBytes } from "../../src/gossip/message.ts";
 import { GossipWorld } from "./gossip-world.ts";
 
-/** What only size reaches. */
+/** Tests gossip with large records. */
 
-t.test("records of every size reach all, up to the largest there may be", async (t) => {
+t.test("records of every size up to the limit reach all nodes", async (t) => {
   const world = new GossipWorld(12, 1);
   await world.startAll();
   await world.until(10_000, () => world.isTrueEverywhere());
   const [first, ...others] = world.ids;
-  if (first === undefined) throw new Error("there are nodes");
+  if (first === undefined) throw new Error("the world has no nodes");
   const heldBy = (on: (typeof others)[number]) =>
     world.gossip(on).records.get().get(first)?.body.length;
   // Up to 15 KiB they are published; larger ones are announced, and fetched.
@@ -22,23 +22,23 @@ t.test("records of every size reach all, up to the largest there may be", async 
   await world.clock.advance(5_000);
   t.ok(
     others.every((on) => heldBy(on) === maxRecordBytes),
-    "one that is larger is not sent: what was said before holds",
+    "an oversized record is not sent, and the previous one stays",
   );
 });
 
-t.test("a node that was away gets large records of many others", async (t) => {
+t.test("a restarted node receives large records from many members", async (t) => {
   const world = new GossipWorld(12, 2);
   await world.startAll();
   await world.until(10_000, () => world.isTrueEverywhere());
   const [last, ...others] = world.ids.toReversed();
-  if (last === undefined) throw new Error("there are nodes");
+  if (last === undefined) throw new Error("the world has no nodes");
   world.crash(last);
-  // Far more than one exchange carries.
+  // Far more than one sync carries.
   for (const on of others) world.gossip(on).publish(new Uint8Array(maxRecordBytes));
   await world.until(10_000, () => others.every((of) => world.view(last, of) === "failed"));
   const gossip = await world.start(last);
   const tookMs = await world.until(60_000, () =>
     others.every((of) => gossip.records.get().get(of)?.body.length === maxRecordBytes),
   );
-  t.not(tookMs, undefined, "all of them");
+  t.not(tookMs, undefined, "all records arrive");
 });

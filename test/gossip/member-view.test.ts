@@ -9,7 +9,7 @@ function entry(name: string, status: MemberEntry["status"], sinceMs: number): Me
   return { nodeId: nodeId(name), status, incarnation: 1, sinceMs, suspectedBy, isGone: false };
 }
 
-t.test("who is out of reach of an isolated node is so since it is isolated", async (t) => {
+t.test("an isolated node shows its peers as suspect since the isolation began", async (t) => {
   const clock = new VirtualClock(0);
   const view = new MemberView(nodeId("self"), clock);
   const entries = [entry("self", "alive", 0), entry("old", "alive", 0), entry("bad", "failed", 5)];
@@ -28,14 +28,14 @@ t.test("who is out of reach of an isolated node is so since it is isolated", asy
   t.strictSame(
     shown(true, [late]),
     { ...before, old: "suspect 900000", late: "suspect 910000" },
-    "it stays so, and one that came later is so since then",
+    "the time is stable, and a later member uses its own",
   );
   t.strictSame(shown(false), before);
   await clock.advance(80_000);
-  t.strictSame(shown(true), { ...before, old: "suspect 1000000" }, "each isolation counts anew");
+  t.strictSame(shown(true), { ...before, old: "suspect 1000000" }, "each isolation has its own start time");
 });
 
-t.test("any change of one member makes a new map, and only that of a status is told", async (t) => {
+t.test("any change creates a new map, but only status changes are returned", async (t) => {
   const [steady, before] = [entry("self", "alive", 0), entry("a", "alive", 0)];
   for (const [after, isNew, changes] of [
     [[before], false, []],
@@ -66,7 +66,7 @@ t.test("only a member that has failed is shown as gone", async (t) => {
   );
 });
 
-t.test("a change keeps the wall time that it got first, when the clock is set later", async (t) => {
+t.test("a status keeps its first wall-clock time when the clock is changed later", async (t) => {
   const clock = new VirtualClock(5_000);
   const view = new MemberView(nodeId("self"), clock);
   await clock.advance(100);

@@ -4,7 +4,7 @@ import { GossipWorld } from "./gossip-world.ts";
 
 const packr = new Packr({ useRecords: false });
 
-t.test("a record with fields of a newer version is handed on whole", async (t) => {
+t.test("a record with fields from a newer version is relayed unchanged", async (t) => {
   const world = new GossipWorld(3, 7);
   const [newer, older, late] = world.ids;
   if (newer === undefined || older === undefined || late === undefined) throw new Error("three");

@@ -9,7 +9,7 @@ import { claim, self } from "./scripted-peers.ts";
 const timing = gossipTimings.lan;
 const [helper, target] = [nodeId("helper"), nodeId("target")];
 
-/** Three probers; what is sent to the `slow` one takes a minute. */
+/** Starts three probers. Messages to the `slow` one take a minute. */
 function stage(t: Test, { known, slow }: { known?: Claim | undefined; slow?: NodeId } = {}) {
   const clock = new VirtualClock();
   const hub = createMemoryNetwork({ clock, delayMs: (_, to) => (to === slow ? 60_000 : 0) });
@@ -24,8 +24,8 @@ function stage(t: Test, { known, slow }: { known?: Claim | undefined; slow?: Nod
       timing,
       incarnation: () => incarnation,
       known: () => known,
-      onAsked: ({ status }, from) => events.push(`${from} calls ${node} ${status}`),
-      onHeard: (from, life) => events.push(`${node} hears ${from} ${life}`),
+      onAsked: ({ status }, from) => events.push(`${from} claims ${node} ${status}`),
+      onHeard: (from, life) => events.push(`${node} sees ${from} ${life}`),
       onBroken: () => undefined,
       signal,
     });
@@ -34,12 +34,12 @@ function stage(t: Test, { known, slow }: { known?: Claim | undefined; slow?: Nod
   return { prober: start(self, 1), hub, clock, events, signal };
 }
 
-t.test("a ping is a sign of life to both, and tells what there is to object to", async (t) => {
-  const heard = ["target hears self 1", "self hears target 3"];
+t.test("a ping records contact on both sides and carries any claim to refute", async (t) => {
+  const heard = ["target sees self 1", "self sees target 3"];
   for (const [known, wanted] of [
     [undefined, heard],
     [claim(target, "alive"), heard],
-    [claim(target, "suspect"), ["self calls target suspect", ...heard]],
+    [claim(target, "suspect"), ["self claims target suspect", ...heard]],
   ] as const) {
     const { prober, events, signal } = stage(t, { known });
     await prober.askOnce(target, { atMostMs: 1, signal });
@@ -50,7 +50,7 @@ t.test("a ping is a sign of life to both, and tells what there is to object to",
 });
 
 t.test(
-  "a helper tells an answer from a refusal, and one that is out of reach tells nothing",
+  "an indirect ping distinguishes an ack, a refusal and an unreachable helper",
   async (t) => {
     const { prober, hub, signal } = stage(t);
     t.equal(await prober.indirectPing(helper, target, signal), "answered");
@@ -65,7 +65,7 @@ for (const [slow, afterMs, wanted] of [
   [target, timing.helperPingTimeoutMs, "silent"],
   [helper, timing.indirectTimeoutMs, undefined],
 ] as const) {
-  t.test(`a ${slow} that says nothing is waited for ${afterMs} ms`, async (t) => {
+  t.test(`an unresponsive ${slow} times out after ${afterMs} ms`, async (t) => {
     const { prober, clock, signal } = stage(t, { slow });
     const outcome = prober
       .indirectPing(helper, target, signal)

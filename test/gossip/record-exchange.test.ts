@@ -9,7 +9,7 @@ const announcement = {
   id: { owner: nodeId("a"), epoch: 1, version: 1 },
 } as const;
 
-t.test("whoever connects gets a digest, and then the records that it lacks", async (t) => {
+t.test("a newly connected peer receives a digest and then its missing records", async (t) => {
   const { gossip, hub, clock, a, b } = await amongPeers(t);
   gossip.publish(Buffer.alloc(1));
   const sentOnReturn = async () => {
@@ -21,11 +21,11 @@ t.test("whoever connects gets a digest, and then the records that it lacks", asy
   t.strictSame(await sentOnReturn(), [[], ["self 5.1"]]);
   a.holds = { digest: [record(self, { epoch: 5 })] };
   t.strictSame(await sentOnReturn(), [[]]);
-  t.strictSame(b.exchanges, [], "who stayed is not asked");
+  t.strictSame(b.exchanges, [], "a peer that stayed connected is not synced");
 });
 
 t.test(
-  "an exchange is given up after five seconds, and one follows for all that waited",
+  "a sync times out after five seconds, and queued requests cause one follow-up",
   async (t) => {
     const { clock, a, logged } = await amongPeers(t, withoutPings);
     a.isSilent = true;
@@ -39,7 +39,7 @@ t.test(
   },
 );
 
-t.test("an exchange that a stop cuts short is neither logged nor repeated", async (t) => {
+t.test("a sync aborted by a stop is neither logged nor repeated", async (t) => {
   const { clock, a, network, logged, stop } = await amongPeers(t);
   a.isSilent = true;
   for (let times = 0; times < 2; times += 1) await a.publish(announcement);
@@ -54,7 +54,7 @@ for (const [drawn, afterMs, wanted] of [
   [0.75, 33_750, [0, 0, 1]],
 ] as const) {
   t.test(
-    `a draw of ${drawn} picks a member by name for an exchange every ${afterMs} ms`,
+    `a random value of ${drawn} selects a peer in name order for a sync every ${afterMs} ms`,
     async (t) => {
       const { clock, a, b, connect } = await amongPeers(t, {
         ...withoutPings,
@@ -74,7 +74,7 @@ for (const [drawn, afterMs, wanted] of [
   );
 }
 
-t.test("a node without connections tries no exchange", async (t) => {
+t.test("a node without connections attempts no sync", async (t) => {
   const { clock, a, b, logged } = await amongPeers(t, withoutPings);
   for (const { network } of [a, b]) await network[Symbol.asyncDispose]();
   await clock.advance(60_000);

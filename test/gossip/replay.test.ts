@@ -3,19 +3,19 @@ import { type NodeId, randomBelow, seededRandom } from "../../src/lib/index.ts";
 import { failedWithinMs, GossipWorld } from "./gossip-world.ts";
 
 /**
- * Gossip forgets after two minutes which messages it has carried: one that is sent again then
- * arrives again, its author's signature as good as ever.
+ * Gossipsub's duplicate cache expires after two minutes. A message replayed after that is delivered
+ * again, with a valid signature.
  */
 const forgottenAfterMs = 130_000;
 const topics = ["skein/members/1", "skein/state/1"];
 
 type Said = { readonly topic: string; readonly from: NodeId; readonly body: Uint8Array };
 
-t.test("what was said minutes ago and is said again changes nothing", async (t) => {
+t.test("replayed old messages change nothing", async (t) => {
   for (const seed of [1, 2, 3]) {
     const world = new GossipWorld(4, seed);
     const [observer, subject] = world.ids;
-    if (observer === undefined || subject === undefined) throw new Error("there are four");
+    if (observer === undefined || subject === undefined) throw new Error("the world needs four nodes");
     await world.startAll();
     const said: Said[] = [];
     for (const topic of topics) {
@@ -34,7 +34,7 @@ t.test("what was said minutes ago and is said again changes nothing", async (t) 
     await world.clock.advance(forgottenAfterMs);
     t.ok(
       said.some(({ from }) => from === subject),
-      "the subject's own words are among them",
+      "the capture includes the subject's own messages",
     );
     const heard = [...said];
     t.ok(heard.length > 10, `${heard.length} messages`);
@@ -48,9 +48,9 @@ t.test("what was said minutes ago and is said again changes nothing", async (t) 
       for (const node of world.ids) {
         const { body } = world.gossip(node).records.get().get(subject) ?? {};
         if (Buffer.from(body ?? []).toString() !== "three")
-          t.fail(`${node} fell for an old record`);
+          t.fail(`${node} accepted an old record`);
         const status = world.gossip(node).members.get().get(subject)?.status;
-        if (status !== "alive") t.fail(`${node} holds the subject for ${status}`);
+        if (status !== "alive") t.fail(`${node} sees the subject as ${status}`);
       }
     }
     t.ok(world.isTrueEverywhere());

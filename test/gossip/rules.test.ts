@@ -22,7 +22,7 @@ import { watchedBy } from "../../src/gossip/watch-ring.ts";
 import { nodeId, type Random, randomBelow, seededRandom } from "../../src/lib/index.ts";
 import { matchWhole } from "../match-whole.ts";
 
-/** The pure rules, against tables and against each other on random input of fixed seeds. */
+/** Table and property tests of gossip's pure functions, with fixed seeds. */
 
 const [self, other, third] = [nodeId("self"), nodeId("other"), nodeId("third")];
 const statuses: readonly MemberStatus[] = ["alive", "suspect", "failed", "left"];
@@ -45,7 +45,7 @@ function someClaim(random: Random): Claim {
   return claim(statuses[randomBelow(random, 4)] ?? "alive", randomBelow(random, 4));
 }
 
-/** As the runner does: a suspicion is somebody's word, everything else is taken as it is. */
+/** Applies a claim as the runner does: a suspicion is attributed to its sender. */
 function hear(table: MemberTable, each: Claim): void {
   if (each.status === "suspect") {
     const { incarnation } = each;
@@ -53,7 +53,7 @@ function hear(table: MemberTable, each: Claim): void {
   } else table.hear(each, 1);
 }
 
-t.test("suspicions and claims together lead to one belief, in whatever order they come", (t) => {
+t.test("suspicions and claims converge on one status in any order", (t) => {
   const random = seededRandom(21);
   const differing: string[] = [];
   for (let round = 0; round < 500; round += 1) {
@@ -70,7 +70,7 @@ t.test("suspicions and claims together lead to one belief, in whatever order the
   t.end();
 });
 
-t.test("which claim wins is a total order: never both ways, and never in a circle", (t) => {
+t.test("supersedes is a strict total order", (t) => {
   const all = [0, 1, 2].flatMap((at) => statuses.map((status) => claim(status, at)));
   for (const a of all) {
     for (const b of all) {
@@ -94,7 +94,7 @@ for (const [known, said, wanted] of [
   [claim("left", 3), 3, claim("left", 3)],
   [claim("left", 3), 4, claim("suspect", 4)],
 ] as const) {
-  t.test(`a suspicion of incarnation ${said} meets ${known.status} ${known.incarnation}`, (t) => {
+  t.test(`a suspicion at incarnation ${said} is merged with ${known.status} at ${known.incarnation}`, (t) => {
     const table = newTable();
     table.hear(known, 0);
     table.suspect(other, third, 1, { incarnation: said });
@@ -112,12 +112,12 @@ t.test("confirmations count for their own incarnation only", (t) => {
   }
   table.suspect(other, nodeId("a"), 2_000, { incarnation: 2 });
   t.equal(table.get(other)?.suspectedBy.size, 1);
-  t.strictSame(table.expire(9_999, bounds), [], "begun anew, with one who says so");
+  t.strictSame(table.expire(9_999, bounds), [], "the timeout restarts with one accuser");
   matchWhole(t, table.expire(10_000, bounds), [claim("failed", 2)]);
   t.end();
 });
 
-t.test("a suspicion without a name runs out like one of a single member", (t) => {
+t.test("a suspicion without an accuser expires like an unconfirmed one", (t) => {
   t.equal(suspicionTimeoutMs(-1, bounds), bounds.maxMs);
   const table = newTable();
   for (const node of ["a", "b", "c"]) table.hear(claim("alive", 1, nodeId(node)), 0);
@@ -126,7 +126,7 @@ t.test("a suspicion without a name runs out like one of a single member", (t) =>
   t.end();
 });
 
-t.test("others may raise a member's number a little, itself to anything", (t) => {
+t.test("isPlausible limits incarnation jumps by third parties, but not by the member itself", (t) => {
   const far = Number.MAX_SAFE_INTEGER;
   for (const [from, incarnation, known, wanted] of [
     [other, far, 0, true],
@@ -141,7 +141,7 @@ t.test("others may raise a member's number a little, itself to anything", (t) =>
   t.end();
 });
 
-t.test("of many claims about one member one is left, the one that wins against all", (t) => {
+t.test("only the winning claim about each member is selected", (t) => {
   const random = seededRandom(31);
   for (let round = 0; round < 100; round += 1) {
     const claims = Array.from({ length: 10 }, () => someClaim(random));
@@ -157,7 +157,7 @@ t.test("of many claims about one member one is left, the one that wins against a
 
 const signature = new Uint8Array(64);
 
-t.test("records lead to the same table in whatever order and how often they come", (t) => {
+t.test("record tables converge despite reordering and duplication", (t) => {
   const random = seededRandom(41);
   for (let round = 0; round < 100; round += 1) {
     const records: readonly StateRecord[] = Array.from({ length: 12 }, () => {
@@ -176,7 +176,7 @@ t.test("records lead to the same table in whatever order and how often they come
   t.end();
 });
 
-t.test("two tables that hand each other what is newer are equal afterwards", (t) => {
+t.test("two record tables are equal after exchanging their newer records", (t) => {
   const random = seededRandom(42);
   const tables = [new RecordTable(), new RecordTable()] as const;
   for (let at = 0; at < 60; at += 1) {
@@ -194,7 +194,7 @@ t.test("two tables that hand each other what is newer are equal afterwards", (t)
   t.end();
 });
 
-t.test("own records are numbered above all that anybody holds", (t) => {
+t.test("OwnRecordId issues ids above any that a peer holds", (t) => {
   const ids = new OwnRecordId(self, 3);
   t.strictSame(ids.next(), { owner: self, epoch: 3, version: 1 });
   for (const [epoch, version, isAbove] of [
@@ -213,7 +213,7 @@ t.test("own records are numbered above all that anybody holds", (t) => {
   t.end();
 });
 
-t.test("a ring does not depend on the order in which members are named", (t) => {
+t.test("the watch ring does not depend on member order", (t) => {
   const nodes = Array.from({ length: 12 }, (_, at) => nodeId(`node-${at}`));
   const random = seededRandom(51);
   for (const node of nodes) {
@@ -221,11 +221,11 @@ t.test("a ring does not depend on the order in which members are named", (t) => 
   }
   const [alone] = nodes;
   t.strictSame(watchedBy(alone ?? self, []), []);
-  t.strictSame(watchedBy(self, [other, other, self]), [other], "named twice counts once");
+  t.strictSame(watchedBy(self, [other, other, self]), [other], "duplicates count once");
   t.end();
 });
 
-t.test("the departure of one member moves only its neighbours' watches", (t) => {
+t.test("removing a member changes only the targets of its watchers", (t) => {
   const nodes = Array.from({ length: 40 }, (_, at) => nodeId(`node-${at}`));
   for (const gone of nodes) {
     const rest = nodes.filter((node) => node !== gone);
@@ -238,23 +238,23 @@ t.test("the departure of one member moves only its neighbours' watches", (t) => 
 });
 
 for (const [name, timing] of Object.entries(gossipTimings)) {
-  t.test(`the preset ${name} leaves time for each answer that it waits for`, (t) => {
+  t.test(`the timeouts of the ${name} preset are consistent`, (t) => {
     for (const [what, value] of Object.entries(timing)) {
       t.ok(Number.isInteger(value) && value > 0, what);
     }
-    t.ok(timing.helperPingTimeoutMs < timing.indirectTimeoutMs, "a helper's no arrives in time");
+    t.ok(timing.helperPingTimeoutMs < timing.indirectTimeoutMs, "a helper's nack arrives in time");
     t.ok(timing.silenceMs > timing.pingIntervalMs, "one ping has to be missed");
-    t.ok(timing.suspicionMinMs < timing.suspicionMaxMs, "confirmations shorten");
+    t.ok(timing.suspicionMinMs < timing.suspicionMaxMs, "confirmations shorten a suspicion");
     const refutedMs = timing.pingIntervalMs + timing.pingTimeoutMs;
-    t.ok(timing.suspicionMinMs > refutedMs, "who is pinged while suspect can object");
-    t.ok(timing.syncIntervalMs > timing.suspicionMaxMs, "exchanges are the slow way");
+    t.ok(timing.suspicionMinMs > refutedMs, "a suspect has time to refute");
+    t.ok(timing.syncIntervalMs > timing.suspicionMaxMs, "anti-entropy is slower than failure detection");
     t.end();
   });
 }
 
-t.test("numbers that are no counters make no message", (t) => {
+t.test("messages with invalid counters are rejected", (t) => {
   const bad = [-1, 0.5, Number.NaN, Infinity, 2 ** 53, 1e300, 2n ** 60n, "1", null, [1], undefined];
-  // The wire carries anything, whatever the types of an honest sender say.
+  // A peer can send anything, so bypass the types.
   const pack = (value: unknown) => encode(value as Parameters<typeof encode>[0]);
   for (const value of bad) {
     const name = typeof value === "bigint" ? `${value}n` : JSON.stringify(value ?? String(value));
@@ -269,7 +269,7 @@ t.test("numbers that are no counters make no message", (t) => {
   t.end();
 });
 
-t.test("an exchange loses a record that is too large, not the others", (t) => {
+t.test("decodeSync drops an oversized record and keeps the others", (t) => {
   const record = { owner: other, epoch: 1, version: 1, signature };
   const claims = [claim("alive", 4)];
   const sync = decodeSync(

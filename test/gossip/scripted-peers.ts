@@ -39,16 +39,16 @@ export function record(
   return { ...unsigned, signature: simSigner(nodeId(by)).sign(signedBytes(unsigned)) };
 }
 
-/** A member that answers, notes what it gets, and says only what a test has it say. */
+/** A fake member that responds, records what it receives, and otherwise sends only on request. */
 class ScriptedPeer {
   readonly network: PeerNetwork;
   readonly published: (GossipMessage | undefined)[] = [];
   readonly exchanges: Sync[] = [];
-  /** Those that came as requests, not on a stream. */
+  /** Pings received as unary requests. */
   readonly singlePings: Ping[] = [];
   readonly streamedPings: Ping[] = [];
   openStreams = 0;
-  /** Its answer in an exchange. */
+  /** Its response in a sync. */
   holds: Partial<Sync> = {};
   isSilent = false;
   readonly #clock: VirtualClock;
@@ -115,8 +115,8 @@ class ScriptedPeer {
 }
 
 /**
- * One real node, in its fifth life, that has just met the scripted members `a` and `b`. What it
- * said and did until then is in `atStart`, and in no other list.
+ * Starts one real node at incarnation 5, connected to the scripted members `a` and `b`. Its startup
+ * traffic is recorded only in `atStart`.
  */
 export async function amongPeers(t: Test, options: Partial<GossipOptions> = {}) {
   const clock = new VirtualClock();

@@ -16,13 +16,13 @@ for (const [count, seeds] of [
 ] as const) {
   for (const seed of seeds) {
     t.test(
-      `${count} nodes, seed ${seed}: a crash is known to all in time, a return at once`,
+      `${count} nodes, seed ${seed}: a crash is detected in time, and a restart promptly`,
       async (t) => {
         const world = new GossipWorld(count, seed);
         await world.startAll();
         const [first, victim] = world.ids;
-        if (first === undefined || victim === undefined) throw new Error("there are nodes");
-        t.not(await world.until(5_000, () => world.isTrueEverywhere()), undefined, "all know all");
+        if (first === undefined || victim === undefined) throw new Error("the world has too few nodes");
+        t.not(await world.until(5_000, () => world.isTrueEverywhere()), undefined, "converged after startup");
 
         world.gossip(victim).publish(Buffer.from("one"));
         const isEverywhere = (body: string) =>
@@ -35,12 +35,12 @@ for (const [count, seeds] of [
 
         world.crash(victim);
         const tookMs = await world.until(failedWithinMs, () => world.isTrueEverywhere());
-        t.not(tookMs, undefined, `given up by all within ${failedWithinMs} ms`);
-        t.ok((tookMs ?? 0) >= timing.silenceMs, "and not at the first silence");
+        t.not(tookMs, undefined, `marked failed everywhere within ${failedWithinMs} ms`);
+        t.ok((tookMs ?? 0) >= timing.silenceMs, "not before silenceMs");
 
         const again = await world.start(victim);
         again.publish(Buffer.from("two"));
-        t.not(await world.until(3_000, () => world.isTrueEverywhere()), undefined, "its return");
+        t.not(await world.until(3_000, () => world.isTrueEverywhere()), undefined, "alive after the restart");
         t.not(
           await world.until(1_000, () => isEverywhere("two")),
           undefined,
@@ -51,7 +51,7 @@ for (const [count, seeds] of [
   }
 }
 
-t.test("nobody who runs is called failed on a network that loses and repeats some", async (t) => {
+t.test("message loss and duplication cause no false positives", async (t) => {
   const world = new GossipWorld(10, fresh);
   await world.startAll();
   await world.until(5_000, () => world.isTrueEverywhere());
@@ -61,8 +61,8 @@ t.test("nobody who runs is called failed on a network that loses and repeats som
   await world.clock.advance(60_000);
   t.strictSame(slander, []);
   const perNodeSecond = (world.sent - before) / world.ids.length / 60;
-  t.ok(perNodeSecond < 20, `${perNodeSecond.toFixed(1)} messages a second and node`);
-  t.ok(world.largestBytes < 16 * 1024, "and each of them small");
+  t.ok(perNodeSecond < 20, `${perNodeSecond.toFixed(1)} messages per second and node`);
+  t.ok(world.largestBytes < 16 * 1024, "all messages are small");
 
   world.gossip(world.ids[0] ?? nodeId("")).publish(Buffer.from("news"));
   const [owner] = world.ids;
@@ -79,11 +79,11 @@ t.test("nobody who runs is called failed on a network that loses and repeats som
   t.not(
     await world.until(2 * timing.syncIntervalMs * world.ids.length, isEverywhere),
     undefined,
-    "what is lost is caught up",
+    "anti-entropy repairs lost records",
   );
 });
 
-t.test("two halves give each other up, and find together again", async (t) => {
+t.test("the halves of a partition mark each other failed and converge after healing", async (t) => {
   const world = new GossipWorld(10, fresh);
   await world.startAll();
   await world.until(5_000, () => world.isTrueEverywhere());
@@ -92,42 +92,42 @@ t.test("two halves give each other up, and find together again", async (t) => {
   const isSplit = () =>
     left.every((on) => right.every((of) => world.view(of, on) === "failed")) &&
     right.every((on) => left.every((of) => world.view(of, on) === "failed"));
-  // A watcher's helpers may all be on the other side: then it looks like being alone, at first.
-  t.not(await world.until(3 * failedWithinMs, isSplit), undefined, "given up");
+  // If all helpers are on the other side, the partition first looks like isolation.
+  t.not(await world.until(3 * failedWithinMs, isSplit), undefined, "marked failed");
   t.ok(left.every((on) => left.every((of) => world.view(of, on) === "alive")));
   world.join(left, right);
-  t.not(await world.until(5_000, () => world.isTrueEverywhere()), undefined, "together again");
+  t.not(await world.until(5_000, () => world.isTrueEverywhere()), undefined, "converged");
 });
 
-t.test("who is cut off knows itself to be alone, and blames nobody", async (t) => {
+t.test("a partitioned node detects its isolation and marks no member failed", async (t) => {
   const world = new GossipWorld(5, fresh);
   await world.startAll();
   await world.until(5_000, () => world.isTrueEverywhere());
   const [lonely, ...others] = world.ids;
-  if (lonely === undefined) throw new Error("there are nodes");
+  if (lonely === undefined) throw new Error("the world has no nodes");
   world.separate([lonely], others);
   const isAlone = () => others.every((of) => world.view(of, lonely) === "suspect");
-  t.not(await world.until(5_000, isAlone), undefined, "out of reach for it");
+  t.not(await world.until(5_000, isAlone), undefined, "it shows its peers as suspect");
   t.not(
     await world.until(failedWithinMs, () =>
       others.every((on) => world.view(lonely, on) === "failed"),
     ),
     undefined,
   );
-  t.ok(isAlone(), "still only out of reach");
+  t.ok(isAlone(), "still only suspect");
   const slander = world.watchForSlander();
   world.join([lonely], others);
   t.not(await world.until(5_000, () => world.isTrueEverywhere()), undefined, "back");
   const ofOthers = slander.filter((each) => !each.endsWith(lonely));
-  t.strictSame(ofOthers, [], "nobody was given up on its word");
+  t.strictSame(ofOthers, [], "its return gets no other member marked failed");
 });
 
-t.test("what a member should not send changes nothing and ends nothing", async (t) => {
+t.test("invalid messages from a member change no state and crash no node", async (t) => {
   const world = new GossipWorld(3, 5);
   await world.startAll();
   await world.until(5_000, () => world.isTrueEverywhere());
   const [a, b, c] = world.ids;
-  if (a === undefined || b === undefined || c === undefined) throw new Error("there are three");
+  if (a === undefined || b === undefined || c === undefined) throw new Error("the world needs three nodes");
   world.gossip(b).publish(Buffer.from("mine"));
   await world.clock.advance(500);
   const signature = new Uint8Array(64);
@@ -152,7 +152,7 @@ t.test("what a member should not send changes nothing and ends nothing", async (
   t.equal(
     text(world.gossip(a).records.get().get(b)?.body),
     "mine",
-    "nobody writes another's record",
+    "the forged record is rejected",
   );
   t.equal(world.view(nodeId("stranger"), a), undefined);
   t.ok(world.isTrueEverywhere());

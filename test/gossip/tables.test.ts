@@ -46,7 +46,7 @@ t.test("a claim replaces another by incarnation, then by the worse status", (t) 
   t.end();
 });
 
-t.test("claims lead to the same belief in whatever order and how often they come", (t) => {
+t.test("claims converge despite reordering and duplication", (t) => {
   const random = seededRandom(11);
   for (let round = 0; round < 200; round += 1) {
     const claims = Array.from({ length: 8 }, () =>
@@ -69,7 +69,7 @@ t.test("claims lead to the same belief in whatever order and how often they come
   t.end();
 });
 
-t.test("a suspicion lasts shorter with every confirmation, within its bounds", (t) => {
+t.test("each confirmation shortens a suspicion, within its bounds", (t) => {
   const lasts = [0, 1, 2, 3].map((confirmations) => suspicionTimeoutMs(confirmations, bounds));
   t.equal(lasts[0], 8_000);
   t.ok((lasts[1] ?? 0) < 8_000 && (lasts[1] ?? 0) > 4_000);
@@ -85,7 +85,7 @@ for (const [members, by, lastsMs] of [
   [4, 3, 4_000],
 ] as const) {
   t.test(
-    `of ${members} members, ${by} suspect one: it fails after ${Math.round(lastsMs)} ms`,
+    `with ${members} members and ${by} accusers, a suspect fails after ${Math.round(lastsMs)} ms`,
     (t) => {
       const { table } = tableOf();
       const others = ["b", "c"].slice(0, members - 2).map((name) => nodeId(name));
@@ -99,35 +99,35 @@ for (const [members, by, lastsMs] of [
 }
 
 t.test(
-  "of a process that has ended the suspicion is short, also when that is learned later",
+  "a suspicion is short if the process has exited, even if that is learned later",
   (t) => {
     for (const isLearnedLater of [false, true]) {
       const { table } = tableOf();
       for (const node of [other, nodeId("b"), nodeId("c")]) table.hear(claim("alive", 1, node), 0);
       if (isLearnedLater) table.suspect(other, self, 1_000);
       const told = table.suspect(other, self, 1_000, { isGone: true });
-      t.equal(told === undefined, isLearnedLater, "what was told once is not told again");
+      t.equal(told === undefined, isLearnedLater, "a suspicion is broadcast only once");
       t.strictSame(table.expire(2_499, bounds), []);
       const failed = table.expire(2_500, bounds);
       matchWhole(t, failed, [{ status: "failed", isGone: true }]);
       const elsewhere = tableOf().table;
       for (const each of failed) elsewhere.hear(each, 0);
-      t.equal(elsewhere.get(other)?.isGone, true, "others are told");
+      t.equal(elsewhere.get(other)?.isGone, true, "isGone propagates");
       elsewhere.heardFrom(other, 2, 1);
-      t.equal(elsewhere.get(other)?.isGone, false, "until it is back");
+      t.equal(elsewhere.get(other)?.isGone, false, "it clears when the member returns");
     }
     const { table } = tableOf();
     for (const node of [other, nodeId("b"), nodeId("c")]) table.hear(claim("alive", 1, node), 0);
     table.suspect(other, self, 1_000, { isGone: true });
     table.heardFrom(other, 2, 1_100);
     table.suspect(other, self, 2_000);
-    t.strictSame(table.expire(9_999, bounds), [], "its next life is suspected anew");
-    t.notOk(table.expire(10_000, bounds)[0]?.isGone, "and is only silent");
+    t.strictSame(table.expire(9_999, bounds), [], "the next incarnation gets the full timeout");
+    t.notOk(table.expire(10_000, bounds)[0]?.isGone, "it is not marked gone");
     t.end();
   },
 );
 
-t.test("nothing that is said of a removed member is taken in, whoever says it", (t) => {
+t.test("claims and records of a removed member are ignored", (t) => {
   const { table } = tableOf();
   table.hear(claim("alive", 1), 0);
   table.keepOnly(new Set([self]));
@@ -144,7 +144,7 @@ t.test("nothing that is said of a removed member is taken in, whoever says it", 
   t.end();
 });
 
-t.test("what only removed members suspect is void, and what others do as well is not", (t) => {
+t.test("a suspicion is cleared only if all of its accusers were removed", (t) => {
   const { table } = tableOf();
   const [removed, staying] = [nodeId("removed"), nodeId("staying")];
   const accused = [nodeId("a"), nodeId("b")] as const;
@@ -160,17 +160,17 @@ t.test("what only removed members suspect is void, and what others do as well is
   t.end();
 });
 
-t.test("a suspected member fails in time, unless it is heard", (t) => {
+t.test("a suspect fails after the timeout unless it refutes", (t) => {
   const { table } = tableOf();
   for (const node of [other, nodeId("b"), nodeId("c")]) table.hear(claim("alive", 1, node), 0);
   t.match(table.suspect(other, self, 1_000), { status: "suspect", incarnation: 1 });
-  t.equal(table.suspect(other, self, 1_500), undefined, "the same word twice is no news");
+  t.equal(table.suspect(other, self, 1_500), undefined, "a repeated suspicion is not broadcast");
   t.strictSame(table.expire(8_999, bounds), []);
   matchWhole(t, table.expire(9_000, bounds), [{ status: "failed", incarnation: 1 }]);
   t.equal(table.suspect(other, self, 9_500), undefined, "a failed member is not suspected");
-  t.equal(table.hear(claim("alive", 1), 9_600), undefined, "old news does not revive it");
+  t.equal(table.hear(claim("alive", 1), 9_600), undefined, "a stale claim does not revive it");
   table.heardFrom(other, 2, 9_700);
-  t.equal(table.get(other)?.status, "alive", "its own newer word does");
+  t.equal(table.get(other)?.status, "alive", "contact at a higher incarnation does");
 
   table.suspect(other, self, 10_000);
   table.suspect(other, nodeId("b"), 10_100);
@@ -179,24 +179,24 @@ t.test("a suspected member fails in time, unless it is heard", (t) => {
     t,
     table.expire(14_000, bounds),
     [{ status: "failed" }],
-    "three who say so are believed sooner",
+    "three accusers shorten the timeout",
   );
   t.end();
 });
 
-t.test("what is untrue about oneself is refuted above what was said, on disk first", (t) => {
+t.test("a false claim about this node is refuted with a higher, persisted incarnation", (t) => {
   const { table, saved } = tableOf(5);
-  t.equal(table.hear(claim("failed", 4, self), 1), undefined, "that was an earlier life");
+  t.equal(table.hear(claim("failed", 4, self), 1), undefined, "an older incarnation is ignored");
   t.match(table.hear(claim("suspect", 5, self), 1), { status: "alive", incarnation: 6 });
   t.match(table.hear(claim("failed", 9, self), 2), { status: "alive", incarnation: 10 });
   t.strictSame(saved, [6, 10]);
   t.equal(table.hear(claim("alive", 12, self), 3), undefined);
   table.leave(4);
-  t.equal(table.hear(claim("suspect", 20, self), 5), undefined, "who has left does not object");
+  t.equal(table.hear(claim("suspect", 20, self), 5), undefined, "a node that has left does not refute");
   t.end();
 });
 
-t.test("who is not admitted any more is forgotten, except oneself", (t) => {
+t.test("keepOnly forgets unadmitted members, but never this node", (t) => {
   const { table } = tableOf();
   table.hear(claim("alive", 1), 0);
   t.equal(table.keepOnly(new Set([other])), false);
@@ -214,7 +214,7 @@ t.test("the newest record of each owner wins, by epoch and version, never by ord
   t.equal(table.put(of(1, 9)), true);
   t.equal(table.put(of(1, 9)), false);
   t.equal(table.put(of(1, 8)), false);
-  t.equal(table.put(of(2, 1)), true, "a restart begins anew, above");
+  t.equal(table.put(of(2, 1)), true, "a higher epoch wins");
   t.equal(table.put(of(1, 99)), false);
   table.put(of(1, 1, self));
   t.strictSame(table.newerThan([{ owner: other, epoch: 2, version: 1 }]), [of(1, 1, self)]);
@@ -225,13 +225,13 @@ t.test("the newest record of each owner wins, by epoch and version, never by ord
   t.end();
 });
 
-t.test("everybody has the same number of watchers, and a newcomer changes few", (t) => {
+t.test("every member has the same number of watchers, and a new member changes few", (t) => {
   for (const count of [1, 2, 3, 4, 10, 100]) {
     const nodes = Array.from({ length: count }, (_, number) => nodeId(`node-${number}`));
     const watchers = new Map(nodes.map((node) => [node, 0]));
     for (const node of nodes) {
       const watched = watchedBy(node, nodes);
-      t.notOk(watched.includes(node), "nobody watches itself");
+      t.notOk(watched.includes(node), "no member watches itself");
       for (const each of watched) watchers.set(each, (watchers.get(each) ?? 0) + 1);
     }
     t.strictSame(new Set(watchers.values()), new Set([Math.min(3, count - 1)]), `${count} nodes`);
@@ -242,30 +242,30 @@ t.test("everybody has the same number of watchers, and a newcomer changes few", 
     const after = watchedBy(node, [...nodes, nodeId("newcomer")]);
     return before.some((each) => !after.includes(each));
   });
-  t.equal(changed.length, 3, "only its three watchers look elsewhere");
+  t.equal(changed.length, 3, "only its three watchers change targets");
   t.end();
 });
 
-t.test("the ring has one order, on which nodes of all versions must agree", async (t) => {
+t.test("the ring order is fixed, since all versions must agree on it", async (t) => {
   // By FNV-1a: d e10c2473, a e40c292c, c e60c2c52, b e70c2de5, foobar bf9cf968.
   t.strictSame(watchedBy(nodeId("c"), ["a", "b", "d", "foobar"].map(nodeId)), ["b", "foobar", "d"]);
   const alike = ["costarring", "liquid"].map(nodeId);
   for (const named of [alike, alike.toReversed()]) {
-    t.strictSame(watchedBy(self, named), alike, "ids of the same hash go by the alphabet");
+    t.strictSame(watchedBy(self, named), alike, "colliding hashes are ordered by id");
   }
 });
 
-t.test("an owner signs its name, both numbers and the body", async (t) => {
+t.test("a signature covers the owner, epoch, version and body", async (t) => {
   const bytes = signedBytes({ owner: other, epoch: 2, version: 3, body: Buffer.from("body") });
   t.equal(bytes.toString(), "skein-record 1\nother\n2\n3\nbody");
 });
 
-t.test("of a list of records the newest of each owner is left", async (t) => {
+t.test("only the newest record of each owner is selected", async (t) => {
   const records = [...[1, 3, 2].map((version) => record(other, { version })), record(self)];
   t.strictSame(newestOf(records).map(nameOf), ["other 1.3", "self 1.1"]);
 });
 
-t.test("that a member is gone is told and believed only together with its failure", async (t) => {
+t.test("isGone is sent and accepted only with the failed status", async (t) => {
   for (const status of statuses) {
     for (const isGone of [true, false, undefined]) {
       const said = { ...claim(status, 1), isGone };
@@ -278,7 +278,7 @@ t.test("that a member is gone is told and believed only together with its failur
   }
 });
 
-t.test("the revision grows with each change, and not with its repetition", async (t) => {
+t.test("the revision increases with each change, but not when it is repeated", async (t) => {
   const { table } = tableOf();
   for (const change of [
     () => table.heardFrom(other, 1, 0),
@@ -296,7 +296,7 @@ t.test("the revision grows with each change, and not with its repetition", async
   }
 });
 
-t.test("a status dates from when it began, whatever the incarnation", async (t) => {
+t.test("sinceMs changes with the status, not with the incarnation", async (t) => {
   const { table } = tableOf();
   const since = [claim("alive", 1), claim("alive", 2), claim("left", 2)].map((each, at) => {
     table.hear(each, 10 + at);
@@ -305,7 +305,7 @@ t.test("a status dates from when it began, whatever the incarnation", async (t) 
   t.strictSame(since, [10, 10, 12]);
 });
 
-t.test("a node that stood still gives up only those who are gone", async (t) => {
+t.test("with isGoneOnly, only suspicions of exited members expire", async (t) => {
   const { table } = tableOf();
   const silent = nodeId("silent");
   table.suspect(silent, self, 0);

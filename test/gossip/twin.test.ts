@@ -17,7 +17,7 @@ import { matchWhole } from "../match-whole.ts";
 
 const { signal } = new AbortController();
 
-t.test("a node that hears what it signed and does not know says so, once", async (t) => {
+t.test("a node that receives a newer record with its own signature warns once", async (t) => {
   const [self, peer] = [nodeId("a"), nodeId("b")];
   const errors: string[] = [];
   let laterMs = 0;
@@ -37,19 +37,19 @@ t.test("a node that hears what it signed and does not know says so, once", async
   });
   gossip.publish(Buffer.from("mine"));
   const hand = async (by: NodeId, { epoch, version }: { epoch: number; version: number }) => {
-    const unsigned = { owner: self, epoch, version, body: Buffer.from("a twin's") };
+    const unsigned = { owner: self, epoch, version, body: Buffer.from("duplicate") };
     const record = { ...unsigned, signature: simSigner(by).sign(signedBytes(unsigned)) };
     const body = encode({ claims: [], digest: [], records: [record] });
     await other.request(self, "/skein/sync/1", body, { signal });
   };
   await hand(self, { epoch: 3, version: 900 });
   await hand(self, { epoch: 5, version: 1 });
-  t.strictSame(errors, [], "what it said before is its own");
+  t.strictSame(errors, [], "its own older records are ignored");
   await hand(peer, { epoch: 5, version: 50 });
-  t.strictSame(errors, [], "another's lie is none of its own");
+  t.strictSame(errors, [], "a forged record is ignored");
   t.strictSame(gossip.warnings(), []);
   await hand(self, { epoch: 5, version: 100 });
-  t.equal(errors.length, 1, "at the first sign");
+  t.equal(errors.length, 1, "logged on the first evidence");
   await hand(self, { epoch: 6, version: 1 });
   t.equal(errors.length, 1);
   t.match(errors[0], /in this node's name/);
@@ -57,5 +57,5 @@ t.test("a node that hears what it signed and does not know says so, once", async
     { message: /in this node's name.*stop one of the two daemons/ },
   ]);
   laterMs = 600_000;
-  t.strictSame(gossip.warnings(), [], "it has been stopped since");
+  t.strictSame(gossip.warnings(), [], "the warning expires");
 });

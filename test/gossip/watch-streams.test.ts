@@ -8,7 +8,7 @@ const watched = nodeId("watched");
 const protocol = "/skein/watch/1";
 const ping = Buffer.from("ping");
 
-/** A watcher and one that it watches, and what comes of it. */
+/** Connects a watcher to a watched node and records the events. */
 function stage(t: Test, serve?: (network: PeerNetwork) => void) {
   const stopping = new AbortController();
   t.teardown(() => stopping.abort(new Error("the test ends")));
@@ -33,7 +33,7 @@ function stage(t: Test, serve?: (network: PeerNetwork) => void) {
         },
         [Symbol.asyncDispose]: () => end[Symbol.asyncDispose](),
       },
-      answer: (from, body) => Buffer.from(`${from} said ${Buffer.from(body)}`),
+      answer: (from, body) => Buffer.from(`${from} sent ${Buffer.from(body)}`),
       onAnswer: (_, answer) => answers.push(Buffer.from(answer).toString()),
       onBroken: (node) => broken.push(node),
       signal: stopping.signal,
@@ -45,18 +45,18 @@ function stage(t: Test, serve?: (network: PeerNetwork) => void) {
   return { ...ends, network, streams, ask, opened, answers, broken, stopping };
 }
 
-t.test("many pings go over one stream", async (t) => {
+t.test("pings share one stream", async (t) => {
   const { ask, opened, answers, broken } = stage(t);
   for (let round = 0; round < 20; round += 1) await ask();
   t.strictSame(opened, [watched]);
   t.strictSame(
     answers,
-    Array.from({ length: 20 }, () => "watcher said ping"),
+    Array.from({ length: 20 }, () => "watcher sent ping"),
   );
   t.strictSame(broken, []);
 });
 
-t.test("what breaks is told at once, and the next ping opens another stream", async (t) => {
+t.test("a broken stream is reported immediately, and the next ping opens a new one", async (t) => {
   const { ask, watcher: end, opened, broken, answers } = stage(t);
   await ask();
   end.drop(watched);
@@ -67,7 +67,7 @@ t.test("what breaks is told at once, and the next ping opens another stream", as
   t.equal(answers.length, 2);
 });
 
-t.test("a stream that breaks under a ping costs one more try, not the ping", async (t) => {
+t.test("a ping is retried on a new stream if its stream breaks", async (t) => {
   let streams = 0;
   const { ask, opened, broken, answers } = stage(t, (network) =>
     network.handleStream(protocol, async (_, stream) => {
@@ -85,17 +85,17 @@ t.test("a stream that breaks under a ping costs one more try, not the ping", asy
   await ask();
   t.equal(opened.length, 2);
   t.equal(answers.length, 2);
-  t.strictSame(broken, [], "it was asked anyway");
+  t.strictSame(broken, [], "not reported, since a ping was in flight");
 });
 
-t.test("whom nothing leads to is unreachable", async (t) => {
+t.test("a ping to an unreachable member fails as unreachable", async (t) => {
   const { ask, network, broken } = stage(t);
   network.cut(watcher, watched);
   await t.rejects(ask(), { code: "unreachable" });
   t.strictSame(broken, []);
 });
 
-t.test("a stream on which nothing is answered is given up after some pings", async (t) => {
+t.test("a stream is replaced after five unacknowledged pings", async (t) => {
   let isDeaf = true;
   const { ask, opened, streams } = stage(t, (network) =>
     network.handleStream(protocol, async (_, stream) => {
@@ -111,15 +111,15 @@ t.test("a stream on which nothing is answered is given up after some pings", asy
     setImmediate(() => patience.abort(new Error("too late")));
     await t.rejects(asked, { message: "too late" });
   }
-  t.equal(opened.length, 1, "a late answer would still count");
+  t.equal(opened.length, 1, "a late ack would still count");
   await t.rejects(ask(AbortSignal.abort(new Error("too late"))), { message: "too late" });
-  t.equal(streams.isOpenTo(watched), false, "also where no other can be opened");
+  t.equal(streams.isOpenTo(watched), false, "closed even if no new one can be opened");
   isDeaf = false;
   await ask();
   t.equal(opened.length, 3);
 });
 
-t.test("a member watches over one stream at a time", async (t) => {
+t.test("a watcher's new stream replaces its old one", async (t) => {
   const { watcher: end, stopping } = stage(t);
   const { signal } = stopping;
   const first = await end.openStream(watched, protocol, { signal });
@@ -127,13 +127,13 @@ t.test("a member watches over one stream at a time", async (t) => {
   const firstEnds = t.rejects(Array.fromAsync(first.frames()), { code: "unreachable" });
   await second.send(ping, { signal });
   for await (const answer of second.frames()) {
-    t.equal(Buffer.from(answer).toString(), "watcher said ping");
+    t.equal(Buffer.from(answer).toString(), "watcher sent ping");
     break;
   }
   await firstEnds;
 });
 
-t.test("a frame that is no ping ends the stream", async (t) => {
+t.test("an oversized frame ends the stream", async (t) => {
   const { watcher: end, stopping } = stage(t);
   const { signal } = stopping;
   const stream = await end.openStream(watched, protocol, { signal });
@@ -142,12 +142,12 @@ t.test("a frame that is no ping ends the stream", async (t) => {
   await ended;
 });
 
-t.test("whoever is watched no more has no stream", async (t) => {
+t.test("release closes the member's stream", async (t) => {
   const { ask, streams, opened, broken } = stage(t);
   await ask();
   streams.release(watched);
   await new Promise(setImmediate);
-  t.strictSame(broken, [], "that is no sign of its end");
+  t.strictSame(broken, [], "it is not reported as broken");
   await ask();
   t.equal(opened.length, 2);
 });
@@ -162,10 +162,10 @@ t.test("a ping fails when the new stream breaks, too, and leaves nothing open", 
   t.strictSame([streams.isOpenTo(watched), broken], [false, []]);
 });
 
-t.test("an answer may have 1,024 bytes, and no more", async (t) => {
+t.test("an ack is limited to 1,024 bytes", async (t) => {
   const { streams, stopping, answers } = stage(t);
   const askFor = (bytes: number) =>
-    streams.ask(watched, Buffer.alloc(bytes - "watcher said ".length), stopping.signal);
+    streams.ask(watched, Buffer.alloc(bytes - "watcher sent ".length), stopping.signal);
   await askFor(1_024);
   await t.rejects(askFor(1_025), { code: "timed_out" });
   t.strictSame(
@@ -181,7 +181,7 @@ t.test("a stream that its watcher closes is closed in return", async (t) => {
   t.strictSame(await Array.fromAsync(stream.frames()), []);
 });
 
-t.test("a stop ends the stream that is answered on, also one that replaced another", async (t) => {
+t.test("stopping ends an inbound stream, including one that replaced another", async (t) => {
   const { watcher: end, stopping } = stage(t);
   await end.openStream(watched, protocol, stopping);
   const second = await end.openStream(watched, protocol, stopping);
@@ -191,7 +191,7 @@ t.test("a stop ends the stream that is answered on, also one that replaced anoth
 });
 
 t.test(
-  "a stop is no sign of the other's end, and a stream that opens later is not kept",
+  "stopping reports no broken stream and closes streams that open later",
   async (t) => {
     const { ask, streams, stopping, broken } = stage(t);
     await ask();
