@@ -1,3 +1,6 @@
+// The leader's side of committing: appends entries, advances the commit index and completes
+// configuration changes.
+
 import { allMembers, encodeConfiguration, isJoint, isVoter, leaveJoint } from "./configuration.ts";
 import type { Entry } from "./log-storage.ts";
 import { quorumValue } from "./quorum.ts";
@@ -8,7 +11,7 @@ import type { Leader } from "./role.ts";
 import { announceCommit, broadcastAppend, trackMembers } from "./sending.ts";
 import { mostAdvancedVoter } from "./transfer.ts";
 
-/** Appends to the leader's own log and begins to replicate. */
+/** Appends to the leader's log and starts replication. */
 export function appendAsLeader(
   state: RaftState,
   leader: Leader,
@@ -26,14 +29,14 @@ export function appendAsLeader(
   state.configurations.append(entries);
   const bytes = entries.reduce((sum, entry) => sum + sizeOf(entry), 0);
   leader.uncommitted.push({ lastIndex: log.lastIndex, bytes });
-  // Removed members still hear of the change that removes them, until it is committed.
+  // Removed members still receive the change that removes them, until it is committed.
   const members = allMembers(state.configurations.current);
   trackMembers(state, leader, { members, keepOthers: true });
   countSelf(state, leader);
   broadcastAppend(state, leader);
 }
 
-/** The leader's own progress: only what is on its disk counts. */
+/** Updates the leader's own match index. Only durable entries count. */
 export function countSelf(state: RaftState, leader: Leader): void {
   const { stableIndex, lastIndex } = state.log;
   const matchIndex = state.rules.selfMatchIndex({ stableIndex, lastIndex });
@@ -41,8 +44,8 @@ export function countSelf(state: RaftState, leader: Leader): void {
 }
 
 /**
- * Moves the commit index to what a majority holds (paper §5.3, §5.4) and does what follows
- * from it. Says whether every member was told. The leader may have stepped down afterwards.
+ * Advances the commit index to what a quorum has stored (paper §5.3, §5.4). Returns whether it was
+ * broadcast to every member. The leader may have stepped down afterwards.
  */
 export function advanceCommit(state: RaftState, leader: Leader): boolean {
   const { log, rules, term } = state;
@@ -53,7 +56,7 @@ export function advanceCommit(state: RaftState, leader: Leader): boolean {
   if (matched <= log.commitIndex) return false;
   if (!rules.mayCommit({ entryTerm: log.term(matched), term })) return false;
   const { currentIndex } = state.configurations;
-  // Whoever is removed by it is not told later.
+  // This is the last chance to notify the members that the configuration removes.
   const isConfigurationNew = currentIndex > log.commitIndex && currentIndex <= matched;
   const isToldToAll = state.announcement === "at_once" || isConfigurationNew;
   log.commitTo(matched);
@@ -68,8 +71,8 @@ export function advanceCommit(state: RaftState, leader: Leader): boolean {
 }
 
 /**
- * A committed joint configuration is left, by whichever leader sees it committed; a leader
- * that is no voter of the committed configuration hands over (dissertation §4.2.2, §4.3).
+ * Leaves a joint configuration once it is committed, whichever leader proposed it. A leader that is
+ * not a voter in the committed configuration transfers leadership (dissertation §4.2.2, §4.3).
  */
 export function finishConfiguration(state: RaftState, leader: Leader): void {
   const { configurations, log, rules, self } = state;

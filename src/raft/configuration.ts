@@ -1,14 +1,17 @@
+// Raft membership configurations: joint consensus transitions, validation, encoding and their
+// history in the log.
+
 import type { NodeId } from "../lib/index.ts";
 import { nodeId } from "../lib/index.ts";
 import { PeerCodec } from "../transport/index.ts";
 import type { Configuration, Entry } from "./log-storage.ts";
 import { RaftError } from "./raft-error.ts";
 
-/** More members than this in one configuration are refused. */
+/** Maximum number of members in one configuration. */
 export const maxMembers = 1_000;
 const maxNodeIdLength = 128;
 
-/** Who should take part after a change. */
+/** The desired membership after a change. */
 export type TargetConfiguration = {
   readonly voters: readonly NodeId[];
   readonly learners: readonly NodeId[];
@@ -30,15 +33,15 @@ export function isVoter(configuration: Configuration, node: NodeId): boolean {
   return configuration.voters.includes(node) || configuration.votersOutgoing.includes(node);
 }
 
-/** Everybody whose vote counts in either half, sorted. */
+/** Returns the voters of both halves, sorted. */
 export function allVoters(configuration: Configuration): readonly NodeId[] {
   return sortedUnion(configuration.voters, configuration.votersOutgoing);
 }
 
-/** They are asked for with every message, and a configuration never changes. */
+/** Caches {@link allMembers}, which runs for every message. Configurations are immutable. */
 const membersOf = new WeakMap<Configuration, readonly NodeId[]>();
 
-/** Everybody who receives the log, sorted. */
+/** Returns all voters and learners, sorted. */
 export function allMembers(configuration: Configuration): readonly NodeId[] {
   const known = membersOf.get(configuration);
   if (known !== undefined) return known;
@@ -48,7 +51,7 @@ export function allMembers(configuration: Configuration): readonly NodeId[] {
   return members;
 }
 
-/** The configuration without a second half that has these members. */
+/** Builds a non-joint configuration. */
 export function simpleConfiguration({ voters, learners }: TargetConfiguration): Configuration {
   return {
     voters: sortedUnion(voters),
@@ -59,8 +62,8 @@ export function simpleConfiguration({ voters, learners }: TargetConfiguration): 
 }
 
 /**
- * The next configuration on the way to `target`: a joint one when voters change (dissertation
- * §4.3), the target itself when only learners do, because they count in no majority.
+ * Returns the next configuration towards `target`: a joint one if voters change (dissertation
+ * §4.3), or the target itself if only learners do, since they count in no quorum.
  */
 export function stepTowards(current: Configuration, target: TargetConfiguration): Configuration {
   const wanted = simpleConfiguration(target);
@@ -68,13 +71,13 @@ export function stepTowards(current: Configuration, target: TargetConfiguration)
   return {
     voters: wanted.voters,
     votersOutgoing: current.voters,
-    // A voter may not be a learner at the same time; it becomes one when its half ends.
+    // A node cannot be both voter and learner, so demotion waits for the joint state to end.
     learners: wanted.learners.filter((node) => !current.voters.includes(node)),
     learnersNext: wanted.learners.filter((node) => current.voters.includes(node)),
   };
 }
 
-/** What follows a joint configuration: its incoming half alone. */
+/** Returns the configuration that follows a joint one: its incoming half. */
 export function leaveJoint(joint: Configuration): Configuration {
   return simpleConfiguration({
     voters: joint.voters,
@@ -82,15 +85,15 @@ export function leaveJoint(joint: Configuration): Configuration {
   });
 }
 
-/** Why a target cannot be used, as a sentence; undefined when it can. */
+/** Returns an error message if the target is invalid. */
 export function problemOf({ voters, learners }: TargetConfiguration): string | undefined {
   if (voters.length === 0) return "A configuration needs at least one voter.";
   if (voters.length + learners.length > maxMembers) {
-    return `A configuration has at most ${maxMembers} members, not ${voters.length + learners.length}.`;
+    return `A configuration can have at most ${maxMembers} members, but this one has ${voters.length + learners.length}.`;
   }
   const all = [...voters, ...learners];
   const twice = all.find((node, position) => all.indexOf(node) !== position);
-  return twice === undefined ? undefined : `Node ${twice} is named twice in the configuration.`;
+  return twice === undefined ? undefined : `Node ${twice} is listed twice in the configuration.`;
 }
 
 export function isSameSet(left: readonly NodeId[], right: readonly NodeId[]): boolean {
@@ -101,22 +104,22 @@ function sortedUnion(...sets: readonly (readonly NodeId[])[]): readonly NodeId[]
   return [...new Set(sets.flat())].sort();
 }
 
-/** Four lists of members. */
+/** Sized for four member lists. */
 const packr = new PeerCodec({ maxValues: 4 * maxMembers + 8 });
 
-/** The `data` of a `configuration` entry. */
+/** Encodes the `data` of a `configuration` entry. */
 export function encodeConfiguration(configuration: Configuration): Uint8Array {
   const { voters, votersOutgoing, learners, learnersNext } = configuration;
   return new Uint8Array(packr.pack([voters, votersOutgoing, learners, learnersNext]));
 }
 
-/** @throws RaftError `malformed_message` when the bytes are no configuration. */
+/** @throws RaftError `malformed_message` if the bytes are not a valid configuration. */
 export function decodeConfiguration(data: Uint8Array): Configuration {
   let parts: unknown;
   try {
     parts = packr.unpack(data);
   } catch (cause) {
-    throw new RaftError("malformed_message", "A configuration entry is unreadable.", { cause });
+    throw new RaftError("malformed_message", "Cannot decode a configuration entry.", { cause });
   }
   return parseConfiguration(parts);
 }
@@ -136,20 +139,20 @@ export function parseConfiguration(parts: unknown): Configuration {
 
 function parseMembers(value: unknown): readonly NodeId[] {
   if (!Array.isArray(value) || value.length > maxMembers) {
-    throw new RaftError("malformed_message", `A list of members has at most ${maxMembers} names.`);
+    throw new RaftError("malformed_message", `Expected a list of at most ${maxMembers} members.`);
   }
   return value.map((name: unknown) => {
     if (typeof name !== "string" || name.length === 0 || name.length > maxNodeIdLength) {
-      throw new RaftError("malformed_message", "A member's name is empty, too long or no text.");
+      throw new RaftError("malformed_message", "A member id is empty, too long or not a string.");
     }
     return nodeId(name);
   });
 }
 
 /**
- * The configurations in the log, oldest first. The last one is in force, committed or not:
- * entries take effect when they are appended (dissertation §4.1), and a truncated one is
- * taken back. The first is the base: the snapshot's, or the empty one at index 0.
+ * The configurations in the log, oldest first. The last one is active even if uncommitted: entries
+ * take effect when appended (dissertation §4.1) and are reverted when truncated. The first is the
+ * snapshot's configuration, or the empty one at index 0.
  */
 export class ConfigurationHistory {
   #versions: { readonly index: number; readonly configuration: Configuration }[];
@@ -166,13 +169,13 @@ export class ConfigurationHistory {
     return this.#versions.at(-1)?.index ?? 0;
   }
 
-  /** The one in force at an index; what a snapshot at that index records. */
+  /** Returns the configuration active at an index, which a snapshot at that index records. */
   at(index: number): Configuration {
     const version = this.#versions.findLast((candidate) => candidate.index <= index);
     return version?.configuration ?? emptyConfiguration;
   }
 
-  /** Call with all entries that enter the log: they supersede what was at and after the first. */
+  /** Must be called for every append. The entries replace everything from their first index on. */
   append(entries: readonly Entry[]): void {
     const first = entries[0];
     if (first === undefined) return;
@@ -187,7 +190,7 @@ export class ConfigurationHistory {
     this.#versions = [base];
   }
 
-  /** Forgets what no snapshot and no truncation at or after `index` can need. */
+  /** Drops configurations that no snapshot or truncation at or after `index` can need. */
   prune(index: number): void {
     while ((this.#versions[1]?.index ?? Number.POSITIVE_INFINITY) <= index) this.#versions.shift();
   }

@@ -1,3 +1,5 @@
+// Raft leader election, with pre-vote and leader leases.
+
 import type { NodeId } from "../lib/index.ts";
 import { randomBelow } from "../lib/index.ts";
 import { appendAsLeader } from "./commit.ts";
@@ -18,12 +20,12 @@ import {
 import { type Candidate, type Leader, leaderOf } from "./role.ts";
 
 /**
- * Whether this node may become leader: as a voter, or as one whose removal is not committed
- * yet. Without the latter nobody might be able to lead: the removed hold the longest logs
- * and the remaining lack the very entry that removes them (dissertation §4.2.2).
+ * Whether this node may become leader: it is a voter, or its removal is not yet committed. Without
+ * the second case an election could be impossible, because the removed nodes hold the longest logs
+ * and the others lack the entry that removes them (dissertation §4.2.2).
  */
 export function mayCampaign({ configurations, log, self, term }: RaftState): boolean {
-  // Past the last term that the log can write there is no election.
+  // The log format cannot store a higher term.
   if (term >= maxLogNumber) return false;
   const { current, currentIndex } = configurations;
   if (isVoter(current, self)) return true;
@@ -31,12 +33,12 @@ export function mayCampaign({ configurations, log, self, term }: RaftState): boo
   return isRemovalOpen && isVoter(configurations.at(currentIndex - 1), self);
 }
 
-/** Whole ticks; much shorter than an election timeout, so that nobody can hold up others for long. */
+/** Much shorter than an election timeout, so that no candidate can delay the others for long. */
 const concedingTicks = 1;
 
 /**
- * Asks for pre-votes (dissertation §9.6). The term stays, so a node that cannot win disturbs
- * nobody; the known leader is forgotten, else two such nodes would refuse each other for ever.
+ * Requests pre-votes (dissertation §9.6). The term is unchanged, so a node that cannot win causes
+ * no disruption. The known leader is forgotten, or two such nodes would reject each other forever.
  */
 export function preCampaign(state: RaftState): void {
   const candidate: Candidate = { kind: "pre_candidate", votes: new Map([[state.self, true]]) };
@@ -54,10 +56,9 @@ function requestPreVote(state: RaftState, to: NodeId): void {
 }
 
 /**
- * The connection to the leader broke, as it does when its process ends: soon asks for
- * pre-votes, instead of waiting for its silence. That the leader is forgotten gives up this
- * node's lease; who still hears it keeps theirs, so only a majority that lost it can elect.
- * A heartbeat over a new connection brings it back, hence the time for one.
+ * Shortens the election timeout after the connection to the leader broke, as it does when its
+ * process exits. Forgetting the leader releases only this node's lease, so an election still needs
+ * a quorum that lost it. The delay leaves time for one heartbeat over a new connection.
  */
 export function suspectLeader(state: RaftState): void {
   const { random, timing } = state;
@@ -78,26 +79,28 @@ export function campaign(state: RaftState, { isTransfer }: { readonly isTransfer
   const { lastEntry } = state.log;
   for (const to of allVoters(state.configurations.current)) {
     if (to === self) continue;
-    // A candidacy that a crash forgets could be repeated with a shorter log, and the
-    // votes for the longer one counted.
+    // Persist first. A candidacy lost in a crash could be repeated with a shorter log and count the
+    // votes granted for the longer one.
     sendAfterPersist(state, to, { kind: "vote_request", term, lastEntry, isTransfer });
   }
   sendAfterPersist(state, self, { kind: "vote_response", term, isGranted: true });
 }
 
-/** While a leader is heard, nobody else is helped to replace it (dissertation §4.2.3). */
+/**
+ * Whether the leader was seen recently, so that vote requests are ignored (dissertation §4.2.3).
+ */
 export function isLeaseHeld(state: RaftState): boolean {
   const { role, electionElapsedTicks, timing } = state;
-  // Check-quorum keeps a leader's own lease honest.
+  // Check-quorum deposes a leader that has lost its quorum.
   if (role.kind === "leader") return true;
   const isFollowing = role.kind === "follower" && role.leader !== undefined;
   return isFollowing && electionElapsedTicks < timing.electionTicks;
 }
 
 /**
- * Two that ask for pre-votes at the same moment would get them, each vote for itself, and wait for
- * another election timeout. One of them refuses the other; for a moment only, as it may itself be
- * one that cannot win.
+ * Breaks the tie between simultaneous pre-candidates, which would otherwise both succeed and split
+ * the vote. The higher id rejects the other, but only during its first tick, because it may be
+ * unable to win itself.
  */
 function goesFirst(state: RaftState, from: NodeId, request: PreVoteRequest): boolean {
   const { role, electionElapsedTicks, log, self } = state;
@@ -108,7 +111,7 @@ function goesFirst(state: RaftState, from: NodeId, request: PreVoteRequest): boo
   return role.kind === "pre_candidate" && electionElapsedTicks === 0 && isSameLog && self > from;
 }
 
-/** Who has just granted a pre-vote leaves the time for that election before it asks for its own. */
+/** Delays this node's campaign after it grants a pre-vote, so that the election can finish. */
 function giveWay(state: RaftState): void {
   const soonestTicks = state.electionElapsedTicks + 1 + concedingTicks;
   state.electionTimeoutTicks = Math.max(state.electionTimeoutTicks, soonestTicks);
@@ -123,13 +126,13 @@ export function answerPreVote(state: RaftState, from: NodeId, request: PreVoteRe
   const isGranted = request.term > state.term && isUpToDate && !isRival;
   if (isGranted) giveWay(state);
   const term = isGranted ? request.term : state.term;
-  // Also a refusal is an answer: it tells a node of an older term that it is behind.
+  // Always respond: a rejection lets a node with an older term catch up.
   send(state, from, { kind: "pre_vote_response", term, isGranted });
-  // It may have passed over this node's own request, for it still heard the leader then.
+  // The rival may have ignored this node's request while it still held the leader's lease.
   if (isRival) requestPreVote(state, from);
 }
 
-/** Votes on a request of this very term; anybody may be asked, also who is no voter (yet). */
+/** Handles a vote request for the current term. A node that is not yet a voter also responds. */
 export function answerVote(state: RaftState, from: NodeId, request: VoteRequest): void {
   const { rules, term, vote } = state;
   const isFree = rules.isVoteFree({
@@ -146,7 +149,7 @@ export function answerVote(state: RaftState, from: NodeId, request: VoteRequest)
   sendAfterPersist(state, from, { kind: "vote_response", term, isGranted });
 }
 
-/** Counts an answer to this node's own (pre-)campaign. */
+/** Counts a response to this node's campaign or pre-campaign. */
 export function countVote(
   state: RaftState,
   from: NodeId,

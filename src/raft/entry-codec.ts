@@ -1,3 +1,5 @@
+// Wire encoding and validation of Raft log entries.
+
 import { decodeConfiguration } from "./configuration.ts";
 import { type Entry, type EntryId, maxLogNumber } from "./log-storage.ts";
 import { RaftError } from "./raft-error.ts";
@@ -5,19 +7,18 @@ import { RaftError } from "./raft-error.ts";
 const maxEntries = 65_536;
 const kinds: readonly unknown[] = ["normal", "configuration", "empty"] satisfies Entry["kind"][];
 
-/** An entry as peers send it. */
 export function entryToWire({ kind, index, term, data }: Entry): readonly unknown[] {
   return [kind, index, term, data];
 }
 
 /**
- * Reads the entries of a frame, which may be tens of thousands, and ends at the first that is
- * wrong: to describe them all would take longer than to read as many good ones.
+ * Parses the entries of a frame, which may hold tens of thousands. Stops at the first invalid one,
+ * because describing every error would cost more than parsing a valid frame.
  * @throws RaftError `malformed_message`
  */
 export function parseEntries(value: unknown): readonly Entry[] {
   if (!Array.isArray(value) || value.length > maxEntries) {
-    throw new RaftError("malformed_message", `A peer sent no list of up to ${maxEntries} entries.`);
+    throw new RaftError("malformed_message", `Expected a list of at most ${maxEntries} entries from the peer.`);
   }
   return value.map(parseEntry);
 }
@@ -29,10 +30,10 @@ function parseEntry(value: unknown): Entry {
       return { kind, index, term, data };
     }
   }
-  throw new RaftError("malformed_message", "A peer sent an entry that is none.");
+  throw new RaftError("malformed_message", "A peer sent a malformed entry.");
 }
 
-/** The log relies on entries that follow each other and on configurations that can be read. */
+/** Checks that entries are contiguous and their configurations decode, as the log assumes. */
 export function assertEntriesFollow(
   previous: EntryId,
   entries: readonly Entry[],

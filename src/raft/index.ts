@@ -1,6 +1,6 @@
 /**
- * A replicated log by Raft: `startRaft` runs one node of it over a durable log, a transport and
- * a state machine. The protocol itself is `Raft`, without any IO. Knows nothing of containers.
+ * A Raft replicated log. `startRaft` runs one node on a durable log, a transport and a state
+ * machine. `Raft` is the protocol core and does no IO. Knows nothing about containers.
  */
 export type { TargetConfiguration } from "./configuration.ts";
 export type { FeedLimits } from "./followers/feed-server.ts";

@@ -1,21 +1,23 @@
+// The storage interface of the Raft log, and the types that it stores.
+
 import type { NodeId } from "../lib/index.ts";
 
-/** Indexes and terms have 48 bits on disk. At a thousand elections a second terms last 8,900 years. */
+/** Indexes and terms have 48 bits on disk: 8,900 years at a thousand elections per second. */
 export const maxLogNumber = 2 ** 48 - 1;
 
-/** Which entry: its position and the term in which a leader created it. They travel together. */
+/** Identifies an entry by its index and the term in which a leader created it. */
 export type EntryId = { readonly index: number; readonly term: number };
 
 /**
- * One entry of the replicated log. `data` is opaque: of `normal` entries it belongs to the
- * state machine, of `configuration` entries to Raft; an `empty` one opens a leader's term.
+ * One entry of the replicated log. The `data` of a `normal` entry belongs to the state machine,
+ * that of a `configuration` entry to Raft. An `empty` entry opens a leader's term.
  */
 export type Entry = EntryId & {
   readonly kind: "normal" | "configuration" | "empty";
   readonly data: Uint8Array;
 };
 
-/** What must survive a crash besides the entries (paper figure 2, plus the commit index). */
+/** State that must survive a crash besides the entries (paper figure 2, plus the commit index). */
 export type HardState = {
   readonly term: number;
   readonly vote: NodeId | undefined;
@@ -23,61 +25,60 @@ export type HardState = {
 };
 
 /**
- * Who takes part. While `votersOutgoing` is not empty, the configuration is joint: every
+ * Raft membership. While `votersOutgoing` is not empty, the configuration is joint and every
  * decision needs a majority of both sets (dissertation §4.3).
  */
 export type Configuration = {
   readonly voters: readonly NodeId[];
   readonly votersOutgoing: readonly NodeId[];
-  /** Receive the log, do not vote and do not count. */
+  /** Members that receive the log but neither vote nor count towards a quorum. */
   readonly learners: readonly NodeId[];
-  /** Voters on their way out that become learners when the joint configuration ends. */
+  /** Outgoing voters that become learners when the joint configuration ends. */
   readonly learnersNext: readonly NodeId[];
 };
 
 export type SnapshotMeta = EntryId & { readonly configuration: Configuration };
 
-/** The durable log as the core reads it: synchronous, and only what is on disk already. */
+/** Synchronous read access to the durable part of the log. */
 export interface LogReader {
-  /** Index of the oldest entry still there; `lastIndex() + 1` when there is none. */
+  /** Index of the oldest retained entry, or `lastIndex() + 1` if there is none. */
   firstIndex(): number;
-  /** 0 when the log is empty and there was never a snapshot. */
+  /** 0 if the log is empty and has no snapshot. */
   lastIndex(): number;
-  /** Term of an entry; also answered for the snapshot's own index. Undefined when compacted or absent. */
+  /** Term of an entry or of the snapshot's index. Undefined if compacted or absent. */
   term(index: number): number | undefined;
-  /** Entries `from` to `to`, both included; stops after `maxBytes` but gives at least one. */
+  /** Returns entries `from` to `to` inclusive, up to `maxBytes` but at least one. */
   entries(range: {
     readonly from: number;
     readonly to: number;
     readonly maxBytes: number;
   }): readonly Entry[];
-  /** The newest snapshot's description, where there is one. */
+  /** Metadata of the newest snapshot, if any. */
   snapshotMeta(): SnapshotMeta | undefined;
 }
 
 /**
- * The durable half of Raft. One save at a time, in order. A failed write is fatal to the
- * process: after it the disk's contents are unknown, so it must not be retried.
+ * Raft's durable storage. Saves run one at a time, in order. A failed write is fatal to the process
+ * and must not be retried, because it leaves the disk's contents unknown.
  */
 export interface LogStorage extends LogReader, AsyncDisposable {
-  /** As found at opening, and after each save. Term 0 and no vote at first. */
+  /** The last saved hard state. Initially term 0 and no vote. */
   hardState(): HardState;
   /**
-   * Resolves when all of it is durable. An entry whose index is not above the last one
-   * supersedes that entry and everything after it. Entries are consecutive.
+   * Resolves once the whole batch is durable. Entries must be consecutive. An entry at an existing
+   * index replaces that entry and everything after it.
    */
   save(batch: {
     readonly hardState?: HardState;
     readonly entries: readonly Entry[];
   }): Promise<void>;
   /**
-   * Stores a snapshot of the state machine at `meta.index`. Durable before it resolves. When
-   * the log does not hold the entry `meta` names (it came from a leader), the log is emptied
-   * and goes on after it.
+   * Durably stores a snapshot of the state machine at `meta.index`. If the log lacks that entry, as
+   * with a snapshot from the leader, the log is emptied and continues after it.
    */
   saveSnapshot(meta: SnapshotMeta, data: Uint8Array): Promise<void>;
-  /** The newest snapshot, read back and checked. */
+  /** Reads and verifies the newest snapshot. */
   loadSnapshot(): Promise<{ readonly meta: SnapshotMeta; readonly data: Uint8Array } | undefined>;
-  /** Entries up to `index` may be dropped; never above the newest snapshot. */
+  /** Allows entries up to `index` to be dropped, but none above the newest snapshot. */
   compact(index: number): Promise<void>;
 }

@@ -8,8 +8,8 @@ export type SaveBatch = {
 };
 
 /**
- * A log that lives as long as the process, for tests and the simulator. The `…Now` methods
- * write synchronously, so that a simulator decides itself when a write becomes durable.
+ * In-memory log storage for tests and the simulator. The `…Now` methods write synchronously, so
+ * that the simulator controls when a write becomes durable.
  */
 export class MemoryLogStorage implements LogStorage {
   #hardState: HardState = { term: 0, vote: undefined, commitIndex: 0 };
@@ -44,7 +44,7 @@ export class MemoryLogStorage implements LogStorage {
     readonly to: number;
     readonly maxBytes: number;
   }): readonly Entry[] {
-    assert(from >= this.#firstIndex, "entries are read only where they are not compacted");
+    assert(from >= this.#firstIndex, "compacted entries are never read");
     const result: Entry[] = [];
     let bytes = 0;
     for (let index = from; index <= to; index += 1) {
@@ -107,6 +107,6 @@ export class MemoryLogStorage implements LogStorage {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    // Nothing to close: a test may start another node on what this one wrote.
+    // Keep the contents: a test may restart a node on this storage.
   }
 }

@@ -1,3 +1,5 @@
+// Encodes Raft messages as msgpack frames and validates the frames that peers send.
+
 import { z } from "zod";
 import { PeerCodec } from "../transport/index.ts";
 import { parseConfiguration } from "./configuration.ts";
@@ -6,18 +8,18 @@ import { maxLogNumber } from "./log-storage.ts";
 import type { PeerMessage } from "./message.ts";
 import { RaftError } from "./raft-error.ts";
 
-/** A frame of the peer network takes no more. */
+/** The frame size limit of the peer network. */
 export const maxFrameBytes = 4 * 2 ** 20;
 const maxMessagesPerFrame = 4_096;
 const maxRoundName = 64;
-/** Of what is wrong, as it is logged: a peer may have sent names of any length. */
+/** Truncates logged validation errors, which can quote keys of any length from the peer. */
 const maxProblemText = 160;
 
-/** 4 MiB of entries without data, each as five values, are fewer. */
+/** Enough for 4 MiB of empty entries at five values each. */
 const packr = new PeerCodec({ maxValues: 2 ** 20 });
 
 const natural = z.int().nonnegative();
-/** An index or a term: no more than the log can write. */
+/** An index or term that the log format can store. */
 const position = z.int().nonnegative().max(maxLogNumber);
 const entryId = z.strictObject({ index: position, term: position });
 const roundName = z.string().max(maxRoundName);
@@ -71,12 +73,12 @@ const messageSchema = z.discriminatedUnion("kind", [
   }),
 ]);
 
-/** An encoded message; several of them make a frame. */
+/** Encodes one message for {@link encodeFrame}. */
 export function encodeMessage(message: PeerMessage): Uint8Array {
   return new Uint8Array(packr.pack(toWire(message)));
 }
 
-/** A frame of messages that {@link encodeMessage} made. The caller keeps the frame's limit. */
+/** Joins encoded messages into a frame. The caller enforces the frame size limit. */
 export function encodeFrame(messages: readonly Uint8Array[]): Uint8Array {
   const header = arrayHeader(messages.length);
   const size = messages.reduce((sum, { byteLength }) => sum + byteLength, header.length);
@@ -90,31 +92,31 @@ export function encodeFrame(messages: readonly Uint8Array[]): Uint8Array {
   return frame;
 }
 
-/** Reads what a peer sent. @throws RaftError `malformed_message`, `too_large`. */
+/** Decodes a frame from a peer. @throws RaftError `malformed_message`, `too_large`. */
 export function decodeFrame(frame: Uint8Array): readonly PeerMessage[] {
   if (frame.byteLength > maxFrameBytes) {
-    throw new RaftError("too_large", `A frame has at most ${maxFrameBytes} bytes.`);
+    throw new RaftError("too_large", `A Raft frame exceeds the limit of ${maxFrameBytes} bytes.`);
   }
   let unpacked: unknown;
   try {
     unpacked = packr.unpack(frame);
   } catch (cause) {
-    throw new RaftError("malformed_message", "A peer sent a frame that is no msgpack.", { cause });
+    throw new RaftError("malformed_message", "A peer sent invalid msgpack.", { cause });
   }
   if (!Array.isArray(unpacked) || unpacked.length > maxMessagesPerFrame) {
-    const text = `A peer sent no list of up to ${maxMessagesPerFrame} messages.`;
+    const text = `Expected a list of at most ${maxMessagesPerFrame} messages from the peer.`;
     throw new RaftError("malformed_message", text);
   }
   return unpacked.map(readMessage);
 }
 
-/** Ends at the first wrong message: it is not for the reader to list them all. */
+/** Validates one message and throws on the first error. */
 function readMessage(value: unknown, position: number): PeerMessage {
   const parsed = messageSchema.safeParse(value);
   if (!parsed.success) {
     const [problem] = parsed.error.issues;
     const where = `${[position, ...(problem?.path ?? [])].join(".")}: ${problem?.message}`;
-    const text = `A peer sent a wrong message at ${where.slice(0, maxProblemText)}`;
+    const text = `A peer sent an invalid message at ${where.slice(0, maxProblemText)}`;
     throw new RaftError("malformed_message", text);
   }
   const message = parsed.data;

@@ -1,7 +1,7 @@
 import type { NodeId } from "../lib/index.ts";
 import type { Entry, EntryId, SnapshotMeta } from "./log-storage.ts";
 
-/** What nodes say to each other. `term` is the sender's, except where noted. */
+/** The messages of the Raft protocol. `term` is the sender's unless noted. */
 export type Message =
   | PreVoteRequest
   | PreVoteResponse
@@ -15,7 +15,7 @@ export type Message =
   | SnapshotRequest
   | TimeoutNow;
 
-/** Asks whether an election could be won, without disturbing anybody (dissertation §9.6). */
+/** Checks whether an election could be won, without raising any term (dissertation §9.6). */
 export type PreVoteRequest = {
   readonly kind: "pre_vote_request";
   /** The term of the election that would follow: one above the sender's. */
@@ -25,7 +25,7 @@ export type PreVoteRequest = {
 
 export type PreVoteResponse = {
   readonly kind: "pre_vote_response";
-  /** When granted, the term asked for; else the sender's. */
+  /** The requested term if granted, otherwise the sender's. */
   readonly term: number;
   readonly isGranted: boolean;
 };
@@ -35,7 +35,7 @@ export type VoteRequest = {
   readonly kind: "vote_request";
   readonly term: number;
   readonly lastEntry: EntryId;
-  /** The leader itself asked for this election, so its lease does not protect it. */
+  /** The leader requested this election, so its lease does not apply. */
   readonly isTransfer: boolean;
 };
 
@@ -57,7 +57,7 @@ export type AppendRequest = {
 export type AppendAccepted = {
   readonly kind: "append_accepted";
   readonly term: number;
-  /** The logs are equal up to here, durably. */
+  /** The logs match durably up to this index. */
   readonly matchIndex: number;
 };
 
@@ -66,7 +66,7 @@ export type AppendRejected = {
   readonly term: number;
   /** The index of the `previous` that did not match. */
   readonly rejectedIndex: number;
-  /** Where the logs may match at most, so that the leader skips whole terms (paper §5.3, end). */
+  /** The last entry that could match, so that the leader can skip whole terms (paper §5.3, end). */
   readonly hint: EntryId;
 };
 
@@ -85,7 +85,7 @@ export type HeartbeatResponse = {
   readonly readContext: number;
 };
 
-/** InstallSnapshot (paper §7). Between nodes it travels as an offer, and the data in chunks. */
+/** InstallSnapshot (paper §7). On the wire it becomes a {@link SnapshotOffer} and data chunks. */
 export type SnapshotRequest = {
   readonly kind: "snapshot_request";
   readonly term: number;
@@ -93,10 +93,10 @@ export type SnapshotRequest = {
   readonly data: Uint8Array;
 };
 
-/** The leader asks the receiver to take over at once (dissertation §3.10). */
+/** Makes the receiver campaign immediately, to transfer leadership (dissertation §3.10). */
 export type TimeoutNow = { readonly kind: "timeout_now"; readonly term: number };
 
-/** A leader has a snapshot for the receiver, who fetches it piece by piece. */
+/** Announces a snapshot, which the receiver then fetches from the leader in chunks. */
 export type SnapshotOffer = {
   readonly kind: "snapshot_offer";
   readonly term: number;
@@ -105,21 +105,21 @@ export type SnapshotOffer = {
   readonly bytes: number;
 };
 
-/** Asks the leader for an index that covers all that is committed by now. */
+/** Requests a read index from the leader: one that covers everything committed so far. */
 export type ReadRequest = {
   readonly kind: "read_request";
-  /** Names the round, for the answer. */
+  /** Round id, echoed in the response. */
   readonly round: string;
 };
 
 export type ReadAnswer = {
   readonly kind: "read_answer";
   readonly round: string;
-  /** Null: the sender does not lead, or cannot take more. */
+  /** Null if the sender is not the leader or has too many pending reads. */
   readonly index: number | null;
 };
 
-/** What travels between nodes: the core's messages, and what their runners say to each other. */
+/** All messages on the wire: those of the core and those between runners. */
 export type PeerMessage =
   | Exclude<Message, SnapshotRequest>
   | SnapshotOffer

@@ -1,35 +1,35 @@
+// Chooses which nodes are Raft voters, by health and zone.
+
 import type { NodeId } from "../lib/index.ts";
 import { isJoint, isSameSet, type TargetConfiguration } from "./configuration.ts";
 import type { Configuration } from "./log-storage.ts";
 
 export type VoterCandidate = {
   readonly nodeId: NodeId;
-  /** Answers now, and did not disappoint lately. Only such nodes are promoted. */
+  /** Currently responsive and without a recent failure. Only healthy nodes are promoted. */
   readonly isHealthy: boolean;
-  /** The leader hears it, and its log is nearly complete. Known of members alone. */
+  /** In contact with the leader and nearly caught up. Known only for voters and learners. */
   readonly isReady: boolean;
-  /** May vote at all: not being drained, not too old a version. */
+  /** Allowed to vote: not draining, and not running too old a version. */
   readonly isEligible: boolean;
-  /** Gone for so long that its seat may be given away. A short silence is no failure. */
+  /** Unreachable for long enough to be replaced as a voter. */
   readonly isFailed: boolean;
-  /** Its log is close to the end, as it says itself: it would be ready soon. */
+  /** Reports that its log is nearly caught up, so it would soon be ready. */
   readonly isNear?: boolean;
   /** Voters are spread over zones. */
   readonly zone?: string;
 };
 
-/** Voters when the caller wishes nothing else. */
 export const defaultMaxVoters = 5;
 
 /**
- * Who should vote: 1, 3 or 5 (7 on request) of the members, never an even number, because two
- * voters stop when one of them fails. A node that is to vote is a learner first, until it is
- * ready; everybody else is a log follower and in no configuration.
+ * Plans the next membership change. It targets 1, 3 or 5 voters (7 on request), since an even
+ * number adds no fault tolerance. A future voter is a learner until it is ready. All other nodes
+ * are log followers outside the configuration. A voter stays until it is removed, or until it is
+ * failed or ineligible and a healthy node can replace it.
  *
- * Present voters keep their seats until they are gone, or failed or are not eligible while a
- * healthy member can take over. The answer is undefined when nothing is to change, while a
- * change is under way or a learner is catching up, and when the change would leave the voters
- * without a majority that is ready, before or after it.
+ * Returns undefined if nothing needs to change, a change is in progress, a learner is catching up,
+ * or a ready quorum would be missing before or after the change.
  */
 export function planVoters({
   members,
@@ -66,9 +66,9 @@ function chooseVoters(
   const fresh = members.filter(
     (member) => !current.voters.includes(member.nodeId) && member.isHealthy && isFit(member),
   );
-  // Who is on the way to a seat is not passed over for somebody else.
+  // Prefer learners whose promotion has already started.
   const begun = fresh.filter(({ nodeId }) => current.learners.includes(nodeId));
-  // An unfit voter gives its seat to somebody, never to nobody: fewer voters bear less.
+  // Demote an unfit voter only if it has a replacement: fewer voters tolerate fewer failures.
   const seats = Math.max(
     largestOdd(Math.min(maxVoters, kept.length + fresh.length)),
     largestOdd(Math.min(maxVoters, seated.length)),
@@ -78,11 +78,11 @@ function chooseVoters(
     (voters, candidates) => spread(voters, candidates, seats),
     [],
   );
-  // With nobody left, the present voters stay: an empty configuration could never recover.
+  // Without candidates, keep the current voters: an empty configuration could never recover.
   return chosen.length === 0 ? current.voters : chosen.map(({ nodeId }) => nodeId).sort();
 }
 
-/** Adds candidates, each time from the zone with the fewest voters, then by order given. */
+/** Adds candidates from the zone with the fewest voters, breaking ties by score and id. */
 function spread(
   chosen: readonly VoterCandidate[],
   candidates: readonly VoterCandidate[],
@@ -104,7 +104,9 @@ function worthOf({ isHealthy, isNear = false }: VoterCandidate): number {
   return (isHealthy ? 2 : 0) + (isNear ? 1 : 0);
 }
 
-/** The first of the healthy ones, where there are any, in the least crowded zone. */
+/**
+ * Returns the index of the first candidate in the zone with the fewest voters, healthy ones first.
+ */
 function bestOf(left: readonly VoterCandidate[], crowding: readonly number[]): number {
   let best = 0;
   for (let position = 1; position < left.length; position += 1) {

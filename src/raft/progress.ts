@@ -1,9 +1,9 @@
 /**
- * What the leader knows of one member's log.
+ * The leader's view of one member's replication progress.
  *
- * - `probe`: where the logs match is unknown; one append at a time.
- * - `replicate`: appends are streamed ahead of their answers, within the in-flight limits.
- * - `snapshot`: the entries it needs are compacted; nothing is sent until the snapshot is there.
+ * - `probe`: the match index is unknown, so one append is sent at a time.
+ * - `replicate`: appends are pipelined, up to the in-flight limits.
+ * - `snapshot`: the needed entries are compacted, so appends wait for a snapshot.
  *
  * Invariant: `matchIndex < nextIndex`.
  */
@@ -11,15 +11,15 @@ export class Progress {
   matchIndex = 0;
   nextIndex: number;
   state: "probe" | "replicate" | "snapshot" = "probe";
-  /** With `snapshot`: the index that the member will reach by it. */
+  /** In the `snapshot` state, the index of the pending snapshot. */
   snapshotIndex = 0;
-  /** Nothing more is sent until an answer comes. */
+  /** Whether sending is paused until a response arrives. */
   isPaused = false;
   ticksSinceHeard = 0;
   ticksInSnapshot = 0;
-  /** The commit index that it was told last; it may have got lost. */
+  /** The last commit index sent to the member. The message may have been lost. */
   toldCommitIndex = 0;
-  /** Somebody there waits for commits up to here. */
+  /** A client on the member waits for commits up to this index. */
   awaitedIndex = 0;
   /** The newest read round that the member confirmed. */
   readContext = 0;
@@ -48,7 +48,7 @@ export class Progress {
     this.isPaused = true;
   }
 
-  /** The snapshot did not arrive: find out anew what the member has. */
+  /** Returns to probing after a snapshot failed to arrive. */
   abortSnapshot(): void {
     this.snapshotIndex = 0;
     this.becomeProbe();
@@ -59,8 +59,8 @@ export class Progress {
   }
 
   /**
-   * Records a sent append; without entries its last index is below `nextIndex`. A probe, also
-   * an empty one past the in-flight limit, is followed by nothing until an answer comes.
+   * Records a sent append. An empty one has a last index below `nextIndex`. Sending pauses after a
+   * probe, including an empty append beyond the in-flight limit.
    */
   sent(
     append: { readonly lastIndex: number; readonly bytes: number },
@@ -74,7 +74,7 @@ export class Progress {
     this.isPaused = this.state !== "replicate" || this.isInFlightFull(limits);
   }
 
-  /** Takes in an acknowledgement; says whether it was news. */
+  /** Records an acknowledgement. Returns whether it advanced the match index. */
   acknowledge(matchIndex: number): boolean {
     while ((this.#inFlight[0]?.lastIndex ?? Number.POSITIVE_INFINITY) <= matchIndex) {
       this.#inFlightBytes -= this.#inFlight.shift()?.bytes ?? 0;
@@ -86,7 +86,7 @@ export class Progress {
     return true;
   }
 
-  /** Takes in a rejection; says whether it was news, not an answer to an older append. */
+  /** Records a rejection. Returns false if it is a stale response to an older append. */
   reject({
     rejectedIndex,
     hintIndex,

@@ -1,27 +1,29 @@
+// Wire format of proposals, and of the requests that followers send to the leader.
+
 import { z } from "zod";
 import { PeerCodec } from "../transport/index.ts";
 import { maxLogNumber } from "./log-storage.ts";
 import { RaftError } from "./raft-error.ts";
 
-/** Of one proposal: it is forwarded in a request, which takes at most 1 MiB. */
+/** Size limit of one proposal, which must fit into a forwarding request of 1 MiB. */
 export const maxProposalBytes = 2 ** 20 - 16 * 2 ** 10;
-/** Of the proposals in one forwarded request. */
+/** Total size limit of the proposals in one forwarding request. */
 export const maxForwardBytes = 2 ** 20 - 8 * 2 ** 10;
 const maxIdBytes = 64;
 const maxForwarded = 4_096;
 
-/** One proposal as entries carry it: a unique id, so that a retry is applied once, and data. */
+/** A proposal as stored in an entry. The unique id ensures that a retry is applied only once. */
 export type Proposal = { readonly id: string; readonly data: Uint8Array };
 
 const textEncoder = new TextEncoder();
 const textDecoder = new TextDecoder("utf-8", { fatal: true });
 
-/** One byte of length, the id, the data. @throws RaftError `too_large` for an id out of bounds. */
+/** Encodes a length byte, the id and the data. @throws RaftError `too_large` for an invalid id. */
 export function encodeProposal({ id, data }: Proposal): Uint8Array {
   const idBytes = textEncoder.encode(id);
   if (idBytes.length === 0 || idBytes.length > maxIdBytes) {
-    // Whoever reads it would take it for no proposal, and its author would wait in vain.
-    const text = `A proposal's id has 1 to ${maxIdBytes} bytes, this one ${idBytes.length}. Take a shorter one.`;
+    // It would fail to decode when applied, and the proposer would never get a result.
+    const text = `A proposal id must have 1 to ${maxIdBytes} bytes, but this one has ${idBytes.length}.`;
     throw new RaftError("too_large", text);
   }
   const encoded = new Uint8Array(1 + idBytes.length + data.length);
@@ -31,7 +33,7 @@ export function encodeProposal({ id, data }: Proposal): Uint8Array {
   return encoded;
 }
 
-/** Undefined when the bytes are no proposal. */
+/** Returns undefined if the bytes are not a valid proposal. */
 export function decodeProposal(encoded: Uint8Array): Proposal | undefined {
   const idLength = encoded[0] ?? 0;
   if (idLength === 0 || idLength > maxIdBytes || encoded.length < 1 + idLength) return undefined;
@@ -46,7 +48,7 @@ export function decodeProposal(encoded: Uint8Array): Proposal | undefined {
 const packr = new PeerCodec({ maxValues: 2 ** 13 });
 const bytes = z.custom<Uint8Array>((value) => value instanceof Uint8Array);
 const natural = z.int().nonnegative();
-/** An index or a term: no more than the log can write. */
+/** An index or term that the log format can store. */
 const position = z.int().nonnegative().max(maxLogNumber);
 
 const requestSchema = z.discriminatedUnion("kind", [
@@ -66,11 +68,12 @@ const answerSchema = z.discriminatedUnion("kind", [
   z.strictObject({ kind: z.literal("refused") }),
 ]);
 
-/** What a follower asks of the leader. */
+/** A request from a follower to the leader. */
 export type LeaderRequest = z.infer<typeof requestSchema>;
 /**
- * `accepted`: in the leader's log, not committed yet. `chunk`: of the snapshot asked for.
- * `refused`: not the leader, or busy, or without that snapshot.
+ * - `accepted`: appended to the leader's log, but not yet committed.
+ * - `chunk`: part of the requested snapshot.
+ * - `refused`: the node is not the leader, is busy, or lacks that snapshot.
  */
 export type LeaderAnswer = z.infer<typeof answerSchema>;
 
@@ -83,7 +86,7 @@ export function decodeLeaderRequest(body: Uint8Array): LeaderRequest {
   const request = parse(requestSchema, body);
   const isReadable =
     request.kind !== "propose" || request.proposals.every((p) => decodeProposal(p) !== undefined);
-  if (!isReadable) throw new RaftError("malformed_message", "A peer forwarded a broken proposal.");
+  if (!isReadable) throw new RaftError("malformed_message", "A peer forwarded a malformed proposal.");
   return request;
 }
 
@@ -96,7 +99,7 @@ function parse<Value>(schema: z.ZodType<Value>, body: Uint8Array): Value {
   try {
     return schema.parse(packr.unpack(body));
   } catch (cause) {
-    throw new RaftError("malformed_message", "A peer's request or answer is unreadable.", {
+    throw new RaftError("malformed_message", "Cannot decode a peer's request or response.", {
       cause,
     });
   }

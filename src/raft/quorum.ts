@@ -1,11 +1,11 @@
 import type { NodeId } from "../lib/index.ts";
 
-/** The sets of voters of which each must agree: one, or two while a configuration is joint. */
+/** The voter sets that must each reach a majority: one, or two in a joint configuration. */
 export type DecidingSets = readonly (readonly NodeId[])[];
 
 /**
- * The highest value that a majority of every set has reached: the commit index of match
- * indexes (paper §5.3), the confirmed round of read contexts. 0 without voters.
+ * Returns the highest value that a majority of every set has reached, or 0 without voters. For
+ * match indexes this is the commit index (paper §5.3); for read contexts, the confirmed round.
  */
 export function quorumValue(sets: DecidingSets, heldBy: (node: NodeId) => number): number {
   let lowest = Number.POSITIVE_INFINITY;
@@ -21,7 +21,7 @@ export function hasQuorum(sets: DecidingSets, holds: (node: NodeId) => boolean):
   return quorumValue(sets, (node) => (holds(node) ? 1 : 0)) === 1;
 }
 
-/** How an election stands: lost as soon as no majority is possible any more. */
+/** Returns the state of an election. It is lost as soon as a quorum becomes impossible. */
 export function tally(
   sets: DecidingSets,
   votes: ReadonlyMap<NodeId, boolean>,

@@ -1,16 +1,18 @@
 import { CodedError } from "../lib/index.ts";
 
 /**
- * - `has_quorum`: a majority works, so there is nothing to recover from.
- * - `no_quorum`: no leader can be found, or it could not commit in time.
+ * Error codes of the Raft component.
+ *
+ * - `has_quorum`: recovery is refused because the cluster has a quorum.
+ * - `no_quorum`: there is no leader, or it could not commit in time.
  * - `not_leader`: only the leader can do this.
- * - `leadership_lost`: it was started, but the leader changed before it was done.
- * - `configuration_pending`: the last change of members is not finished.
- * - `invalid_configuration`: the wanted members make no configuration.
- * - `too_large`: a proposal, message or snapshot is over its limit.
- * - `overloaded`: too many proposals wait.
- * - `malformed_message`: a peer sent what cannot be read.
- * - `storage_failed`: the disk failed, so the log has stopped.
+ * - `leadership_lost`: the leader changed before the operation finished.
+ * - `configuration_pending`: the previous membership change is still in progress.
+ * - `invalid_configuration`: the requested membership is invalid.
+ * - `too_large`: a proposal, message or snapshot exceeds its limit.
+ * - `overloaded`: too many proposals are pending.
+ * - `malformed_message`: a peer's message cannot be decoded.
+ * - `storage_failed`: a disk error stopped the log.
  * - `stopped`: the log was closed.
  */
 export type RaftErrorCode =

@@ -1,7 +1,10 @@
+// The core's view of the log: durable entries, the unstable tail, and the commit and applied
+// indexes.
+
 import { assert } from "../lib/index.ts";
 import type { Entry, EntryId, LogReader, SnapshotMeta } from "./log-storage.ts";
 
-/** What an entry costs beyond its data, on the wire and on disk. */
+/** Approximate size of an entry without its data, on the wire and on disk. */
 const entryOverheadBytes = 32;
 
 export function sizeOf(entry: Entry): number {
@@ -11,11 +14,10 @@ export function sizeOf(entry: Entry): number {
 export type Snapshot = { readonly meta: SnapshotMeta; readonly data: Uint8Array };
 
 /**
- * The whole log: what is durable, read through the {@link LogReader}, and behind it the tail
- * that is not durable yet.
+ * The durable entries, read through a {@link LogReader}, followed by a tail that is not yet
+ * durable. The reader may hold superseded entries from the tail's start on; they are never read.
  *
- * Invariant: `appliedIndex <= handedOutIndex <= commitIndex <= lastIndex`. The reader may hold
- * superseded entries at and above the tail's start; they are never looked at.
+ * Invariant: `appliedIndex <= applyingIndex <= commitIndex <= lastIndex`.
  */
 export class RaftLog {
   readonly #reader: LogReader;
@@ -35,7 +37,7 @@ export class RaftLog {
     this.#tailStart = reader.lastIndex() + 1;
     this.#commitIndex = Math.max(commitIndex, reader.snapshotMeta()?.index ?? 0);
     assert(this.#commitIndex <= this.lastIndex, "the commit index on disk is within the log");
-    assert(appliedIndex <= this.#commitIndex, "nothing is applied that is not committed");
+    assert(appliedIndex <= this.#commitIndex, "only committed entries are applied");
     this.#handedOutIndex = appliedIndex;
     this.#appliedIndex = appliedIndex;
   }
@@ -52,7 +54,7 @@ export class RaftLog {
     return this.#tailStart + this.#tail.length - 1;
   }
 
-  /** Up to here this log is on disk. */
+  /** Index of the last durable entry. */
   get stableIndex(): number {
     return this.#tailStart - 1;
   }
@@ -67,17 +69,17 @@ export class RaftLog {
     return { index, term: this.term(index) ?? 0 };
   }
 
-  /** Received from the leader and not durable yet. */
+  /** A snapshot from the leader that is not yet durable. */
   get pendingSnapshot(): Snapshot | undefined {
     return this.#pendingSnapshot;
   }
 
-  /** The newest one on disk: what can be sent to others. */
+  /** The newest durable snapshot, which can be sent to peers. */
   get snapshotMeta(): SnapshotMeta | undefined {
     return this.#reader.snapshotMeta();
   }
 
-  /** Undefined when the entry is compacted or absent; 0 before the first entry ever. */
+  /** Returns undefined for a compacted or absent entry, and 0 for index 0. */
   term(index: number): number | undefined {
     if (index >= this.#tailStart) return this.#tail[index - this.#tailStart]?.term;
     const pending = this.#pendingSnapshot?.meta;
@@ -92,15 +94,15 @@ export class RaftLog {
     return this.term(index) === term;
   }
 
-  /** Whether another entry is known to be there; nothing is known of compacted and absent ones. */
+  /** Whether the log has a conflicting entry at that index. False if compacted or absent. */
   differs({ index, term }: EntryId): boolean {
     const own = this.term(index);
     return own !== undefined && own !== term;
   }
 
   /**
-   * The last index at or below `index` whose term is at most `term`: everything between
-   * cannot match a log that has `term` there. `term` 0 in the answer means unknown.
+   * Finds the last entry at or below `index` whose term is at most `term`. Later entries cannot
+   * match a log that has `term` at `index`. A returned term of 0 means unknown.
    */
   lastPossibleMatch({ index, term }: EntryId): EntryId {
     for (let candidate = index; candidate > 0; candidate -= 1) {
@@ -111,7 +113,7 @@ export class RaftLog {
     return { index: 0, term: 0 };
   }
 
-  /** Entries `from` to `to`, both included; stops after `maxBytes` but gives at least one. */
+  /** Returns entries `from` to `to` inclusive, up to `maxBytes` but at least one. */
   entries({
     from,
     to,
@@ -139,7 +141,7 @@ export class RaftLog {
     return result;
   }
 
-  /** Adds entries; they supersede what is at and after the first one's index. */
+  /** Appends entries, replacing everything from the first one's index on. */
   append(entries: readonly Entry[]): void {
     const first = entries[0];
     if (first === undefined) return;
@@ -158,14 +160,14 @@ export class RaftLog {
     if (index <= this.#commitIndex) return false;
     assert(
       index <= this.lastIndex,
-      `entry ${index} is committed with this node's acknowledgement, but its log ends at ${this.lastIndex}: ` +
-        "the data directory lost entries, so remove this member, wipe it and let it join anew",
+      `entry ${index} was committed with this node's acknowledgement, but its log ends at ${this.lastIndex}: ` +
+        "the data directory lost entries, so remove this node, wipe the directory and join again",
     );
     this.#commitIndex = index;
     return true;
   }
 
-  /** Replaces the whole log by what the leader's snapshot stands for. */
+  /** Replaces the whole log with the leader's snapshot. */
   restore(snapshot: Snapshot): void {
     assert(snapshot.meta.index > this.#commitIndex, "a snapshot only moves the log forward");
     this.#pendingSnapshot = snapshot;
@@ -174,7 +176,7 @@ export class RaftLog {
     this.#commitIndex = snapshot.meta.index;
   }
 
-  /** Everything that is not durable. */
+  /** Returns the entries that are not yet durable. */
   unstableEntries(): readonly Entry[] {
     return this.#tail.slice();
   }
@@ -206,7 +208,7 @@ export class RaftLog {
     this.#tailStart = written.index + 1;
   }
 
-  /** The next committed entries to apply, each handed out once and only when durable here. */
+  /** Returns the next committed entries to apply. Each is returned once, and only when durable. */
   takeCommitted(maxBytes: number): readonly Entry[] {
     const to = Math.min(this.#commitIndex, this.stableIndex);
     if (this.#pendingSnapshot !== undefined || this.#handedOutIndex >= to) return [];
@@ -216,7 +218,7 @@ export class RaftLog {
   }
 
   applied(index: number): void {
-    assert(index <= this.#handedOutIndex, "only entries that were handed out are applied");
+    assert(index <= this.#handedOutIndex, "only entries returned by takeCommitted are applied");
     this.#appliedIndex = Math.max(this.#appliedIndex, index);
   }
 }

@@ -1,3 +1,5 @@
+// The mutable state of one Raft node, and the transitions that all parts of the protocol share.
+
 import type { NodeId, Random } from "../lib/index.ts";
 import { randomBelow } from "../lib/index.ts";
 import type { ConfigurationHistory } from "./configuration.ts";
@@ -11,17 +13,17 @@ import type { RaftRules } from "./rules.ts";
 import type { RaftLimits, RaftTiming } from "./timing.ts";
 
 /**
- * When members are told of a commit that no message was due to carry.
+ * When the leader sends a new commit index that no pending message would carry.
  *
- * - `at_once`: by an empty append, which costs a message and an answer for each member.
- * - `on_request`: at once only those where somebody waits; the others with whatever is sent
- *   next, or when `announceCommit()` is called.
+ * - `at_once`: in an empty append, at the cost of one round trip per member.
+ * - `on_request`: immediately only to members with a waiting client. The others receive it with the
+ * next message, or when `announceCommit()` is called.
  */
 export type CommitAnnouncement = "at_once" | "on_request";
 
 /**
- * What one node of the protocol is. Owned by `Raft`, changed by the functions of this folder
- * that are named after the protocol's parts; nobody outside sees it.
+ * The state of one Raft node. `Raft` owns it, and only the protocol modules in this folder read or
+ * change it.
  */
 export type RaftState = {
   readonly self: NodeId;
@@ -41,10 +43,10 @@ export type RaftState = {
   readonly outbox: Outbox;
 };
 
-/** What waits for the next `takeReady()`. */
+/** Output queued for the next `takeReady()`. */
 export type Outbox = {
   send: Outgoing[];
-  /** Messages to this node itself are delivered when the write is durable: its own vote. */
+  /** May hold this node's vote for itself, which is delivered once the write is durable. */
   sendAfterPersist: Outgoing[];
   sendSnapshots: { readonly to: NodeId; readonly term: number }[];
   reads: ConfirmedRead[];
@@ -54,12 +56,12 @@ export function emptyOutbox(): Outbox {
   return { send: [], sendAfterPersist: [], sendSnapshots: [], reads: [] };
 }
 
-/** For what promises nothing about the disk. */
+/** Queues a message that makes no promise about durable state. */
 export function send(state: RaftState, to: NodeId, message: Message): void {
   state.outbox.send.push({ to, message });
 }
 
-/** For what a crash must not be able to take back. */
+/** Queues a message whose promise must survive a crash, such as a vote or acknowledgement. */
 export function sendAfterPersist(state: RaftState, to: NodeId, message: Message): void {
   state.outbox.sendAfterPersist.push({ to, message });
 }
@@ -74,20 +76,20 @@ export function becomeFollower(
 }
 
 /**
- * Terms rise by one with an election, and pre-votes let nobody raise them alone; a recovery raises
- * them by up to 2^20. So not even a node that was away for a century of elections, one a second, or
- * for four thousand recoveries meets a term so far above its own: the sender is broken.
+ * An election raises the term by one, pre-vote stops a lone node from raising it, and a recovery
+ * raises it by at most 2^20. This limit covers a century of one election per second, or four
+ * thousand recoveries, so a larger jump means that the sender is faulty.
  */
 const maxTermJump = 2 ** 32;
 
-/** Whether a term may be true. A node without any history has nothing to compare it with. */
+/** Whether a term is plausible. A node without history accepts any term that it can store. */
 export function isWithinReach(state: RaftState, term: number): boolean {
   return term <= maxLogNumber && (state.term === 0 || term - state.term <= maxTermJump);
 }
 
 /**
- * A vote belongs to its term, so a new term begins without one. What was promised to the leader of
- * the old one is not sent any more: its entries may be replaced before they have been written.
+ * Enters a new term and clears the vote. Drops queued acknowledgements to the old leader, because
+ * their entries may be replaced before they are written.
  */
 export function enterTerm(state: RaftState, term: number): void {
   if (term === state.term) return;
@@ -99,7 +101,7 @@ export function enterTerm(state: RaftState, term: number): void {
   );
 }
 
-/** Drawn anew each time, so that two nodes do not collide for ever (paper §5.2). */
+/** Randomizes the timeout on every restart, so that split votes do not repeat (paper §5.2). */
 export function restartElectionTimer(state: RaftState): void {
   const { electionTicks } = state.timing;
   state.electionElapsedTicks = 0;

@@ -1,3 +1,5 @@
+// The Raft protocol core: a deterministic state machine driven by messages and ticks, without IO.
+
 import type { NodeId, Random } from "../lib/index.ts";
 import { assert, assertNever, randomBelow } from "../lib/index.ts";
 import { advanceCommit, appendAsLeader, countSelf } from "./commit.ts";
@@ -73,22 +75,22 @@ import { announceCommit, broadcastHeartbeat } from "./sending.ts";
 import { defaultRaftLimits, type RaftLimits, type RaftTiming } from "./timing.ts";
 import { mostAdvancedVoter, startTransfer, tickTransfer } from "./transfer.ts";
 
-/** A recovery raises the term by a number drawn up to this. */
+/** A forced recovery raises the term by a random number up to this. */
 const maxRecoveryJump = 2 ** 20;
-/** A snapshot that is not acknowledged for so many election timeouts is sent again. */
+/** Election timeouts after which an unacknowledged snapshot is sent again. */
 const snapshotElectionTimeouts = 4;
 
 export type RaftOptions = {
   readonly self: NodeId;
-  /** Read only. The caller writes what `takeReady()` asks for. */
+  /** Read only. The caller performs the writes that `takeReady()` returns. */
   readonly storage: LogReader & Pick<LogStorage, "hardState">;
   readonly random: Random;
   readonly timing: RaftTiming;
-  /** What the state machine already holds: the index of the snapshot it was restored from. */
+  /** Index of the snapshot that the state machine was restored from. */
   readonly appliedIndex: number;
   readonly limits?: RaftLimits;
   readonly rules?: RaftRules;
-  /** `at_once` when left out. */
+  /** Defaults to `at_once`. */
   readonly announcement?: CommitAnnouncement;
 };
 
@@ -105,27 +107,27 @@ export type ProposeConfigurationResult =
 export type MemberProgress = {
   readonly node: NodeId;
   readonly matchIndex: number;
-  /** Where the next append to it begins. */
+  /** Index of the next entry to send. */
   readonly nextIndex: number;
   readonly state: Progress["state"];
-  /** Whether it is sent nothing until it answers. */
+  /** Whether sending is paused until the member responds. */
   readonly isPaused: boolean;
-  /** Heard within the last election timeout; always true of the leader itself. */
+  /** Whether it responded within the last election timeout. Always true for the leader. */
   readonly isActive: boolean;
 };
 
 /**
- * One node of the Raft protocol, without any IO: messages and ticks go in, and what has to be
- * written, sent and applied is collected by {@link Raft.takeReady}.
+ * One Raft node. Messages and ticks go in, and {@link Raft.takeReady} returns what to write, send
+ * and apply.
  *
- * Pre-vote and check-quorum are always on. A configuration is in force from the moment it is
- * in the log, committed or not, and is taken back when its entry is.
+ * Pre-vote and check-quorum are always on. A configuration takes effect when it is appended, even
+ * before it commits, and is reverted if its entry is truncated.
  */
 export class Raft {
   readonly #state: RaftState;
   #inFlight: { readonly persist: Persist; readonly toSelf: readonly Outgoing[] } | undefined;
   #durable: HardState;
-  /** The commit index alone is not worth a write at once: it rides along or waits for a tick. */
+  /** A new commit index alone does not trigger a write. It waits for the next write or tick. */
   #isCommitDue = false;
 
   constructor(options: RaftOptions) {
@@ -160,7 +162,7 @@ export class Raft {
     };
     restartElectionTimer(this.#state);
     this.#readConfigurations(base.index);
-    // A node that is the only voter has nobody to wait for.
+    // A sole voter can campaign immediately.
     const voters = allVoters(configurations.current);
     if (voters.length === 1 && voters[0] === self) this.#state.electionTimeoutTicks = 1;
   }
@@ -177,17 +179,17 @@ export class Raft {
     return this.#state.role.kind;
   }
 
-  /** Who leads, as far as this node knows; forgotten after an election timeout of silence. */
+  /** The known leader. It is forgotten after an election timeout without contact. */
   get leader(): NodeId | undefined {
     return leaderOf(this.#state.role, this.#state.self);
   }
 
-  /** The same with the time since it was heard: what others are told. */
+  /** The known leader and the time since its last contact, as passed on to log followers. */
   get leaderHint(): LeaderHint | undefined {
     return leaderHint(this.#state);
   }
 
-  /** Whether the configuration in force names this node, so that the leader sends it the log. */
+  /** Whether this node is in the active configuration, so that the leader replicates to it. */
   get isMember(): boolean {
     return isMember(this.#state);
   }
@@ -204,12 +206,12 @@ export class Raft {
     return this.#state.log.lastIndex;
   }
 
-  /** The one in force. */
+  /** The active configuration. */
   get configuration(): Configuration {
     return this.#state.configurations.current;
   }
 
-  /** Whether the one in force is committed and not joint. */
+  /** Whether the active configuration is committed and not joint. */
   get isConfigurationSettled(): boolean {
     const { configurations, log } = this.#state;
     return !isJoint(configurations.current) && configurations.currentIndex <= log.commitIndex;
@@ -220,12 +222,12 @@ export class Raft {
     return this.#state.log.term(index);
   }
 
-  /** The configuration at an applied index: what a snapshot there has to record. */
+  /** Returns the configuration at an applied index, which a snapshot there must record. */
   configurationAt(index: number): Configuration {
     return this.#state.configurations.at(index);
   }
 
-  /** What the leader knows of its members; undefined on others. */
+  /** Returns each member's replication progress, or undefined on a non-leader. */
   progress(): readonly MemberProgress[] | undefined {
     const { role, self, timing } = this.#state;
     if (role.kind !== "leader") return undefined;
@@ -241,13 +243,13 @@ export class Raft {
       .sort((left, right) => (left.node < right.node ? -1 : 1));
   }
 
-  /** The voter that a transfer reaches soonest; undefined on others than the leader. */
+  /** Returns the best target for a leadership transfer, or undefined on a non-leader. */
   mostAdvancedVoter(): NodeId | undefined {
     const { role } = this.#state;
     return role.kind === "leader" ? mostAdvancedVoter(this.#state, role) : undefined;
   }
 
-  /** Time passes, by one tick. */
+  /** Advances logical time by one tick. */
   tick(): void {
     const state = this.#state;
     this.saveCommitIndex();
@@ -261,7 +263,7 @@ export class Raft {
     else becomeFollower(state, { term: state.term, leader: undefined });
   }
 
-  /** How many ticks from now the next one comes that does more than count; at least 1. */
+  /** Ticks until the next one that has work to do. At least 1. */
   get ticksUntilDue(): number {
     const { role, log, timing, heartbeatElapsedTicks } = this.#state;
     if (log.commitIndex > this.#durable.commitIndex) return 1;
@@ -269,23 +271,23 @@ export class Raft {
       return Math.max(1, leaderPatienceTicks(this.#state) - this.#state.electionElapsedTicks);
     }
     if (role.isAnnouncementDue || role.transfer !== undefined) return 1;
-    // It may be about to step down: then each answer is read before the next tick.
+    // The leader may be about to step down, so process responses between single ticks.
     if (!this.#hearsMajority(role, { forTicks: timing.heartbeatTicks })) return 1;
     return Math.max(1, timing.heartbeatTicks - heartbeatElapsedTicks);
   }
 
-  /** The connection to a peer broke. Where it led, another leader is looked for soon. */
+  /** Reports a broken connection. If the peer was the leader, an election starts early. */
   disconnected(from: NodeId): void {
     const { role } = this.#state;
     if (role.kind === "follower" && role.leader === from) suspectLeader(this.#state);
   }
 
-  /** Whether a message of this term would be looked at; one far above the own is not. */
+  /** Whether a message with this term would be handled. Implausibly high terms are ignored. */
   isWithinReach(term: number): boolean {
     return isWithinReach(this.#state, term);
   }
 
-  /** Takes in one message from a peer. Never waits; all that follows is in the next ready. */
+  /** Handles one message from a peer. Never blocks: all effects appear in the next `Ready`. */
   step(from: NodeId, message: Message): void {
     const state = this.#state;
     if (!isWithinReach(state, message.term)) return;
@@ -334,24 +336,24 @@ export class Raft {
     }
   }
 
-  /** Takes in committed entries from any node that holds them: how log followers live. */
+  /** Accepts committed entries from any node. This is how log followers replicate. */
   takeCommitted(batch: CommittedBatch): TakeResult {
     return takeCommitted(this.#state, batch);
   }
 
-  /** Takes in a snapshot from any node, where it brings anything new. */
+  /** Accepts a snapshot from any node, if it is ahead of this log. */
   takeSnapshot(snapshot: Snapshot & { readonly term: number }): TakeResult {
     return takeSnapshot(this.#state, snapshot);
   }
 
-  /** Committed entries for another node whose last committed entry is `after`. */
+  /** Reads committed entries for a node whose last committed entry is `after`. */
   readCommitted(range: { readonly after: EntryId; readonly maxBytes: number }): CommittedRead {
     return readCommitted(this.#state, range);
   }
 
   /**
-   * Appends proposals, all or none. An appended one is committed or superseded later. Whoever
-   * awaits them, if it is a member, hears of their commit at once.
+   * Appends all of the proposals or none. An appended one is later committed or superseded. If
+   * `awaitedBy` is a member, it is notified of the commit immediately.
    */
   propose(
     data: readonly Uint8Array[],
@@ -363,7 +365,7 @@ export class Raft {
     if (role.transfer !== undefined) return { kind: "dropped", reason: "transferring" };
     const waitingBytes = role.uncommitted.reduce((sum, { bytes }) => sum + bytes, 0);
     const bytes = data.reduce((sum, { byteLength }) => sum + byteLength, waitingBytes);
-    // With nothing else waiting, also a larger one passes, else it could never be proposed.
+    // Allow an oversized batch if nothing else is pending, or it could never be proposed.
     if (waitingBytes > 0 && bytes > limits.uncommittedBytes) {
       return { kind: "dropped", reason: "overloaded" };
     }
@@ -379,9 +381,9 @@ export class Raft {
   }
 
   /**
-   * Begins to change the members, through a joint configuration where voters change; the
-   * leader then leaves that by itself. One change at a time, and none before this leader has
-   * committed an entry of its term (Ongaro's correction of 2015).
+   * Starts a membership change. If voters change it uses a joint configuration, which the leader
+   * leaves automatically. Only one change runs at a time, and none before this leader has committed
+   * an entry in its term (Ongaro's 2015 correction).
    */
   proposeConfiguration(target: TargetConfiguration): ProposeConfigurationResult {
     const state = this.#state;
@@ -406,9 +408,9 @@ export class Raft {
   }
 
   /**
-   * Goes on without a majority, as the only voter: what this log holds becomes the agreed
-   * truth, `data` right after it. Breaks the protocol's promise that nothing agreed is lost,
-   * so it is for a quorum that will never come back, on the survivor with the longest log.
+   * Forces this node to be the only voter, commits its whole log, and appends `data`. This can lose
+   * committed entries, so use it only after a permanent loss of quorum, on the survivor with the
+   * longest log.
    */
   recover({
     learners,
@@ -419,12 +421,12 @@ export class Raft {
   }): void {
     const state = this.#state;
     const { log, self } = state;
-    // Not the next term: others may reach that one as well, be it by a recovery of their own or
-    // as lost voters that come back. Terms tell their history from this one.
+    // Jump to a random term. Other nodes could also reach the next one, through their own recovery
+    // or as returning voters, and only terms distinguish their history from this one.
     const jump = 1 + randomBelow(state.random, maxRecoveryJump);
     assert(
       state.term + jump <= maxLogNumber,
-      `the log has no room for a term after ${state.term}: start a new cluster and restore a backup in it`,
+      `the Raft log cannot store a term after ${state.term}: start a new cluster and restore a backup into it`,
     );
     becomeFollower(state, { term: state.term + jump, leader: undefined });
     const { term } = state;
@@ -439,44 +441,44 @@ export class Raft {
     preCampaign(state);
   }
 
-  /** Hands leadership to a voter; says whether that was begun. */
+  /** Starts a leadership transfer to a voter. Returns whether it started. */
   transferLeadership(to: NodeId): boolean {
     const { role } = this.#state;
     return role.kind === "leader" && startTransfer(this.#state, role, to);
   }
 
   /**
-   * Begins a linearizable read and gives its context, which comes back in `Ready.reads`,
-   * unless leadership ends first. Undefined when this is no leader, or too many are waiting.
+   * Starts a linearizable read and returns its context, which appears in `Ready.reads` unless
+   * leadership ends first. Returns undefined on a non-leader or if too many reads are pending.
    */
   readIndex(): number | undefined {
     const { role } = this.#state;
     return role.kind === "leader" ? startRead(this.#state, role) : undefined;
   }
 
-  /** Whether a member was not told of a commit, so that `announceCommit()` is to follow soon. */
+  /** Whether a member may lack the commit index, so that `announceCommit()` should follow soon. */
   get isAnnouncementDue(): boolean {
     const { role } = this.#state;
     return role.kind === "leader" && role.isAnnouncementDue;
   }
 
-  /** Tells of the newest commit whoever was not told of it by other messages. */
+  /** Sends the commit index to the members that no other message has carried it to. */
   announceCommit(): void {
     const { role } = this.#state;
     if (role.kind === "leader") announceCommit(this.#state, role, { onlyAwaited: false });
   }
 
-  /** Up to where this node knows after a restart that the log is committed. */
+  /** The durable commit index, which this node would know after a restart. */
   get savedCommitIndex(): number {
     return this.#durable.commitIndex;
   }
 
-  /** Has the commit index written by the next `Ready.persist`, not only after a tick. */
+  /** Includes the commit index in the next `Ready.persist` instead of waiting for a tick. */
   saveCommitIndex(): void {
     this.#isCommitDue = this.#state.log.commitIndex > this.#durable.commitIndex;
   }
 
-  /** What is to be done now; undefined when nothing is. */
+  /** Returns the pending work, or undefined if there is none. */
   takeReady(): Ready | undefined {
     const state = this.#state;
     const persist = this.#inFlight === undefined ? this.#startPersist() : undefined;
@@ -484,9 +486,9 @@ export class Raft {
     const { outbox } = state;
     const sendAfterPersist = persist === undefined ? [] : outbox.sendAfterPersist;
     if (persist !== undefined) outbox.sendAfterPersist = [];
-    // Without a write on its way, everything that was promised is on disk already.
+    // With no write in flight, everything that these messages promise is already durable.
     const release = isWriting ? [] : outbox.sendAfterPersist.splice(0);
-    assert(!release.some(({ to }) => to === state.self), "a vote for oneself comes with a write");
+    assert(!release.some(({ to }) => to === state.self), "a node's vote for itself comes with a write");
     const ready: Ready = {
       persist,
       send: [...outbox.send, ...release],
@@ -510,8 +512,8 @@ export class Raft {
   }
 
   /**
-   * The write of the last `Ready.persist` is durable and, where it had a snapshot, the state
-   * machine is restored from it.
+   * Reports that the last `Ready.persist` is durable and that the state machine was restored from
+   * its snapshot, if it had one.
    */
   persisted(): void {
     const state = this.#state;
@@ -528,7 +530,7 @@ export class Raft {
     }
   }
 
-  /** Everything up to `index` is applied. */
+  /** Reports that all entries up to `index` are applied. */
   applied(index: number): void {
     const { log, configurations } = this.#state;
     log.applied(index);
@@ -574,7 +576,7 @@ export class Raft {
       const isLost = progress.ticksInSnapshot > snapshotElectionTimeouts * timing.electionTicks;
       if (isLost) progress.abortSnapshot();
     }
-    // A leader that cannot reach a majority must not hold clients up (dissertation §6.2).
+    // Check-quorum: a leader without a quorum must not block clients (dissertation §6.2).
     if (!this.#hearsMajority(leader, { forTicks: 0 })) {
       becomeFollower(state, { term: state.term, leader: undefined });
       return;
@@ -585,7 +587,7 @@ export class Raft {
     if (state.heartbeatElapsedTicks >= timing.heartbeatTicks) broadcastHeartbeat(state, leader);
   }
 
-  /** Whether a majority was heard within an election timeout, also after so many more silent ticks. */
+  /** Whether a quorum would still count as active after `forTicks` more ticks without contact. */
   #hearsMajority(leader: Leader, { forTicks }: { readonly forTicks: number }): boolean {
     const { self, timing } = this.#state;
     const isHeard = (node: NodeId) => {
@@ -595,7 +597,7 @@ export class Raft {
     return hasQuorum(decidingSets(this.#state), isHeard);
   }
 
-  /** Says whether the message of a newer term is to be handled. */
+  /** Steps down if the newer term requires it. Returns whether to handle the message. */
   #meetNewerTerm(from: NodeId, message: Message): boolean {
     const state = this.#state;
     const { term } = message;
@@ -607,7 +609,7 @@ export class Raft {
         becomeFollower(state, { term, leader: undefined });
         return true;
       case "pre_vote_response":
-        // A granted one names the term of the coming election, not of anybody.
+        // A granted pre-vote carries the proposed term, which no node has entered yet.
         if (!message.isGranted) becomeFollower(state, { term, leader: undefined });
         return true;
       case "append_request":
@@ -621,7 +623,7 @@ export class Raft {
     }
   }
 
-  /** A sender that is behind learns the present term, else it could stay cut off for ever. */
+  /** Sends the current term to a stale sender, which could otherwise stay behind forever. */
   #answerOlderTerm(from: NodeId, message: Message): void {
     const state = this.#state;
     const { term } = state;
@@ -645,7 +647,7 @@ export class Raft {
   #followLeader(from: NodeId): void {
     const state = this.#state;
     const { role, term } = state;
-    assert(role.kind !== "leader", `term ${term} has one leader, not also ${from}`);
+    assert(role.kind !== "leader", `term ${term} has only one leader, but ${from} also claims it`);
     if (role.kind !== "follower" || role.leader !== from) {
       becomeFollower(state, { term, leader: from });
     }

@@ -1,15 +1,16 @@
+// Linearizable reads on the leader, using the ReadIndex protocol.
+
 import { quorumValue } from "./quorum.ts";
 import { decidingSets, type RaftState } from "./raft-state.ts";
 import type { Leader } from "./role.ts";
 import { broadcastHeartbeat } from "./sending.ts";
 
-/** More rounds than this at a time are refused. */
+/** Maximum number of concurrent read rounds. */
 export const maxPendingReads = 4_096;
 
 /**
- * Begins a read round (dissertation §6.4): remembers the commit index, then lets a majority
- * confirm that this is still the leader. Every round has a context of its own, higher than
- * all before it in this term, so a late answer never confirms a later read.
+ * Starts a read round (dissertation §6.4): records the commit index, then has a quorum confirm
+ * leadership. Contexts increase within a term, so a late response never confirms a later read.
  */
 export function startRead(state: RaftState, leader: Leader): number | undefined {
   if (leader.reads.length >= maxPendingReads) return undefined;
@@ -20,7 +21,7 @@ export function startRead(state: RaftState, leader: Leader): number | undefined 
   return leader.lastReadContext;
 }
 
-/** Answers the rounds that can be; called when a confirmation or a commit came in. */
+/** Completes the confirmed rounds. Called after each confirmation and commit. */
 export function advanceReads(state: RaftState, leader: Leader): void {
   const { log, rules, term, self } = state;
   if (leader.reads.length === 0) return;

@@ -4,26 +4,27 @@ import type { Outgoing } from "./message.ts";
 import type { Snapshot } from "./raft-log.ts";
 
 /**
- * What the core wants done. The fields' names give the order: `send` at any time; first
- * `persist`, then `sendAfterPersist`, then `persisted()`; `apply` in order, then `applied()`.
+ * A batch of work that the Raft core returns to its caller. `send` may happen at any time. Write
+ * `persist`, then send `sendAfterPersist`, then call `markPersisted()`. Apply `apply` in order,
+ * then call `markApplied()`.
  */
 export type Ready = {
-  /** At most one at a time: no other comes before `persisted()` was called for this one. */
+  /** At most one write is in flight: the next follows only after `markPersisted()`. */
   readonly persist: Persist | undefined;
   readonly send: readonly Outgoing[];
-  /** Acknowledgements and votes: sent before their write is durable, they could be broken. */
+  /** Acknowledgements and votes, which a crash could invalidate if sent before the write. */
   readonly sendAfterPersist: readonly Outgoing[];
-  /** Members that need the newest snapshot on disk, as a message of the given term. */
+  /** Members that need the newest durable snapshot, and the term to send it in. */
   readonly sendSnapshots: readonly { readonly to: NodeId; readonly term: number }[];
-  /** Committed and durable here. */
+  /** Entries that are committed and locally durable. */
   readonly apply: readonly Entry[];
-  /** Reads that may be answered as soon as `index` is applied. */
+  /** Reads that may be served once `index` is applied. */
   readonly reads: readonly ConfirmedRead[];
 };
 
 /** One group commit: the snapshot first, then hard state and entries together. */
 export type Persist = {
-  /** Came from the leader. Once durable, the state machine is restored from it. */
+  /** A received snapshot. Once it is durable, the state machine is restored from it. */
   readonly snapshot: Snapshot | undefined;
   readonly hardState: HardState | undefined;
   readonly entries: readonly Entry[];

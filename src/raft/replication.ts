@@ -1,3 +1,5 @@
+// Handles Raft's replication messages: appends, heartbeats, snapshots and their responses.
+
 import type { NodeId } from "../lib/index.ts";
 import { assert } from "../lib/index.ts";
 import { advanceCommit } from "./commit.ts";
@@ -15,18 +17,18 @@ import type { Leader } from "./role.ts";
 import { sendAppend } from "./sending.ts";
 import { finishTransfer } from "./transfer.ts";
 
-/** The follower's half of AppendEntries (paper §5.3). The sender is the leader of this term. */
+/** Handles AppendEntries from the leader of the current term (paper §5.3). */
 export function handleAppend(state: RaftState, from: NodeId, request: AppendRequest): void {
   const { log, rules, term } = state;
   const { previous, entries } = request;
-  // What is committed here is settled; comparing with compacted entries is not possible.
+  // Committed entries are final, and compacted ones cannot be compared.
   if (previous.index < log.commitIndex) {
     const settled = [previous, ...entries].filter(({ index }) => index <= log.commitIndex);
     const other = settled.find((id) => log.differs(id));
     assert(
       other === undefined,
-      `entry ${other?.index} of ${from} is another one than was agreed here: this node belongs to another history ` +
-        "of the cluster, so move its data directory away and let it join anew",
+      `entry ${other?.index} from ${from} conflicts with the entry committed here: this node's history has diverged ` +
+        "from the cluster's, so move its data directory away and join again",
     );
     const { commitIndex: comparedIndex, lastIndex } = log;
     const matchIndex = rules.acknowledgedIndex({ comparedIndex, lastIndex, isLate: true });
@@ -60,16 +62,16 @@ export function handleAppend(state: RaftState, from: NodeId, request: AppendRequ
 export function handleHeartbeat(state: RaftState, from: NodeId, heartbeat: Heartbeat): void {
   state.log.commitTo(heartbeat.commitIndex);
   const { readContext } = heartbeat;
-  // It only says that no later leader is known here, so it does not wait for the disk.
+  // The response only confirms that no newer leader is known, so it need not wait for the disk.
   send(state, from, { kind: "heartbeat_response", term: state.term, readContext });
 }
 
-/** The follower's half of InstallSnapshot (paper §7). */
+/** Handles InstallSnapshot (paper §7). */
 export function handleSnapshot(state: RaftState, from: NodeId, request: SnapshotRequest): void {
   const { log, term } = state;
   const { meta, data } = request;
   if (meta.index > log.commitIndex) {
-    // With the entry in the log the snapshot brings nothing but the knowledge of its commit.
+    // If the log already has the entry, the snapshot only advances the commit index.
     if (log.matches(meta)) {
       log.commitTo(meta.index);
     } else {
@@ -80,7 +82,7 @@ export function handleSnapshot(state: RaftState, from: NodeId, request: Snapshot
   sendAfterPersist(state, from, { kind: "append_accepted", term, matchIndex: log.commitIndex });
 }
 
-/** The leader learns how far a member's log matches. */
+/** Updates a member's match index on the leader and continues replication. */
 export function handleAppendAccepted(
   state: RaftState,
   leader: Leader,
@@ -94,7 +96,7 @@ export function handleAppendAccepted(
   const isNews = progress.acknowledge(matchIndex);
   const isProbeAnswer = progress.state === "probe" && matchIndex === progress.matchIndex;
   if (!isNews && !isProbeAnswer) return;
-  // The snapshot is done with when it arrived, and when the log can go on without it.
+  // The snapshot is no longer needed once it has arrived or the log can continue without it.
   const isSnapshotNeeded =
     progress.state === "snapshot" &&
     matchIndex < progress.snapshotIndex &&
@@ -107,7 +109,7 @@ export function handleAppendAccepted(
   if (leader.transfer?.to === from) finishTransfer(state, leader);
 }
 
-/** The member's log differs: go back, whole terms at a time (paper §5.3, end). */
+/** Backtracks over a conflict in the member's log, a whole term at a time (paper §5.3, end). */
 export function handleAppendRejected(
   state: RaftState,
   leader: Leader,
@@ -123,7 +125,7 @@ export function handleAppendRejected(
   }
 }
 
-/** A sign of life, a read's confirmation, and the moment to repeat what may have been lost. */
+/** Marks the member active, confirms reads, and resends appends that may have been lost. */
 export function handleHeartbeatResponse(
   state: RaftState,
   leader: Leader,

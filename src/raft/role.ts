@@ -1,7 +1,7 @@
 import type { NodeId } from "../lib/index.ts";
 import type { Progress } from "./progress.ts";
 
-/** What a node is at the moment; what only that role needs lives and ends with it. */
+/** A node's current Raft role, with the state that exists only in that role. */
 export type Role = Follower | Candidate | Leader;
 
 export type Follower = { readonly kind: "follower"; leader: NodeId | undefined };
@@ -13,13 +13,13 @@ export type Candidate = {
 
 export type Leader = {
   readonly kind: "leader";
-  /** Every member that gets the log, this node included. */
+  /** Progress of every voter and learner, including this node. */
   readonly members: Map<NodeId, Progress>;
-  /** Proposals that are not committed, for the limit on their bytes. */
+  /** Uncommitted proposals, tracked to limit their total size. */
   readonly uncommitted: { readonly lastIndex: number; readonly bytes: number }[];
   readonly reads: PendingRead[];
   lastReadContext: number;
-  /** Somebody was not told of a commit yet. */
+  /** Whether some member may not have been sent the commit index yet. */
   isAnnouncementDue: boolean;
   transfer: Transfer | undefined;
 };
@@ -32,7 +32,7 @@ export type PendingRead = {
 
 export type Transfer = { readonly to: NodeId; elapsedTicks: number };
 
-/** The leader as far as this role knows it; `self` when it leads. */
+/** Returns the known leader, which is `self` on the leader. */
 export function leaderOf(role: Role, self: NodeId): NodeId | undefined {
   if (role.kind === "leader") return self;
   return role.kind === "follower" ? role.leader : undefined;

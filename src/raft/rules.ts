@@ -3,14 +3,14 @@ import type { Configuration, Entry, EntryId } from "./log-storage.ts";
 import type { DecidingSets } from "./quorum.ts";
 
 /**
- * The decisions on which Raft's safety rests, each a pure function beside its section of the
- * paper. They are one replaceable object for one reason: the simulator swaps single rules for
- * broken ones and must notice every time. Everybody else uses {@link paperRules}.
+ * The decisions that Raft's safety depends on, as pure functions with their section of the paper.
+ * They form a replaceable object only so that the simulator can swap in a broken rule and verify
+ * that it detects the bug. Production code uses {@link paperRules}.
  */
 export type RaftRules = {
   /** §5.4.1: a leader with an older log would overwrite committed entries. */
   isUpToDate(logs: { readonly candidate: EntryId; readonly own: EntryId }): boolean;
-  /** §5.2: one vote a term, first come first served. */
+  /** §5.2: one vote per term, first come, first served. */
   isVoteFree(votes: {
     readonly vote: NodeId | undefined;
     readonly candidate: NodeId;
@@ -25,13 +25,13 @@ export type RaftRules = {
     readonly lastIndex: number;
   }): number;
   /**
-   * §5.3: an acknowledgement covers what was compared. A log may go on behind that with entries
-   * that the leader does not have, or that it has others for.
+   * §5.3: an acknowledgement covers only the entries that were compared. Later entries may be
+   * missing from the leader's log or conflict with it.
    */
   acknowledgedIndex(indexes: {
     readonly comparedIndex: number;
     readonly lastIndex: number;
-    /** The append begins below what is committed here: it was overtaken, or repeated. */
+    /** Whether the append starts below the local commit index, so it is stale or a duplicate. */
     readonly isLate: boolean;
   }): number;
   /** §5.3: beyond its match a follower's log may still differ from the committed one. */
@@ -54,9 +54,9 @@ export type RaftRules = {
     readonly commitIndex: number;
   }): boolean;
   /**
-   * Ongaro's correction of 2015: a change of single voters, begun before the leader has committed
-   * in its own term, may share no voter with one of an earlier leader. A joint one shares a
-   * majority of the old half with any other, so here the rule is a second line of defence.
+   * Ongaro's 2015 correction: a single-voter change started before the leader commits in its term
+   * may have a quorum disjoint from that of an earlier leader's change. Joint configurations always
+   * overlap in the old half, so here the rule is defence in depth.
    */
   mayChangeMembers(terms: {
     readonly committedTerm: number | undefined;
@@ -67,7 +67,7 @@ export type RaftRules = {
     readonly committedTerm: number | undefined;
     readonly term: number;
   }): boolean;
-  /** §6.4: a read is answered after a majority confirmed the leader since it began. */
+  /** §6.4: a read is served only if a quorum confirmed the leader after the read started. */
   mayAnswerRead(contexts: { readonly context: number; readonly confirmed: number }): boolean;
 };
 

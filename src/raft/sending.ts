@@ -1,3 +1,5 @@
+// Sends the leader's appends, snapshots and heartbeats to the members.
+
 import type { NodeId } from "../lib/index.ts";
 import { Progress } from "./progress.ts";
 import { sizeOf } from "./raft-log.ts";
@@ -5,8 +7,8 @@ import { type RaftState, send } from "./raft-state.ts";
 import type { Leader } from "./role.ts";
 
 /**
- * Sends a member what it lacks, as far as its limits allow; says whether anything was sent.
- * An empty append still tells the commit index and finds out where the logs match.
+ * Sends a member its missing entries, within the flow control limits. Returns whether anything was
+ * sent. An empty append still carries the commit index and probes the match index.
  */
 export function sendAppend(
   state: RaftState,
@@ -43,7 +45,7 @@ export function sendAppend(
 
 function sendSnapshot(state: RaftState, progress: Progress, to: NodeId): boolean {
   const meta = state.log.snapshotMeta;
-  // A silent member would hold the snapshot up; it is looked at again when it is heard.
+  // Skip an inactive member. Its next response triggers another attempt.
   const isSilent = progress.ticksSinceHeard > state.timing.electionTicks;
   if (meta === undefined || isSilent) return false;
   progress.becomeSnapshot(meta.index);
@@ -51,14 +53,14 @@ function sendSnapshot(state: RaftState, progress: Progress, to: NodeId): boolean
   return true;
 }
 
-/** To every member, also an empty one: it carries the commit index at once. */
+/** Sends an append to every member, even if empty, so that it carries the commit index. */
 export function broadcastAppend(state: RaftState, leader: Leader): void {
   for (const to of [...leader.members.keys()].sort()) {
     sendAppend(state, leader, to, { evenIfEmpty: true });
   }
 }
 
-/** Tells those who have not been told of the commit index; where asked, only those who wait. */
+/** Sends the commit index to members that lack it, or only to those with a waiting client. */
 export function announceCommit(
   state: RaftState,
   leader: Leader,
@@ -92,7 +94,7 @@ function byNode([left]: readonly [NodeId, Progress], [right]: readonly [NodeId, 
   return left < right ? -1 : 1;
 }
 
-/** Follows the members of the configuration; who is not in it any more may still be kept. */
+/** Tracks the progress of `members`. Drops all other nodes unless `keepOthers` is set. */
 export function trackMembers(
   state: RaftState,
   leader: Leader,

@@ -1,23 +1,24 @@
-/** Time in ticks. A follower waits `electionTicks` to twice that, drawn anew each time. */
+/** Raft timing in ticks. The election timeout is random, between one and two `electionTicks`. */
 export type RaftTiming = {
   readonly tickMs: number;
   readonly heartbeatTicks: number;
-  /** Also how long a leader without a majority, and a transfer without an end, may last. */
+  /** Also the timeout of check-quorum and of a leadership transfer. */
   readonly electionTicks: number;
 };
 
-/** Silence of a leader for so long, at least, brings another. */
+/** Returns the minimum election timeout. */
 export function electionMsOf({ tickMs, electionTicks }: RaftTiming): number {
   return tickMs * electionTicks;
 }
 
 /**
- * - `lan`: heartbeat 500 ms, election 1.2 to 2.4 s. For machines in one place.
- * - `local`: heartbeat 50 ms, election 300 to 600 ms. For several nodes on one machine.
- * - `wan`: heartbeat 500 ms, election 5 to 10 s. For machines up to half a second apart.
+ * Timing presets.
  *
- * Heartbeats are rare, as they are most of what an idle member costs. Ticks cost nothing, as long
- * as nothing falls due.
+ * - `lan`: heartbeat 500 ms, election 1.2 to 2.4 s. For nodes at one site.
+ * - `local`: heartbeat 50 ms, election 300 to 600 ms. For several nodes on one host.
+ * - `wan`: heartbeat 500 ms, election 5 to 10 s. For latencies up to half a second.
+ *
+ * Heartbeats are infrequent because they are most of an idle node's cost. Idle ticks are free.
  */
 export const raftTimings = {
   lan: { tickMs: 100, heartbeatTicks: 5, electionTicks: 12 },
@@ -25,15 +26,15 @@ export const raftTimings = {
   wan: { tickMs: 100, heartbeatTicks: 5, electionTicks: 50 },
 } as const satisfies Record<string, RaftTiming>;
 
-/** Bounds of what the core keeps and sends. */
+/** Size limits on what the core buffers and sends. */
 export type RaftLimits = {
-  /** Of one append message; a single larger entry still goes. */
+  /** Size of one append message. A single larger entry is still sent. */
   readonly messageBytes: number;
-  /** Appends to one member that are sent ahead of their answers. */
+  /** Unacknowledged appends per member. */
   readonly inFlight: { readonly messages: number; readonly bytes: number };
-  /** Proposals that wait for their commit. */
+  /** Total size of uncommitted proposals. */
   readonly uncommittedBytes: number;
-  /** Entries handed out for applying at once. */
+  /** Size of one batch of entries to apply. */
   readonly applyBytes: number;
 };
 

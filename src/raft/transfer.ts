@@ -5,20 +5,20 @@ import type { Leader } from "./role.ts";
 import { sendAppend } from "./sending.ts";
 
 /**
- * Begins to hand leadership to a voter (dissertation §3.10): no proposals until it has the
- * whole log, then it is told to campaign at once. Given up after an election timeout.
+ * Starts a leadership transfer (dissertation §3.10). Proposals stop while the target catches up,
+ * and then it is sent TimeoutNow. The transfer is aborted after an election timeout.
  */
 export function startTransfer(state: RaftState, leader: Leader, to: NodeId): boolean {
   const isPossible = to !== state.self && isVoter(state.configurations.current, to);
   if (!isPossible || !leader.members.has(to)) return false;
-  // Asking again must not give a target that is too slow more time.
+  // A repeated request must not extend the deadline.
   if (leader.transfer?.to === to) return true;
   leader.transfer = { to, elapsedTicks: 0 };
   if (!finishTransfer(state, leader)) sendAppend(state, leader, to, { evenIfEmpty: true });
   return true;
 }
 
-/** Tells the target to campaign once it has everything. */
+/** Sends TimeoutNow once the target has the whole log. */
 export function finishTransfer(state: RaftState, leader: Leader): boolean {
   const { transfer } = leader;
   if (transfer === undefined) return false;
@@ -28,7 +28,7 @@ export function finishTransfer(state: RaftState, leader: Leader): boolean {
   return true;
 }
 
-/** Gives up on a target that is too slow, or no voter any more. */
+/** Aborts the transfer if it times out or the target is no longer a voter. */
 export function tickTransfer(state: RaftState, leader: Leader): void {
   const { transfer } = leader;
   if (transfer === undefined) return;
@@ -37,7 +37,7 @@ export function tickTransfer(state: RaftState, leader: Leader): void {
   if (transfer.elapsedTicks >= state.timing.electionTicks || !isVoting) leader.transfer = undefined;
 }
 
-/** Of the other voters that were heard lately, the one with the longest matching log. */
+/** Returns the active voter with the highest match index, other than this node. */
 export function mostAdvancedVoter(state: RaftState, leader: Leader): NodeId | undefined {
   let best: { readonly node: NodeId; readonly matchIndex: number } | undefined;
   for (const node of allVoters(state.configurations.current)) {

@@ -12,11 +12,11 @@ function quietCluster(): CoreCluster {
   return cluster;
 }
 
-t.test("a commit costs no message of its own until it is asked for", async (t) => {
+t.test("a commit causes no extra message until announceCommit", async (t) => {
   const cluster = quietCluster();
   cluster.propose("a", "x");
   cluster.deliver();
-  t.strictSame(cluster.texts("a"), ["x"], "the leader answers without waiting for it");
+  t.strictSame(cluster.texts("a"), ["x"], "the leader applies without waiting");
   t.strictSame(cluster.texts("b"), []);
   t.equal(cluster.raft("a").isAnnouncementDue, true);
   cluster.raft("a").announceCommit();
@@ -37,7 +37,7 @@ t.test("the next append carries the commit, and nothing is left to announce", as
 });
 
 t.test(
-  "a member where somebody waits hears of the commit at once, the other does not",
+  "only a member with a waiting client learns of a commit immediately",
   async (t) => {
     const cluster = quietCluster();
     cluster.raft("a").propose([Buffer.from("x")], { awaitedBy: nodeId("b") });
@@ -46,12 +46,12 @@ t.test(
     t.strictSame([cluster.texts("b"), cluster.texts("c")], [["x"], []]);
     cluster.propose("a", "y");
     cluster.deliver();
-    t.strictSame(cluster.texts("b"), ["x"], "nobody waits there any more");
-    t.strictSame(cluster.texts("c"), ["x"], "what the append carried");
+    t.strictSame(cluster.texts("b"), ["x"], "no client waits there any more");
+    t.strictSame(cluster.texts("c"), ["x"], "the append carried the earlier commit");
   },
 );
 
-t.test("a tick announces what nobody asked for", async (t) => {
+t.test("a tick announces pending commits", async (t) => {
   const cluster = quietCluster();
   cluster.propose("a", "x");
   cluster.deliver();
@@ -60,7 +60,7 @@ t.test("a tick announces what nobody asked for", async (t) => {
   t.strictSame([cluster.texts("b"), cluster.texts("c")], [["x"], ["x"]]);
 });
 
-t.test("a member that a change removes hears of that change's commit", async (t) => {
+t.test("a removed member learns that its removal was committed", async (t) => {
   const cluster = quietCluster();
   const target = { voters: [nodeId("a"), nodeId("b")], learners: [] };
   cluster.raft("a").proposeConfiguration(target);

@@ -3,14 +3,14 @@ import { encodeConfiguration, simpleConfiguration } from "../../src/raft/configu
 import { type Configuration, type Entry, MemoryLogStorage } from "../../src/raft/index.ts";
 
 export const [a, b, c, d] = [nodeId("a"), nodeId("b"), nodeId("c"), nodeId("d")];
-/** For calls that nobody gives up. */
+/** Options with a signal that never aborts. */
 export const patiently: { readonly signal: AbortSignal } = {
   get signal() {
     return new AbortController().signal;
   },
 };
 
-/** One for each letter. */
+/** Returns one node id per letter. */
 export function nodes(names: string): NodeId[] {
   return [...names].map(nodeId);
 }
@@ -28,7 +28,7 @@ export function configurationEntry(index: number, voters: string, learners = "")
   return { index, term: 1, kind: "configuration", data };
 }
 
-/** In the term of its last entry. */
+/** Creates storage with these entries, in the term of the last one. */
 export function storageWith(
   entries: readonly Entry[],
   commitIndex = entries.length,
@@ -39,7 +39,7 @@ export function storageWith(
   return storage;
 }
 
-/** `logged` gives the fields of the lines whose message holds a text. */
+/** `logged` returns the fields of the lines whose message contains a text. */
 export function recordingLogger() {
   const lines: { readonly message: string; readonly fields: Record<string, unknown> }[] = [];
   const note: Logger["info"] = (fields, message) => void lines.push({ message, fields });
@@ -49,7 +49,7 @@ export function recordingLogger() {
   return { logger, logged };
 }
 
-/** Tells, without waiting for it, what has come of a promise: its value, its error's code, or `waiting`. */
+/** Returns a function that polls a promise for its value, its error code, or `waiting`. */
 export function outcomeOf(promise: PromiseLike<unknown>): () => Promise<unknown> {
   let outcome: unknown = "waiting";
   void promise.then(

@@ -33,7 +33,7 @@ const cases: readonly {
   readonly current: string;
   readonly target: string;
   readonly step: string;
-  /** Where the step is joint: what follows. */
+  /** The configuration after leaving a joint step. */
   readonly left?: string;
 }[] = [
   {
@@ -65,7 +65,7 @@ const cases: readonly {
     left: "{2,3 +4}",
   },
   {
-    name: "joint_safety: one learner more is no joint change",
+    name: "joint_safety: adding a learner needs no joint configuration",
     current: "23+4",
     target: "23+49",
     step: "{2,3 +4,9}",
@@ -104,14 +104,14 @@ const cases: readonly {
     left: "{1,3 +2}",
   },
   {
-    name: "simple_safety: one voter, also one at a time, goes through a joint configuration",
+    name: "simple_safety: even a single voter change uses a joint configuration",
     current: "1",
     target: "12",
     step: "{1,2|1}",
     left: "{1,2}",
   },
   {
-    name: "simple_safety: all learners go",
+    name: "simple_safety: all learners are removed",
     current: "1+2345",
     target: "1",
     step: "{1}",
@@ -135,7 +135,7 @@ for (const { name, current, target, step, left } of cases) {
   });
 }
 
-t.test("joint_safety, simple_safety, zero: what makes no configuration", async (t) => {
+t.test("joint_safety, simple_safety, zero: invalid targets are rejected", async (t) => {
   t.match(problemOf(targetOf("")), /at least one voter/);
   t.match(problemOf(targetOf("+12")), /at least one voter/);
   t.match(problemOf(targetOf("12+2")), /Node 2 is named twice/);
@@ -154,14 +154,14 @@ function randomTarget(random: Random): TargetConfiguration {
   return { voters, learners };
 }
 
-/** All sets of nodes, one after the other. */
+/** Yields every subset of the nodes. */
 function* subsets(): Generator<ReadonlySet<string>> {
   for (let bits = 0; bits < 2 ** ids.length; bits += 1) {
     yield new Set(ids.filter((_, position) => (bits >> position) % 2 === 1));
   }
 }
 
-t.test("two configurations next to each other cannot decide without each other", async (t) => {
+t.test("the quorums of consecutive configurations always intersect", async (t) => {
   const random = seededRandom(3);
   for (let round = 0; round < 40; round += 1) {
     const from = simpleConfiguration(randomTarget(random));
@@ -177,12 +177,12 @@ t.test("two configurations next to each other cannot decide without each other",
     for (const [position, left] of steps.entries()) {
       const right = steps[position + 1];
       if (right === undefined) continue;
-      // The smallest test of it: no set decides on one side while its complement does on the other.
+      // It suffices that no set is a quorum of one while its complement is a quorum of the other.
       for (const set of subsets()) {
         const isLeft = hasQuorum(paperRules.decidingSets(left), (id) => set.has(id));
         const isRight = hasQuorum(paperRules.decidingSets(right), (id) => !set.has(id));
         if (isLeft && isRight) {
-          t.fail(`${showConfiguration(left)} and ${showConfiguration(right)} decide apart`);
+          t.fail(`${showConfiguration(left)} and ${showConfiguration(right)} have disjoint quorums`);
         }
       }
     }
@@ -195,7 +195,7 @@ t.test("two configurations next to each other cannot decide without each other",
 });
 
 t.test(
-  "a configuration is in force from the log on, and taken back when its entry is",
+  "a configuration takes effect when appended and is reverted when truncated",
   async (t) => {
     const entry = (index: number, text: string): Entry => {
       const configuration = simpleConfiguration(targetOf(text));

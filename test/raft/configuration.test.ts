@@ -30,7 +30,7 @@ t.test("a configuration has up to a thousand members, learners included", async 
   t.equal(JSON.stringify(decodeConfiguration(encodeConfiguration(full))), JSON.stringify(full));
 });
 
-t.test("only four lists of names make a configuration", async (t) => {
+t.test("parseConfiguration accepts only four lists of valid ids", async (t) => {
   for (const parts of ["four", [[], [], []], [[], [], [], [], []]])
     t.throws(() => parseConfiguration(parts), malformed);
   for (const list of ["a", [""], [1], ["x".repeat(129)], [...thousand, a]]) {
@@ -39,14 +39,14 @@ t.test("only four lists of names make a configuration", async (t) => {
   t.throws(() => decodeConfiguration(Uint8Array.of(0x94)), { ...malformed, message: /unreadable/ });
 });
 
-t.test("members are listed sorted, and once for each configuration", async (t) => {
+t.test("allMembers is sorted and cached per configuration", async (t) => {
   const joint = parseConfiguration(["db", "cb", "a", "c"].map(nodes));
   t.strictSame(allMembers(joint), nodes("abcd"));
   t.equal(allMembers(joint), allMembers(joint));
   t.strictSame(allMembers(emptyConfiguration), []);
 });
 
-t.test("sets of members are the same whatever their order", async (t) => {
+t.test("isSameSet ignores order", async (t) => {
   t.strictSame(
     ["ba", "ac", "a", "abc"].map((names) => isSameSet(nodes("ab"), nodes(names))),
     [true, false, false, false],
@@ -54,7 +54,7 @@ t.test("sets of members are the same whatever their order", async (t) => {
 });
 
 t.test(
-  "the history knows who voted at each index, until that is superseded or pruned",
+  "the history returns the voters at each index until they are superseded or pruned",
   async (t) => {
     const history = new ConfigurationHistory({ index: 1, configuration: configurationOf("a") });
     const voters = () =>
@@ -67,6 +67,6 @@ t.test(
     t.equal(voters(), "-abbb");
     history.prune(2);
     history.append([entry(2)]);
-    t.equal(voters(), "--bbb", "the base is never taken back");
+    t.equal(voters(), "--bbb", "the base is never reverted");
   },
 );

@@ -15,12 +15,12 @@ export type CoreNode = {
   raft: Raft;
   readonly applied: Entry[];
   readonly reads: number[];
-  /** Writes that the test lets finish itself. */
+  /** Whether writes wait for `finishWrite`. */
   holdsWrites: boolean;
   heldWrite: Ready | undefined;
 };
 
-/** Several cores, messages that wait until the test delivers them, and disks that obey. */
+/** Several Raft cores whose message delivery and disk writes the test controls. */
 export class CoreCluster {
   readonly nodes = new Map<NodeId, CoreNode>();
   waiting: (Outgoing & { readonly from: NodeId })[] = [];
@@ -76,13 +76,13 @@ export class CoreCluster {
     return this.node(name).raft;
   }
 
-  /** Loses what is in memory; the disk stays. */
+  /** Restarts a node from its storage. */
   restart(name: string): void {
     const { id, storage } = this.node(name);
     this.#add(id, storage);
   }
 
-  /** Performs what a core wants; its messages wait. */
+  /** Performs a core's pending work and queues its messages. */
   drain(name: string): void {
     const node = this.node(name);
     for (let ready = node.raft.takeReady(); ready; ready = node.raft.takeReady()) {
@@ -106,7 +106,7 @@ export class CoreCluster {
   finishWrite(name: string): void {
     const node = this.node(name);
     const ready = node.heldWrite;
-    if (ready?.persist === undefined) throw new Error(`${name} writes nothing`);
+    if (ready?.persist === undefined) throw new Error(`${name} has no write in flight`);
     node.heldWrite = undefined;
     const { snapshot, hardState, entries } = ready.persist;
     if (snapshot !== undefined) node.storage.saveSnapshotNow(snapshot.meta, snapshot.data);
@@ -127,10 +127,10 @@ export class CoreCluster {
     }
   }
 
-  /** Delivers until nothing waits; `keep` says which messages arrive. */
+  /** Delivers messages until none are queued. Drops those that `keep` rejects. */
   deliver(keep: (outgoing: Outgoing & { readonly from: NodeId }) => boolean = () => true): void {
     for (let round = 0; this.waiting.length > 0; round += 1) {
-      if (round > 1_000) throw new Error("the cluster does not come to rest");
+      if (round > 1_000) throw new Error("the cluster does not quiesce");
       const batch = this.waiting;
       this.waiting = [];
       for (const outgoing of batch) {
@@ -142,7 +142,7 @@ export class CoreCluster {
     }
   }
 
-  /** Lets time pass for one node until it leads. */
+  /** Ticks one node until it is leader. */
   elect(name: string): void {
     for (let ticks = 0; ticks < 100 && this.raft(name).role !== "leader"; ticks += 1) {
       this.tick(name);
@@ -158,7 +158,7 @@ export class CoreCluster {
     return result;
   }
 
-  /** Takes what waits, so that a test looks at it. */
+  /** Removes and returns the queued messages. */
   take(): readonly (Outgoing & { readonly from: NodeId })[] {
     return this.waiting.splice(0);
   }

@@ -4,7 +4,7 @@ import { MemoryLogStorage, Raft } from "../../src/raft/index.ts";
 import { matchWhole } from "../match-whole.ts";
 import { CoreCluster, timing } from "./core-cluster.ts";
 
-// The rest of etcd-io/raft's paper tests, as far as no scenario and no test of the paper has them.
+// The paper tests of etcd-io/raft that neither the scenarios nor paper.test.ts cover.
 
 const three = { voters: ["a", "b", "c"] };
 
@@ -51,7 +51,7 @@ t.test("LeaderElectionInOneRoundRPC, §5.2", async (t) => {
     }
     for (const name of granted) {
       cluster.step("a", name, { kind: "vote_response", term: 2, isGranted: true });
-      // The same answer twice is one vote.
+      // A duplicate response counts once.
       cluster.step("a", name, { kind: "vote_response", term: 2, isGranted: true });
     }
     for (const name of refused) {
@@ -78,7 +78,7 @@ t.test("FollowerVote, §5.2: first come, first served", async (t) => {
 });
 
 t.test(
-  "CandidateFallback, §5.2: a candidate meets the leader of its term, or a later one",
+  "CandidateFallback, §5.2: a candidate steps down for a leader of the same or a later term",
   async (t) => {
     for (const term of [2, 3]) {
       const cluster = new CoreCluster(three);
@@ -121,12 +121,12 @@ t.test("FollowerElectionTimeoutRandomized, CandidateElectionTimeoutRandomized, �
   t.strictSame(
     [...seen].sort((left, right) => left - right),
     expected,
-    "each of the range",
+    "every value in the range occurs",
   );
 });
 
 t.test(
-  "FollowersElectionTimeoutNonconflict, §5.2: few collide, with seeds of their own",
+  "FollowersElectionTimeoutNonconflict, §5.2: timeouts rarely collide with distinct seeds",
   async (t) => {
     let collisions = 0;
     const rounds = 300;
@@ -169,13 +169,13 @@ const text = (index: number, term: number) => ({
   data: Buffer.from(`${term}`),
 });
 
-t.test("FollowerCheckMsgApp, §5.3: the entry before must match", async (t) => {
+t.test("FollowerCheckMsgApp, §5.3: the previous entry must match", async (t) => {
   // The log of "b": entries 1@1, 2@1, 3@2; entry 1 is committed.
   const cases = [
     { previous: { index: 1, term: 1 }, answer: { kind: "append_accepted", matchIndex: 1 } },
     { previous: { index: 2, term: 1 }, answer: { kind: "append_accepted", matchIndex: 2 } },
     { previous: { index: 3, term: 2 }, answer: { kind: "append_accepted", matchIndex: 3 } },
-    // Below the commit index there is nothing to compare: it is settled.
+    // Entries below the commit index are final and need no comparison.
     { previous: { index: 0, term: 0 }, answer: { kind: "append_accepted", matchIndex: 1 } },
     {
       previous: { index: 3, term: 1 },
@@ -198,7 +198,7 @@ t.test("FollowerCheckMsgApp, §5.3: the entry before must match", async (t) => {
   }
 });
 
-t.test("FollowerAppendEntries, §5.3: a conflict ends the old log, nothing else does", async (t) => {
+t.test("FollowerAppendEntries, §5.3: only a conflict truncates the log", async (t) => {
   const cases = [
     { previous: { index: 3, term: 2 }, entries: [text(4, 3)], terms: [1, 1, 2, 3] },
     { previous: { index: 2, term: 1 }, entries: [text(3, 3), text(4, 3)], terms: [1, 1, 3, 3] },
@@ -217,7 +217,7 @@ t.test("FollowerAppendEntries, §5.3: a conflict ends the old log, nothing else 
   }
 });
 
-t.test("a follower commits no more than it was shown to match (HandleMsgApp)", async (t) => {
+t.test("a follower commits only entries known to match (HandleMsgApp)", async (t) => {
   const cases = [
     { entries: [], commitIndex: 3, expected: 2 },
     { entries: [text(3, 2)], commitIndex: 3, expected: 3 },
@@ -243,7 +243,7 @@ t.test(
   },
 );
 
-t.test("an empty node starts without members and campaigns never", async (t) => {
+t.test("a node with an empty log never campaigns", async (t) => {
   const raft = new Raft({
     self: nodeId("a"),
     storage: new MemoryLogStorage(),

@@ -13,8 +13,8 @@ import {
 import { decodeLeaderRequest, encodeExchange, encodeProposal } from "../../src/raft/proposal.ts";
 
 /**
- * A frame costs its sender nothing to make. What it costs the reader must not be more than what
- * the largest good frame does, which the sender could send as well.
+ * A hostile frame must not cost the receiver much more than the largest valid frame, which the
+ * sender could also send.
  */
 const maxRatio = 3;
 const runs = 4;
@@ -45,13 +45,13 @@ const decoders: readonly {
   readonly good: Uint8Array;
 }[] = [
   {
-    name: "a frame of messages",
+    name: "a Raft frame",
     maxBytes: maxFrameBytes,
     decode: decodeFrame,
     good: encodeFrame(Array.from({ length: 6 }, () => encodeMessage(append))),
   },
   {
-    name: "a frame of a feed",
+    name: "a log feed frame",
     maxBytes: maxFeedFrameBytes,
     decode: decodeFeed,
     good: encodeFeed({
@@ -76,7 +76,7 @@ const decoders: readonly {
     }),
   },
   {
-    name: "an exchange of gossip",
+    name: "a gossip sync",
     maxBytes: mebibyte,
     decode: decodeSync,
     good: encode({
@@ -91,7 +91,7 @@ const decoders: readonly {
   },
 ];
 
-/** Frames of `bytes` that are many things, or promise to be. */
+/** Builds frames of `bytes` that contain or announce very many values. */
 function hostileFrames(bytes: number): readonly (readonly [string, Uint8Array])[] {
   const filled = (byte: number, start: readonly number[]) => {
     const frame = new Uint8Array(bytes).fill(byte);
@@ -111,12 +111,12 @@ function hostileFrames(bytes: number): readonly (readonly [string, Uint8Array])[
     ["a list of zeros", filled(0, list)],
     ["a list of empty maps", filled(0x80, list)],
     ["a list of empty lists", filled(0x90, list)],
-    ["lists within each other", filled(0x91, [])],
-    ["maps within each other", filled(0x81, [])],
-    ["a list of four thousand million", filled(0xc0, [0xdd, 0xff, 0xff, 0xff, 0xff])],
-    ["many wrong entries", wrongEntries.subarray(0, bytes)],
-    ["many strange names", packr.pack([{ kind: "timeout_now", ...strangeNames(50_000) }])],
-    // Just below what passes the count of values.
+    ["nested lists", filled(0x91, [])],
+    ["nested maps", filled(0x81, [])],
+    ["a list of four billion", filled(0xc0, [0xdd, 0xff, 0xff, 0xff, 0xff])],
+    ["many invalid entries", wrongEntries.subarray(0, bytes)],
+    ["many unknown keys", packr.pack([{ kind: "timeout_now", ...strangeNames(50_000) }])],
+    // Just below the value count limits.
     ["a million empty maps", packr.pack(Array.from({ length: 1_000_000 }, () => ({})))],
     ["250,000 empty maps", packr.pack(Array.from({ length: 250_000 }, () => ({})))],
   ];
@@ -132,7 +132,7 @@ function shortestMs(run: () => unknown): number {
     try {
       run();
     } catch {
-      // Refused, which is right.
+      // Rejection is expected.
     }
     return performance.now() - start;
   });
@@ -141,10 +141,10 @@ function shortestMs(run: () => unknown): number {
 
 for (const { name, maxBytes, decode, good } of decoders) {
   t.test(
-    `${name}: nothing of its size takes longer to refuse than a good one to read`,
+    `${name}: rejecting hostile input costs about as much as decoding valid input`,
     async (t) => {
       t.ok(decode(good));
-      // As if the good one were as large as can be.
+      // Scale to a valid frame of the maximum size.
       const goodMs = (shortestMs(() => decode(good)) * maxBytes) / good.byteLength;
       for (const [what, frame] of hostileFrames(maxBytes)) {
         t.throws(() => decode(frame), what);
@@ -155,7 +155,7 @@ for (const { name, maxBytes, decode, good } of decoders) {
   );
 }
 
-t.test("what is wrong with a frame is said in one short line", async (t) => {
+t.test("the error for an invalid frame is short", async (t) => {
   const frame = packr.pack([{ kind: "timeout_now", term: 1, ...strangeNames(10_000) }]);
   t.throws(() => decodeFrame(frame), { code: "malformed_message", message: /^.{1,250}$/s });
 });

@@ -22,8 +22,8 @@ import { bytesOf, MemoryNetwork, startNode } from "./runners.ts";
 type Options = Partial<RaftRunnerOptions> & { readonly memory?: MemoryLogStorage };
 
 /**
- * The runner of `a` in virtual time, with an election timeout of one second. The test plays all
- * others; those in `agreeing` grant and accept whatever they are sent.
+ * Starts the runner of `a` in virtual time, with an election timeout of one second. The test plays
+ * all peers. Those in `autoAcking` grant every vote and accept every append.
  */
 export async function startLone(t: Test, voters: string, options: Options = {}) {
   const [clock, network] = [new VirtualClock(), new MemoryNetwork()];
@@ -66,7 +66,7 @@ export async function startLone(t: Test, voters: string, options: Options = {}) 
     status: () => node.runner.status.get(),
     propose: (text: string, id = text) =>
       outcomeOf(node.runner.propose(bytesOf(text), { ...patiently, id })),
-    /** The messages of a kind, among all that were sent since the last look. */
+    /** Clears the sent messages and returns those of one kind. */
     take: (kind: PeerMessage["kind"]) => sent.splice(0).filter((each) => each.kind === kind),
     hear: async (message: PeerMessage, from = b) => {
       receive(from, [message]);
@@ -80,7 +80,7 @@ export async function startLone(t: Test, voters: string, options: Options = {}) 
   };
 }
 
-/** Leads `b` and a silent `c` in term 2, with two entries committed. */
+/** Starts `a` as leader of `b` and an unresponsive `c` in term 2, with two entries committed. */
 export async function startLeader(t: Test, options: Options = {}) {
   const lone = await startLone(t, "abc", options);
   lone.agreeing.add(b);

@@ -51,7 +51,7 @@ const messages: readonly PeerMessage[] = [
   { kind: "read_answer", round: "session:2", index: null },
 ];
 
-t.test("every message comes out as it went in", async (t) => {
+t.test("every message kind survives a round trip", async (t) => {
   const decoded = decodeFrame(encodeFrame(messages.map(encodeMessage)));
   t.equal(decoded.length, messages.length);
   for (const [position, message] of messages.entries()) {
@@ -59,20 +59,20 @@ t.test("every message comes out as it went in", async (t) => {
   }
 });
 
-t.test("what a peer should not send is refused", async (t) => {
+t.test("decodeFrame rejects invalid frames", async (t) => {
   const packr = new Packr({ useRecords: false });
   const [, , , , append] = messages;
-  if (append?.kind !== "append_request") throw new Error("the fifth is an append");
+  if (append?.kind !== "append_request") throw new Error("the fifth message must be an append");
   const gap = { ...append, previous: { index: 5, term: 3 } };
   const broken = { index: 8, term: 3, kind: "configuration" as const, data: Uint8Array.of(1) };
   const cases: readonly (readonly [string, Uint8Array])[] = [
-    ["no msgpack", Uint8Array.of(0xc1, 1, 2)],
-    ["no list", packr.pack({ kind: "timeout_now", term: 1 })],
+    ["invalid msgpack", Uint8Array.of(0xc1, 1, 2)],
+    ["not a list", packr.pack({ kind: "timeout_now", term: 1 })],
     ["an unknown kind", packr.pack([{ kind: "please_lead", term: 1 }])],
     ["a negative term", packr.pack([{ kind: "timeout_now", term: -1 }])],
     ["a fractional term", packr.pack([{ kind: "timeout_now", term: 1.5 }])],
-    ["a key too many", packr.pack([{ kind: "timeout_now", term: 1, force: true }])],
-    ["a long name", packr.pack([{ kind: "read_request", round: "x".repeat(65) }])],
+    ["an extra key", packr.pack([{ kind: "timeout_now", term: 1, force: true }])],
+    ["a long round id", packr.pack([{ kind: "read_request", round: "x".repeat(65) }])],
     ["entries with a gap", encodeFrame([encodeMessage(gap)])],
     ["a broken configuration", encodeFrame([encodeMessage({ ...append, entries: [broken] })])],
   ];
@@ -81,10 +81,10 @@ t.test("what a peer should not send is refused", async (t) => {
   }
   t.throws(() => decodeFrame(new Uint8Array(maxFrameBytes + 1)), { code: "too_large" });
   const wrong = packr.pack([{ ...append, entries: Array.from({ length: 10_000 }, () => 0) }]);
-  t.throws(() => decodeFrame(wrong), { message: /^.{1,200}$/ }, "in one short line");
+  t.throws(() => decodeFrame(wrong), { message: /^.{1,200}$/ }, "the error is short");
 });
 
-t.test("a proposal carries its id, and a broken one is refused", async (t) => {
+t.test("a proposal round-trips with its id, and a malformed one is rejected", async (t) => {
   const proposal = { id: "session:1", data: Uint8Array.of(1, 2) };
   t.strictSame(decodeProposal(encodeProposal(proposal)), proposal);
   for (const bytes of [[], [0], [5, 1], [65], [1, 0xff]]) {
@@ -103,13 +103,13 @@ t.test("a frame holds up to 4,096 messages", async (t) => {
   t.throws(() => decodeFrame(frameOf(4_097)), malformed);
 });
 
-t.test("a refusal says what is wrong with a frame, and where", async (t) => {
+t.test("a decoding error names the problem and its location", async (t) => {
   const frame = encodeFrame([1, -1].map((term) => encodeMessage({ kind: "timeout_now", term })));
   t.throws(() => decodeFrame(frame), /wrong message at 1\.term: Too small/);
   t.throws(() => decodeFrame(new Uint8Array(4 * 2 ** 20).fill(0xdd)), /no msgpack/);
 });
 
-t.test("entries are up to 65,536 lists of a kind, two numbers of 48 bits and bytes", async (t) => {
+t.test("parseEntries accepts up to 65,536 tuples of kind, 48-bit index and term, and bytes", async (t) => {
   const good: readonly unknown[] = ["empty", 0, 2 ** 48 - 1, new Uint8Array()];
   t.equal(parseEntries(new Array(65_536).fill(good)).length, 65_536);
   for (const list of ["text", new Array(65_537).fill(good)])
@@ -123,7 +123,7 @@ t.test("entries are up to 65,536 lists of a kind, two numbers of 48 bits and byt
   }
 });
 
-t.test("the id of a proposal has 1 to 64 bytes, and its data may have none", async (t) => {
+t.test("a proposal id has 1 to 64 bytes, and the data may be empty", async (t) => {
   const proposal = { id: "x".repeat(64), data: new Uint8Array() };
   const encoded = encodeProposal(proposal);
   t.strictSame(decodeProposal(encoded), proposal);
@@ -132,7 +132,7 @@ t.test("the id of a proposal has 1 to 64 bytes, and its data may have none", asy
   t.throws(() => encodeProposal({ ...proposal, id: "x".repeat(65) }), { code: "too_large" });
 });
 
-t.test("one broken proposal among good ones spoils a request", async (t) => {
+t.test("one malformed proposal invalidates the whole request", async (t) => {
   const packr = new Packr({ useRecords: false });
   for (const broken of [Buffer.of(0), null]) {
     const request = packr.pack({ kind: "propose", proposals: [Buffer.of(1, 65), broken] });

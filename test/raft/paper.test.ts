@@ -7,7 +7,7 @@ import { CoreCluster, timing } from "./core-cluster.ts";
 
 const three = { voters: ["a", "b", "c"] };
 
-t.test("§5.1: a newer term makes a follower, also of a leader", async (t) => {
+t.test("§5.1: a newer term turns even a leader into a follower", async (t) => {
   const cluster = new CoreCluster(three);
   cluster.elect("a");
   const { term } = cluster.raft("a");
@@ -18,7 +18,7 @@ t.test("§5.1: a newer term makes a follower, also of a leader", async (t) => {
 });
 
 t.test(
-  "§5.1: a message of an older term changes nothing and is answered with the term",
+  "§5.1: a message from an older term changes nothing and gets the current term in response",
   async (t) => {
     const cluster = new CoreCluster(three);
     cluster.elect("a");
@@ -46,7 +46,7 @@ t.test("§5.2: a follower without a leader asks for pre-votes, then for votes", 
   t.equal(cluster.raft("a").term, 2);
 });
 
-t.test("§5.2: one vote a term, kept over a crash", async (t) => {
+t.test("§5.2: a node votes once per term, even across a crash", async (t) => {
   const cluster = new CoreCluster(three);
   const ask = (from: string) => {
     const lastEntry = { index: 1, term: 1 };
@@ -59,7 +59,7 @@ t.test("§5.2: one vote a term, kept over a crash", async (t) => {
   t.match(ask("a"), { kind: "vote_response", isGranted: true }, "again for the same candidate");
 });
 
-t.test("§5.2, figure 2: a vote leaves after the write that records it", async (t) => {
+t.test("§5.2, figure 2: a vote is sent only after it is durable", async (t) => {
   const cluster = new CoreCluster(three);
   cluster.node("c").holdsWrites = true;
   const lastEntry = { index: 1, term: 1 };
@@ -90,14 +90,14 @@ t.test(
     cluster.propose("a", "x");
     matchWhole(t, cluster.waiting, [{ message: { kind: "append_request" } }, {}]);
     cluster.deliver(({ to }) => to !== "c");
-    t.strictSame(cluster.texts("a"), [], "one follower alone is no majority");
+    t.strictSame(cluster.texts("a"), [], "one follower is not a quorum");
     cluster.finishWrite("a");
     cluster.drain("a");
     t.equal(cluster.raft("a").commitIndex, cluster.raft("a").lastIndex);
   },
 );
 
-t.test("a single voter answers nothing before its own write (etcd #14370)", async (t) => {
+t.test("a single voter applies nothing before its own write (etcd #14370)", async (t) => {
   const cluster = new CoreCluster({ voters: ["a"] });
   cluster.elect("a");
   cluster.node("a").holdsWrites = true;
@@ -119,7 +119,7 @@ t.test("§5.3, figure 7: every kind of divergence is repaired", async (t) => {
     f: [1, 1, 1, 2, 2, 2, 3, 3, 3, 3, 3],
   };
   for (const [name, log] of Object.entries(followers)) {
-    // A third voter without a log of interest gives the leader its majority.
+    // The third voter only provides the leader's quorum.
     const logs = { l: [...leaderLog, 8], [name]: log };
     const cluster = new CoreCluster({ voters: ["l", name, "z"], logs });
     cluster.elect("l");
@@ -142,13 +142,13 @@ t.test("§5.3, end: whole terms are skipped when logs differ", async (t) => {
     return true;
   });
   t.strictSame(cluster.terms("b"), cluster.terms("a"));
-  t.ok(rejections <= 2, `few rejections, not one an entry: ${rejections}`);
+  t.ok(rejections <= 2, `few rejections, not one per entry: ${rejections}`);
 });
 
 t.test(
-  "§5.3, end: the search for where logs part ends exactly there, so the first append cuts a tail",
+  "§5.3, end: backtracking stops exactly at the divergence, so the first append truncates the tail",
   async (t) => {
-    // An acknowledgement of a whole log would say too much only about a tail that stayed.
+    // Acknowledging the whole log would be wrong only if a conflicting tail remained.
     const logs = risingTerms({ maxLength: 4, maxTerm: 4 });
     let pairs = 0;
     for (const leading of logs) {
@@ -166,7 +166,7 @@ t.test(
   },
 );
 
-/** All logs' terms, behind the configuration at index 1. */
+/** Enumerates the term sequences of all logs after the configuration at index 1. */
 function risingTerms({
   maxLength,
   maxTerm,
@@ -182,7 +182,9 @@ function risingTerms({
   return all;
 }
 
-/** How many entries two logs share; undefined when no two logs can be like that (§5.3). */
+/**
+ * Returns the length of the common prefix, or undefined if the pair violates log matching (§5.3).
+ */
 function sharedLength(left: readonly number[], right: readonly number[]): number | undefined {
   const parting = left.findIndex((term, position) => right[position] !== term);
   const shared = parting === -1 ? left.length : parting;
@@ -190,20 +192,20 @@ function sharedLength(left: readonly number[], right: readonly number[]): number
   return isSameLater ? undefined : shared;
 }
 
-/** The append that a follower accepts first from a new leader. */
+/** Returns the first append that a follower accepts from a new leader. */
 function firstTaken(
   leading: readonly number[],
   following: readonly number[],
 ): Extract<Message, { readonly kind: "append_request" }> | undefined {
   const logs = { a: leading, b: following, c: leading };
   const cluster = new CoreCluster({ ...three, logs, limits: { messageBytes: 1 } });
-  let asked: Extract<Message, { readonly kind: "append_request" }> | undefined;
-  let taken: typeof asked;
+  let sent: Extract<Message, { readonly kind: "append_request" }> | undefined;
+  let taken: typeof sent;
   for (let ticks = 0; ticks < 100 && taken === undefined; ticks += 1) {
     cluster.tick("a");
     cluster.deliver(({ from, to, message }) => {
-      if (to === "b" && message.kind === "append_request") asked = message;
-      if (from === "b" && message.kind === "append_accepted") taken ??= asked;
+      if (to === "b" && message.kind === "append_request") sent = message;
+      if (from === "b" && message.kind === "append_accepted") taken ??= sent;
       return true;
     });
   }
@@ -218,7 +220,7 @@ t.test("§5.3: a late append does not undo newer entries that match", async (t) 
   cluster.propose("a", "2");
   const late = cluster.waiting.find(({ to }) => to === "b");
   cluster.deliver();
-  if (late === undefined) throw new Error("an append was sent");
+  if (late === undefined) throw new Error("no append was sent");
   cluster.step("b", "a", late.message);
   t.equal(cluster.raft("b").lastIndex, lastIndex + 2);
   t.equal(cluster.raft("b").termAt(lastIndex + 2), term);
@@ -248,7 +250,7 @@ t.test("§5.4.1: no vote for an older log", async (t) => {
 t.test("§5.4.2, figure 8: an older term's entry is not committed by counting", async (t) => {
   const cluster = new CoreCluster({ ...three, logs: { a: [2], b: [2] } });
   t.equal(paperRules.mayCommit({ entryTerm: 2, term: 4 }), false);
-  // Only the empty entry of the new term takes the old one with it.
+  // The old entry commits only together with the new term's empty entry.
   while (cluster.raft("a").role !== "leader") {
     cluster.tick("a");
     cluster.deliver(({ message }) => message.kind !== "append_request");
@@ -261,7 +263,7 @@ t.test("§5.4.2, figure 8: an older term's entry is not committed by counting", 
   t.equal(cluster.raft("a").commitIndex, lastIndex);
 });
 
-t.test("dissertation §9.6: a node that comes back with old ideas disturbs nobody", async (t) => {
+t.test("dissertation §9.6: a node returning from a partition does not disrupt the leader", async (t) => {
   const cluster = new CoreCluster(three);
   cluster.elect("a");
   cluster.tick("c", 20 * timing.electionTicks);
@@ -273,7 +275,7 @@ t.test("dissertation §9.6: a node that comes back with old ideas disturbs nobod
   t.equal(cluster.raft("c").leader, nodeId("a"));
 });
 
-t.test("dissertation §6.2: a leader without a majority steps down", async (t) => {
+t.test("dissertation §6.2: a leader without a quorum steps down", async (t) => {
   const cluster = new CoreCluster(three);
   cluster.elect("a");
   cluster.tick("a", timing.electionTicks + 1);
@@ -296,7 +298,7 @@ t.test(
   },
 );
 
-t.test("dissertation §3.10: a transfer to a silent node is given up", async (t) => {
+t.test("dissertation §3.10: a transfer to an unresponsive node is aborted", async (t) => {
   const cluster = new CoreCluster(three);
   cluster.elect("a");
   cluster.propose("a", "x");
@@ -309,7 +311,7 @@ t.test("dissertation §3.10: a transfer to a silent node is given up", async (t)
   t.match(cluster.propose("a", "y"), { kind: "appended" });
 });
 
-t.test("dissertation §6.4: a read is answered after a majority confirmed this round", async (t) => {
+t.test("dissertation §6.4: a read is served after a quorum confirms its round", async (t) => {
   const cluster = new CoreCluster(three);
   cluster.elect("a");
   cluster.raft("a").readIndex();
@@ -317,12 +319,12 @@ t.test("dissertation §6.4: a read is answered after a majority confirmed this r
   t.strictSame(cluster.node("a").reads, []);
   const { term, commitIndex } = cluster.raft("a");
   cluster.step("a", "b", { kind: "heartbeat_response", term, readContext: 0 });
-  t.strictSame(cluster.node("a").reads, [], "an answer to an earlier round confirms nothing");
+  t.strictSame(cluster.node("a").reads, [], "a response to an earlier round confirms nothing");
   cluster.step("a", "b", { kind: "heartbeat_response", term, readContext: 1 });
   t.strictSame(cluster.node("a").reads, [commitIndex]);
 });
 
-t.test("dissertation §6.4: a new leader answers reads after its first commit", async (t) => {
+t.test("dissertation §6.4: a new leader serves reads only after its first commit", async (t) => {
   const cluster = new CoreCluster(three);
   while (cluster.raft("a").role !== "leader") {
     cluster.tick("a");
@@ -337,7 +339,7 @@ t.test("dissertation §6.4: a new leader answers reads after its first commit", 
   t.strictSame(cluster.node("a").reads, [cluster.raft("a").commitIndex]);
 });
 
-t.test("§7: who is behind the compacted log gets a snapshot and goes on after it", async (t) => {
+t.test("§7: a follower behind the compacted log gets a snapshot and continues after it", async (t) => {
   const cluster = new CoreCluster(three);
   cluster.elect("a");
   cluster.propose("a", "1", "2", "3");
@@ -367,10 +369,10 @@ t.test("§6, dissertation §4.3: a joint change needs both halves and ends by it
   cluster.drain("a");
   const joint = cluster.raft("a").configuration;
   t.strictSame(joint.votersOutgoing, ["a", "b", "c"].map(nodeId));
-  t.strictSame(joint.learnersNext, [nodeId("b")], "a voter of the old half is no learner yet");
+  t.strictSame(joint.learnersNext, [nodeId("b")], "an outgoing voter is not a learner yet");
   const { commitIndex } = cluster.raft("a");
   cluster.deliver(({ from, to }) => !["d", "e"].includes(from) && !["d", "e"].includes(to));
-  t.equal(cluster.raft("a").commitIndex, commitIndex, "the old half alone decides nothing");
+  t.equal(cluster.raft("a").commitIndex, commitIndex, "the old half alone cannot commit");
   t.match(cluster.raft("a").proposeConfiguration({ voters, learners: [] }), { reason: "pending" });
   for (let ticks = 0; ticks < 3; ticks += 1) {
     cluster.tick("a");
@@ -383,7 +385,7 @@ t.test("§6, dissertation §4.3: a joint change needs both halves and ends by it
 });
 
 t.test(
-  "dissertation §4.2.2: a removed leader hands over once its removal is committed",
+  "dissertation §4.2.2: a removed leader transfers leadership once its removal is committed",
   async (t) => {
     const cluster = new CoreCluster(three);
     cluster.elect("a");
@@ -420,7 +422,7 @@ t.test("a removed node still campaigns while its removal is not committed", asyn
     cluster.deliver();
   }
   t.equal(cluster.raft("b").isConfigurationSettled, true);
-  t.equal(cluster.raft("b").role, "leader", "after the first one handed over");
+  t.equal(cluster.raft("b").role, "leader", "after the transfer");
 });
 
 t.test("a promoted learner that does not know it yet votes (etcd #10998)", async (t) => {
@@ -455,7 +457,7 @@ t.test("a slow write does not mark superseded entries as stored (etcd's ABA race
 });
 
 t.test(
-  "appends in flight are limited, and heartbeats tell commits all the same (etcd #14633)",
+  "in-flight appends are limited, and the commit index still arrives (etcd #14633)",
   async (t) => {
     const limits = { messageBytes: 1, inFlight: { messages: 3, bytes: 1_000_000 } };
     const cluster = new CoreCluster({ ...three, limits });

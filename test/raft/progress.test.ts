@@ -11,7 +11,7 @@ function matching(index: number): Progress {
   return progress;
 }
 
-t.test("appends are streamed until the bytes under way reach their limit", async (t) => {
+t.test("appends are pipelined up to the in-flight byte limit", async (t) => {
   const progress = matching(2);
   progress.becomeReplicate();
   for (let times = 0; times < 3; times += 1) progress.sent({ lastIndex: 2, bytes: 0 }, limits);
@@ -27,7 +27,7 @@ t.test("appends are streamed until the bytes under way reach their limit", async
   );
 });
 
-t.test("a rejected probe goes back to the hint, but never behind what matched", async (t) => {
+t.test("a rejected probe backtracks to the hint, but never below the match index", async (t) => {
   for (const [rejectedIndex, hintIndex, wanted] of [
     [8, 5, "probe 2 10 paused"],
     [9, 5, "probe 2 6"],
@@ -44,7 +44,7 @@ t.test("a rejected probe goes back to the hint, but never behind what matched", 
 });
 
 t.test(
-  "no answer ends the pause for a snapshot, and a lost one leads back to the match",
+  "responses do not unpause a snapshot, and an aborted one returns to the match index",
   async (t) => {
     const progress = matching(2);
     progress.becomeSnapshot(20);

@@ -57,7 +57,7 @@ const commitCases: Readonly<Record<string, readonly CommitCase[]>> = {
     ["12|2", "_ 100", 0],
     ["12|2", "50 100", 50],
     ["12|2", "100 50", 50],
-    // Two pairs, apart, sharing one, and the same.
+    // Two pairs: disjoint, sharing one, and identical.
     ["12|34", "50 _ 49 _", 0],
     ["12|34", "50 48 49 _", 0],
     ["12|34", "50 48 49 47", 47],
@@ -65,7 +65,7 @@ const commitCases: Readonly<Record<string, readonly CommitCase[]>> = {
     ["12|23", "101 100 99", 99],
     ["12|12", "_ 40", 0],
     ["12|12", "41 40", 40],
-    // Two threes, apart, sharing one or two, and the same.
+    // Two triples: disjoint, sharing one or two, and identical.
     ["123|456", "100 99 98 _ _ _", 0],
     ["123|456", "100 99 _ 90 _ _", 0],
     ["123|456", "_ 99 90 97 95 _", 90],
@@ -83,14 +83,14 @@ const commitCases: Readonly<Record<string, readonly CommitCase[]>> = {
 };
 
 for (const [name, cases] of Object.entries(commitCases)) {
-  t.test(`the quorum's value, as in ${name}`, async (t) => {
+  t.test(`quorumValue matches etcd's ${name} table`, async (t) => {
     for (const [sets, matched, committed] of cases) {
       const values = valuesOf(matched, Number);
       const value = quorumValue(setsOf(sets), (node) => values.get(node) ?? 0);
       t.equal(value, committed, `${sets}: ${matched}`);
       const turned = setsOf(sets).toReversed();
       const again = quorumValue(turned, (node) => values.get(node) ?? 0);
-      t.equal(again, committed, `${sets}: ${matched}, halves exchanged`);
+      t.equal(again, committed, `${sets}: ${matched}, halves swapped`);
     }
   });
 }
@@ -166,12 +166,12 @@ const voteCases: Readonly<Record<string, readonly VoteCase[]>> = {
 };
 
 for (const [name, cases] of Object.entries(voteCases)) {
-  t.test(`the state of an election, as in ${name}`, async (t) => {
+  t.test(`voteResult matches etcd's ${name} table`, async (t) => {
     for (const [sets, given, result] of cases) {
       const votes = valuesOf(given, (part) => part === "y");
       const byNode = new Map([...votes].map(([id, vote]) => [nodeId(id), vote]));
       t.equal(tally(setsOf(sets), byNode), result, `${sets}: ${given}`);
-      t.equal(tally(setsOf(sets).toReversed(), byNode), result, `${sets}: ${given}, exchanged`);
+      t.equal(tally(setsOf(sets).toReversed(), byNode), result, `${sets}: ${given}, halves swapped`);
     }
   });
 }

@@ -4,7 +4,7 @@ import { hasQuorum, quorumValue, tally } from "../../src/raft/quorum.ts";
 
 const ids = ["a", "b", "c", "d", "e"].map(nodeId);
 
-t.test("the quorum's value is what a plain count says, for any two halves", async (t) => {
+t.test("quorumValue matches a brute-force count for random joint configurations", async (t) => {
   const random = seededRandom(1);
   for (let round = 0; round < 500; round += 1) {
     const half = () => ids.filter(() => random.next() < 0.6);
@@ -26,16 +26,16 @@ t.test("the quorum's value is what a plain count says, for any two halves", asyn
   t.equal(
     hasQuorum([], () => true),
     false,
-    "nobody is no majority",
+    "no voters are not a quorum",
   );
 });
 
 t.test("an election is", async (t) => {
   const cases = [
-    { name: "pending without answers", votes: {}, expected: "pending" },
+    { name: "pending without votes", votes: {}, expected: "pending" },
     { name: "pending with one of three", votes: { a: true }, expected: "pending" },
     { name: "won with two of three", votes: { a: true, b: true }, expected: "won" },
-    { name: "lost with two refusals", votes: { a: false, b: false, c: true }, expected: "lost" },
+    { name: "lost with two rejections", votes: { a: false, b: false, c: true }, expected: "lost" },
   ];
   for (const { name, votes, expected } of cases) {
     t.test(name, async (t) => {
@@ -43,7 +43,7 @@ t.test("an election is", async (t) => {
       t.equal(tally([ids.slice(0, 3)], given), expected);
     });
   }
-  t.test("lost when one half refuses, though the other agrees", async (t) => {
+  t.test("lost if one half rejects, even if the other grants", async (t) => {
     const votes = new Map(ids.map((id, position) => [id, position < 2]));
     t.equal(tally([ids.slice(0, 3), ids.slice(2)], votes), "lost");
   });

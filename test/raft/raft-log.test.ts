@@ -9,7 +9,10 @@ const snapshotAt = (index: number, term: number) => ({
   data: new Uint8Array(),
 });
 
-/** Three entries on disk, of which the first is committed, and two behind them. Each counts 32 bytes, the third 42. */
+/**
+ * Creates a log with three durable entries, the first committed, and two unstable ones. Each has a
+ * size of 32 bytes, except the third with 42.
+ */
 function start() {
   const storage = storageWith([entry(1, 1), entry(2, 2), entry(3, 2, new Uint8Array(10))]);
   const log = new RaftLog(storage, { commitIndex: 1, appliedIndex: 0 });
@@ -17,7 +20,7 @@ function start() {
   return { storage, log };
 }
 
-t.test("entries are read across the end of the disk, up to a size but at least one", async (t) => {
+t.test("entries spans durable and unstable entries, up to maxBytes but at least one", async (t) => {
   const { log } = start();
   for (const [from, to, maxBytes, wanted] of [
     [1, 9, 999, [1, 2, 3, 4, 5]],
@@ -33,7 +36,7 @@ t.test("entries are read across the end of the disk, up to a size but at least o
     t.strictSame(indexesOf(log.entries({ from, to, maxBytes })), wanted);
 });
 
-t.test("what would break the order of applied, committed and last entry is refused", async (t) => {
+t.test("operations that violate applied <= committed <= last fail an assertion", async (t) => {
   const { log, storage } = start();
   t.throws(() => new RaftLog(storage, { commitIndex: 4, appliedIndex: 0 }), /within the log/);
   t.throws(() => new RaftLog(storage, { commitIndex: 1, appliedIndex: 2 }), /not committed/);
@@ -48,7 +51,7 @@ t.test("what would break the order of applied, committed and last entry is refus
   );
 });
 
-t.test("of compacted entries nothing is known but the snapshot's own term", async (t) => {
+t.test("after compaction, only the term at the snapshot's index is known", async (t) => {
   const { log, storage } = start();
   t.strictSame(log.lastPossibleMatch({ index: 5, term: 0 }), { index: 0, term: 0 });
   const { meta, data } = snapshotAt(2, 2);
@@ -67,7 +70,7 @@ t.test("of compacted entries nothing is known but the snapshot's own term", asyn
 });
 
 t.test(
-  "a snapshot hides the log at once, and nothing is applied until the newest is written",
+  "a snapshot replaces the log at once, and nothing is applied until the newest is durable",
   async (t) => {
     const { log } = start();
     const [older, newer] = [snapshotAt(7, 4), snapshotAt(9, 4)];
@@ -87,7 +90,7 @@ t.test(
   },
 );
 
-t.test("the log in memory compacts up to its snapshot, and guards both of its ends", async (t) => {
+t.test("MemoryLogStorage compacts up to its snapshot and checks both of its bounds", async (t) => {
   const { storage } = start();
   const firstAfter = async (index: number) => {
     await storage.compact(index);

@@ -3,12 +3,12 @@ import { type Message, Raft } from "../../src/raft/index.ts";
 import { a, b, c, configurationEntry, configurationOf, d, entry, storageWith } from "./builders.ts";
 import { CoreCluster } from "./core-cluster.ts";
 
-/** The core's timers, limits and guards, at their edges. */
+/** Boundary tests of the core's timers, limits and guards. */
 
 const lastEntry = { index: 1, term: 1 };
 const heartbeat = { kind: "heartbeat", term: 1, commitIndex: 0, readContext: 0 } as const;
 
-/** Node `b`, whose election timeout is 18 ticks. */
+/** Creates node `b`, whose election timeout is 18 ticks. */
 function member(storage = storageWith([configurationEntry(1, "abc")])): Raft {
   const timing = { tickMs: 1, heartbeatTicks: 3, electionTicks: 12 };
   return new Raft({
@@ -25,7 +25,7 @@ function pass(raft: Raft, ticks: number): Raft {
   return raft;
 }
 
-/** What the node sends for this message alone. */
+/** Steps one message and returns the messages that it causes. */
 function answersTo(raft: Raft, message: Message, from = a): readonly Message[] {
   raft.takeReady();
   raft.step(from, message);
@@ -46,7 +46,7 @@ function ledByA(options: Partial<ConstructorParameters<typeof CoreCluster>[0]> =
   return { cluster, raft: cluster.raft("a") };
 }
 
-t.test("only the sole voter stands for election with its first tick", async (t) => {
+t.test("only a sole voter campaigns on its first tick", async (t) => {
   const due = ["b", "a", "bc"].map(
     (voters) =>
       member(storageWith([configurationEntry(1, voters, voters === "a" ? "b" : "")])).ticksUntilDue,
@@ -54,7 +54,7 @@ t.test("only the sole voter stands for election with its first tick", async (t) 
   t.strictSame(due, [1, 18, 18]);
 });
 
-t.test("a follower's election comes sooner when the connection to its leader breaks", async (t) => {
+t.test("a follower campaigns sooner when the connection to its leader breaks", async (t) => {
   const raft = member();
   raft.step(a, heartbeat);
   pass(raft, 2).disconnected(c);
@@ -64,7 +64,7 @@ t.test("a follower's election comes sooner when the connection to its leader bre
 });
 
 t.test(
-  "a leader is due at its heartbeats, and at each tick while its end may be near",
+  "a leader has work at each heartbeat, and at every tick when it may step down",
   async (t) => {
     const raft = elected();
     const due = Array.from({ length: 12 }, () => pass(raft, 1).ticksUntilDue);
@@ -77,7 +77,7 @@ t.test(
 );
 
 t.test(
-  "a voter is active, and may succeed the leader, for one election timeout of silence",
+  "a voter stays active and a transfer target for one election timeout without contact",
   async (t) => {
     const raft = pass(elected(), 12);
     raft.step(c, { kind: "heartbeat_response", term: 2, readContext: 0 });
@@ -89,7 +89,7 @@ t.test(
 );
 
 t.test(
-  "the lead is handed to other voters only, and best to the one with the longest log",
+  "leadership transfers only to another voter, preferably the one with the longest log",
   async (t) => {
     const { cluster, raft } = ledByA();
     raft.proposeConfiguration(configurationOf("abc", "d"));
@@ -107,7 +107,7 @@ t.test(
   },
 );
 
-t.test("a follower does nothing that is a leader's to do", async (t) => {
+t.test("leader-only methods do nothing on a follower", async (t) => {
   const raft = member();
   raft.announceCommit();
   t.strictSame(
@@ -118,7 +118,7 @@ t.test("a follower does nothing that is a leader's to do", async (t) => {
   t.throws(() => raft.persisted(), /acknowledged once/);
 });
 
-t.test("a leader ignores answers that cannot be true, and a call to take over", async (t) => {
+t.test("a leader ignores impossible responses and TimeoutNow", async (t) => {
   const { raft } = ledByA();
   raft.readIndex();
   raft.takeReady();
@@ -131,7 +131,7 @@ t.test("a leader ignores answers that cannot be true, and a call to take over", 
   t.throws(() => raft.step(b, { ...heartbeat, term: 2 }), /has one leader/);
 });
 
-t.test("a late answer takes back no confirmation of a read", async (t) => {
+t.test("a stale heartbeat response does not revoke a read confirmation", async (t) => {
   const { cluster, raft } = ledByA({ voters: [..."abcde"] });
   raft.readIndex();
   for (const [from, readContext] of [
@@ -143,12 +143,12 @@ t.test("a late answer takes back no confirmation of a read", async (t) => {
   t.strictSame(cluster.node("a").reads, [2]);
 });
 
-t.test("4,096 rounds of reads may be under way", async (t) => {
+t.test("at most 4,096 read rounds can be pending", async (t) => {
   const raft = elected();
   t.strictSame(Array.from({ length: 4_097 }, () => raft.readIndex()).slice(-2), [4_096, undefined]);
 });
 
-t.test("proposals wait up to their limit, which one alone may exceed", async (t) => {
+t.test("uncommitted proposals are limited in size, but a single one may exceed the limit", async (t) => {
   const { cluster } = ledByA({ limits: { uncommittedBytes: 100 } });
   const propose = (bytes: number) => cluster.propose("a", "x".repeat(bytes)).kind;
   t.equal(propose(101), "appended");
@@ -156,7 +156,7 @@ t.test("proposals wait up to their limit, which one alone may exceed", async (t)
   t.strictSame([18, 51, 50].map(propose), ["appended", "dropped", "appended"]);
 });
 
-t.test("a configuration is unchanged only where all of its members are", async (t) => {
+t.test("proposeConfiguration returns unchanged only for identical members", async (t) => {
   const { cluster, raft } = ledByA({ voters: ["a"] });
   for (const [learners, kind] of [
     ["b", "appended"],
@@ -184,7 +184,7 @@ t.test("a leader's lease lasts one election timeout", async (t) => {
 });
 
 t.test(
-  "a rival's pre-vote is refused only in the same tick, with the same log and a lower name",
+  "a rival's pre-vote is rejected only in the same tick, with the same log and a lower id",
   async (t) => {
     for (const [ticks, from, change, isGranted] of [
       [18, a, {}, false],
@@ -205,7 +205,7 @@ t.test(
   },
 );
 
-t.test("who grants a pre-vote waits at least one more tick with its own", async (t) => {
+t.test("granting a pre-vote delays the node's own campaign by at least one tick", async (t) => {
   for (const [ticks, term, due] of [
     [17, 2, 2],
     [17, 1, 1],
@@ -217,7 +217,7 @@ t.test("who grants a pre-vote waits at least one more tick with its own", async 
   }
 });
 
-t.test("only the first answer of each voter to this very pre-vote counts", async (t) => {
+t.test("only each voter's first response to the current pre-vote counts", async (t) => {
   const raft = pass(member(), 18);
   raft.step(a, { kind: "vote_response", term: 1, isGranted: true });
   for (const [term, isGranted] of [
@@ -232,7 +232,7 @@ t.test("only the first answer of each voter to this very pre-vote counts", async
   t.equal(raft.role, "follower");
 });
 
-t.test("no vote is given for a past term, nor for one that has a leader", async (t) => {
+t.test("no vote is granted for a past term or a term with a known leader", async (t) => {
   const raft = member();
   raft.step(c, heartbeat);
   for (const term of [0, 1]) {
@@ -246,7 +246,7 @@ t.test("no vote is given for a past term, nor for one that has a leader", async 
 });
 
 t.test(
-  "a new term takes back the acknowledgements that wait for the disk, and nothing else",
+  "a new term drops only the acknowledgements that wait for the disk",
   async (t) => {
     const raft = member();
     const append = { kind: "append_request", term: 1, commitIndex: 1 } as const;
@@ -280,7 +280,7 @@ t.test("a configuration is forgotten once the next one is applied", async (t) =>
   t.strictSame(raft.configurationAt(1).voters, []);
 });
 
-t.test("a leader addresses its members by name, in whatever order they came", async (t) => {
+t.test("a leader sends to its members in id order, regardless of when they joined", async (t) => {
   const { cluster, raft } = ledByA({ voters: ["a", "c", "d"], others: ["b"] });
   raft.proposeConfiguration(configurationOf("acd", "b"));
   cluster.drain("a");

@@ -17,19 +17,19 @@ type Listener = Parameters<RaftTransport["onMessages"]>[0];
 type Handler = Parameters<RaftTransport["onRequest"]>[0];
 type StreamHandler = Parameters<RaftTransport["onStream"]>[0];
 
-/** A network in memory that carries what the real one carries: encoded bytes, later. */
+/** An in-memory Raft transport that delivers encoded frames asynchronously. */
 export class MemoryNetwork {
   readonly #listeners = new Map<NodeId, Listener>();
   readonly #handlers = new Map<NodeId, Handler>();
   readonly #streamHandlers = new Map<NodeId, StreamHandler>();
   readonly #disconnected = new Map<NodeId, (from: NodeId) => void>();
   readonly down = new Set<NodeId>();
-  /** The next answers to requests are lost on their way back. */
+  /** Number of upcoming responses to drop. */
   answersToLose = 0;
-  /** Whether a message does not arrive. */
+  /** Selects messages to drop. */
   isLost: (from: NodeId, message: PeerMessage) => boolean = () => false;
 
-  /** Nobody reaches the node any more, and all see their connection to it break. */
+  /** Makes a node unreachable and reports the disconnect to all others. */
   disconnect(node: NodeId): void {
     this.down.add(node);
     for (const [self, listener] of this.#disconnected) if (self !== node) listener(node);
@@ -57,7 +57,7 @@ export class MemoryNetwork {
         const answer = await handler(self, body, { signal });
         if (this.answersToLose > 0) {
           this.answersToLose -= 1;
-          throw new Error("the answer was lost");
+          throw new Error("the response was lost");
         }
         return answer;
       },
@@ -85,7 +85,7 @@ function nextTurn(): Promise<void> {
   return new Promise((resolve) => setImmediate(resolve));
 }
 
-/** Keeps every applied text, so that a test sees order and repetition. */
+/** A state machine that lists the applied texts, to expose reordering and duplicates. */
 export class TextList implements RaftStateMachine {
   texts: string[] = [];
   restores = 0;
@@ -139,7 +139,7 @@ export async function startNode(
   return { id, storage, machine, runner };
 }
 
-/** Gives up loudly instead of hanging. */
+/** Returns a timeout signal, so that a test fails instead of hanging. */
 export function soon(): { readonly signal: AbortSignal } {
   return { signal: AbortSignal.timeout(8_000) };
 }
@@ -159,7 +159,7 @@ export async function startCluster(
     nodes.push(await startNode(network, name, { ...overrides, bootstrap: position === 0 }));
   }
   const [first] = nodes;
-  if (first === undefined) throw new Error("a cluster has nodes");
+  if (first === undefined) throw new Error("a cluster needs a node");
   await first.runner.barrier(soon());
   const voters = nodes.map(({ id }) => id);
   await first.runner.changeConfiguration({ voters, learners: [] }, soon());
@@ -175,6 +175,6 @@ export function bytesOf(text: string): Uint8Array {
 
 export function leaderAmong(nodes: readonly TestNode[]): TestNode {
   const leader = nodes.find(({ id, runner }) => runner.status.get().leader === id);
-  if (leader === undefined) throw new Error("nobody leads");
+  if (leader === undefined) throw new Error("there is no leader");
   return leader;
 }

@@ -8,7 +8,7 @@ const folder = join(import.meta.dirname, "scenarios");
 const isRewriting = process.env["SKEIN_WRITE_SCENARIOS"] === "1";
 
 for (const file of readdirSync(folder).filter((name) => name.endsWith(".txt"))) {
-  t.test(`the scenario ${file.slice(0, -".txt".length)} leaves its trace`, async (t) => {
+  t.test(`the scenario ${file.slice(0, -".txt".length)} produces its expected trace`, async (t) => {
     const path = join(folder, file);
     const text = readFileSync(path, "utf8");
     const blocks = parseScript(text);

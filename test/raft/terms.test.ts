@@ -9,7 +9,7 @@ const three = { voters: ["a", "b", "c"] };
 const furthest = 2 ** 32;
 const lastEntry = { index: 2 ** 30, term: 2 ** 30 };
 
-/** Everything that can make a node enter a later term. */
+/** Returns every message kind that can raise a node's term. */
 function messagesOf(term: number): readonly Message[] {
   return [
     { kind: "pre_vote_request", term, lastEntry },
@@ -41,7 +41,7 @@ function messagesOf(term: number): readonly Message[] {
   ];
 }
 
-t.test("no message of an impossible term stops the log, whatever it is", async (t) => {
+t.test("messages with an implausible term are ignored and the log keeps working", async (t) => {
   const cluster = new CoreCluster(three);
   cluster.elect("a");
   const { term } = cluster.raft("a");
@@ -51,14 +51,14 @@ t.test("no message of an impossible term stops the log, whatever it is", async (
     }
     t.equal(cluster.raft(name).term, term, name);
   }
-  cluster.raft("a").propose([Buffer.from("on it goes")]);
+  cluster.raft("a").propose([Buffer.from("still working")]);
   cluster.drain("a");
   cluster.deliver();
   t.equal(cluster.raft("a").role, "leader");
-  t.equal(Buffer.from(cluster.node("b").applied.at(-1)?.data ?? []).toString(), "on it goes");
+  t.equal(Buffer.from(cluster.node("b").applied.at(-1)?.data ?? []).toString(), "still working");
 });
 
-t.test("a node that was away for very long still learns the present term", async (t) => {
+t.test("a node accepts the largest plausible term jump", async (t) => {
   const cluster = new CoreCluster(three);
   cluster.elect("a");
   const term = cluster.raft("b").term + furthest;
@@ -67,7 +67,7 @@ t.test("a node that was away for very long still learns the present term", async
   t.equal(cluster.raft("b").leader, "c");
 });
 
-t.test("a node without a history takes any term that the log can write", async (t) => {
+t.test("a node without history accepts any term that the log can store", async (t) => {
   const cluster = new CoreCluster({ voters: ["a"], others: ["new"] });
   const heartbeat = { kind: "heartbeat", commitIndex: 0, readContext: 0 } as const;
   cluster.step("new", "a", { ...heartbeat, term: maxLogNumber + 1 });
@@ -76,7 +76,7 @@ t.test("a node without a history takes any term that the log can write", async (
   t.equal(cluster.raft("new").term, 2 ** 47);
 });
 
-t.test("a feeder's impossible term is not taken over, nor what comes with it", async (t) => {
+t.test("entries and snapshots from a replication source with an implausible term are refused", async (t) => {
   const cluster = new CoreCluster({ voters: ["a"], others: ["follower"] });
   const raft = cluster.raft("follower");
   const none = { index: 0, term: 0 };
@@ -90,7 +90,7 @@ t.test("a feeder's impossible term is not taken over, nor what comes with it", a
   t.equal(raft.takeSnapshot({ term: 4, meta, data }), "taken");
 });
 
-t.test("at the last term that the log can write nobody stands for election", async (t) => {
+t.test("no node campaigns at the last term that the log can store", async (t) => {
   const cluster = new CoreCluster({ ...three, logs: { a: [maxLogNumber] } });
   cluster.tick("a", 100);
   t.equal(cluster.raft("a").role, "follower");
@@ -98,12 +98,12 @@ t.test("at the last term that the log can write nobody stands for election", asy
   t.throws(
     () => cluster.raft("a").recover({ learners: [nodeId("b")], data: new Uint8Array() }),
     /restore a backup/,
-    "and a recovery says what is left to do",
+    "recovery fails with a remedy",
   );
 });
 
 t.test(
-  "terms and indexes that the log has no room for are refused when they are read",
+  "decoding rejects terms and indexes that the log cannot store",
   async (t) => {
     const sent = (message: Parameters<typeof encodeMessage>[0]) =>
       decodeFrame(encodeFrame([encodeMessage(message)]));

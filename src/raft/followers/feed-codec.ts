@@ -1,3 +1,6 @@
+// Wire format of the log feed: the stream of committed entries from a replication source to a log
+// follower.
+
 import { z } from "zod";
 import { type NodeId, nodeId } from "../../lib/index.ts";
 import { PeerCodec } from "../../transport/index.ts";
@@ -6,30 +9,30 @@ import { assertEntriesFollow, entryToWire, parseEntries } from "../entry-codec.t
 import { type Entry, type EntryId, maxLogNumber, type SnapshotMeta } from "../log-storage.ts";
 import { RaftError } from "../raft-error.ts";
 
-/** Entries of 1 MiB, or one larger entry, and what goes with them. */
+/** Fits 1 MiB of entries, or one larger entry, plus the other fields. */
 export const maxFeedFrameBytes = 2 * 2 ** 20;
-/** What a subscriber says fits in far less. */
+/** Generous limit for a subscription frame. */
 const maxFollowFrameBytes = 256;
-/** Other feeders that a full one names. */
+/** Maximum number of alternatives that a full source suggests. */
 export const maxRedirects = 16;
 const maxNodeIdLength = 128;
 
-/** What a feeder knows of the term and its leader, in every frame that keeps a stream going. */
+/** The source's view of the term and its leader, sent in every `entries` frame. */
 export type FeedSign = {
   readonly term: number;
   readonly leader: { readonly node: NodeId; readonly ageMs: number } | undefined;
-  /** How often the feeder speaks at least. */
+  /** Maximum interval between frames from the source. */
   readonly heartbeatMs: number;
 };
 
 /**
- * What a feeder says.
+ * A frame from a replication source. Every kind except `entries` ends the stream.
  *
- * - `entries`: committed ones behind `previous`, without a gap; a heartbeat when there are none.
- * - `snapshot`: the entries are compacted; fetch this one, then subscribe again. The last frame.
- * - `redirect`: no more children here; try one of these. The last frame.
- * - `behind`: this node cannot serve the subscriber, who is ahead, or it is cut off itself. The last frame.
- * - `diverged`: this node committed another entry at the subscriber's position. The last frame.
+ * - `entries`: committed entries directly after `previous`. A heartbeat if empty.
+ * - `snapshot`: the entries are compacted. Fetch this snapshot and subscribe again.
+ * - `redirect`: the source is full. Try one of these nodes.
+ * - `behind`: the source is behind the subscriber, or is partitioned itself.
+ * - `diverged`: the source committed a different entry at the subscriber's position.
  */
 export type FeedFrame =
   | (FeedSign & {
@@ -48,10 +51,10 @@ export type FeedFrame =
   | { readonly kind: "behind" }
   | { readonly kind: "diverged" };
 
-/** 2 MiB of entries without data, each as five values, are fewer. */
+/** Enough for 2 MiB of empty entries at five values each. */
 const packr = new PeerCodec({ maxValues: 2 ** 19 });
 const natural = z.int().nonnegative();
-/** An index or a term: no more than the log can write. */
+/** An index or term that the log format can store. */
 const position = z.int().nonnegative().max(maxLogNumber);
 const entryId = z.strictObject({ index: position, term: position });
 const node = z.string().min(1).max(maxNodeIdLength).transform(nodeId);
@@ -64,7 +67,7 @@ const frameSchema = z.discriminatedUnion("kind", [
   z.strictObject({
     kind: z.literal("entries"),
     term: position,
-    // Not "absent or there": a hint is either whole or null.
+    // The key is always present: the hint is either complete or null.
     leader: z
       .tuple([node, natural])
       .transform(([name, ageMs]) => ({ node: name, ageMs }))
@@ -86,7 +89,7 @@ const frameSchema = z.discriminatedUnion("kind", [
   z.strictObject({ kind: z.literal("diverged") }),
 ]);
 
-/** A subscription: the last entry that is committed at the subscriber. */
+/** Encodes a subscription that starts after the subscriber's last committed entry. */
 export function encodeFollow({ index, term }: EntryId): Uint8Array {
   return new Uint8Array(packr.pack({ kind: "follow", index, term }));
 }
@@ -106,12 +109,12 @@ export function decodeFeed(bytes: Uint8Array): FeedFrame {
   const frame = parse(frameSchema, bytes, maxFeedFrameBytes);
   if (frame.kind === "entries") checkEntries(frame);
   if (frame.kind === "snapshot" && frame.meta.term > frame.term) {
-    throw new RaftError("malformed_message", "A feeder offered a snapshot of a later term.");
+    throw new RaftError("malformed_message", "A replication source offered a snapshot from a future term.");
   }
   return frame;
 }
 
-/** A feed carries committed entries alone. */
+/** Checks that a frame holds only contiguous, committed entries. */
 function checkEntries({
   previous,
   entries,
@@ -121,18 +124,18 @@ function checkEntries({
   assertEntriesFollow(previous, entries, { maxTerm: term });
   const { index } = entries.at(-1) ?? previous;
   if (index > commitIndex) {
-    throw new RaftError("malformed_message", `A feeder sent entry ${index}, not committed yet.`);
+    throw new RaftError("malformed_message", `A replication source sent uncommitted entry ${index}.`);
   }
 }
 
 function parse<Value>(schema: z.ZodType<Value>, frame: Uint8Array, maxBytes: number): Value {
   if (frame.byteLength > maxBytes) {
-    throw new RaftError("too_large", `A frame of a feed has at most ${maxBytes} bytes.`);
+    throw new RaftError("too_large", `A log feed frame exceeds the limit of ${maxBytes} bytes.`);
   }
   try {
     return schema.parse(packr.unpack(frame));
   } catch (cause) {
-    throw new RaftError("malformed_message", "A frame of a feed is unreadable.", { cause });
+    throw new RaftError("malformed_message", "Cannot decode a log feed frame.", { cause });
   }
 }
 

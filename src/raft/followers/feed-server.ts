@@ -1,3 +1,5 @@
+// Streams committed entries to the log followers that use this node as their replication source.
+
 import { type Logger, type NodeId, type Random, randomBelow } from "../../lib/index.ts";
 import type { PeerStream } from "../../transport/index.ts";
 import type { EntryId, SnapshotMeta } from "../log-storage.ts";
@@ -6,18 +8,18 @@ import { RaftError } from "../raft-error.ts";
 import type { RaftTiming } from "../timing.ts";
 import { decodeFollow, encodeFeed, type FeedFrame, maxRedirects } from "./feed-codec.ts";
 
-/** How many followers a node feeds. */
+/** Maximum number of followers that a node serves. */
 export type FeedLimits = {
-  /** As a member of the configuration. */
+  /** For a voter or learner. */
   readonly member: number;
-  /** As a follower that hands on what it gets. */
+  /** For a log follower that relays the entries it receives. */
   readonly relay: number;
 };
 
 export const defaultFeedLimits: FeedLimits = { member: 200, relay: 16 };
-/** Of the entries in one frame; a single larger entry still goes. */
+/** Size of the entries in one frame. A single larger entry is still sent. */
 const frameEntryBytes = 2 ** 20;
-/** A child that takes in nothing, or says nothing, for so many election timeouts is cut off. */
+/** Election timeouts after which a stalled subscriber is disconnected. */
 const patienceElections = 5;
 
 export type FeedServerOptions = {
@@ -26,7 +28,7 @@ export type FeedServerOptions = {
     Raft,
     "term" | "leaderHint" | "commitIndex" | "isMember" | "role" | "readCommitted"
   >;
-  /** Whom this node follows itself: feeding one's own feeder would close a circle. */
+  /** This node's own source, which it must not serve because that would form a cycle. */
   readonly feeder: () => NodeId | undefined;
   readonly snapshot: () => Promise<
     { readonly meta: SnapshotMeta; readonly data: Uint8Array } | undefined
@@ -38,16 +40,16 @@ export type FeedServerOptions = {
   readonly signal: AbortSignal;
 };
 
-/** One subscriber. It costs its position and the frame under way, however slow it is. */
+/** One subscriber. However slow it is, it costs only its position and one frame in flight. */
 class Child {
   readonly node: NodeId;
   readonly stream: PeerStream;
-  /** Takes part in the limit: it was not turned away. */
+  /** Whether it was accepted and so counts towards the limit. */
   isFed = false;
-  /** Since when an action of the other side is awaited; undefined while none is. */
+  /** When the current wait for the subscriber began, if there is one. */
   awaitedSinceTick: number | undefined;
   sentAtTick = Number.NEGATIVE_INFINITY;
-  /** Under whom the last frame was sent: news of another leader does not wait. */
+  /** Term and leader in the last frame. A change is sent immediately. */
   sentReign = "";
   isEnded = false;
   #change = Promise.withResolvers<void>();
@@ -78,15 +80,15 @@ class Child {
 type Next = { readonly frame: Uint8Array; readonly position: EntryId; readonly isLast: boolean };
 
 /**
- * The feeding end of log following: serves committed entries, in order, to whoever subscribes
- * at an index. Any node that holds the log can feed, so no restart of many lands on the leader.
+ * Serves committed entries in order from the index that a follower subscribes at. Any node with the
+ * log can be a source, so a mass restart does not overload the leader.
  */
 export class FeedServer {
   readonly #options: FeedServerOptions;
   readonly #children = new Map<NodeId, Child>();
   readonly #heartbeatTicks: number;
   #tick = 0;
-  /** Children are mostly at one position, so one encoded frame serves them all. */
+  /** Subscribers are usually at the same position, so they share one encoded frame. */
   #cached: { readonly key: string; readonly next: Next } | undefined;
 
   constructor(options: FeedServerOptions) {
@@ -98,17 +100,17 @@ export class FeedServer {
     });
   }
 
-  /** Who is fed now. */
+  /** The followers currently being served. */
   get children(): readonly NodeId[] {
     return [...this.#children.values()].filter(({ isFed }) => isFed).map(({ node }) => node);
   }
 
-  /** Something was committed, or the leader changed. */
+  /** Must be called after a commit or a leader change. */
   wake(): void {
     for (const child of this.#children.values()) child.wake();
   }
 
-  /** Until the next heartbeat to somebody; at least 1. */
+  /** Ticks until the next heartbeat is due. At least 1. */
   get ticksUntilDue(): number {
     const sentAt = [...this.#children.values()].map(({ sentAtTick }) => sentAtTick);
     return Math.max(1, Math.min(...sentAt) + this.#heartbeatTicks - this.#tick);
@@ -120,7 +122,7 @@ export class FeedServer {
     for (const child of this.#children.values()) {
       const { awaitedSinceTick } = child;
       if (awaitedSinceTick !== undefined && this.#tick - awaitedSinceTick > patienceTicks) {
-        child.end(new RaftError("stopped", `Node ${child.node} takes in nothing from its feeder.`));
+        child.end(new RaftError("stopped", `Node ${child.node} stopped reading the log feed.`));
       } else if (this.#tick - child.sentAtTick >= this.#heartbeatTicks) child.wake();
     }
   }
@@ -128,7 +130,7 @@ export class FeedServer {
   /** Serves one stream until either side ends it. Rejects for a malformed subscription. */
   async serve(from: NodeId, stream: PeerStream): Promise<void> {
     if (this.#options.signal.aborted) throw stopped();
-    this.#children.get(from)?.end(new RaftError("stopped", `Node ${from} subscribed anew.`));
+    this.#children.get(from)?.end(new RaftError("stopped", `Node ${from} opened a new subscription.`));
     const child = new Child(from, stream, this.#tick);
     this.#children.set(from, child);
     const frames = stream.frames()[Symbol.asyncIterator]();
@@ -138,7 +140,7 @@ export class FeedServer {
       const position = decodeFollow(first.value);
       child.awaitedSinceTick = undefined;
       const ending = untilEnd(frames).then(() =>
-        child.end(new RaftError("stopped", `Node ${from} follows no more.`)),
+        child.end(new RaftError("stopped", `Node ${from} ended its subscription.`)),
       );
       await this.#feed(child, position);
       child.awaitedSinceTick = this.#tick;
@@ -155,7 +157,7 @@ export class FeedServer {
     const refusal = this.#refusal(child, subscribedAt);
     if (refusal === undefined) {
       child.isFed = true;
-      logger.debug({ node: child.node, index: subscribedAt.index }, "feeding a follower");
+      logger.debug({ node: child.node, index: subscribedAt.index }, "replicating to a log follower");
     }
     let position = subscribedAt;
     while (!child.isEnded) {
@@ -186,7 +188,7 @@ export class FeedServer {
     return { kind: "redirect", nodes: this.#sample(children) };
   }
 
-  /** The frame to send now; undefined when there is nothing to say yet. */
+  /** Returns the next frame, or undefined if none is due. */
   async #next(child: Child, position: EntryId): Promise<Next | undefined> {
     const { raft, timing } = this.#options;
     const read = raft.readCommitted({ after: position, maxBytes: frameEntryBytes });
@@ -246,14 +248,14 @@ function last(frame: FeedFrame, position: EntryId): Next {
 }
 
 function stopped(): RaftError {
-  return new RaftError("stopped", "This node's replicated log is closed.");
+  return new RaftError("stopped", "The Raft log on this node is closed.");
 }
 
-/** A subscriber says one thing and then only ends; whatever else it sends is not kept. */
+/** Waits for the stream to end, discarding any frames after the subscription. */
 async function untilEnd(frames: AsyncIterator<Uint8Array>): Promise<void> {
   try {
     while ((await frames.next()).done !== true);
   } catch {
-    // A broken stream is an ended one.
+    // A broken stream counts as ended.
   }
 }

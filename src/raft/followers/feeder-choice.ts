@@ -1,6 +1,6 @@
 import { backoffMs, type NodeId, type Random, randomBelow } from "../../lib/index.ts";
 
-/** Whom a follower may ask, as it knows the cluster now. */
+/** The nodes that a log follower may choose as its replication source. */
 export type FeederCandidates = {
   readonly voters: readonly NodeId[];
   readonly leader: NodeId | undefined;
@@ -8,15 +8,15 @@ export type FeederCandidates = {
 };
 
 const firstPauseMs = 200;
-/** A feeder that failed again and again is tried this often at least. */
+/** Maximum backoff for a source that keeps failing. */
 export const maxPauseMs = 5_000;
-/** More nodes than this are not remembered; a forgotten one is merely tried again. */
+/** Limits the backoff table. A forgotten node is simply retried sooner. */
 const maxRemembered = 4_096;
 
 /**
- * Which feeder to try next. Voters come first, because they have the entries first, and among
- * them those that do not lead, because the leader has enough to send; then everybody else. A
- * feeder that failed is left alone for a while, longer each time.
+ * Selects the next replication source. Voters come first because they receive entries first, with
+ * the leader last among them because it has the most to send. Other nodes follow. A source that
+ * fails is retried with exponential backoff.
  */
 export class FeederChoice {
   readonly #random: Random;
@@ -27,7 +27,7 @@ export class FeederChoice {
     this.#random = random;
   }
 
-  /** The feeder to try, or how long to wait until one may be tried again. */
+  /** Returns the source to try, or the time until a backoff ends. */
   next(
     { voters, leader, others }: FeederCandidates,
     nowMs: number,
@@ -47,26 +47,26 @@ export class FeederChoice {
     return { waitMs: waits.length === 0 ? firstPauseMs : Math.min(...waits) };
   }
 
-  /** Whether it may be tried now. */
+  /** Whether the node is not in backoff. */
   isFree(node: NodeId, nowMs: number): boolean {
     return (this.#avoided.get(node)?.untilMs ?? nowMs) <= nowMs;
   }
 
-  /** What a full feeder named instead of itself. */
+  /** Prefers the nodes that a full source redirected to. */
   suggest(nodes: readonly NodeId[]): void {
     this.#suggested = nodes;
   }
 
-  /** It served: whatever went wrong before is forgotten. */
+  /** Resets the source's backoff. */
   worked(feeder: NodeId): void {
     this.#avoided.delete(feeder);
   }
 
-  /** It did not serve; it is left alone, for a time that grows with each failure up to `atMostMs`. */
+  /** Starts a backoff that grows with each failure, up to `limitMs`. */
   failed(feeder: NodeId, nowMs: number, atMostMs: number = maxPauseMs): void {
     const failures = (this.#avoided.get(feeder)?.failures ?? 0) + 1;
     const pauseMs = backoffMs(failures - 1, { initialMs: firstPauseMs, maxMs: atMostMs });
-    // Many followers lose one feeder at the same moment; they must not come back as one.
+    // Jitter prevents a thundering herd when many followers lose the same source.
     const untilMs = nowMs + pauseMs * (0.5 + this.#random.next());
     if (this.#avoided.size >= maxRemembered) this.#avoided.clear();
     this.#avoided.set(feeder, { untilMs, failures });

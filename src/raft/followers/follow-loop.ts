@@ -1,3 +1,6 @@
+// Keeps a log follower subscribed to a replication source, and switches when the source fails or
+// lags.
+
 import {
   type Clock,
   type Logger,
@@ -18,34 +21,34 @@ import { decodeFeed, encodeFollow, type FeedFrame } from "./feed-codec.ts";
 import { type FeederCandidates, FeederChoice, maxPauseMs } from "./feeder-choice.ts";
 import type { TakeResult } from "./following.ts";
 
-/** A feeder that does not answer a subscription for so many election timeouts is left. */
+/** Election timeouts to wait for the first response to a subscription. */
 const openElections = 2;
-/** A feeder that hears of no leader for so many election timeouts may be cut off itself. */
+/** Election timeouts without a known leader after which the source may be partitioned. */
 const leaderlessElections = 2;
 const missedHeartbeats = 3;
-/** The cluster is known to be ahead of this node, and of its feeder, for so long. */
+/** How long this node and its source may stay behind the rest of the cluster. */
 const lagMs = 2_000;
-/** Between two attempts, with jitter, so that a list of dead feeders is no busy loop. */
+/** Jittered delay between attempts, so that a list of dead sources causes no busy loop. */
 const attemptPauseMs = 20;
 const leaderlessPauseMs = 500;
-/** Whoever is fed by a relay, or by the leader, looks for another voter after so many election timeouts. */
+/** Election timeouts after which a follower of a relay or of the leader tries another voter. */
 const betterElections = 2;
-/** The pause between two such looks doubles up to this: voters may stay full for ever. */
+/** The rebalance interval doubles up to this limit, because voters may stay full forever. */
 const maxBetterMs = 600_000;
 const idleMs = 60_000;
 
 export type FollowLoopOptions = {
   readonly raft: Pick<Raft, "commitIndex" | "leader" | "termAt" | "takeCommitted" | "takeSnapshot">;
-  /** Whether this node gets the log from nobody else. */
+  /** Whether this node needs a source, because no leader replicates to it. */
   readonly isWanted: () => boolean;
   readonly candidates: () => FeederCandidates;
-  /** The highest index that anybody is said to hold. */
+  /** The highest index that any node reports. */
   readonly knownHead: ReadableCell<number> | undefined;
   readonly open: RaftTransport["openStream"];
   readonly request: RaftTransport["request"];
-  /** Something was taken in, or the feeder changed. */
+  /** Called when entries or a snapshot were accepted, or the source changed. */
   readonly onChange: () => void;
-  /** An invariant broke while something was taken in: ends the log. */
+  /** Called when accepting data violated an invariant, which stops the log. */
   readonly onBroken: (error: unknown) => void;
   readonly timing: RaftTiming;
   readonly clock: Clock;
@@ -56,7 +59,7 @@ export type FollowLoopOptions = {
   readonly signal: AbortSignal;
 };
 
-/** Why a feeder was left. */
+/** The reason why a subscription ended. */
 type Leaving =
   | { readonly kind: "unwanted" | "resubscribe" | "better" }
   | { readonly kind: "redirect"; readonly nodes: readonly NodeId[] }
@@ -66,7 +69,7 @@ class LeavingError extends Error {
   readonly leaving: Leaving;
 
   constructor(leaving: Leaving) {
-    super(`The feeder was left: ${leaving.kind}.`);
+    super(`The log subscription ended: ${leaving.kind}.`);
     this.leaving = leaving;
   }
 }
@@ -77,18 +80,17 @@ type Attempt = {
   heardAtTick: number;
   silenceTicks: number;
   leaderAtTick: number;
-  /** What the feeder has committed, as far as it said. */
+  /** The commit index that the source last reported. */
   feederCommitIndex: number;
   isServed: boolean;
   isFetching: boolean;
-  /** When to look whether a voter has room. */
+  /** When to try a better source. */
   readonly betterAtTick: number;
 };
 
 /**
- * The following end: while no leader sends this node the log, keeps a subscription with some
- * feeder and takes in what it sends. A subscription begins behind what is committed here, so
- * nothing is lost and nothing comes twice, whoever feeds.
+ * Replicates from a source while no leader sends this node the log. Every subscription starts after
+ * the local commit index, so switching sources neither skips nor repeats entries.
  */
 export class FollowLoop {
   readonly done: Promise<void>;
@@ -127,17 +129,17 @@ export class FollowLoop {
     this.done = this.#run();
   }
 
-  /** Who feeds this node now. */
+  /** The current replication source. */
   get feeder(): NodeId | undefined {
     return this.#attempt?.isServed === true ? this.#attempt.feeder : undefined;
   }
 
-  /** Whether somebody feeds this node, or is asked to. */
+  /** Whether a subscription is active or being opened. */
   get isFollowing(): boolean {
     return this.#attempt !== undefined;
   }
 
-  /** Whether following is wanted may have changed. */
+  /** Starts or ends the subscription according to `shouldFollow`. */
   look(): void {
     const isWanted = this.#options.isWanted();
     if (isWanted && this.#attempt === undefined) this.#wakeup.wake();
@@ -151,11 +153,11 @@ export class FollowLoop {
     if (attempt === undefined || attempt.isFetching) return;
     const { timing } = this.#options;
     if (this.#tick - attempt.heardAtTick > attempt.silenceTicks) {
-      this.#leave({ kind: "failed", why: "it is silent" });
+      this.#leave({ kind: "failed", why: "it stopped responding" });
     }
     if (this.#options.raft.leader !== undefined) attempt.leaderAtTick = this.#tick;
     if (this.#tick - attempt.leaderAtTick > leaderlessElections * timing.electionTicks) {
-      this.#leave({ kind: "failed", why: "it hears no leader", pauseMs: leaderlessPauseMs });
+      this.#leave({ kind: "failed", why: "it knows no leader", pauseMs: leaderlessPauseMs });
     }
     this.#watchLag(attempt);
     if (attempt.isServed && this.#tick >= attempt.betterAtTick) this.#considerBetter(attempt);
@@ -178,19 +180,19 @@ export class FollowLoop {
       let leaving = await this.#follow(feeder);
       while (leaving.kind === "resubscribe" && isWanted()) leaving = await this.#follow(feeder);
       if (leaving.kind === "redirect") {
-        // A full feeder may have room again; it is asked when there is a reason to look anew.
+        // A full source may have capacity later, so it only goes into backoff.
         this.#choice.failed(feeder, clock.monotonic());
         this.#choice.suggest(leaving.nodes);
       }
       if (leaving.kind !== "failed" || signal.aborted) continue;
-      logger.info({ feeder, why: leaving.why }, "feeder left");
+      logger.info({ feeder, why: leaving.why }, "dropped replication source");
       this.#choice.failed(feeder, clock.monotonic(), leaving.pauseMs ?? maxPauseMs);
       const pauseMs = attemptPauseMs * (0.5 + random.next());
       await clock.sleep(pauseMs, { signal }).catch(() => undefined);
     }
   }
 
-  /** One subscription, to its end. */
+  /** Runs one subscription until it ends. */
   async #follow(feeder: NodeId): Promise<Leaving> {
     const { signal, open, timing, onChange, random } = this.#options;
     const abort = new AbortController();
@@ -220,13 +222,13 @@ export class FollowLoop {
       return { kind: "failed", why: messageOf(error) };
     } finally {
       this.#attempt = undefined;
-      stream?.abort(new RaftError("stopped", "The follower left its feeder."));
+      stream?.abort(new RaftError("stopped", "The follower ended its subscription."));
       onChange();
     }
   }
 
   async #read(stream: PeerStream, attempt: Attempt, signal: AbortSignal): Promise<Leaving> {
-    // A stream that is read does not see the signal; one that is aborted ends.
+    // Reading takes no signal, so abort the stream to end the read.
     const reason: () => Error = () =>
       signal.reason instanceof Error ? signal.reason : new Error("The follower stopped.");
     const cut = () => stream.abort(reason());
@@ -248,7 +250,7 @@ export class FollowLoop {
     }
   }
 
-  /** Takes in one frame; says when it was the last one. */
+  /** Handles one frame. Returns a reason if the subscription ends. */
   async #consider(
     attempt: Attempt,
     frame: FeedFrame,
@@ -265,7 +267,7 @@ export class FollowLoop {
       case "redirect":
         return frame;
       case "behind":
-        return { kind: "failed", why: "it is behind this node, or cut off itself" };
+        return { kind: "failed", why: "it is behind this node or partitioned" };
       default:
         throw this.#diverged(feeder);
     }
@@ -284,15 +286,15 @@ export class FollowLoop {
         },
       }),
     );
-    if (result === "gap") throw new RaftError("malformed_message", `${feeder} left out entries.`);
+    if (result === "gap") throw new RaftError("malformed_message", `Node ${feeder} skipped entries.`);
     attempt.feederCommitIndex = frame.commitIndex;
     const allowedTicks = Math.ceil((missedHeartbeats * frame.heartbeatMs) / timing.tickMs);
-    // Ticks may be counted late, up to those of a heartbeat.
+    // Ticks may be delivered up to one heartbeat interval late.
     attempt.silenceTicks = allowedTicks + timing.heartbeatTicks;
     if (attempt.isServed) return;
     attempt.isServed = true;
     this.#choice.worked(feeder);
-    this.#options.logger.info({ feeder, index: frame.previous.index }, "following a feeder");
+    this.#options.logger.info({ feeder, index: frame.previous.index }, "following replication source");
     onChange();
   }
 
@@ -308,7 +310,7 @@ export class FollowLoop {
     await raceAbort(fetched.promise, signal);
   }
 
-  /** What the core makes of it. Its invariants are the log's: one that breaks ends the log. */
+  /** Passes data to the Raft core. A violated invariant is fatal to the log. */
   #take(feeder: NodeId, take: (raft: FollowLoopOptions["raft"]) => TakeResult): TakeResult {
     const { raft, onBroken, onChange } = this.#options;
     let result: TakeResult;
@@ -320,7 +322,7 @@ export class FollowLoop {
     }
     if (result === "diverged") throw this.#diverged(feeder);
     if (result === "refused") {
-      const why = "this node stands for election, or was told an impossible term";
+      const why = "this node is campaigning, or received an implausible term";
       throw new LeavingError({ kind: "failed", why, pauseMs: leaderlessPauseMs });
     }
     onChange();
@@ -330,10 +332,10 @@ export class FollowLoop {
   #diverged(feeder: NodeId): Error {
     const { logger, raft } = this.#options;
     const index = raft.commitIndex;
-    logger.error({ feeder, index }, "feeder has another history of the log");
+    logger.error({ feeder, index }, "log of replication source has diverged");
     return new LeavingError({
       kind: "failed",
-      why: "its log has another history; if all feeders say so, this node must join anew",
+      why: "its log has diverged; if every source reports this, this node must rejoin the cluster",
     });
   }
 
@@ -341,7 +343,7 @@ export class FollowLoop {
     this.#attempt?.abort.abort(new LeavingError(leaving));
   }
 
-  /** A node that knew no voter at first, or found them full, moves to one that has room. */
+  /** Moves to a non-leader voter if this node initially knew none or found them full. */
   #considerBetter({ feeder }: Attempt): void {
     const { candidates, clock, timing } = this.#options;
     const { voters, leader } = candidates();
@@ -352,7 +354,7 @@ export class FollowLoop {
     this.#leave({ kind: "better" });
   }
 
-  /** Gossip is the alarm: all others may be ahead of a feeder that looks well. */
+  /** Uses gossip to detect a source that responds normally but lags behind the cluster. */
   #watchLag(attempt: Attempt): void {
     const { raft, knownHead, timing } = this.#options;
     const head = knownHead?.get() ?? 0;
@@ -364,7 +366,7 @@ export class FollowLoop {
       attempt.feederCommitIndex <= commitIndex
     ) {
       this.#lag = undefined;
-      this.#leave({ kind: "failed", why: "it is behind the others" });
+      this.#leave({ kind: "failed", why: "it lags behind the cluster" });
     }
   }
 }

@@ -1,16 +1,19 @@
+// The part of the Raft core for log followers: reads and accepts committed entries without
+// involving the leader.
+
 import type { NodeId } from "../../lib/index.ts";
 import { allMembers } from "../configuration.ts";
 import { mayCampaign } from "../election.ts";
 import type { Entry, EntryId, SnapshotMeta } from "../log-storage.ts";
 import { becomeFollower, isWithinReach, type RaftState } from "../raft-state.ts";
 
-/** Who leads, as somebody else says, and how long ago that leader was last heard. */
+/** A second-hand report of the leader, and the time since its last contact. */
 export type LeaderHint = { readonly node: NodeId; readonly ageTicks: number };
 
-/** What a feeder knows of the protocol, told with everything that it sends. */
+/** The source's view of the term and leader, sent with every batch. */
 export type FeedHead = { readonly term: number; readonly leader: LeaderHint | undefined };
 
-/** Committed entries behind `previous`, without a gap, from a node that need not lead. */
+/** Committed entries directly after `previous`, from a node that need not be the leader. */
 export type CommittedBatch = FeedHead & {
   readonly previous: EntryId;
   readonly entries: readonly Entry[];
@@ -18,11 +21,10 @@ export type CommittedBatch = FeedHead & {
 };
 
 /**
- * - `taken`: the log holds all of it.
- * - `refused`: this node leads or stands for election, and takes nothing from others; or the term
- *   cannot be true.
- * - `gap`: it begins behind what is committed here.
- * - `diverged`: another history: two different entries are called committed at one index.
+ * - `taken`: the log now holds all of it.
+ * - `refused`: this node is leader or candidate, or the term is implausible.
+ * - `gap`: the batch starts beyond the local commit index.
+ * - `diverged`: two different entries are committed at the same index.
  */
 export type TakeResult = "taken" | "refused" | "gap" | "diverged";
 
@@ -30,15 +32,14 @@ export type CommittedRead =
   | { readonly kind: "entries"; readonly entries: readonly Entry[] }
   | { readonly kind: "compacted" | "behind" | "diverged" };
 
-/** Whether this node gets the log from the leader, as far as it knows. */
+/** Whether this node is a voter or learner in its active configuration. */
 export function isMember({ configurations, self }: RaftState): boolean {
   return allMembers(configurations.current).includes(self);
 }
 
 /**
- * Learns what was decided, from anybody who knows. A committed entry is safe to hold for every
- * node, voters included: whatever differs from it at its index can never be committed, so a
- * tail that conflicts is superseded. Only what is committed here already must not differ.
+ * Accepts committed entries from any node. This is safe even for a voter: a conflicting entry can
+ * never commit, so a conflicting tail is replaced. Only locally committed entries must match.
  */
 export function takeCommitted(state: RaftState, batch: CommittedBatch): TakeResult {
   const { log, rules } = state;
@@ -52,7 +53,7 @@ export function takeCommitted(state: RaftState, batch: CommittedBatch): TakeResu
   const unseen = entries.slice(settled.length - 1);
   const fresh = rules.newEntries(unseen, (index) => log.term(index));
   if (fresh.length > 0) {
-    // An election that has begun named another last entry.
+    // A running pre-campaign advertised a different last entry.
     if (state.role.kind !== "follower")
       becomeFollower(state, { term: state.term, leader: undefined });
     log.append(fresh);
@@ -64,7 +65,7 @@ export function takeCommitted(state: RaftState, batch: CommittedBatch): TakeResu
   return "taken";
 }
 
-/** The same for a snapshot: the state at an index that is committed. */
+/** Accepts a snapshot at a committed index from any node. */
 export function takeSnapshot(
   state: RaftState,
   snapshot: { readonly term: number; readonly meta: SnapshotMeta; readonly data: Uint8Array },
@@ -86,7 +87,7 @@ export function takeSnapshot(
   return "taken";
 }
 
-/** The committed entries behind an entry that somebody else holds as its last committed one. */
+/** Reads the committed entries that follow another node's last committed entry. */
 export function readCommitted(
   { log }: RaftState,
   { after, maxBytes }: { readonly after: EntryId; readonly maxBytes: number },
@@ -103,7 +104,7 @@ export function readCommitted(
   };
 }
 
-/** How long ago the leader that this node names was heard, be it through others. */
+/** Returns the known leader and the time since its last contact, direct or relayed. */
 export function leaderHint(state: RaftState): LeaderHint | undefined {
   const { role, self, electionElapsedTicks } = state;
   if (role.kind === "leader") return { node: self, ageTicks: 0 };
@@ -112,8 +113,8 @@ export function leaderHint(state: RaftState): LeaderHint | undefined {
 }
 
 /**
- * The silence after which the leader is forgotten. Who is told of it by others hears each of them
- * up to a heartbeat late, and stands in no election: it waits as long as the most patient member.
+ * Returns the ticks without contact after which the leader is forgotten. A log follower uses the
+ * maximum election timeout, since it never campaigns and each hop can add a heartbeat of delay.
  */
 export function leaderPatienceTicks(state: RaftState): number {
   const isInvolved = isMember(state) || mayCampaign(state);
@@ -125,9 +126,9 @@ function meetTerm(state: RaftState, term: number): void {
 }
 
 /**
- * A node outside the configuration hears no leader itself; it names the one it is told of, to
- * forward proposals and reads. The age goes along, so that nodes which feed each other do not
- * keep a dead leader's name alive. An older term's leader will do: the hint decides nothing.
+ * Adopts a leader hint, so that a log follower can forward proposals and reads. The age is kept, so
+ * that followers cannot keep a dead leader alive by relaying hints to each other. A hint from an
+ * older term is acceptable, because safety does not depend on it.
  */
 function hearOf(state: RaftState, leader: LeaderHint | undefined): void {
   const { role, self, term } = state;

@@ -6,12 +6,12 @@ import { StorageError } from "./storage-error.ts";
 const lockFile = "lock";
 
 /**
- * Keeps every other process out of `directory` until it is disposed or this process ends,
- * however it ends. The directory must exist. @throws StorageError `directory_in_use`.
+ * Locks an existing directory against other processes until disposed or until this process exits.
  *
- * Node has no file locks of its own, but the SQLite inside it has: a transaction that stays
- * open on an otherwise empty database. The kernel releases it, so there is no stale lock to
- * judge by process ids, which containers and restarts reuse.
+ * Node has no file locks, so this holds an exclusive transaction on an empty SQLite database. The
+ * kernel releases the lock, which avoids stale lock files and process ids that containers and
+ * restarts reuse.
+ * @throws StorageError `directory_in_use`.
  */
 export function lockDirectory(directory: string): Disposable {
   const path = join(directory, lockFile);
@@ -32,7 +32,7 @@ export function lockDirectory(directory: string): Disposable {
   };
 }
 
-/** Whether somebody holds the lock at this moment. */
+/** Whether any process currently holds the lock. */
 export function isDirectoryInUse(directory: string): boolean {
   try {
     using _lock = lockDirectory(directory);
@@ -46,13 +46,13 @@ function refusal(cause: unknown, directory: string, path: string): StorageError 
   if (codeOf(cause) === "ERR_SQLITE_ERROR" && messageOf(cause).includes("locked")) {
     return new StorageError(
       "directory_in_use",
-      `Another process uses ${directory}. Stop it, or give this node a directory of its own (--data-dir).`,
+      `Another process is using ${directory}. Stop it, or give this node its own directory (--data-dir).`,
       { cause },
     );
   }
   return new StorageError(
     "storage_failed",
-    `${path} cannot be locked: ${messageOf(cause)}. Check that the directory can be written to. The file holds no data: where it is damaged, remove it and start the node again.`,
+    `Cannot lock ${path}: ${messageOf(cause)}. Check that the directory is writable. The file holds no data: if it is corrupt, delete it and start the node again.`,
     { cause },
   );
 }

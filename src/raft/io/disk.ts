@@ -10,37 +10,36 @@ const closeFile = promisify(close);
 const syncFile = promisify(fsync);
 
 /**
- * What the log needs of an operating system. The daemon uses {@link nodeDisk}; the simulator
- * has a disk of its own, which loses what was not made durable.
+ * The file system operations that the Raft log needs. The daemon uses {@link nodeDisk}. The
+ * simulator's implementation loses writes that were not made durable.
  */
 export type Disk = {
-  /** Keeps everybody else out of a directory until it is disposed. */
+  /** Locks a directory exclusively until disposed. */
   lock(directory: string): Disposable;
-  /** Durably, with those above it that are missing. */
+  /** Durably creates a directory and its missing parents. */
   makeDirectory(directory: string): Promise<void>;
   names(directory: string): Promise<readonly string[]>;
   sizeOf(path: string): Promise<number>;
   /**
    * - `read`: an existing file.
-   * - `durable`: an existing file, of which every write is durable when it returns: one hop to
-   *   the thread pool, not two.
-   * - `durable_new`: the same with a file that must not exist.
+   * - `durable`: an existing file with O_DSYNC, which saves a thread pool hop per write.
+   * - `durable_new`: the same for a file that must not exist yet.
    * - `new`: an empty file for writing, whose data is durable only after `sync`.
    */
   open(path: string, mode: "read" | "durable" | "durable_new" | "new"): number;
   close(descriptor: number): void;
-  /** Gives the count of bytes read: 0 at the end. */
+  /** Returns the number of bytes read, or 0 at the end of the file. */
   read(descriptor: number, target: Uint8Array, offset: number): Promise<number>;
   readNow(descriptor: number, target: Uint8Array, offset: number): number;
-  /** Gives the count of bytes written, which may be less than asked for. */
+  /** Returns the number of bytes written, which may be fewer than requested. */
   write(descriptor: number, data: Uint8Array, offset: number): Promise<number>;
   sync(descriptor: number): Promise<void>;
   rename(from: string, to: string): Promise<void>;
-  /** No error where there is none. */
+  /** Succeeds if the file does not exist. */
   remove(path: string): Promise<void>;
-  /** Makes the names in a directory durable: creations, renames and removals. */
+  /** Makes creations, renames and removals in a directory durable. */
   syncDirectory(directory: string): Promise<void>;
-  /** For names and nonces. */
+  /** Randomness for file names and nonces. */
   randomBytes(count: number): Buffer;
 };
 
@@ -61,7 +60,7 @@ export const nodeDisk: Disk = {
   sizeOf: async (path) => (await stat(path)).size,
   open: (path, mode) => openSync(path, openFlags[mode], 0o600),
   close: closeSync,
-  // By callback: a FileHandle costs a third of the rate of small durable writes.
+  // Use callbacks: a FileHandle lowers the rate of small durable writes by a third.
   read: (descriptor, target, offset) => {
     const { promise, resolve, reject } = Promise.withResolvers<number>();
     read(descriptor, target, 0, target.byteLength, offset, (error, count) => {
@@ -96,7 +95,7 @@ async function syncDirectory(directory: string): Promise<void> {
   }
 }
 
-/** Writes all of `data` at `offset`. A write that the disk cuts short goes on where it stopped. */
+/** Writes all of `data` at `offset`, continuing after short writes. */
 export async function writeFully(
   disk: Disk,
   descriptor: number,
@@ -106,12 +105,12 @@ export async function writeFully(
   while (written < data.byteLength) {
     const rest = written === 0 ? data : data.subarray(written);
     const count = await disk.write(descriptor, rest, offset + written);
-    if (count === 0) throw new Error("The disk took no bytes.");
+    if (count === 0) throw new Error("The write made no progress.");
     written += count;
   }
 }
 
-/** Fills `target` from `offset`, or less of it at the end of the file. Gives what is filled. */
+/** Fills `target` from `offset`, stopping at the end of the file. Returns the filled part. */
 export async function readFully(
   disk: Disk,
   descriptor: number,

@@ -4,12 +4,14 @@ import type { RecordPosition } from "./segment-scan.ts";
 
 export type IndexedEntry = { readonly term: number; readonly position: RecordPosition };
 
-/** Where every entry of the log is, and the newest entries themselves up to a number of bytes. */
+/**
+ * Maps every log index to its position on disk, and caches the newest entries up to a size limit.
+ */
 export class EntryIndex {
   readonly #maxTailBytes: number;
   #firstIndex = 1;
   #positions: IndexedEntry[] = [];
-  /** The end of the log, or a piece just before it while entries are only read from disk. */
+  /** The cached entries at the end of the log. Entries replayed from disk are not cached. */
   #tail: Entry[] = [];
   #tailBytes = 0;
 
@@ -33,13 +35,13 @@ export class EntryIndex {
     return this.#positions[index - this.#firstIndex];
   }
 
-  /** The entry itself, where it is still in memory. */
+  /** Returns the entry if it is cached. */
   recent(index: number): Entry | undefined {
     const firstRecent = this.#tail[0];
     return firstRecent === undefined ? undefined : this.#tail[index - firstRecent.index];
   }
 
-  /** Notes one entry. It supersedes those at and after its index. */
+  /** Indexes an entry, replacing those at and after its index. */
   note({ index, term }: Entry, position: RecordPosition): void {
     if (index < this.#firstIndex || this.isEmpty) this.clear({ nextIndex: index });
     const before = index - this.#firstIndex;
@@ -51,12 +53,12 @@ export class EntryIndex {
     }
   }
 
-  /** Keeps in memory an entry that was noted last. */
+  /** Caches the entry that was just indexed. */
   remember(entry: Entry): void {
     this.#tail.push(entry);
     this.#tailBytes += sizeOf(entry);
     if (this.#tailBytes <= this.#maxTailBytes) return;
-    // Down to half at once, so that the array is not moved for every entry.
+    // Evict down to half the limit, so that the array is not shifted for every entry.
     let count = 0;
     for (const old of this.#tail) {
       if (this.#tailBytes <= this.#maxTailBytes / 2) break;
@@ -66,7 +68,7 @@ export class EntryIndex {
     this.#tail.splice(0, count);
   }
 
-  /** Forgets everything; the log goes on at `nextIndex`. */
+  /** Drops all entries. The log continues at `nextIndex`. */
   clear({ nextIndex }: { readonly nextIndex: number }): void {
     this.#positions = [];
     this.#firstIndex = nextIndex;
@@ -74,7 +76,7 @@ export class EntryIndex {
     this.#tailBytes = 0;
   }
 
-  /** Forgets the entries up to `index`. */
+  /** Drops the entries up to and including `index`. */
   dropUpTo(index: number): void {
     const count = Math.min(index - this.#firstIndex + 1, this.#positions.length);
     if (count <= 0) return;

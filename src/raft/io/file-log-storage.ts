@@ -1,3 +1,5 @@
+// Durable Raft storage: a segmented write-ahead log plus snapshot files.
+
 import { assert, messageOf } from "../../lib/index.ts";
 import type { Entry, HardState, LogStorage, SnapshotMeta } from "../log-storage.ts";
 import { sizeOf } from "../raft-log.ts";
@@ -15,16 +17,16 @@ import {
 import { corruptLog, StorageError } from "./storage-error.ts";
 
 const defaultSegmentBytes = 16 * 2 ** 20;
-/** The newest, and the one before in case the newest becomes unreadable. */
+/** The previous snapshot is kept in case the newest becomes unreadable. */
 const keptSnapshots = 2;
 
 export type FileLogStorageOptions = {
-  /** Made when it is not there. Belongs to the log alone. */
+  /** Created if missing. Must contain nothing but the log. */
   readonly directory: string;
   readonly segmentBytes?: number;
-  /** The machine's own, unless a simulator says otherwise. */
+  /** Defaults to the real file system. */
   readonly disk?: Disk;
-  /** Told once of the first failed read or write. Every call fails after it: end the process. */
+  /** Called once, on the first IO error. All later calls fail, so the process should exit. */
   readonly onFatal?: (error: StorageError) => void;
 };
 
@@ -32,8 +34,8 @@ type SaveBatch = Parameters<LogStorage["save"]>[0];
 type EntryRange = Parameters<LogStorage["entries"]>[0];
 
 /**
- * Opens the durable log of one node in a directory, with everything that an earlier process
- * was told is durable. @throws StorageError `corrupt_log`, `directory_in_use`, `storage_failed`.
+ * Opens a node's log and recovers every write that was acknowledged as durable.
+ * @throws StorageError `corrupt_log`, `directory_in_use`, `storage_failed`.
  */
 export async function openFileLogStorage(options: FileLogStorageOptions): Promise<LogStorage> {
   const { directory, disk = nodeDisk } = options;
@@ -45,7 +47,7 @@ export async function openFileLogStorage(options: FileLogStorageOptions): Promis
   } catch (cause) {
     lock?.[Symbol.dispose]();
     if (cause instanceof StorageError) throw cause;
-    const text = `The replicated log in ${directory} cannot be opened: ${messageOf(cause)}. Mend that, then start the node again.`;
+    const text = `Cannot open the Raft log in ${directory}: ${messageOf(cause)}. Fix the cause, then start the node again.`;
     throw new StorageError("storage_failed", text, { cause });
   }
 }
@@ -61,14 +63,14 @@ async function openLocked(
 ): Promise<LogStorage> {
   const files = await listSnapshotFiles(disk, directory);
   if (files[0] !== undefined && !(await hasSegments(disk, directory))) {
-    // Without its votes and entries this node is not the member that it was.
+    // Without its votes and entries, this node cannot safely act as the same member.
     throw corruptLog({ path: directory, offset: 0 }, "there are snapshots, but no segments");
   }
   const state = new LogState();
-  // A process that was killed may have left names that the power can still take away, and with
-  // them everything that this one writes behind them.
+  // A killed process may have left unsynced directory entries. A power loss would drop those files,
+  // along with everything that this process writes to them.
   const naming = disk.syncDirectory(directory);
-  // The disk works on all three at once. The log nearly always names the newest snapshot.
+  // Run all three concurrently. The log almost always refers to the newest snapshot.
   const newest = files[0] && readSnapshotFile(disk, files[0]);
   const opening = SegmentLog.open({
     disk,
@@ -100,7 +102,7 @@ class FileLogStorage implements LogStorage {
   readonly #state: LogState;
   readonly #lock: Disposable;
   readonly #onFatal: FileLogStorageOptions["onFatal"];
-  /** Writes happen one after the other. The contract allows one at a time, so it stays short. */
+  /** Serializes writes. The queue stays short, since the contract allows one save at a time. */
   #writing: Promise<void> | undefined;
   #failure: StorageError | undefined;
   #isClosed = false;
@@ -145,11 +147,11 @@ class FileLogStorage implements LogStorage {
 
   entries({ from, to, maxBytes }: EntryRange): readonly Entry[] {
     const { entries } = this.#state;
-    assert(from >= entries.firstIndex, "entries are read only where they are not compacted");
+    assert(from >= entries.firstIndex, "compacted entries are never read");
     const found: Entry[] = [];
     let bytes = 0;
     for (let index = from; index <= to; index += 1) {
-      // One read for all that stand one behind the other, else one entry from memory.
+      // Take one entry from the cache, or a run of adjacent entries in one disk read.
       const recent = entries.recent(index);
       const next =
         recent === undefined ? this.#readRun(index, { to, maxBytes: maxBytes - bytes }) : [recent];
@@ -164,7 +166,7 @@ class FileLogStorage implements LogStorage {
     return found;
   }
 
-  /** Entries from `from` on that are one piece of one file; at least one where there is one. */
+  /** Reads the entries from `from` that are adjacent in one file, at least one if it exists. */
   #readRun(from: number, { to, maxBytes }: Omit<EntryRange, "from">): readonly Entry[] {
     const { entries } = this.#state;
     const first = entries.at(from)?.position;
@@ -182,7 +184,7 @@ class FileLogStorage implements LogStorage {
         const isRight = record.kind === "entry" && record.entry.index === from + position;
         if (isRight) return record.entry;
         const { path } = first.segment;
-        throw corruptLog({ path, offset: first.offset }, `entry ${from + position} is not there`);
+        throw corruptLog({ path, offset: first.offset }, `entry ${from + position} is missing`);
       });
     } catch (error) {
       throw this.#fail(error);
@@ -194,13 +196,13 @@ class FileLogStorage implements LogStorage {
       const first = entries[0];
       if (first !== undefined) this.#assertFits(entries, first.index);
       const records: LogRecord[] = entries.map((entry) => ({ kind: "entry", entry }));
-      // Behind the entries: the commit index in it never points past them.
+      // Written after the entries, so that its commit index never points past them.
       if (hardState !== undefined) records.push({ kind: "hard_state", hardState });
       if (records.length === 0) return;
       const positions = await this.#log.append(records);
       for (const [order, entry] of entries.entries()) {
         const position = positions[order];
-        assert(position !== undefined, "every record has a place");
+        assert(position !== undefined, "every record has a position");
         this.#state.entries.note(entry, position);
         this.#state.entries.remember(entry);
       }
@@ -218,7 +220,7 @@ class FileLogStorage implements LogStorage {
       await this.#log.append([{ kind: "snapshot", id: { index, term }, replacesLog }]);
       state.noteSnapshot(meta, { replacesLog });
       state.snapshot = { meta, file };
-      // Only now: until the mark was durable, a restart would have looked for the old ones.
+      // Delete old snapshots last: until the record is durable, a restart needs them.
       const files = await listSnapshotFiles(this.#disk, this.#directory);
       for (const old of files.slice(keptSnapshots)) await this.#disk.remove(old.path);
       if (replacesLog) await this.#log.dropBefore(undefined);
@@ -233,7 +235,7 @@ class FileLogStorage implements LogStorage {
     if (snapshot === undefined) return undefined;
     const { meta, file, data } = snapshot;
     if (data !== undefined) {
-      // Who starts reads it once, right after it was checked.
+      // The data verified during open is read once at startup, then released.
       this.#state.snapshot = { meta, file };
       return { meta, data };
     }
@@ -263,7 +265,7 @@ class FileLogStorage implements LogStorage {
 
   #assertUsable(): void {
     if (this.#isClosed) {
-      throw new StorageError("storage_closed", `The log in ${this.#directory} is closed.`);
+      throw new StorageError("storage_closed", `The Raft log in ${this.#directory} is closed.`);
     }
     if (this.#failure !== undefined) throw this.#failure;
   }
@@ -293,10 +295,10 @@ class FileLogStorage implements LogStorage {
     }
   }
 
-  /** After a failed write the disk's contents are unknown, so nothing is done on it any more. */
+  /** Fails the storage permanently, because the disk's contents are now unknown. */
   #fail(cause: unknown): StorageError {
     if (this.#failure !== undefined) return this.#failure;
-    const text = `The replicated log in ${this.#directory} failed: ${messageOf(cause)}. The node must stop; look at the disk before it starts again.`;
+    const text = `The Raft log in ${this.#directory} failed: ${messageOf(cause)}. The node must stop. Check the disk before starting it again.`;
     this.#failure =
       cause instanceof StorageError ? cause : new StorageError("storage_failed", text, { cause });
     this.#onFatal?.(this.#failure);

@@ -1,3 +1,5 @@
+// Rebuilds the log's state from its records at startup and checks that nothing is missing.
+
 import { assertNever } from "../../lib/index.ts";
 import type { EntryId, HardState, SnapshotMeta } from "../log-storage.ts";
 import type { Snapshot } from "../raft-log.ts";
@@ -9,22 +11,22 @@ import type { RecordPosition } from "./segment-scan.ts";
 import type { SnapshotFile } from "./snapshot-file.ts";
 import { corruptLog } from "./storage-error.ts";
 
-/** Newest entries kept in memory; members that lag further are served from disk. */
+/** Size of the entry cache. Members that lag further are served from disk. */
 const maxTailBytes = 8 * 2 ** 20;
 
 export type StoredSnapshot = {
   readonly meta: SnapshotMeta;
   readonly file: SnapshotFile;
-  /** As read and checked when the log was opened; dropped once it was asked for. */
+  /** The data verified when the log was opened. Released after its first use. */
   readonly data?: Uint8Array;
 };
 
-/** What the records add up to. */
+/** The state that results from replaying the records. */
 export class LogState {
   readonly entries = new EntryIndex({ maxTailBytes });
   hardState: HardState = { term: 0, vote: undefined, commitIndex: 0 };
   snapshot: StoredSnapshot | undefined;
-  /** The snapshot that the log's records name; the file is looked for after reading them. */
+  /** The snapshot that the records refer to. Its file is looked up after the replay. */
   mark: EntryId | undefined;
 
   get snapshotIndex(): number | undefined {
@@ -68,8 +70,8 @@ export class LogState {
 }
 
 /**
- * The snapshot that the log names. When it is unreadable, an older one serves as well, as long
- * as the log still has every entry after it.
+ * Finds the snapshot that the log refers to. If it is unreadable, falls back to an older one,
+ * provided that the log still has every later entry.
  */
 export async function findSnapshot(
   disk: Disk,
@@ -85,7 +87,7 @@ export async function findSnapshot(
   },
 ): Promise<StoredSnapshot | undefined> {
   if (mark === undefined) {
-    // One without a mark was being written when the process died.
+    // A snapshot without a record was being written when the process died.
     for (const file of files) await disk.remove(file.path);
     return undefined;
   }
@@ -106,7 +108,7 @@ export async function findSnapshot(
   throw problem ?? corruptLog(log.end, `snapshot ${mark.index} of term ${mark.term} is missing`);
 }
 
-/** Finds what was lost without a trace in the frames: a file that is gone, or a cut too deep. */
+/** Detects losses that checksums cannot reveal: a missing file or a truncated log. */
 export function assertComplete(
   { entries, hardState, mark, snapshotIndex }: LogState,
   log: SegmentLog,

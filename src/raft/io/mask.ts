@@ -1,13 +1,14 @@
-/** A power of two, and a multiple of what is masked at a time. */
+// XOR-masks segment contents, so that written data can be told from preallocated zeros.
+
+/** Must be a power of two and a multiple of the word size. */
 const maskBytes = 4_096;
-/** What the frames of a segment are aligned to: less is not torn, even within a sector. */
+/** Alignment of frames. Writes are assumed never to tear within one word. */
 export const wordBytes = 8;
 
 /**
- * What the bytes of a segment are combined with (by exclusive or, repeated over the file), so
- * that what is written never looks like the zeros that stood there before, whatever it says. It
- * follows from the segment's nonce, which a user who chooses the data does not know. No byte
- * of it is zero, or is when one of its bits is flipped.
+ * Derives the mask that is XORed over a segment, so that no written data looks like the zeros it
+ * replaced. It depends on the segment's nonce, which a user who chooses the data does not know. No
+ * mask byte is zero or one bit flip away from zero.
  */
 export function maskOf(nonce: number): Buffer {
   const mask = Buffer.alloc(maskBytes);
@@ -26,15 +27,15 @@ export function maskOf(nonce: number): Buffer {
   return mask;
 }
 
-/** Masks or unmasks in place the bytes that stand at `offset` of the segment. */
+/** Masks or unmasks, in place, the bytes at `offset` in the segment. */
 export function applyMask(bytes: Buffer, mask: Buffer, offset: number): void {
   const isAligned = bytes.byteOffset % 4 === 0 && offset % 4 === 0;
   const wholeBytes = isAligned ? bytes.byteLength - (bytes.byteLength % 4) : 0;
   if (wholeBytes > 0) {
-    // Four at a time: a whole segment is unmasked at the start.
+    // Process four bytes at a time, since whole segments are unmasked at startup.
     const words = new Uint32Array(bytes.buffer, bytes.byteOffset, wholeBytes / 4);
     const maskWords = new Uint32Array(mask.buffer, mask.byteOffset, maskBytes / 4);
-    // A power of two, so that no division is needed for each word.
+    // The length is a power of two, so a bitwise AND replaces the modulo.
     const lastWord = maskWords.length - 1;
     for (let at = 0, inMask = offset / 4; at < words.length; at += 1, inMask += 1) {
       words[at] = (words[at] ?? 0) ^ (maskWords[inMask & lastWord] ?? 0);

@@ -1,40 +1,44 @@
+// Preallocates, names and recycles the segment files of the Raft log.
+
 import { join } from "node:path";
 import { type Disk, writeFully } from "./disk.ts";
 import { maskOf } from "./mask.ts";
 import type { SegmentFormat } from "./segment-frame.ts";
 
-/** Those of format 1, of earlier versions, end otherwise. */
+/** Format 2 segments end in `.log`, those of the older format 1 in `.segment`. */
 const segmentPattern = /^(\d{10})-([0-9a-f]{8})(\.full)?\.(log|segment)$/;
 const segmentSuffix = /\.(?:log|segment)$/;
 const sparePattern = /^[0-9a-f]{16}\.blank$/;
-/** Half-made files, and what earlier versions kept for reuse without voiding it. */
+/** Incomplete files, and spares that earlier versions kept without zeroing them. */
 const uselessPattern = /\.(?:tmp|spare)$/;
 
 export function isSegmentName(name: string): boolean {
   return segmentPattern.test(name);
 }
-/** Segments at hand; more than one only after a large compaction. */
+/** Maximum number of preallocated segments. More than one exists only after a large compaction. */
 const maxSpares = 2;
-/** Filled in steps, so that a commit never waits behind the whole of a segment. */
+/** Segments are zeroed in steps, so that a commit never queues behind a whole segment. */
 const fillBytes = 2 ** 22;
-/** A buffer that could be resized has pages of its own, which take no memory while they are only read. */
+/** A resizable buffer gets its own pages, which use no memory as long as they are only read. */
 const fillStep = new Uint8Array(new ArrayBuffer(fillBytes, { maxByteLength: fillBytes }));
 
-/** One file of the log, open. Its length never changes. */
+/** An open segment file. Its length never changes. */
 export type Segment = {
   readonly number: number;
   readonly format: SegmentFormat;
-  /** Drawn for each use of the file; its frames are seeded with it. */
+  /** Random for each use of the file. Seeds the checksums of its frames. */
   readonly nonce: number;
   readonly mask: Buffer;
   path: string;
-  /** Its name says that the next segment was written to. */
+  /**
+   * Whether the file name marks it as full, which means that the next segment has been written to.
+   */
   isFull: boolean;
   readonly bytes: number;
   readonly descriptor: number;
 };
 
-/** Where the segments are, and how large they are made. */
+/** Location and size of the segments. */
 export type SegmentPlace = {
   readonly disk: Disk;
   readonly directory: string;
@@ -47,16 +51,15 @@ export async function hasSegments(disk: Disk, directory: string): Promise<boolea
 }
 
 /**
- * The files of a log: gives out segments that are filled with zeros already, and takes them back
- * for reuse. A write that grows a file costs a journal commit, and a write to where there was
- * something else cannot be told from a torn one by what is missing.
+ * Provides zero-filled segments and takes them back for reuse. Preallocation avoids the journal
+ * commit of a growing file, and torn writes can only be recognized over zeros.
  */
 export class SegmentFiles {
   readonly #disk: Disk;
   readonly #directory: string;
   readonly #segmentBytes: number;
   readonly #spares: string[];
-  /** Spares on which the background works. */
+  /** Number of spares being prepared in the background. */
   #coming = 0;
   #preparing: Promise<void> = Promise.resolve();
 
@@ -67,7 +70,7 @@ export class SegmentFiles {
     this.#spares = spares;
   }
 
-  /** Looks at what is there; half-made files of an earlier process are removed. */
+  /** Opens the existing segments and removes incomplete files left by an earlier process. */
   static async open(
     place: SegmentPlace,
   ): Promise<{ readonly files: SegmentFiles; readonly segments: readonly Segment[] }> {
@@ -78,7 +81,7 @@ export class SegmentFiles {
       const path = join(directory, name);
       if (uselessPattern.test(name)) await disk.remove(path);
       if (!sparePattern.test(name)) continue;
-      // Another segment size was set when this one was made.
+      // This spare was created with a different segment size.
       if ((await disk.sizeOf(path)) !== segmentBytes) await disk.remove(path);
       else spares.push(path);
     }
@@ -103,7 +106,7 @@ export class SegmentFiles {
     return { files: new SegmentFiles(place, spares), segments };
   }
 
-  /** A segment of at least `bytes`, durably in the directory. */
+  /** Durably adds a segment of at least `bytes` to the directory. */
   async take({
     number,
     bytes,
@@ -127,8 +130,8 @@ export class SegmentFiles {
   }
 
   /**
-   * The log goes on in the next segment, and something was acknowledged there: from now on that
-   * one must be there. Durable with the next change of names; until then nothing is promised.
+   * Records in the file name that the next segment holds acknowledged data and must therefore
+   * exist. The rename becomes durable only with the next directory sync.
    */
   async markFull(segment: Segment): Promise<void> {
     const path = segment.path.replace(segmentSuffix, ".full$&");
@@ -137,13 +140,13 @@ export class SegmentFiles {
     segment.isFull = true;
   }
 
-  /** Makes the next segment in the background. */
+  /** Preallocates the next segment in the background. */
   prepare(): void {
     if (this.#spares.length + this.#coming > 0) return;
     this.#addSpare(() => this.#make(this.#segmentBytes));
   }
 
-  /** Takes a segment out of the log, durably. Its file is used again. */
+  /** Durably removes a segment from the log and recycles its file. */
   async release(segment: Segment): Promise<void> {
     this.#disk.close(segment.descriptor);
     const isUsual = segment.bytes === this.#segmentBytes;
@@ -158,12 +161,12 @@ export class SegmentFiles {
     }
   }
 
-  /** Waits for the background. */
+  /** Waits for background preallocation to finish. */
   async close(): Promise<void> {
     await this.#preparing;
   }
 
-  /** One at a time, in the background. */
+  /** Prepares spares in the background, one at a time. */
   #addSpare(make: () => Promise<string>): void {
     this.#coming += 1;
     this.#preparing = this.#preparing.then(make).then(
@@ -171,8 +174,7 @@ export class SegmentFiles {
         this.#coming -= 1;
         this.#spares.push(path);
       },
-      // Not fatal yet: the disk may have room again when the segment is needed, and if it has
-      // not, `take` fails.
+      // Not fatal yet: space may be free when the segment is needed. If not, `allocate` fails.
       () => {
         this.#coming -= 1;
       },
@@ -183,7 +185,7 @@ export class SegmentFiles {
     return this.#blank(this.#newPath(), { bytes, mode: "durable_new" });
   }
 
-  /** Fills the file under its temporary name with zeros, and gives it the name of a spare. */
+  /** Zeroes the file under a temporary name, then renames it to a spare. */
   async #blank(
     path: string,
     { bytes, mode }: { readonly bytes: number; readonly mode: "durable" | "durable_new" },
@@ -200,7 +202,7 @@ export class SegmentFiles {
         this.#disk.close(descriptor);
       }
     } catch (error) {
-      // On a full disk it would hold the very room that is missing.
+      // On a full disk, the partial file would occupy the space that is needed.
       await this.#disk.remove(temporary);
       throw error;
     }

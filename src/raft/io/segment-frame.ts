@@ -4,7 +4,7 @@ import type { Entry, EntryId, HardState } from "../log-storage.ts";
 import { wordBytes } from "./mask.ts";
 
 /*
- * Numbers are little-endian.
+ * On-disk format of the frames in a log segment. Numbers are little-endian.
  *
  *   frame  = magic u32 | body bytes u32 | sequence u48 | 0 u16 | header check u32 | check u32 | body | end
  *   body   = records
@@ -29,24 +29,24 @@ const magics = {
 } as const;
 export const frameHeaderBytes = 24;
 export const recordHeaderBytes = 24;
-/** Most that fits the format; a batch is far below it. */
+/** The format's limit. Real batches are far smaller. */
 const maxBodyBytes = 2 ** 31;
 
 const recordTypes = { entry: 1, hardState: 2, snapshot: 3 } as const;
 const entryKinds = ["normal", "configuration", "empty"] as const;
 const noData = new Uint8Array();
 
-/** What a frame holds. An entry supersedes those at and after its index. */
+/** A record in a frame. An entry replaces those at and after its index. */
 export type LogRecord =
   | { readonly kind: "entry"; readonly entry: Entry }
   | { readonly kind: "hard_state"; readonly hardState: HardState }
   /**
-   * The newest snapshot that is durable. `replacesLog`: it came from a leader, the entries
-   * before this record are void and the log goes on after the snapshot's index.
+   * Marks the newest durable snapshot. With `replacesLog` it came from the leader: all earlier
+   * entries are discarded, and the log continues after the snapshot's index.
    */
   | { readonly kind: "snapshot"; readonly id: EntryId; readonly replacesLog: boolean };
 
-/** Where a frame stands: what its checks are seeded with, and its number, one up from the last. */
+/** A frame's checksum seeds and its sequence number, which is one above the previous frame's. */
 export type FramePlace = {
   readonly format: SegmentFormat;
   readonly nonce: number;
@@ -88,7 +88,7 @@ function frameBytesOf(bodyBytes: number, format: SegmentFormat): number {
   return format === 1 ? bytes : Math.ceil((bytes + wordBytes) / wordBytes) * wordBytes;
 }
 
-/** Makes one frame of `records`, with the check that the next frame is seeded with. */
+/** Encodes `records` as one frame. Also returns the checksum that seeds the next frame. */
 export function encodeFrame(
   records: readonly LogRecord[],
   { format, nonce, previousCheck, sequence }: FramePlace,
@@ -111,12 +111,12 @@ export function encodeFrame(
   return { data: frame, check, recordBytes };
 }
 
-/** What must stand at byte 16 of a frame. */
+/** Computes the checksum at byte 16 of a frame. */
 function headerCheck(frame: Buffer, nonce: number): number {
   return crc32(frame.subarray(0, 16), nonce);
 }
 
-/** What must stand at byte 20 of a frame. */
+/** Computes the checksum at byte 20 of a frame. */
 function frameCheck(frame: Buffer, previousCheck: number): number {
   const before = crc32(frame.subarray(0, 20), previousCheck);
   return crc32(frame.subarray(frameHeaderBytes), before);
@@ -141,7 +141,7 @@ function recordCheck(record: Buffer): number {
 
 type Header = { readonly sequence: number; readonly bytes: number; readonly bodyBytes: number };
 
-/** The header at `offset` with its own check, whatever follows it. */
+/** Reads and verifies the header at `offset`, ignoring the body. */
 export function readHeader(
   segment: Buffer,
   offset: number,
@@ -156,7 +156,7 @@ export function readHeader(
   return { sequence: segment.readUIntLE(offset + 8, 6), bytes, bodyBytes };
 }
 
-/** The whole and undamaged frame at `offset`; undefined where there is none. */
+/** Verifies the frame at `offset`. Returns undefined if it is missing, incomplete or corrupt. */
 export function readFrame(
   segment: Buffer,
   offset: number,
@@ -168,7 +168,7 @@ export function readFrame(
   return segment.readUInt32LE(offset + 20) === check ? { ...header, check } : undefined;
 }
 
-/** Offset of a frame behind `offset` with a number above `sequence`: the proof of damage. */
+/** Finds a frame after `offset` with a higher sequence number, which proves corruption. */
 export function findLaterFrame(
   segment: Buffer,
   offset: number,
@@ -184,7 +184,7 @@ export function findLaterFrame(
   return undefined;
 }
 
-/** Reads the record at `offset`, with its own check; undefined when it is damaged. */
+/** Reads and verifies the record at `offset`. Returns undefined if it is corrupt. */
 export function readRecord(
   data: Buffer,
   offset: number,

@@ -1,3 +1,5 @@
+// An append-only write-ahead log of records, split over segment files.
+
 import { type Disk, writeFully } from "./disk.ts";
 import { applyMask } from "./mask.ts";
 import { type Segment, SegmentFiles, type SegmentPlace } from "./segment-files.ts";
@@ -14,22 +16,19 @@ import { corruptLog } from "./storage-error.ts";
 
 export type SegmentLogOptions = SegmentPlace & {
   readonly onRecord: OnRecord;
-  /** What every segment begins with, so that the ones before it are not needed for it. */
+  /** Returns the records that start every segment and make it independent of earlier ones. */
   readonly head: () => readonly LogRecord[];
 };
 
-/**
- * Records in files, appended and never changed. One append at a time, by the caller's care.
- * Knows frames and files; what the records mean is its user's matter.
- */
+/** Appends and reads records without interpreting them. The caller must serialize appends. */
 export class SegmentLog {
   readonly #disk: Disk;
   readonly #files: SegmentFiles;
   readonly #head: () => readonly LogRecord[];
-  /** In order; the last one is written to. */
+  /** In order. The last one receives appends. */
   readonly #segments: Segment[];
   #cursor: Cursor;
-  /** The one before an empty last one, not marked as full yet. */
+  /** The predecessor of an empty last segment, which is not yet marked full. */
   #unmarked: Segment | undefined;
 
   private constructor(
@@ -45,8 +44,8 @@ export class SegmentLog {
   }
 
   /**
-   * Reads everything that is there. The torn end of a write that was never acknowledged is cut.
-   * @throws StorageError `corrupt_log`, where acknowledged records are damaged or missing.
+   * Replays all segments and discards a torn, unacknowledged final write.
+   * @throws StorageError `corrupt_log` if acknowledged records are corrupt or missing.
    */
   static async open(options: SegmentLogOptions): Promise<SegmentLog> {
     const { disk, segmentBytes, onRecord, head } = options;
@@ -66,7 +65,7 @@ export class SegmentLog {
         });
         const isWritten = cursor.sequence !== sequence;
         if (previous?.isFull === true && !isWritten) {
-          const problem = "it holds nothing, and something was written to it";
+          const problem = "the segment is empty although it was written to";
           throw corruptLog({ path: segment.path, offset: 0 }, problem);
         }
         if (previous?.isFull === false && isWritten) await files.markFull(previous);
@@ -74,7 +73,7 @@ export class SegmentLog {
       }
       const last = segments.at(-1);
       if (last?.isFull === true) {
-        throw corruptLog({ path: last.path, offset: last.bytes }, "the file after it is missing");
+        throw corruptLog({ path: last.path, offset: last.bytes }, "the next segment is missing");
       }
       if (cursor === undefined) {
         const segment = await files.take({ number: 1, bytes: segmentBytes });
@@ -83,7 +82,7 @@ export class SegmentLog {
       }
       // The first segment is dropped only when a later one holds a frame.
       const isCutOff = cursor.sequence === undefined && cursor.segment.number > 1;
-      if (isCutOff) throw corruptLog({ path: cursor.segment.path, offset: 0 }, "it holds nothing");
+      if (isCutOff) throw corruptLog({ path: cursor.segment.path, offset: 0 }, "the segment is empty");
       files.prepare();
       const log = new SegmentLog(files, segments, { cursor, disk, head });
       if (cursor.offset === 0) log.#unmarked = segments.at(-2);
@@ -94,17 +93,17 @@ export class SegmentLog {
     }
   }
 
-  /** The end of what is written. */
+  /** The position after the last frame. */
   get end(): { readonly path: string; readonly offset: number } {
     return { path: this.#cursor.segment.path, offset: this.#cursor.offset };
   }
 
-  /** Writes the records at once; resolves with their places when they are durable. */
+  /** Writes the records as one frame. Resolves to their positions once they are durable. */
   async append(records: readonly LogRecord[]): Promise<readonly RecordPosition[]> {
     let { all, frame } = this.#encode(records);
     const { segment, offset, sequence } = this.#cursor;
     let full = this.#unmarked;
-    // A segment of an earlier version is not written to.
+    // Format 1 segments are read-only.
     if (segment.format === 1 || offset + frame.data.byteLength > segment.bytes) {
       const withHead = encodeFrame([...this.#head(), ...records], placeAfter(this.#cursor));
       const bytes = withHead.data.byteLength;
@@ -124,7 +123,7 @@ export class SegmentLog {
       check,
       sequence: placeAfter(start).sequence,
     };
-    // The caller hears of this write only when its loss would be noticed.
+    // Acknowledge the write only once the loss of its segment would be detected.
     if (full !== undefined) await this.#files.markFull(full);
     this.#unmarked = undefined;
     let position = start.offset + frameHeaderBytes;
@@ -136,7 +135,7 @@ export class SegmentLog {
     return positions.slice(all.length - records.length);
   }
 
-  /** Reads records that stand one behind the other. @throws StorageError `corrupt_log`. */
+  /** Reads adjacent records. @throws StorageError `corrupt_log`. */
   read(first: RecordPosition, bytes: number): readonly LogRecord[] {
     const { segment, offset } = first;
     const data = Buffer.allocUnsafeSlow(bytes);
@@ -160,7 +159,7 @@ export class SegmentLog {
 
   /** Drops the segments before `number`, or all but the last one. */
   async dropBefore(number: number | undefined): Promise<void> {
-    // A segment without a frame does not have the head yet that replaces what is before it.
+    // An empty segment lacks the head records that replace the earlier segments.
     if (this.#cursor.offset === 0) return;
     const last = this.#cursor.segment.number;
     for (;;) {
@@ -184,15 +183,15 @@ export class SegmentLog {
 
 function assertFollows(previous: Segment | undefined, segment: Segment): void {
   if (previous === undefined || segment.number === previous.number + 1) return;
-  const problem = `the file after it is missing, the next one there is number ${segment.number}`;
+  const problem = `the next segment is missing, found segment ${segment.number} instead`;
   throw corruptLog({ path: previous.path, offset: previous.bytes }, problem);
 }
 
 /**
- * A segment is made whole before it gets its name. What was cut off might have been acknowledged,
- * and would pass for a write that was never finished.
+ * Segments are fully allocated before they are named, so a short one was truncated. The lost part
+ * may have been acknowledged, and would otherwise pass for a torn write.
  */
 function assertWhole({ path, bytes }: Segment, segmentBytes: number): void {
   if (bytes >= segmentBytes) return;
-  throw corruptLog({ path, offset: bytes }, `the file ends here, it had ${segmentBytes} bytes`);
+  throw corruptLog({ path, offset: bytes }, `the file is truncated here, expected ${segmentBytes} bytes`);
 }

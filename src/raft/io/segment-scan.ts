@@ -1,3 +1,5 @@
+// Replays one log segment at startup, repairing a torn final write and detecting corruption.
+
 import { assert } from "../../lib/index.ts";
 import { type Disk, readFully, writeFully } from "./disk.ts";
 import { applyMask } from "./mask.ts";
@@ -13,44 +15,43 @@ import {
 import { corruptLog } from "./storage-error.ts";
 import { mayBeTorn } from "./torn-write.ts";
 
-/** Where a record stands on disk. */
+/** The location of a record on disk. */
 export type RecordPosition = {
   readonly segment: Segment;
   readonly offset: number;
   readonly bytes: number;
 };
 
-/** Told of every record found, in the order of writing. Its data is there during the call only. */
+/** Called for every record in write order. The data is valid only during the call. */
 export type OnRecord = (record: LogRecord, position: RecordPosition) => void;
 
 const zeros = Buffer.alloc(2 ** 16);
-/** How much of a segment is in memory while it is read; more for a larger frame. */
+/** Size of the read buffer. It grows for a larger frame. */
 const windowBytes = 2 ** 20;
 
-/** Where reading a log has come to: what the next frame must follow on. */
+/** A position in the log, with the checksum and sequence number that the next frame chains to. */
 export type Cursor = {
   readonly segment: Segment;
   readonly offset: number;
   readonly check: number;
-  /** Undefined before the first frame of all, which may have any number. */
+  /** Undefined before the log's first frame, which may have any number. */
   readonly sequence: number | undefined;
 };
 
-/** Before the first frame of a segment. */
+/** Returns the cursor before a segment's first frame. */
 export function startOf(segment: Segment, sequence: number | undefined): Cursor {
   return { segment, offset: 0, check: segment.nonce, sequence };
 }
 
-/** Where the frame after the cursor stands. */
+/** Returns the checksum seeds and sequence number of the frame after the cursor. */
 export function placeAfter({ segment, check, sequence }: Cursor) {
   const { format, nonce } = segment;
   return { format, nonce, previousCheck: check, sequence: (sequence ?? 0) + 1 };
 }
 
 /**
- * Reads the frames of a segment, up to where it ends or the last write was torn. Of the last
- * segment, what was torn is voided.
- * @throws StorageError `corrupt_log`.
+ * Reads a segment's frames up to its end or a torn write. In the last segment, a torn write is
+ * zeroed. @throws StorageError `corrupt_log`.
  */
 export async function scanSegment(
   segment: Segment,
@@ -95,11 +96,11 @@ export async function scanSegment(
 }
 
 /**
- * The part of a segment that is looked at, without its mask. It moves over the file in the same
- * memory: fresh memory costs more than to read a file that the system has at hand.
+ * An unmasked sliding window over a segment. It reuses one buffer, because allocating costs more
+ * than reading from the page cache.
  */
 class SegmentWindow {
-  /** Where in the segment it begins. */
+  /** Offset of the window in the segment. */
   start = 0;
   bytes: Buffer = Buffer.alloc(0);
   readonly #disk: Disk;
@@ -111,7 +112,7 @@ class SegmentWindow {
     this.#segment = segment;
   }
 
-  /** Begins at `offset` now, and holds the whole frame there, if there is one. */
+  /** Moves the window to `offset` and loads the whole frame there, if there is one. */
   async moveTo(offset: number, place: ReturnType<typeof placeAfter>): Promise<void> {
     await this.#read(offset, windowBytes);
     const frameBytes = readHeader(this.bytes, 0, place)?.bytes ?? 0;
@@ -119,8 +120,8 @@ class SegmentWindow {
   }
 
   /**
-   * From `offset` on in steps of {@link zeros}, the first part of the segment that is more than
-   * the zeros that it was filled with. Takes the window's memory.
+   * Returns the offset of the first non-zero block from `offset` on, in blocks the size of {@link
+   * zeros}. Overwrites the window's buffer.
    */
   async findUsed(offset: number): Promise<number | undefined> {
     for (let start = offset; start < this.#segment.bytes; start += this.bytes.byteLength) {
@@ -144,7 +145,7 @@ class SegmentWindow {
   }
 }
 
-/** Fills `target` as far as the segment goes. @throws StorageError `corrupt_log`. */
+/** Fills `target`, up to the end of the segment. @throws StorageError `corrupt_log`. */
 async function readPart(
   disk: Disk,
   { path, bytes, descriptor }: Segment,
@@ -153,10 +154,10 @@ async function readPart(
   const wanted = target.subarray(0, Math.min(target.byteLength, bytes - offset));
   const part = await readFully(disk, descriptor, { target: wanted, offset });
   if (part.byteLength === wanted.byteLength) return part;
-  throw corruptLog({ path, offset: offset + part.byteLength }, "it ends early");
+  throw corruptLog({ path, offset: offset + part.byteLength }, "unexpected end of file");
 }
 
-/** @throws StorageError `corrupt_log`, where the log ends with damage and not with a torn write. */
+/** @throws StorageError `corrupt_log` if the data at `end` is corrupt instead of torn. */
 async function assertTorn(disk: Disk, end: Cursor): Promise<void> {
   const { segment, offset } = end;
   const { path, bytes, format, mask } = segment;
@@ -166,18 +167,17 @@ async function assertTorn(disk: Disk, end: Cursor): Promise<void> {
   if (format === 2) applyMask(written, mask, 0);
   const later = findLaterFrame(written, offset, place);
   if (later !== undefined) {
-    throw corruptLog({ path, offset }, `a write is damaged, and a later one is at offset ${later}`);
+    throw corruptLog({ path, offset }, `a write is corrupt, and a later one follows at offset ${later}`);
   }
-  // What stands behind a torn write of an earlier version may be anything.
+  // In format 1, any bytes may follow a torn write.
   if (format === 1 || mayBeTorn(raw, offset, readHeader(written, offset, place)?.bytes)) return;
-  throw corruptLog({ path, offset }, "the last write lacks nothing, but is damaged");
+  throw corruptLog({ path, offset }, "the last write is complete but corrupt");
 }
 
 /**
- * The last frame may be in the page cache only: the process that wrote it died before it knew.
- * It counts from now on, so it is written again, durably. What is torn behind it is voided, to
- * the last byte: where the next frame goes there must be zeros, that it can be told whether it
- * is whole. They too may be in the page cache only, if a process died that wrote them.
+ * Makes the end of the log durable. The last frame may be only in the page cache if its writer
+ * died, so it is rewritten. Everything after it is zeroed, because torn writes can only be
+ * recognized over zeros. Existing zeros may also be only in the page cache, hence the final sync.
  */
 async function settleEnd(
   disk: Disk,
@@ -199,7 +199,7 @@ async function settleEnd(
     const data = await readPart(disk, segment, { target, offset: last.offset });
     await writeFully(disk, segment.descriptor, { data, offset: last.offset });
   }
-  // It is not written to any more.
+  // Format 1 segments receive no more appends.
   if (segment.format === 1) return;
   for (let offset = usedAt; offset !== undefined; ) {
     const data = zeros.subarray(0, Math.min(zeros.byteLength, segment.bytes - offset));

@@ -1,3 +1,5 @@
+// Reads and atomically writes checksummed Raft snapshot files.
+
 import { join } from "node:path";
 import { crc32 } from "node:zlib";
 import { decodeConfiguration, encodeConfiguration } from "../configuration.ts";
@@ -8,23 +10,23 @@ import { corruptLog } from "./storage-error.ts";
 
 /*
  * magic u32 | configuration bytes u32 | index u48 | term u48 | data bytes u48 | 0 u48
- * | configuration | data | check u32 over all before it
+ * | configuration | data | CRC32 u32 of all preceding bytes
  */
 const magic = 0x31534b53;
 const headerBytes = 32;
 const trailerBytes = 4;
-/** Read at once. */
+/** Size of one read. */
 const pieceBytes = 2 ** 22;
 const snapshotPattern = /^(\d{16})-(\d{1,15})\.snapshot$/;
 
-/** A snapshot in the directory, by its name; not read yet. */
+/** A snapshot file, identified by its name and not yet verified. */
 export type SnapshotFile = EntryId & { readonly path: string };
 
 function pathOf(directory: string, { index, term }: EntryId): string {
   return join(directory, `${String(index).padStart(16, "0")}-${term}.snapshot`);
 }
 
-/** All that are there, the newest first. */
+/** Lists the snapshot files, newest first. */
 export async function listSnapshotFiles(
   disk: Disk,
   directory: string,
@@ -38,7 +40,7 @@ export async function listSnapshotFiles(
   return files.toSorted((left, right) => right.index - left.index || right.term - left.term);
 }
 
-/** Resolves when the snapshot is whole and durable under its name. */
+/** Resolves once the complete snapshot is durable under its final name. */
 export async function writeSnapshotFile(
   disk: Disk,
   directory: string,
@@ -72,7 +74,7 @@ export async function writeSnapshotFile(
   return { index: meta.index, term: meta.term, path };
 }
 
-/** Reads one back and checks every byte. @throws StorageError `corrupt_log`. */
+/** Reads a snapshot and verifies its checksum. @throws StorageError `corrupt_log`. */
 export async function readSnapshotFile(
   disk: Disk,
   { path, index, term }: SnapshotFile,
@@ -82,7 +84,7 @@ export async function readSnapshotFile(
   const descriptor = disk.open(path, "read");
   let check = 0;
   try {
-    // A piece is checked while it is in the processor's cache.
+    // Checksum each chunk while it is in the CPU cache.
     for (let offset = 0; offset < file.byteLength; offset += pieceBytes) {
       const target = file.subarray(offset, offset + pieceBytes);
       const piece = await readFully(disk, descriptor, { target, offset });
@@ -97,10 +99,10 @@ export async function readSnapshotFile(
     file.readUInt32LE(end) === check &&
     file.readUIntLE(8, 6) === index &&
     file.readUIntLE(14, 6) === term;
-  if (!isWhole) throw corruptLog({ path, offset: 0 }, "the snapshot does not match its check");
+  if (!isWhole) throw corruptLog({ path, offset: 0 }, "the snapshot does not match its checksum");
   const dataStart = headerBytes + file.readUInt32LE(4);
   if (dataStart + file.readUIntLE(20, 6) !== end) {
-    throw corruptLog({ path, offset: 0 }, "the snapshot's parts do not fill it");
+    throw corruptLog({ path, offset: 0 }, "the snapshot's size does not match its header");
   }
   const configuration = decodeConfiguration(file.subarray(headerBytes, dataStart));
   return { meta: { index, term, configuration }, data: file.subarray(dataStart, end) };

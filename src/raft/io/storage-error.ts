@@ -1,11 +1,13 @@
 import { CodedError } from "../../lib/index.ts";
 
 /**
- * - `corrupt_log`: acknowledged data on disk is damaged or missing. Starting would break promises
- *   that this node has made to others, so it must come back as a new member.
- * - `directory_in_use`: another process has the directory open.
- * - `storage_failed`: the disk refused a write or a read. Nothing is tried again.
- * - `storage_closed`: it was closed before this call.
+ * Error codes of the Raft log's storage.
+ *
+ * - `corrupt_log`: acknowledged data is corrupt or missing. Starting could violate Raft's safety,
+ * so the node must rejoin as a new member.
+ * - `directory_in_use`: another process has locked the directory.
+ * - `storage_failed`: a read or write failed. It is never retried.
+ * - `storage_closed`: the storage was already closed.
  */
 export type StorageErrorCode =
   | "corrupt_log"
@@ -15,15 +17,15 @@ export type StorageErrorCode =
 
 export class StorageError extends CodedError<StorageErrorCode> {}
 
-/** Damage at one place of one file, with the way out for the person who reads it. */
+/** Creates the error for corruption at a file offset, including the remedy. */
 export function corruptLog(
   { path, offset }: { readonly path: string; readonly offset: number },
   problem: string,
   options?: ErrorOptions,
 ): StorageError {
   const remedy =
-    "This node cannot go on from it. Move its data directory away and let the machine join " +
-    "anew, under another name (skein daemon --name NEW --join ADDRESS --token TOKEN).";
-  const message = `The replicated log is damaged: ${path} at offset ${offset}: ${problem}. ${remedy}`;
+    "This node cannot recover from it. Move its data directory away and join the cluster " +
+    "again under a new name (skein daemon --name NEW --join ADDRESS --token TOKEN).";
+  const message = `The Raft log is corrupt: ${path} at offset ${offset}: ${problem}. ${remedy}`;
   return new StorageError("corrupt_log", message, options);
 }

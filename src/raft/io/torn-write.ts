@@ -2,23 +2,23 @@ import { wordBytes } from "./mask.ts";
 import { frameHeaderBytes } from "./segment-frame.ts";
 
 /**
- * Whether what stands at `offset`, where a frame was expected and none is valid, may be a write
- * that a crash cut short. If not, it is an acknowledged frame that was damaged.
+ * Whether the invalid frame at `offset` may be a write torn by a crash. If not, it is an
+ * acknowledged frame that was corrupted.
  *
- * Where a frame goes there are zeros, and it is masked and ends with zeros that are masked too,
- * so as it was written no word of it is zero (but with a chance of 2^-64 for each), and not its
- * last byte. What a crash leaves of it lacks some word, or its last byte, whichever the pages
- * and sectors are that were written. No single flipped bit makes a word or that byte zero.
+ * Frames are masked, padding included, and written over zeros. A complete frame therefore has a
+ * non-zero last byte and no zero word (except with probability 2^-64 each). A torn frame lacks a
+ * word or its last byte, whichever pages and sectors reached the disk. No single bit flip zeroes a
+ * word or that byte.
  *
- * @param raw The segment as it is on the disk.
- * @param frameBytes The length that the header says, if the header's own check is right.
+ * @param raw The segment as stored, still masked.
+ * @param frameBytes The length from the header, if the header's checksum is valid.
  */
 export function mayBeTorn(raw: Buffer, offset: number, frameBytes: number | undefined): boolean {
   const room = raw.byteLength - offset;
-  // Nobody writes past the end, and there is no room for a frame.
+  // No write extends past the end of the segment.
   if (frameBytes !== undefined && frameBytes > room) return false;
   if (room < frameHeaderBytes + wordBytes) return true;
-  // Without a good header its length is not known: the word after the header is of any frame.
+  // Without a valid header the length is unknown, but every frame has one word after the header.
   const frame = raw.subarray(offset, offset + (frameBytes ?? frameHeaderBytes + wordBytes));
   for (let at = 0; at < frame.byteLength; at += wordBytes) {
     if (isZero(frame.subarray(at, at + wordBytes))) return true;

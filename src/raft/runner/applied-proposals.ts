@@ -1,31 +1,33 @@
+// Deduplicates retried proposals, and stores the deduplication table in snapshots.
+
 import { Packr } from "msgpackr";
 import { z } from "zod";
 import { assert } from "../../lib/index.ts";
 
-/** A retry is recognised among so many later proposals; older ones are long given up. */
+/** Size of the deduplication window. Older proposals have long timed out. */
 export const maxAppliedProposals = 8_192;
 
 const packr = new Packr({ useRecords: false });
-/** Version 1, as earlier versions wrote it: all of it packed. */
+/** Snapshot version 1, written by earlier releases as a single msgpack value. */
 const firstSchema = z.tuple([
   z.literal(1),
   z.array(z.tuple([z.string(), z.int().nonnegative()])).max(maxAppliedProposals),
   z.instanceof(Uint8Array),
 ]);
-/** What it begins with: an array of three. */
+/** First byte of version 1: the msgpack tag of a three-element array. */
 const firstByte = 0x93;
 
 /*
- * A snapshot: version u8 | table bytes u32, little-endian | table | state. The state may be large
- * and is copied once; packed with the table it was copied three times.
+ * Snapshot layout: version u8 | table bytes u32, little-endian | table | state.
+ * The state may be large. This copies it once, where packing it with the table takes three copies.
  */
 const version = 2;
 const headerBytes = 5;
 
-/** Ids, and the index of each. */
+/** Proposal ids and their log indexes, as parallel arrays. */
 type Table = readonly [readonly string[], readonly number[]];
 
-/** By hand: a schema takes longer for so many than all else that a start does with them. */
+/** Validates without zod, which would dominate the startup cost of a table this large. */
 function isTable(value: unknown): value is Table {
   if (!Array.isArray(value)) return false;
   const [ids, indexes] = value;
@@ -40,14 +42,14 @@ function isTable(value: unknown): value is Table {
 }
 
 /**
- * The ids of the proposals applied last, each with its index. Part of the replicated state:
- * it changes with the entries alone, and a snapshot keeps the order of forgetting.
+ * The ids and indexes of the most recently applied proposals. This is replicated state: only
+ * entries change it, and snapshots preserve the eviction order.
  */
 export class AppliedProposals {
   #order: string[] = [];
   readonly #indexes = new Map<string, number>();
 
-  /** Where a proposal was applied. */
+  /** Returns the index at which a proposal was applied. */
   indexOf(id: string): number | undefined {
     return this.#indexes.get(id);
   }
@@ -57,13 +59,13 @@ export class AppliedProposals {
     this.#indexes.set(id, index);
     const forgotten = this.#order.at(-1 - maxAppliedProposals);
     if (forgotten !== undefined) this.#indexes.delete(forgotten);
-    // Cut now and then: to shift the whole list for every entry would be slow.
+    // Trim in batches, since shifting the array for every entry would be slow.
     if (this.#order.length >= 2 * maxAppliedProposals) {
       this.#order = this.#order.slice(-maxAppliedProposals);
     }
   }
 
-  /** A snapshot: this table in front of the state machine's own bytes. */
+  /** Builds a snapshot from this table and the state machine's bytes. */
   encode(state: Uint8Array): Uint8Array {
     const ids = this.#order.slice(-maxAppliedProposals);
     const table = packr.pack([ids, ids.map((id) => this.#indexes.get(id) ?? 0)]);
@@ -75,7 +77,7 @@ export class AppliedProposals {
     return snapshot;
   }
 
-  /** Takes the table from a snapshot and gives the state machine's bytes. */
+  /** Restores the table from a snapshot and returns the state machine's bytes. */
   restore(snapshot: Uint8Array): Uint8Array {
     if (snapshot[0] === firstByte) {
       const first = firstSchema.safeParse(packr.unpack(snapshot));
@@ -85,7 +87,7 @@ export class AppliedProposals {
       return first.data[2];
     }
     const view = new DataView(snapshot.buffer, snapshot.byteOffset, snapshot.byteLength);
-    assert(snapshot[0] === version, "a snapshot is of a known version");
+    assert(snapshot[0] === version, "a snapshot has a known version");
     const end = headerBytes + view.getUint32(1, true);
     const table: unknown = packr.unpack(snapshot.subarray(headerBytes, end));
     assert(isTable(table), "a snapshot has a table of proposals and a state");

@@ -1,3 +1,5 @@
+// Implements the Raft transport on the peer network, with a bounded send queue per peer.
+
 import {
   backoffMs,
   type Clock,
@@ -15,18 +17,18 @@ const messageProtocol = "/skein/raft/1";
 const requestProtocol = "/skein/propose/1";
 const followProtocol = "/skein/follow/1";
 
-/** What may wait for one peer; beyond it the oldest is dropped, and Raft sends it again. */
+/** Queue limits per peer. Beyond them the oldest message is dropped, and Raft retransmits. */
 const maxQueuedMessages = 2_048;
 const maxQueuedBytes = 16 * 2 ** 20;
 const maxMessagesPerFrame = 1_024;
 const firstBackoffMs = 50;
 const maxBackoffMs = 2_000;
-/** A stream without use for so long is closed; the next message opens another. */
+/** An idle stream is closed after this time. The next message opens a new one. */
 const idleMs = 60_000;
 
 export type PeerTransport = RaftTransport &
   AsyncDisposable & {
-    /** Messages that found no room, or no way, since the start. */
+    /** Total messages dropped because a queue was full or the peer was unreachable. */
     droppedMessages(): number;
   };
 
@@ -44,12 +46,12 @@ export function createPeerTransport({
   const links = new Map<NodeId, PeerLink>();
   let unsubscribe = (): void => undefined;
   const listening = Promise.withResolvers<Parameters<RaftTransport["onMessages"]>[0]>();
-  // At once, before this node has read what it holds: a leader that is turned away tries again
-  // only later, and the node would not know of it until then.
+  // Accept streams before the log is loaded. A rejected leader would back off, and this node would
+  // not learn of it until the retry.
   const waiting = new Map<NodeId, PeerStream>();
   network.handleStream(messageProtocol, async (from, stream) => {
-    // Until then one of each peer is enough: what it has sent is held in memory.
-    waiting.get(from)?.abort(new Error("Another stream took its place."));
+    // Until then keep only one stream per peer, since its data is buffered in memory.
+    waiting.get(from)?.abort(new Error("The Raft stream was replaced by a newer one."));
     waiting.set(from, stream);
     const listener = await listening.promise;
     waiting.clear();
@@ -96,7 +98,7 @@ export function createPeerTransport({
   };
 }
 
-/** Throws on a malformed frame, which ends the stream: its sender is broken. */
+/** Throws on a malformed frame, which ends the faulty sender's stream. */
 async function receive(
   stream: PeerStream,
   listener: (messages: readonly PeerMessage[]) => void,
@@ -119,7 +121,7 @@ class PeerLink {
   dropped = 0;
   readonly #options: LinkOptions;
   readonly #wakeup = new Wakeup();
-  /** Ends the pause after a failure: there is a connection. */
+  /** Ends the backoff early when the peer connects. */
   readonly #connected = new Wakeup();
   #queue: Uint8Array[] = [];
   #queuedBytes = 0;
@@ -150,7 +152,7 @@ class PeerLink {
       const wasConnected = isConnected;
       isConnected = network.connected.get().has(to);
       if (wasConnected || !isConnected) return;
-      // It may not serve the log yet, but will in a moment.
+      // The peer may not serve Raft yet, but will shortly.
       failures = 0;
       this.#connected.wake();
     });
@@ -172,7 +174,7 @@ class PeerLink {
           logger.debug({ to, error: messageOf(error) }, "raft stream to peer failed");
         }
         failures = Math.min(failures + 1, 16);
-        // What waited is out of date by the time that the peer is back.
+        // Queued messages will be stale when the peer returns.
         this.#dropAll();
         await this.#connected.wait(clock, { atMostMs: retryInMs, signal });
       }
@@ -243,7 +245,7 @@ class PeerLink {
   }
 }
 
-/** Until the signal aborts. */
+/** Calls `run` periodically until the signal aborts. */
 async function repeatEvery(
   clock: Clock,
   { everyMs, signal }: { readonly everyMs: number; readonly signal: AbortSignal },
@@ -254,11 +256,11 @@ async function repeatEvery(
   }
 }
 
-/** The peer answers on a stream of its own; this one is only read to see it end. */
+/** The peer responds on its own stream, so this one is read only to detect its end. */
 async function watchForEnd(stream: PeerStream): Promise<void> {
   try {
     for await (const _ of stream.frames());
   } catch {
-    // A broken stream is an ended one.
+    // A broken stream counts as ended.
   }
 }

@@ -1,3 +1,5 @@
+// Tracks this node's proposals and forwards them to the leader until they are applied.
+
 import type { Abortable, Clock, NodeId } from "../../lib/index.ts";
 import {
   decodeLeaderAnswer,
@@ -10,12 +12,12 @@ import type { ProposeResult } from "../raft.ts";
 import { RaftError } from "../raft-error.ts";
 import type { ProposeOptions } from "./runner-contract.ts";
 
-/** More proposals of this node than this may not wait at once. */
+/** Maximum number of pending proposals per node. */
 export const maxPendingProposals = 4_096;
-/** A refused or lost attempt is repeated after so many ticks. */
+/** Ticks before a rejected or lost attempt is retried. */
 const retryTicks = 1;
 
-/** Under whom a proposal was sent: a new leader or term means that it may be lost. */
+/** A leader and its term. When either changes, proposals sent earlier may be lost. */
 export type Reign = { readonly leader: NodeId; readonly term: number };
 
 type Pending = {
@@ -32,20 +34,20 @@ export type PendingProposalsOptions = {
   readonly self: NodeId;
   readonly clock: Clock;
   readonly timeoutMs: number;
-  /** A forwarded request without an answer is repeated after so many ticks. */
+  /** Ticks after which an unanswered forwarding request is retried. */
   readonly answerTicks: number;
-  /** Unique in the cluster, anew for each start of the node. */
+  /** Unique per process across the cluster. */
   readonly session: string;
   readonly propose: (encoded: readonly Uint8Array[]) => ProposeResult;
   readonly request: (to: NodeId, body: Uint8Array, options: Abortable) => Promise<Uint8Array>;
-  /** Asks for a `flush` soon. */
+  /** Schedules a `flush`. */
   readonly wake: () => void;
 };
 
 /**
- * The proposals made on this node that it has not applied yet. Each is sent to the present
- * leader, again whenever there is a new one, until it is applied here or its time is up; its
- * id keeps it from being applied twice.
+ * The local proposals that this node has not applied yet. Each is sent to the current leader, and
+ * again after every leader change, until it is applied here or times out. Its id prevents it from
+ * being applied twice.
  */
 export class PendingProposals {
   readonly #options: PendingProposalsOptions;
@@ -67,15 +69,15 @@ export class PendingProposals {
     const { clock, session, timeoutMs } = this.#options;
     if (signal.aborted) return Promise.reject(signal.reason);
     if (data.byteLength > maxProposalBytes) {
-      const text = `A proposal has at most ${maxProposalBytes} bytes, this one ${data.byteLength}. Split it.`;
+      const text = `The change has ${data.byteLength} bytes, but the limit is ${maxProposalBytes}. Split it into smaller changes.`;
       return Promise.reject(new RaftError("too_large", text));
     }
     if (this.#pending.size >= maxPendingProposals) {
-      const text = `${maxPendingProposals} proposals of this node wait already. Try again later.`;
+      const text = `This node already has ${maxPendingProposals} pending proposals. Try again later.`;
       return Promise.reject(new RaftError("overloaded", text));
     }
     if (named !== undefined && this.#pending.has(named)) {
-      return Promise.reject(new RaftError("overloaded", `Proposal ${named} waits already.`));
+      return Promise.reject(new RaftError("overloaded", `Proposal ${named} is already pending.`));
     }
     this.#count += 1;
     const id = named ?? `${session}:${this.#count.toString(36)}`;
@@ -105,7 +107,7 @@ export class PendingProposals {
     return this.#pending.size > 0;
   }
 
-  /** Sends what was not sent under this reign, and forgets requests to leaders of old. */
+  /** Sends the proposals that the current leader has not received, and aborts stale requests. */
   flush(reign: Reign | undefined): void {
     for (const request of this.#requests) {
       const isPast = request.untilTick < this.#tick || !isSameReign(request.reign, reign);
@@ -123,13 +125,13 @@ export class PendingProposals {
     }
   }
 
-  /** Time passes; without a leader for long, waiting is pointless. */
+  /** Fails proposals that have timed out, or all of them after a long time without a leader. */
   tick({ isLeaderless }: { readonly isLeaderless: boolean }): void {
     this.#tick += 1;
     const now = this.#options.clock.monotonic();
     for (const { id, deadlineMs } of [...this.#pending.values()]) {
       if (isLeaderless) this.#fail(id, noQuorum("no leader can be found"));
-      else if (now >= deadlineMs) this.#fail(id, noQuorum("it was not committed in time"));
+      else if (now >= deadlineMs) this.#fail(id, noQuorum("the change was not committed in time"));
     }
   }
 
@@ -138,7 +140,7 @@ export class PendingProposals {
     this.#pending.delete(id);
   }
 
-  /** The ids that still wait, for a look at what a snapshot brought. */
+  /** Returns the pending ids, to check whether a restored snapshot includes them. */
   ids(): readonly string[] {
     return [...this.#pending.keys()];
   }
@@ -163,7 +165,7 @@ export class PendingProposals {
       const answer = await this.#options.request(reign.leader, body, { signal: abort.signal });
       if (decodeLeaderAnswer(answer).kind !== "accepted") this.#retry(batch);
     } catch {
-      // Unreachable, refused or too late: whichever it was, it is sent again.
+      // Retry on any failure: unreachable, refused or timed out.
       this.#retry(batch);
     } finally {
       this.#requests.delete(request);
@@ -186,7 +188,7 @@ export class PendingProposals {
 export function noQuorum(why: string): RaftError {
   return new RaftError(
     "no_quorum",
-    `No quorum, so the cluster cannot decide now: ${why}. What runs goes on. Check that a majority of the voters is up and reachable; if it is gone for good, go on without it: skein recover`,
+    `No quorum, so the cluster cannot accept changes: ${why}. Running tasks are not affected. Check that a majority of the voters is up and reachable. If they are permanently lost, run: skein recover`,
   );
 }
 

@@ -1,3 +1,5 @@
+// Drives the Raft core: connects it to storage, the transport, the clock and the state machine.
+
 import {
   type Abortable,
   assert,
@@ -60,24 +62,27 @@ const defaultSnapshotPolicy: SnapshotPolicy = {
 };
 const defaultMaxPutOff = 8;
 const minProposalTimeoutMs = 5_000;
-/** By default a proposal or read outlives so many election timeouts, so a new leader can take it. */
+/** Default timeout of a proposal or read, in election timeouts. It outlasts a leader change. */
 const proposalElections = 3;
-/** So many election timeouts without a leader, and a proposal or read fails at once. */
+/** Election timeouts without a leader after which proposals and reads fail immediately. */
 const leaderlessElections = 4;
-/** So many without a leader, and a member looks whether others know more: it may be none any more. */
+/**
+ * Election timeouts without a leader after which a member tries a replication source, in case it
+ * was removed from the configuration.
+ */
 const forgottenElections = 2;
-/** A leader whose disk does not end a write for so many election timeouts hands over. */
+/** Election timeouts after which a leader with a hung disk write transfers leadership. */
 const hangingElections = 5;
-/** For one chunk of a snapshot to arrive. */
+/** Timeout for one snapshot chunk. */
 const snapshotAttemptMs = 5_000;
-/** How much later than need be a member hears of a commit on which nobody waits there. */
+/** Delay before the commit index is sent to members that have no waiting client. */
 const announceAfterMs = 5;
-/** Work for one turn of the event loop; the rest waits for the next. */
+/** Limits the work per event loop turn. */
 const maxReadiesPerTurn = 16;
 
 /**
- * Runs one node. When it resolves, the state machine holds everything that this node knows to
- * be committed, so it can act on the last agreed state without a quorum.
+ * Starts one Raft node. When it resolves, the state machine has applied everything that this node
+ * knows to be committed, so the node can act on that state without a quorum.
  */
 export async function startRaft(options: RaftRunnerOptions): Promise<RaftRunner> {
   const { storage, self, stateMachine, bootstrap } = options;
@@ -105,7 +110,7 @@ class Runner implements RaftRunner {
   readonly #proposals: PendingProposals;
   readonly #reads: ReadRounds;
   readonly #snapshotSource: SnapshotSource;
-  /** For the sake of whom compactions are put off, and how many were. */
+  /** The snapshot being fetched that defers compaction, and how often it has done so. */
   #putOff = { fetchedIndex: 0, count: 0 };
   readonly #snapshotReceiver: SnapshotReceiver;
   readonly #feedServer: FeedServer;
@@ -115,12 +120,12 @@ class Runner implements RaftRunner {
   readonly #stop = new AbortController();
   readonly #ticker: Ticker;
   readonly #ticking: Promise<void>;
-  /** Writes happen one after the other: a promise chain, at most a save and a few snapshots long. */
+  /** Serializes writes. The chain holds at most one save and a few snapshots. */
   #writes: Promise<void> = Promise.resolve();
   readonly #writeWatch: WriteWatch;
-  /** Of the write under way, since it began or since the last attempt to hand over for it. */
+  /** Ticks since the current write started, or since it last triggered a leadership transfer. */
   #writingTicks: number | undefined;
-  /** Members that named a term which cannot be true. */
+  /** Members that sent an implausible term. */
   readonly #impossibleSenders = new Set<NodeId>();
   #isPumpDue = false;
   #isSnapshotting = false;
@@ -228,7 +233,7 @@ class Runner implements RaftRunner {
     const result = this.#raft.proposeConfiguration(target);
     if (result.kind === "invalid") throw new RaftError("invalid_configuration", result.problem);
     if (result.kind === "dropped") throw changeRefused(result.reason);
-    this.#pump(); // Also brings the status up to date, which is waited on below.
+    this.#pump(); // Also updates the status that is awaited below.
     const isDone = (status: RaftStatus) =>
       status.isSettled &&
       isSameSet(status.voters, target.voters) &&
@@ -240,7 +245,7 @@ class Runner implements RaftRunner {
     if (isDone(status)) return;
     throw new RaftError(
       "leadership_lost",
-      "This node lost the lead while it changed the members. Look at the members before trying again.",
+      "This node lost leadership during a membership change. Check the current voters before trying again.",
     );
   }
 
@@ -270,12 +275,12 @@ class Runner implements RaftRunner {
     { signal }: Abortable,
   ): Promise<number> {
     if (this.#raft.leader !== undefined) {
-      throw new RaftError("has_quorum", "A leader works here, so nothing is to be recovered.");
+      throw new RaftError("has_quorum", "The cluster has a leader, so there is nothing to recover.");
     }
     const index = this.#raft.lastIndex + 2;
     const id = randomName(this.#options.random, 16);
     this.#raft.recover({ learners, data: encodeProposal({ id, data }) });
-    this.#options.logger.warn({ index, learners }, "going on without a majority");
+    this.#options.logger.warn({ index, learners }, "forcing recovery without a quorum");
     this.#pump();
     const either = AbortSignal.any([signal, this.#stop.signal]);
     await whenCell(this.#status, ({ appliedIndex }) => appliedIndex >= index, { signal: either });
@@ -288,7 +293,7 @@ class Runner implements RaftRunner {
   }
 
   async saveApplied(): Promise<void> {
-    // Whoever is told of a new state asks while its entry is still being applied.
+    // State subscribers call this while their entry is still being applied.
     await Promise.resolve();
     const index = this.#raft.appliedIndex;
     while (this.#raft.savedCommitIndex < index) {
@@ -314,7 +319,7 @@ class Runner implements RaftRunner {
     if (target === undefined || !this.#raft.transferLeadership(target)) return undefined;
     this.#pump();
     const timeoutMs = 2 * timing.electionTicks * timing.tickMs;
-    const reason = new RaftError("leadership_lost", "Nobody took over in time.");
+    const reason = new RaftError("leadership_lost", "The leadership transfer timed out.");
     const hasMoved = ({ leader }: RaftStatus) => leader !== undefined && leader !== self;
     try {
       const either = AbortSignal.any([signal, this.#stop.signal]);
@@ -335,7 +340,7 @@ class Runner implements RaftRunner {
     await this.#writes;
   }
 
-  /** Not an election under way, nor a split vote that is repeated, but no majority. */
+  /** Whether there has been no leader for longer than an election or split vote can explain. */
   get #isLeaderless(): boolean {
     const limitTicks = leaderlessElections * this.#options.timing.electionTicks;
     return this.#raft.leader === undefined && this.#leaderlessTicks > limitTicks;
@@ -382,7 +387,7 @@ class Runner implements RaftRunner {
     this.#options.stateMachine.check?.(state);
   }
 
-  /** Whether no leader sends this node the log, be it that it was removed and has not heard of it. */
+  /** Whether no leader replicates to this node, possibly because it was removed without notice. */
   get #isWithoutLog(): boolean {
     if (this.#raft.role === "leader") return false;
     const forgottenTicks = forgottenElections * this.#options.timing.electionTicks;
@@ -416,25 +421,25 @@ class Runner implements RaftRunner {
   #ticksUntilDue(): number {
     if (this.#proposals.isWaiting || this.#reads.isWaiting) return 1;
     const ticks = Math.min(this.#raft.ticksUntilDue, this.#feedServer.ticksUntilDue);
-    // Whoever looks for a leader or for a feeder watches time passing.
+    // Tick regularly while there is no leader or a subscription needs monitoring.
     const isCalm = this.#raft.leader !== undefined && !this.#followLoop.isFollowing;
     return isCalm ? ticks : Math.min(ticks, this.#options.timing.heartbeatTicks);
   }
 
   /**
-   * The others commit without this disk, but nothing is applied here, and a leader that does not
-   * know what is agreed neither schedules nor heals.
+   * Transfers leadership if a write hangs. The others can commit without this disk, but this node
+   * would apply nothing and so could neither schedule nor heal.
    */
   #considerHandover(): void {
     if (this.#writingTicks === undefined) return;
-    // By ticks: a process that was stopped has not waited for its disk meanwhile.
+    // Count ticks, so that time in which the process was paused is not blamed on the disk.
     this.#writingTicks += 1;
     const limitTicks = hangingElections * this.#options.timing.electionTicks;
     if (this.#writingTicks <= limitTicks) return;
     const target = this.#raft.mostAdvancedVoter();
     if (target === undefined || !this.#raft.transferLeadership(target)) return;
     this.#writingTicks = 0;
-    this.#options.logger.warn({ target }, "a write to the log hangs, handing over the lead");
+    this.#options.logger.warn({ target }, "raft log write is hanging, transferring leadership");
   }
 
   #receive(from: NodeId, messages: readonly PeerMessage[]): void {
@@ -472,12 +477,12 @@ class Runner implements RaftRunner {
     }
   }
 
-  /** Once for each sender: it will not stop. */
+  /** Logs once per sender, since it will keep sending. */
   #warnOfTerm(from: NodeId, term: number): void {
     if (this.#impossibleSenders.has(from)) return;
     this.#impossibleSenders.add(from);
     const { logger } = this.#options;
-    logger.warn({ from, term, own: this.#raft.term }, "a member speaks of an impossible term");
+    logger.warn({ from, term, own: this.#raft.term }, "member sent an implausible term");
   }
 
   async #answer(from: NodeId, body: Uint8Array): Promise<Uint8Array> {
@@ -504,7 +509,7 @@ class Runner implements RaftRunner {
   }
 
   #appendForwarded(from: NodeId, proposals: readonly Uint8Array[]): LeaderAnswer {
-    // One that is applied already was sent again because its first answer was lost.
+    // Drop proposals that are already applied. They were resent because a response was lost.
     const fresh = proposals.filter((encoded) => {
       const proposal = decodeProposal(encoded);
       return proposal !== undefined && this.#applied.indexOf(proposal.id) === undefined;
@@ -514,7 +519,7 @@ class Runner implements RaftRunner {
     return { kind: result.kind === "appended" ? "accepted" : "refused" };
   }
 
-  /** Asks for a pump in the next turn, so that what comes in during this one is one batch. */
+  /** Schedules a pump for the next turn, so that all input of this turn forms one batch. */
   #wake(): void {
     if (this.#isPumpDue || this.#stop.signal.aborted) return;
     this.#isPumpDue = true;
@@ -525,7 +530,7 @@ class Runner implements RaftRunner {
     });
   }
 
-  /** Does what the core wants done. */
+  /** Performs the core's pending work. */
   #pump(): void {
     if (this.#stop.signal.aborted) return;
     this.#ticker.catchUp();
@@ -547,7 +552,7 @@ class Runner implements RaftRunner {
     });
   }
 
-  /** Under load the next append carries the news; only when none follows is it sent by itself. */
+  /** Under load the next append carries the commit index. It is sent alone only if none follows. */
   #considerAnnouncement(): void {
     if (this.#isAnnouncing || !this.#raft.isAnnouncementDue) return;
     this.#isAnnouncing = true;
@@ -598,7 +603,7 @@ class Runner implements RaftRunner {
     });
   }
 
-  /** A failed write leaves the disk in an unknown state: it ends the runner, never a retry. */
+  /** A failed write leaves the disk in an unknown state, so it stops the runner without a retry. */
   #enqueueWrite(write: () => Promise<void>, whenDurable: () => void = () => undefined): void {
     const { clock, timing, logger } = this.#options;
     this.#writes = this.#writes.then(async () => {
@@ -617,7 +622,7 @@ class Runner implements RaftRunner {
       const tookMs = Math.round(nowMs - startMs);
       if (this.#writeWatch.note(tookMs, nowMs)) {
         const electionMs = electionMsOf(timing);
-        logger.warn({ tookMs, electionMs }, "log writes come near the election timeout");
+        logger.warn({ tookMs, electionMs }, "raft log write latency is close to the election timeout");
       }
       this.#guard(whenDurable);
     });
@@ -647,7 +652,7 @@ class Runner implements RaftRunner {
       const index = this.#applied.indexOf(id);
       if (index !== undefined) this.#proposals.applied(id, index);
     }
-    this.#options.logger.info({ index: meta.index }, "restored a snapshot of another node");
+    this.#options.logger.info({ index: meta.index }, "restored a snapshot from another node");
   }
 
   #applyWhatIsKnown(): void {
@@ -672,14 +677,14 @@ class Runner implements RaftRunner {
     const { storage } = this.#options;
     this.#enqueueWrite(async () => {
       this.#isSnapshotting = false;
-      // A newer one may have come from the leader while this one waited.
+      // A newer snapshot may have arrived from the leader while this one was queued.
       if ((storage.snapshotMeta()?.index ?? 0) >= meta.index) return;
       await storage.saveSnapshot(meta, data);
       await storage.compact(this.#compactableIndex(meta.index, policy));
     });
   }
 
-  /** The entries up to it are not needed any more, now that there is a snapshot at `index`. */
+  /** Returns the index up to which the log can be compacted after a snapshot at `index`. */
   #compactableIndex(index: number, policy: SnapshotPolicy): number {
     const { retainedEntries, maxPutOff = defaultMaxPutOff } = policy;
     const usual = Math.max(0, index - retainedEntries);
@@ -687,7 +692,7 @@ class Runner implements RaftRunner {
     if (fetchedIndex === undefined || fetchedIndex > usual) return usual;
     const { fetchedIndex: before, count } = this.#putOff;
     this.#putOff = { fetchedIndex, count: before === fetchedIndex ? count + 1 : 1 };
-    // The snapshot's own entry stays as well: its term is what the next one must follow on.
+    // Keep the snapshot's own entry too, since the next append is matched against its term.
     return this.#putOff.count <= maxPutOff ? fetchedIndex - 1 : usual;
   }
 
@@ -707,7 +712,7 @@ class Runner implements RaftRunner {
     });
   }
 
-  /** In turn with the writes, so that no newer snapshot replaces the one being read. */
+  /** Queued with the writes, so that no newer snapshot replaces the one being read. */
   async #loadSnapshot(): Promise<Snapshot | undefined> {
     let snapshot: Snapshot | undefined;
     this.#enqueueWrite(async () => {
@@ -720,11 +725,12 @@ class Runner implements RaftRunner {
   #considerOffer(from: NodeId, offer: SnapshotOffer): void {
     const { term, meta } = offer;
     if (meta.index <= this.#raft.commitIndex) {
-      // It came another way, as from a feeder. The leader has to hear that, else it offers for ever.
+      // Already caught up, for example from a replication source. Acknowledge, or the leader would
+      // keep offering.
       this.#raft.step(from, { kind: "snapshot_request", term, meta, data: new Uint8Array() });
       return;
     }
-    // A sign of life like a heartbeat; it also shows an outdated leader the present term.
+    // Treat the offer as a heartbeat, which also sends a stale leader the current term.
     this.#raft.step(from, { kind: "heartbeat", term, commitIndex: 0, readContext: 0 });
     if (this.#raft.term === term) this.#snapshotReceiver.offer(from, offer);
   }
@@ -769,7 +775,7 @@ class Runner implements RaftRunner {
 
   #fail(error: unknown): void {
     if (this.#stop.signal.aborted) return;
-    const text = `The replicated log has stopped: ${messageOf(error)}. Restart the node.`;
+    const text = `The Raft log has stopped: ${messageOf(error)}. Restart the node.`;
     this.#halt(new RaftError("storage_failed", text, { cause: error }));
     this.#options.logger.error({ error: messageOf(error) }, "raft stopped");
     this.#options.onFatal(error);
@@ -784,11 +790,11 @@ class Runner implements RaftRunner {
 }
 
 function stopped(): RaftError {
-  return new RaftError("stopped", "This node's replicated log is closed.");
+  return new RaftError("stopped", "The Raft log on this node is closed.");
 }
 
 function changeRefused(reason: "not_leader" | "pending"): RaftError {
   return reason === "not_leader"
-    ? new RaftError("not_leader", "Only the leader can do this. Ask the leader.")
-    : new RaftError("configuration_pending", "Another change of members is not finished yet.");
+    ? new RaftError("not_leader", "This node is not the leader. Send the request to the leader.")
+    : new RaftError("configuration_pending", "Another membership change is still in progress. Try again when it has finished.");
 }

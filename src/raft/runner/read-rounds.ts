@@ -1,18 +1,20 @@
+// Batches linearizable reads into ReadIndex rounds, on the leader and on other nodes.
+
 import type { Abortable, Clock, NodeId } from "../../lib/index.ts";
 import type { ReadAnswer, ReadRequest } from "../message.ts";
 import { RaftError } from "../raft-error.ts";
 import type { ConfirmedRead } from "../ready.ts";
 import { isSameReign, noQuorum, type Reign } from "./pending-proposals.ts";
 
-/** More reads of this node, and of others that ask it, may not wait at once. */
+/** Maximum number of pending reads, local and forwarded. */
 export const maxWaitingReads = 4_096;
-/** Rounds under way at a time; each is for all the reads that waited when it began. */
+/** Maximum concurrent rounds. Each covers all reads that were waiting when it started. */
 export const maxReadRounds = 16;
-/** After a refusal the leader is asked again so many ticks later. */
+/** Ticks before a rejected round is retried. */
 const retryTicks = 1;
 
 type Waiter = {
-  /** Of another node, which asked this one as the leader. */
+  /** Whether another node forwarded the read to this node as leader. */
   readonly isRemote: boolean;
   readonly deadlineMs: number;
   readonly resolve: (index: number) => void;
@@ -29,37 +31,37 @@ export type ReadRoundsOptions = {
   readonly self: NodeId;
   readonly clock: Clock;
   readonly timeoutMs: number;
-  /** A round without an answer is given up after so many ticks, and its reads begin anew. */
+  /** Ticks after which an unanswered round is abandoned and its reads are requeued. */
   readonly answerTicks: number;
   /**
-   * Unique in the cluster, anew for each start of the node: a late answer to a round of an
-   * earlier process must not pass for the answer to a later read.
+   * Unique per process across the cluster, so that a late response to an earlier process cannot
+   * confirm a later read.
    */
   readonly session: string;
-  /** Starts a round on the leader itself and gives its context. */
+  /** Starts a round on the local leader and returns its context. */
   readonly startRound: () => number | undefined;
   readonly isLeader: () => boolean;
   readonly appliedIndex: () => number;
   readonly send: (to: NodeId, message: ReadRequest | ReadAnswer) => void;
-  /** Asks for a `flush` soon. */
+  /** Schedules a `flush`. */
   readonly wake: () => void;
 };
 
 /**
- * Linearizable reads (dissertation §6.4), on the leader by rounds of its own, elsewhere by
- * asking it. While one round is under way, the reads that come share the next: however many
- * they are, they cost two messages to each member. Another round begins before that with the
- * next tick, so that reads over long distances do not wait for one another.
+ * Linearizable reads (dissertation §6.4). The leader runs its own rounds, and other nodes request
+ * an index from it. Reads that arrive during a round share the next one, which costs two messages
+ * per member for any number of reads. A new round may start on each tick, so that reads over slow
+ * links do not queue behind each other.
  */
 export class ReadRounds {
   readonly #options: ReadRoundsOptions;
-  /** All that are neither answered nor failed. */
+  /** All unsettled reads. */
   readonly #live = new Set<Waiter>();
-  /** For the next round. */
+  /** Reads queued for the next round. */
   readonly #waiting = new Set<Waiter>();
-  /** Under way, by context on the leader and by name elsewhere. */
+  /** Rounds in flight, keyed by context on the leader and by round id elsewhere. */
   readonly #rounds = new Map<string, Round>();
-  /** Confirmed, with the index that has to be applied first. */
+  /** Confirmed reads, with the index that must be applied first. */
   readonly #confirmed = new Map<Waiter, number>();
   #count = 0;
   #tick = 0;
@@ -70,8 +72,8 @@ export class ReadRounds {
   }
 
   /**
-   * Resolves with an index that covers all that was committed before the call, once this node
-   * has applied it. @throws RaftError `no_quorum`, `overloaded`.
+   * Resolves to an index that covers everything committed before the call, once this node has
+   * applied it. @throws RaftError `no_quorum`, `overloaded`.
    */
   read({ signal }: Abortable): Promise<number> {
     if (signal.aborted) return Promise.reject(signal.reason);
@@ -83,7 +85,7 @@ export class ReadRounds {
     return promise.finally(() => signal.removeEventListener("abort", abort));
   }
 
-  /** Another node asks this one, which it takes for the leader. */
+  /** Handles a read that another node forwarded to this node as leader. */
   asked(from: NodeId, { round }: ReadRequest): void {
     const { isLeader, send } = this.#options;
     const answer = (index: number | null) => send(from, { kind: "read_answer", round, index });
@@ -91,7 +93,7 @@ export class ReadRounds {
     else this.#add({ isRemote: true, resolve: answer, reject: () => answer(null) });
   }
 
-  /** The leader's answer; only the one to a round of this node that is under way counts. */
+  /** Handles the leader's response. Ignored unless it matches a round in flight. */
   answered(from: NodeId, { round: name, index }: ReadAnswer): void {
     const round = this.#rounds.get(name);
     if (round?.reign.leader !== from) return;
@@ -103,7 +105,7 @@ export class ReadRounds {
     this.#giveUp(name, round);
   }
 
-  /** The core confirmed rounds of this node as the leader. */
+  /** Completes the rounds that the local core confirmed as leader. */
   confirm(reads: readonly ConfirmedRead[]): void {
     for (const { context, index } of reads) this.#confirm(String(context), index);
   }
@@ -112,7 +114,7 @@ export class ReadRounds {
     return this.#live.size > 0;
   }
 
-  /** Gives up the rounds of a past reign, begins one for the reads that wait, resolves what is applied. */
+  /** Abandons rounds sent to a former leader, starts a new round, and resolves applied reads. */
   flush(reign: Reign | undefined): void {
     for (const [name, round] of this.#rounds) {
       if (!isSameReign(round.reign, reign)) this.#giveUp(name, round);
@@ -177,7 +179,7 @@ export class ReadRounds {
     if (!isOwn) send(reign.leader, { kind: "read_request", round: name });
   }
 
-  /** Whoever asked this node while it led finds the next leader by itself. */
+  /** Rejects forwarded reads after losing leadership. Their senders retry with the new leader. */
   #refuseRemote(): void {
     for (const waiter of this.#waiting) {
       if (waiter.isRemote) this.#fail(waiter, undefined);
@@ -222,6 +224,6 @@ export class ReadRounds {
 }
 
 function overloaded(): RaftError {
-  const text = `${maxWaitingReads} reads of this node wait already. Try again later.`;
+  const text = `This node already has ${maxWaitingReads} pending reads. Try again later.`;
   return new RaftError("overloaded", text);
 }

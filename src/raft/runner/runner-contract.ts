@@ -1,3 +1,5 @@
+// The public interface, options and status of a running Raft node.
+
 import type { Abortable, Clock, Logger, NodeId, Random, ReadableCell } from "../../lib/index.ts";
 import { isSameSet, type TargetConfiguration } from "../configuration.ts";
 import type { FeedLimits } from "../followers/feed-server.ts";
@@ -6,22 +8,22 @@ import type { MemberProgress } from "../raft.ts";
 import type { RaftTiming } from "../timing.ts";
 import type { RaftStateMachine, RaftTransport } from "../transport.ts";
 
-/** A snapshot is taken after so many entries or bytes since the last one. */
+/** A snapshot is taken after this many entries or bytes since the last one. */
 export type SnapshotPolicy = {
   readonly everyEntries: number;
   readonly everyBytes: number;
-  /** Kept behind a snapshot, so that a member that lags a little needs none. */
+  /** Entries kept before a snapshot, so that a slightly lagging member needs no snapshot. */
   readonly retainedEntries: number;
   /**
-   * While a member fetches an older snapshot, the entries that it will need after that one are
-   * kept, but for so many snapshots at most. 8 by default.
+   * While a member fetches an older snapshot, the entries after it are kept for at most this many
+   * further snapshots. Defaults to 8.
    */
   readonly maxPutOff?: number;
 };
 
 export type RaftRunnerOptions = {
   readonly self: NodeId;
-  /** Stays the caller's to close, after the runner. */
+  /** The caller closes it after the runner. */
   readonly storage: LogStorage;
   readonly stateMachine: RaftStateMachine;
   readonly transport: RaftTransport;
@@ -29,103 +31,101 @@ export type RaftRunnerOptions = {
   readonly random: Random;
   readonly logger: Logger;
   readonly timing: RaftTiming;
-  /** With empty storage: begin a new cluster whose one voter is this node. */
+  /** If the storage is empty, starts a new cluster with this node as its only voter. */
   readonly bootstrap?: boolean;
-  /** The disk failed or an invariant broke: the log has stopped, end the process. */
+  /**
+   * Called when a disk error or violated invariant has stopped the log. The process should exit.
+   */
   readonly onFatal: (error: unknown) => void;
   readonly proposalTimeoutMs?: number;
   readonly snapshots?: SnapshotPolicy;
-  /** Whom to ask for the log beyond the members named in it: at first this node knows none. */
+  /** Additional replication sources. A new node's log lists no members yet. */
   readonly feeders?: () => readonly NodeId[];
-  /** The highest index that any node is said to hold; a feeder far behind it is left. */
+  /** The highest index that any node reports. A source that stays behind it is dropped. */
   readonly knownHead?: ReadableCell<number>;
   readonly feedLimits?: FeedLimits;
   /** Runs a function in the next turn of the event loop, so that one turn's work is one batch. */
   readonly nextTurn?: (run: () => void) => void;
 };
 
-/** The log's condition. Covers what the cluster asks of a log's status. */
+/** The status of the local Raft node. */
 export type RaftStatus = {
   readonly leader: NodeId | undefined;
   readonly term: number;
   readonly commitIndex: number;
   readonly appliedIndex: number;
   readonly voters: readonly NodeId[];
-  /** While a change of voters is under way: those before it, of whom a majority must agree too. */
+  /** The old voters during a joint configuration. A majority of them is also required. */
   readonly votersOutgoing: readonly NodeId[];
   readonly learners: readonly NodeId[];
-  /** Whether this node heard a leader within the election timeout, or leads with a majority. */
+  /** Whether this node saw a leader within the election timeout, or leads with a quorum. */
   readonly hasQuorum: boolean;
-  /** From whom this node gets the log while it is no member of the configuration. */
+  /** The replication source of a log follower. The key is frozen by the status API. */
   readonly feeder: NodeId | undefined;
-  /** Whether the last change of members is finished. */
+  /** Whether the last membership change has finished. */
   readonly isSettled: boolean;
-  /** The slowest write of the last minute, where it took above a third of the election timeout. */
+  /** The slowest write of the last minute, if it took over a third of the election timeout. */
   readonly slowWriteMs: number | undefined;
 };
 
 export type ProposeOptions = {
   readonly signal: AbortSignal;
   /**
-   * Names the proposal, at most 64 bytes: one that is made again under its name, by this node
-   * or after its restart, is applied once. The name is known for the next 8,192 proposals.
+   * Idempotency key of at most 64 bytes. A proposal repeated with the same id is applied once, even
+   * across a restart. The id is remembered for the next 8,192 proposals.
    */
   readonly id?: string;
 };
 
-/** One running node of the log. */
+/** A running Raft node. */
 export interface RaftRunner extends AsyncDisposable {
   readonly status: ReadableCell<RaftStatus>;
   /**
-   * Replicates `data` and resolves with its index once this node applied it. Works on every
-   * node; applied at most once, also when it had to be sent again.
+   * Replicates `data` and resolves to its index once this node has applied it. Works on every node.
+   * It is applied at most once, even if it had to be resent.
    * @throws RaftError `no_quorum`, `too_large`, `overloaded`, `storage_failed`, `stopped`.
    */
   propose(data: Uint8Array, options: ProposeOptions): Promise<number>;
   /**
-   * Resolves with an index that covers everything committed before the call, once this node
-   * has applied it: what is read then is linearizable. @throws RaftError `no_quorum`.
+   * Resolves to an index that covers everything committed before the call, once this node has
+   * applied it. A subsequent read is linearizable. @throws RaftError `no_quorum`.
    */
   barrier(options: Abortable): Promise<number>;
   /**
-   * On the leader: changes the members and resolves when the change is finished.
+   * Changes the membership and resolves when the change has finished. Leader only.
    * @throws RaftError `not_leader`, `configuration_pending`, `invalid_configuration`,
-   *   `leadership_lost` (it may still be finished by the next leader).
+   * `leadership_lost` (the next leader may still finish the change).
    */
   changeConfiguration(target: TargetConfiguration, options: Abortable): Promise<void>;
-  /**
-   * How far the logs of other nodes reach, as they answer: only those that do are in the map.
-   */
+  /** Fetches the last entry id of other nodes' logs. Nodes that do not respond are omitted. */
   positions(nodes: readonly NodeId[], options: Abortable): Promise<ReadonlyMap<NodeId, EntryId>>;
-  /** How far this node's own log reaches. */
+  /** Returns the id of the last local entry. */
   position(): EntryId;
   /**
-   * Goes on without a majority, as the only voter, see {@link Raft.recover}; resolves with
-   * the index of `data` once it is applied here.
-   * @throws RaftError `has_quorum`
+   * Forces this node to be the only voter; see {@link Raft.recover}. Resolves to the index of
+   * `data` once it is applied here. @throws RaftError `has_quorum`
    */
   recover(
     wanted: { readonly learners: readonly NodeId[]; readonly data: Uint8Array },
     options: Abortable,
   ): Promise<number>;
   /**
-   * On the leader: tells the others now what is committed, for they are to act on it. Without it
-   * they hear of it a few milliseconds later, which spares a message where another entry follows.
+   * On the leader, sends the commit index immediately. By default it is delayed by a few
+   * milliseconds, which saves a message if another entry follows.
    */
   announce(): void;
   /**
-   * Resolves once this node will know after a restart, without asking anybody, what it has applied
-   * by now. What is done before that it may have to take for somebody else's when it comes back.
-   * @throws RaftError `stopped`.
+   * Resolves once the durable commit index covers everything applied so far. Otherwise a restarted
+   * node might not recognize the effects of its own actions. @throws RaftError `stopped`.
    */
   saveApplied(): Promise<void>;
-  /** When this node last had a message of the member, on the monotonic clock: a sign of life. */
+  /** Returns the monotonic time of the last message from the member. */
   heardMs(node: NodeId): number | undefined;
-  /** How far the members are; undefined on others than the leader. */
+  /** Returns each member's replication progress, or undefined on a non-leader. */
   progress(): readonly MemberProgress[] | undefined;
   /**
-   * On the leader: hands over to the most advanced voter and resolves with the new leader, or
-   * undefined when nobody took over in time. @throws RaftError `not_leader`.
+   * Transfers leadership to the most advanced voter. Resolves to the new leader, or undefined if
+   * none took over in time. @throws RaftError `not_leader`.
    */
   transferLeadership(options: Abortable): Promise<NodeId | undefined>;
 }

@@ -1,3 +1,5 @@
+// Chunked, resumable and rate-limited transfer of Raft snapshots between nodes.
+
 import {
   backoffMs,
   type Clock,
@@ -13,23 +15,23 @@ import { RaftError } from "../raft-error.ts";
 import type { Snapshot } from "../raft-log.ts";
 import type { RaftTransport } from "../transport.ts";
 
-/** Of one answer; a request and its answer take at most 1 MiB. */
+/** Size of one chunk. A response is limited to 1 MiB. */
 export const snapshotChunkBytes = 512 * 2 ** 10;
-/** A snapshot is held in memory while it is taken in, so a larger one is refused. */
+/** Larger snapshots are rejected, because a transfer is buffered in memory. */
 export const maxSnapshotBytes = 512 * 2 ** 20;
-/** So that a snapshot on its way does not hold up the log's own messages. */
+/** Rate limit that keeps a transfer from delaying Raft messages. */
 const bytesPerSecond = 64 * 2 ** 20;
 const firstBackoffMs = 50;
 const maxBackoffMs = 2_000;
-/** So many failures in a row end a transfer; the leader's next offer goes on from there. */
+/** Consecutive failures that suspend a transfer. The leader's next offer resumes it. */
 const maxFailures = 10;
-/** A snapshot that nobody asked for so long is let go of. */
+/** An unused snapshot is released from memory after this time. */
 const keptMs = 10_000;
 
 /**
- * The sender's end: serves a snapshot piece by piece, and reads it only once for many. What
- * somebody fetches stays on offer although there is a newer one, as long as the log goes on from
- * it: else whoever fetches more slowly than snapshots are made would never come to an end.
+ * Serves a snapshot in chunks and loads it once for all receivers. A snapshot being fetched stays
+ * on offer despite a newer one, as long as the log continues from it. Otherwise a receiver that is
+ * slower than the snapshot interval would never finish.
  */
 export class SnapshotSource {
   readonly #load: () => Promise<Snapshot | undefined>;
@@ -49,13 +51,13 @@ export class SnapshotSource {
     this.#clock = clock;
   }
 
-  /** The index of the snapshot that somebody is fetching. */
+  /** Index of the snapshot that is being fetched, if any. */
   get fetchedIndex(): number | undefined {
     const { index, atMs } = this.#fetched ?? { index: undefined, atMs: 0 };
     return this.#clock.monotonic() - atMs > keptMs ? undefined : index;
   }
 
-  /** What somebody is offered who needs what stands before `firstIndex`; the newest, as a rule. */
+  /** Returns the snapshot for a node that needs entries before `firstIndex`, usually the newest. */
   async offered(log: {
     readonly newest: EntryId | undefined;
     readonly firstIndex: number;
@@ -66,14 +68,14 @@ export class SnapshotSource {
     const isFetched = index !== undefined && index === this.fetchedIndex;
     if (isFetched && index >= log.firstIndex) return await pending;
     if (index === log.newest?.index) return await pending;
-    // Another asker may have begun to read it meanwhile.
+    // A concurrent caller may have started loading it.
     return await (this.#held === pending ? this.#newest() : this.offered(log));
   }
 
-  /** Refused when what is asked for is no longer on offer: another offer will follow. */
+  /** Returns one chunk, or `refused` if that snapshot is no longer offered. A new offer follows. */
   async chunk(id: EntryId, offset: number): Promise<LeaderAnswer> {
     this.#usedAtMs = this.#clock.monotonic();
-    // Nothing is read again for what somebody asks for: others may be fetching what is held.
+    // A chunk request never replaces the cached snapshot, which others may be fetching.
     const snapshot = await (this.#held ?? this.#newest());
     if (snapshot?.meta.index !== id.index || snapshot.meta.term !== id.term) {
       return { kind: "refused" };
@@ -88,7 +90,7 @@ export class SnapshotSource {
 
   #newest(): Promise<Snapshot | undefined> {
     this.#held = this.#load().then((snapshot) => {
-      // Somebody asked for it, and will fetch it.
+      // It was loaded for a receiver that is about to fetch it.
       if (snapshot !== undefined) this.#noteFetched(snapshot);
       return snapshot;
     });
@@ -113,17 +115,16 @@ export type SnapshotReceiverOptions = {
   readonly signal: AbortSignal;
   readonly attemptMs: number;
   readonly request: RaftTransport["request"];
-  /** Throws when the data is no state that this node can take over. */
+  /** Throws if this node cannot restore the data. */
   readonly check?: (data: Uint8Array) => void;
   readonly onSnapshot: (from: NodeId, term: number, snapshot: Snapshot) => void;
-  /** An offer was refused, or its transfer given up. */
+  /** Called when an offer is rejected or its transfer fails. */
   readonly onFailed?: (error: unknown) => void;
 };
 
 /**
- * The receiver's end: fetches an offered snapshot in chunks, one after the other, not faster
- * than a fixed rate. A transfer that broke goes on where it was when the same node offers the
- * same snapshot again; any other offer takes its place.
+ * Fetches an offered snapshot in sequential, rate-limited chunks. An interrupted transfer resumes
+ * when the same node offers the same snapshot again. Any other offer replaces it.
  */
 export class SnapshotReceiver {
   readonly #options: SnapshotReceiverOptions;
@@ -135,15 +136,15 @@ export class SnapshotReceiver {
     this.#options = options;
   }
 
-  /** Takes in an offer. Never waits, and never rejects. */
+  /** Handles an offer without blocking or throwing. */
   offer(from: NodeId, offer: SnapshotOffer): void {
     const { logger, signal, onFailed } = this.#options;
     if (offer.bytes > maxSnapshotBytes) {
       logger.error(
         { from, bytes: offer.bytes, maxSnapshotBytes },
-        "snapshot is too large to take in, this node cannot catch up",
+        "snapshot exceeds the size limit, this node cannot catch up",
       );
-      onFailed?.(new RaftError("too_large", `${from} has a snapshot of ${offer.bytes} bytes.`));
+      onFailed?.(new RaftError("too_large", `The snapshot from ${from} is too large: ${offer.bytes} bytes.`));
       return;
     }
     const present = this.#transfer;
@@ -172,7 +173,7 @@ export class SnapshotReceiver {
       while (transfer.receivedBytes < data.byteLength) await this.#fetchNext(transfer, signal);
     } catch (error) {
       if (signal.aborted) return;
-      logger.warn({ from, index, error: messageOf(error) }, "snapshot not fetched");
+      logger.warn({ from, index, error: messageOf(error) }, "snapshot transfer failed");
       this.#isRunning = false;
       onFailed?.(error);
       return;
@@ -181,10 +182,10 @@ export class SnapshotReceiver {
     this.#isRunning = false;
     this.#transfer = undefined;
     try {
-      // What is on disk has to be read at every start, so nothing gets there that cannot be.
+      // Never store an unreadable snapshot, because every start must load it.
       check?.(data);
     } catch (error) {
-      const text = "snapshot is unreadable here and not taken in; is this node's version too old?";
+      const text = "snapshot rejected as unreadable, this node may need an upgrade";
       logger.error({ from, index, error: messageOf(error) }, text);
       onFailed?.(error);
       return;
@@ -192,7 +193,7 @@ export class SnapshotReceiver {
     onSnapshot(from, offer.term, { meta: offer.meta, data });
   }
 
-  /** One chunk, tried again with growing pauses. */
+  /** Fetches one chunk, retrying with backoff. */
   async #fetchNext(transfer: Transfer, signal: AbortSignal): Promise<void> {
     const { clock } = this.#options;
     for (let failures = 0; ; failures += 1) {
@@ -216,17 +217,17 @@ export class SnapshotReceiver {
     const { clock, request, attemptMs } = this.#options;
     const { index, term } = offer.meta;
     const body = encodeExchange({ kind: "snapshot_chunk", index, term, offset: receivedBytes });
-    const reason = new RaftError("no_quorum", `${from} did not answer in time.`);
+    const reason = new RaftError("no_quorum", `Node ${from} did not respond in time.`);
     using limit = deadline(clock, { timeoutMs: attemptMs, signal, reason });
     const answer = await request(from, body, { signal: limit.signal });
     const read = decodeLeaderAnswer(answer);
     if (read.kind !== "chunk") {
-      throw new RaftError("not_leader", `${from} no longer has the snapshot at ${index}.`);
+      throw new RaftError("not_leader", `Node ${from} no longer has the snapshot at index ${index}.`);
     }
     const isFitting =
       read.data.byteLength > 0 && receivedBytes + read.data.byteLength <= data.byteLength;
     if (!isFitting)
-      throw new RaftError("malformed_message", `${from} sent a chunk that does not fit.`);
+      throw new RaftError("malformed_message", `Node ${from} sent a snapshot chunk of invalid size.`);
     return read.data;
   }
 }

@@ -1,40 +1,38 @@
+// Converts clock time to Raft ticks, sleeping through the ticks that have no work.
+
 import { type Clock, Wakeup } from "../../lib/index.ts";
 
-/** Of a tick: timers may end a little early, and nobody is to be woken for the rest. */
+/** Fraction of a tick by which a timer may fire early without causing another wakeup. */
 const earlyShare = 0.1;
 
 export type TickerOptions = {
   readonly clock: Clock;
   readonly tickMs: number;
   readonly tick: () => void;
-  /** How many ticks from now the next one comes that does more than count; at least 1. */
+  /** Ticks until the next one that has work to do. At least 1. */
   readonly ticksUntilDue: () => number;
-  /**
-   * How many ticks may act at once where this comes late; 0 where a look at what has come
-   * meanwhile is to come first.
-   */
+  /** Maximum ticks to deliver at once after a late wakeup. 0 processes pending input first. */
   readonly lateTicks: () => number;
 };
 
 /**
- * Time in ticks, for whoever may sleep over most of them: where nothing falls due for long,
- * nobody is woken to find that out. To be woken is most of what an idle node costs.
+ * Delivers ticks lazily and wakes only when one is due. Wakeups are most of an idle node's cost.
  */
 export class Ticker {
   readonly #options: TickerOptions;
   readonly #sooner = new Wakeup();
-  /** Until when ticks were counted, and until when this sleeps. */
+  /** Time up to which ticks have been delivered. */
   #countedMs: number;
   #wakeMs = Number.POSITIVE_INFINITY;
 
   constructor(options: TickerOptions) {
     const { clock, tickMs } = options;
     this.#options = options;
-    // The first tick comes at once: who votes alone leads without a wait.
+    // The first tick is immediate, so that a sole voter becomes leader without delay.
     this.#countedMs = clock.monotonic() - tickMs;
   }
 
-  /** Counts the ticks that have passed and do no more than that: what follows is measured from now. */
+  /** Delivers the elapsed idle ticks, so that new timeouts are measured from now. */
   catchUp(): void {
     const { clock, ticksUntilDue, lateTicks } = this.#options;
     const due = ticksUntilDue();
@@ -43,12 +41,12 @@ export class Ticker {
     if (passed > due && due > 1 && lateTicks() === 0) this.#countedMs = clock.monotonic();
   }
 
-  /** Something may fall due sooner than it looked before. */
+  /** Wakes the loop if work is now due earlier than planned. */
   replan(): void {
     if (this.#nextMs < this.#wakeMs - this.#options.tickMs / 2) this.#sooner.wake();
   }
 
-  /** Until `signal` aborts; never rejects. */
+  /** Runs until `signal` aborts. Never rejects. */
   async run(signal: AbortSignal): Promise<void> {
     const { clock, tickMs } = this.#options;
     while (!signal.aborted) {
@@ -61,7 +59,9 @@ export class Ticker {
     }
   }
 
-  /** Up to the one that is due. A process that stood still has heard nobody: the rest counts for nothing. */
+  /**
+   * Delivers ticks up to the due one and drops the rest: a paused process could receive nothing.
+   */
   #pass(): void {
     const { clock, ticksUntilDue, lateTicks } = this.#options;
     const due = ticksUntilDue();

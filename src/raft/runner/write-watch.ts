@@ -1,11 +1,13 @@
-/** A leader whose writes take a large part of the election timeout is about to be replaced. */
+// Detects Raft log writes that are slow relative to the election timeout.
+
+/** Fraction of the election timeout above which a write endangers the leader. */
 const slowShare = 1 / 3;
-/** A slow write is remembered for at least so long, and at most twice. */
+/** A slow write is remembered for one to two windows. */
 const windowMs = 60_000;
 
 /**
- * Watches how long the log's writes take. Where the disk needs as long as an election timeout,
- * no leader lasts, and none can be elected: that should be known long before.
+ * Tracks write latency to give early warning. Once writes take as long as an election timeout, no
+ * leader can be elected or stay elected.
  */
 export class WriteWatch {
   readonly #limitMs: number;
@@ -18,7 +20,9 @@ export class WriteWatch {
     this.#limitMs = electionMs * slowShare;
   }
 
-  /** Notes a write; says whether it should be logged: slow, and the first in a while. */
+  /**
+   * Records a write. Returns whether to log it: it is slow, and none was logged within a window.
+   */
   note(tookMs: number, nowMs: number): boolean {
     this.#turn(nowMs);
     this.#slowestMs = Math.max(this.#slowestMs, tookMs);
@@ -27,7 +31,7 @@ export class WriteWatch {
     return true;
   }
 
-  /** The slowest recent write, where it was too slow. */
+  /** Returns the slowest recent write if it exceeded the threshold. */
   slowMs(nowMs: number): number | undefined {
     this.#turn(nowMs);
     const slowestMs = Math.max(this.#slowestMs, this.#slowestBeforeMs);

@@ -45,7 +45,7 @@ const frames: readonly FeedFrame[] = [
   { kind: "diverged" },
 ];
 
-t.test("every frame of a feed comes back as it was", async (t) => {
+t.test("every feed frame survives a round trip", async (t) => {
   for (const frame of frames) t.strictSame(decodeFeed(encodeFeed(frame)), frame, frame.kind);
   t.strictSame(decodeFollow(encodeFollow(previous)), previous);
 });
@@ -62,7 +62,7 @@ const entries = {
 };
 
 const hostile: readonly { readonly name: string; readonly frame: unknown }[] = [
-  { name: "no map", frame: 7 },
+  { name: "not a map", frame: 7 },
   { name: "an unknown kind", frame: { kind: "surprise" } },
   { name: "an extra field", frame: { kind: "behind", more: true } },
   { name: "entries with a gap", frame: { ...entries, entries: [wireEntry(9, 4)], commitIndex: 9 } },
@@ -73,7 +73,7 @@ const hostile: readonly { readonly name: string; readonly frame: unknown }[] = [
   { name: "an entry of a later term", frame: { ...entries, entries: [wireEntry(8, 5)] } },
   { name: "an entry that is not committed", frame: { ...entries, commitIndex: 7 } },
   { name: "a negative index", frame: { ...entries, previous: { index: -1, term: 0 } } },
-  { name: "an index that is no integer", frame: { ...entries, commitIndex: 8.5 } },
+  { name: "a fractional index", frame: { ...entries, commitIndex: 8.5 } },
   { name: "an entry without bytes", frame: { ...entries, entries: [["normal", 8, 4, "x"]] } },
   {
     name: "a broken configuration",
@@ -102,8 +102,8 @@ const hostile: readonly { readonly name: string; readonly frame: unknown }[] = [
   },
 ];
 
-t.test("what no feeder may say is refused", async (t) => {
-  t.doesNotThrow(() => decodeFeed(packr.pack(entries)), "the frame that the others are made from");
+t.test("decodeFeed rejects invalid frames", async (t) => {
+  t.doesNotThrow(() => decodeFeed(packr.pack(entries)), "the base frame is valid");
   for (const { name, frame } of hostile) {
     t.throws(() => decodeFeed(packr.pack(frame)), { code: "malformed_message" }, name);
   }
@@ -111,19 +111,19 @@ t.test("what no feeder may say is refused", async (t) => {
   t.throws(() => decodeFeed(tooLarge), { code: "too_large" });
 });
 
-t.test("what no subscriber may say is refused", async (t) => {
+t.test("decodeFollow rejects invalid subscriptions", async (t) => {
   for (const frame of [1, {}, { kind: "follow" }, { kind: "follow", index: -1, term: 0 }]) {
     t.throws(() => decodeFollow(packr.pack(frame)), { code: "malformed_message" });
   }
   t.throws(() => decodeFollow(new Uint8Array(1_000)), { code: "too_large" });
 });
 
-t.test("bytes changed at random are read or refused, never anything else", async (t) => {
+t.test("randomly corrupted frames either decode or throw a RaftError", async (t) => {
   const random = seededRandom(7);
   let refused = 0;
   for (let round = 0; round < 3_000; round += 1) {
     const frame = frames[round % frames.length];
-    if (frame === undefined) throw new Error("there are frames");
+    if (frame === undefined) throw new Error("there are no frames");
     const bytes = encodeFeed(frame);
     for (let change = 0; change <= randomBelow(random, 3); change += 1) {
       bytes[randomBelow(random, bytes.length)] = randomBelow(random, 256);
@@ -139,7 +139,7 @@ t.test("bytes changed at random are read or refused, never anything else", async
   t.ok(refused > 500, `${refused} refused`);
 });
 
-t.test("a frame of 2 MiB is read", async (t) => {
+t.test("a frame of 2 MiB is accepted", async (t) => {
   const carrying = (bytes: number) =>
     packr.pack({ ...entries, entries: [["normal", 8, 4, Buffer.alloc(bytes)]] });
   const overhead = carrying(100_000).length - 100_000;

@@ -34,10 +34,10 @@ class Voter {
     this.#settle();
   }
 
-  /** Commits so many entries of {@link entryBytes} each. */
+  /** Commits `count` entries of {@link entryBytes} each. */
   commit(count: number): void {
     const data = Array.from({ length: count }, () => new Uint8Array(entryBytes));
-    if (this.raft.propose(data).kind !== "appended") throw new Error("a leader appends");
+    if (this.raft.propose(data).kind !== "appended") throw new Error("the proposal was dropped");
     this.#settle();
   }
 
@@ -66,7 +66,7 @@ function startServer(overrides: Partial<FeedServerOptions> = {}) {
     signal: stop.signal,
     ...overrides,
   });
-  /** A stream of a peer, its end at the server counted. */
+  /** Opens a peer's stream and counts what the server sends on it. */
   const connect = (name: string) => {
     const node: NodeId = nodeId(name);
     const pair = memoryStreamPair(node, self, () => Promise.resolve());
@@ -101,7 +101,7 @@ function startServer(overrides: Partial<FeedServerOptions> = {}) {
 const turn = () => new Promise((resolve) => setImmediate(resolve));
 
 t.test(
-  "a subscriber gets what it lacks at once, then what is committed, then heartbeats",
+  "a subscriber receives its missing entries, then new commits, then heartbeats",
   async (t) => {
     const { voter, server, connect } = startServer();
     const { follow, next } = connect("f");
@@ -116,7 +116,7 @@ t.test(
   },
 );
 
-t.test("a child that takes nothing in costs one frame, and is cut off in the end", async (t) => {
+t.test("a stalled subscriber costs one frame and is eventually disconnected", async (t) => {
   const { voter, server, connect } = startServer();
   const slow = connect("slow");
   const quick = connect("quick");
@@ -134,7 +134,7 @@ t.test("a child that takes nothing in costs one frame, and is cut off in the end
     server.wake();
     await read(voter.raft.commitIndex);
   }
-  t.equal(index, voter.raft.commitIndex, "others are not held up");
+  t.equal(index, voter.raft.commitIndex, "other subscribers are not delayed");
   t.ok(slow.sent.bytes < 3 * 4 * entryBytes, `${slow.sent.bytes} bytes wait for the slow one`);
   t.ok(quick.sent.bytes > 40 * entryBytes);
   t.equal(server.children.length, 2);
@@ -150,7 +150,7 @@ t.test("a child that takes nothing in costs one frame, and is cut off in the end
   );
 });
 
-t.test("who cannot be served is told why, in the last frame", async (t) => {
+t.test("a rejected subscriber receives the reason in the last frame", async (t) => {
   const { server, connect } = startServer({ feeder: () => nodeId("above") });
   const cases = [
     { name: "ahead", at: [9, 1], answer: { kind: "behind" } },
@@ -176,7 +176,7 @@ t.test("who cannot be served is told why, in the last frame", async (t) => {
   t.strictSame(server.children, ["f", "g"]);
 });
 
-t.test("a stream without a subscription, or with a broken one, is ended", async (t) => {
+t.test("a stream with a missing or malformed subscription is closed", async (t) => {
   const { server, connect, stop } = startServer();
   const silent = connect("silent");
   for (let tick = 0; tick <= 5 * timing.electionTicks; tick += 1) server.tick();
@@ -187,7 +187,7 @@ t.test("a stream without a subscription, or with a broken one, is ended", async 
   t.strictSame(server.children, []);
 });
 
-t.test("who subscribes anew takes the place of its own older subscription", async (t) => {
+t.test("a new subscription replaces the same node's old one", async (t) => {
   const { server, connect } = startServer();
   const old = connect("f");
   await old.follow(0, 0);
@@ -200,7 +200,7 @@ t.test("who subscribes anew takes the place of its own older subscription", asyn
   t.strictSame(server.children, ["f"]);
 });
 
-/** A server over a core that the test plays: a follower at index 5 which has heard of a leader. */
+/** Starts a server on a stub core: a log follower at index 5 that knows a leader. */
 function startRelay(
   core: Partial<FeedServerOptions["raft"]> = {},
   overrides: Partial<FeedServerOptions> = {},
@@ -224,7 +224,7 @@ function startRelay(
 }
 
 t.test(
-  "a heartbeat is due four times in an election timeout, for each child by itself",
+  "each subscriber gets four heartbeats per election timeout",
   async (t) => {
     const { server, subscribe } = startRelay();
     t.equal(server.ticksUntilDue, Number.POSITIVE_INFINITY);
@@ -250,7 +250,7 @@ t.test(
   },
 );
 
-t.test("news of a leader or a term does not wait for a heartbeat", async (t) => {
+t.test("a change of leader or term is sent without waiting for a heartbeat", async (t) => {
   const { server, raft, subscribe } = startRelay();
   const { first, next } = await subscribe("f");
   t.strictSame(first, {
@@ -274,14 +274,14 @@ t.test("news of a leader or a term does not wait for a heartbeat", async (t) => 
 });
 
 for (const [name, core, wanted] of [
-  ["a relay feeds as many as relays may", {}, "entries redirect redirect"],
-  ["a relay that knows no leader feeds nobody", { leaderHint: undefined }, "behind behind behind"],
+  ["a relay serves subscribers up to the relay limit", {}, "entries redirect redirect"],
+  ["a relay without a known leader serves no subscriber", { leaderHint: undefined }, "behind behind behind"],
   [
-    "a member feeds more, also without a leader",
+    "a member uses the member limit, even without a leader",
     { isMember: true, leaderHint: undefined },
     "entries entries redirect",
   ],
-  ["a leader on its way out feeds like a member", { role: "leader" }, "entries entries redirect"],
+  ["a leader that is being removed uses the member limit", { role: "leader" }, "entries entries redirect"],
 ] as const) {
   t.test(name, async (t) => {
     const { subscribe } = startRelay(core);
@@ -292,7 +292,7 @@ for (const [name, core, wanted] of [
   });
 }
 
-t.test("a full feeder names sixteen of its children", async (t) => {
+t.test("a full source redirects to sixteen of its subscribers", async (t) => {
   const { subscribe } = startRelay({}, { limits: { member: 0, relay: 17 } });
   for (let count = 0; count < 17; count += 1) await subscribe(`f${count}`);
   const { first } = await subscribe("late");
@@ -300,7 +300,7 @@ t.test("a full feeder names sixteen of its children", async (t) => {
 });
 
 t.test(
-  "for compacted entries a snapshot is offered if it leads further, and the feed ends",
+  "for compacted entries, a newer snapshot is offered and the feed ends",
   async (t) => {
     const at = (index: number) => ({
       meta: { index, term: 1, configuration: configurationOf("a") },
@@ -324,7 +324,7 @@ t.test(
   },
 );
 
-t.test("who was turned away has five election timeouts to leave", async (t) => {
+t.test("a rejected subscriber has five election timeouts to close its stream", async (t) => {
   const { server, subscribe } = startRelay();
   server.tick();
   const outcome = outcomeOf((await subscribe("ahead", 6)).served);
@@ -335,12 +335,12 @@ t.test("who was turned away has five election timeouts to leave", async (t) => {
   t.equal(await outcome(), undefined);
 });
 
-t.test("a child that leaves is forgotten, also before it has subscribed", async (t) => {
+t.test("a peer that closes its stream is dropped, even before subscribing", async (t) => {
   const { server, subscribe, connect } = startRelay();
   const fed = await subscribe("f");
   await fed.follow(0, 0);
   await turn();
-  t.strictSame(server.children, ["f"], "whatever else it says is ignored");
+  t.strictSame(server.children, ["f"], "frames after the subscription are ignored");
   for (const { stream, served } of [fed, connect("g")]) {
     await stream.close();
     t.equal(await outcomeOf(served)(), undefined);
@@ -348,7 +348,7 @@ t.test("a child that leaves is forgotten, also before it has subscribed", async 
   t.equal(server.ticksUntilDue, Number.POSITIVE_INFINITY);
 });
 
-t.test("a stop ends all feeds, and no other begins", async (t) => {
+t.test("stopping ends all feeds and rejects new ones", async (t) => {
   const { subscribe, connect, stop } = startRelay();
   const { next } = await subscribe("f");
   stop.abort();

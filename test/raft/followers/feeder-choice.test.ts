@@ -6,7 +6,7 @@ import { a, b, c, d, nodes } from "../builders.ts";
 const onlyA = { voters: [a], leader: undefined, others: [] };
 
 t.test(
-  "suggested feeders come first and once, then voters, the leader, and the others",
+  "sources are tried in order: each suggestion once, voters, the leader, other nodes",
   async (t) => {
     const choice = new FeederChoice({ next: () => 0 });
     const candidates = { voters: [a, b, c], leader: a, others: [d] };
@@ -22,7 +22,7 @@ t.test(
 );
 
 t.test(
-  "the pause after a failure doubles up to its limit, until the feeder has worked",
+  "the backoff doubles up to its limit and resets on success",
   async (t) => {
     const choice = new FeederChoice({ next: () => 0.75 });
     const fail = (atMostMs?: number) => {
@@ -37,13 +37,13 @@ t.test(
   },
 );
 
-t.test("who knows nobody looks again soon", async (t) => {
+t.test("without candidates, the selector retries after a short wait", async (t) => {
   t.strictSame(new FeederChoice({ next: () => 0 }).next({ ...onlyA, voters: [] }, 0), {
     waitMs: 200,
   });
 });
 
-t.test("no more than 4,096 feeders are avoided", async (t) => {
+t.test("the backoff table holds at most 4,096 sources", async (t) => {
   const choice = new FeederChoice({ next: () => 0 });
   for (let count = 1; count < 4_096; count += 1) choice.failed(nodeId(`${count}`), 0);
   choice.failed(a, 0);

@@ -45,7 +45,9 @@ const offer = {
 const hang = ({ signal }: { readonly signal: AbortSignal }) =>
   raceAbort(new Promise<never>(() => undefined), signal);
 
-/** A follower that has subscribed with `a`, and would try `b` next. The test plays the feeders. */
+/**
+ * Starts a follower that is subscribed to `a` and would try `b` next. The test plays the sources.
+ */
 async function follow(t: Test, options: Partial<FollowLoopOptions> = {}) {
   const [clock, stop, random] = [new VirtualClock(), new AbortController(), { next: () => 0.25 }];
   t.teardown(() => stop.abort());
@@ -98,7 +100,7 @@ async function follow(t: Test, options: Partial<FollowLoopOptions> = {}) {
       await streams.at(-1)?.send(encodeFeed(frame), patiently);
       await clock.advance(frame.kind === "snapshot" ? 1 : 0);
     },
-    /** How many ticks pass until the present feeder is left; undefined where it stays. */
+    /** Ticks until the current source is dropped. Returns undefined if it is kept. */
     ticksUntilLeft: async (atMost = 100) => {
       const before = streams.length;
       for (let ticks = 1; ticks <= atMost; ticks += 1) {
@@ -111,7 +113,7 @@ async function follow(t: Test, options: Partial<FollowLoopOptions> = {}) {
   };
 }
 
-t.test("a feeder counts from its first frame on, and what it sends is taken in", async (t) => {
+t.test("a source is reported from its first frame on, and its entries are accepted", async (t) => {
   const { loop, raft, feed, subscriptions, logged, world } = await follow(t);
   t.strictSame([subscriptions, loop.isFollowing, loop.feeder], [["a 1@1"], true, undefined]);
   const leader = { node: c, ageMs: 250 };
@@ -119,10 +121,10 @@ t.test("a feeder counts from its first frame on, and what it sends is taken in",
   await feed({ ...heartbeat, leader, entries: [entry(2)], commitIndex: 2 });
   t.strictSame([loop.feeder, raft.commitIndex, raft.leaderHint], [a, 2, { node: c, ageTicks: 3 }]);
   t.strictSame(logged("following"), [{ feeder: a, index: 1 }]);
-  t.equal(world.changes, 3, "each frame, and the new feeder");
+  t.equal(world.changes, 3, "one change per frame, and one for the new source");
 });
 
-t.test("following ends and begins as soon as it is wanted, without blame", async (t) => {
+t.test("following stops and starts on demand without logging a failure", async (t) => {
   const { loop, world, clock, reasons, subscriptions } = await follow(t);
   for (const isWanted of [true, false, true]) {
     world.isWanted = isWanted;
@@ -133,7 +135,7 @@ t.test("following ends and begins as soon as it is wanted, without blame", async
   t.strictSame([reasons(), subscriptions, world.changes], [[], ["a 1@1", "a 1@1"], 1]);
 });
 
-t.test("a stop ends the stream and the loop, without blame", async (t) => {
+t.test("stopping ends the stream and the loop without logging a failure", async (t) => {
   const { loop, world, stop, reasons } = await follow(t);
   stop.abort();
   t.strictSame([await outcomeOf(loop.done)(), world.openStreams, reasons()], [undefined, 0, []]);
@@ -150,16 +152,16 @@ const failures: readonly (readonly [
 ])[] = [
   ["closes the stream", undefined, /closed the stream/],
   ["is behind", { kind: "behind" }, /behind this node/],
-  ["names another history", { kind: "diverged" }, /another history/],
-  ["sends another history", { ...heartbeat, previous: { index: 1, term: 0 } }, /another history/],
+  ["reports a diverged history", { kind: "diverged" }, /another history/],
+  ["sends a diverged history", { ...heartbeat, previous: { index: 1, term: 0 } }, /another history/],
   ["leaves a gap", { ...heartbeat, previous: { index: 2, term: 1 }, commitIndex: 2 }, /left out/],
-  ["names an impossible term", { ...heartbeat, term: 2 ** 40 }, /impossible term/],
-  ["offers a snapshot in an impossible term", { ...offer, term: 2 ** 40 }, /impossible term/],
-  ["offers too large a snapshot", { ...offer, bytes: 2 ** 40 }, /has a snapshot of/],
+  ["sends an implausible term", { ...heartbeat, term: 2 ** 40 }, /impossible term/],
+  ["offers a snapshot with an implausible term", { ...offer, term: 2 ** 40 }, /impossible term/],
+  ["offers an oversized snapshot", { ...offer, bytes: 2 ** 40 }, /has a snapshot of/],
   ["sends an unreadable snapshot", offer, /unreadable state/, { checkSnapshot: unreadable }],
 ];
 for (const [name, frame, why, options] of failures) {
-  t.test(`a feeder that ${name} is left for another, after a short pause`, async (t) => {
+  t.test(`a source that ${name} is replaced after a short delay`, async (t) => {
     const { feed, streams, clock, reasons, subscriptions, world, broken, logged } = await follow(
       t,
       options,
@@ -174,24 +176,24 @@ for (const [name, frame, why, options] of failures) {
   });
 }
 
-t.test("a full feeder's suggestion is tried at once, and the full one is left alone", async (t) => {
+t.test("a redirect is followed immediately, and the full source goes into backoff", async (t) => {
   const { feed, subscriptions, reasons } = await follow(t);
   await feed({ kind: "redirect", nodes: [d] });
   await feed({ kind: "redirect", nodes: [] });
   t.strictSame([subscriptions, reasons()], [["a 1@1", "d 1@1", "b 1@1"], []]);
 });
 
-t.test("after a snapshot the same feeder is asked for what follows it", async (t) => {
+t.test("after a snapshot, the follower resubscribes to the same source", async (t) => {
   const { feed, subscriptions, world } = await follow(t);
   world.voters = [b];
   await feed(offer);
   t.strictSame(subscriptions, ["a 1@1", "a 9@2"]);
   world.isWanted = false;
   await feed(offer);
-  t.equal(subscriptions.length, 2, "unless that is not wanted any more");
+  t.equal(subscriptions.length, 2, "unless it should no longer follow");
 });
 
-t.test("a feeder need not speak while its snapshot is fetched", async (t) => {
+t.test("a source does not time out while its snapshot is fetched", async (t) => {
   const { feed, ticksUntilLeft } = await follow(t, {
     request: (_to, _body, options) => hang(options),
   });
@@ -199,7 +201,7 @@ t.test("a feeder need not speak while its snapshot is fetched", async (t) => {
   t.equal(await ticksUntilLeft(), undefined);
 });
 
-t.test("an invariant that breaks while something is taken in is reported", async (t) => {
+t.test("an invariant violation while accepting data is reported as fatal", async (t) => {
   for (const frame of [heartbeat, offer]) {
     const { feed, raft, broken, reasons } = await follow(t);
     Object.assign(raft, { takeCommitted: unreadable, takeSnapshot: unreadable });
@@ -208,19 +210,19 @@ t.test("an invariant that breaks while something is taken in is reported", async
   }
 });
 
-t.test("a feeder has two election timeouts to answer", async (t) => {
+t.test("a source has two election timeouts to respond", async (t) => {
   const { ticksUntilLeft, reasons } = await follow(t, { open: (_, options) => hang(options) });
   t.strictSame([await ticksUntilLeft(), reasons()], [21, ["it is silent"]]);
 });
 
-t.test("a feeder may miss three of its heartbeats, and a little more", async (t) => {
+t.test("a source times out shortly after three missed heartbeats", async (t) => {
   const { feed, ticksUntilLeft, reasons } = await follow(t);
   await ticksUntilLeft(5);
   await feed({ ...heartbeat, heartbeatMs: 250 });
   t.strictSame([await ticksUntilLeft(), reasons()], [11, ["it is silent"]]);
 });
 
-t.test("a feeder that knows no leader is left after two election timeouts", async (t) => {
+t.test("a source that knows no leader is dropped after two election timeouts", async (t) => {
   const { feed, raft, ticksUntilLeft, reasons } = await follow(t);
   await feed(heartbeat);
   t.equal(await ticksUntilLeft(), undefined);
@@ -228,7 +230,7 @@ t.test("a feeder that knows no leader is left after two election timeouts", asyn
   t.strictSame([await ticksUntilLeft(), reasons()], [21, ["it hears no leader"]]);
 });
 
-t.test("the only feeder is tried after growing pauses, which its service ends", async (t) => {
+t.test("the only source is retried with a backoff that resets on success", async (t) => {
   const { feed, world, clock, loop } = await follow(t);
   world.voters = [a];
   const pausesFor = async (ms: number, frame: FeedFrame = { kind: "behind" }) => {
@@ -245,18 +247,18 @@ t.test("the only feeder is tried after growing pauses, which its service ends", 
 });
 
 for (const [name, head, commitIndex, wanted] of [
-  ["is left when others are ahead of it for two seconds", 2, 1, 22],
-  ["stays while it has more to send", 5, 2, undefined],
-  ["stays while nobody is ahead", 1, 1, undefined],
+  ["is dropped after lagging behind the cluster for two seconds", 2, 1, 22],
+  ["is kept while it has more to send", 5, 2, undefined],
+  ["is kept while no node is ahead", 1, 1, undefined],
 ] as const) {
-  t.test(`a feeder ${name}`, async (t) => {
+  t.test(`a source ${name}`, async (t) => {
     const { feed, ticksUntilLeft } = await follow(t, { knownHead: new Cell(head) });
     await feed({ ...heartbeat, commitIndex });
     t.equal(await ticksUntilLeft(), wanted);
   });
 }
 
-t.test("a lag counts anew once the head that was known is reached", async (t) => {
+t.test("the lag timer restarts once the previously known head is reached", async (t) => {
   const knownHead = new Cell(2);
   const { feed, ticksUntilLeft, reasons } = await follow(t, { knownHead });
   await ticksUntilLeft(10);
@@ -266,7 +268,7 @@ t.test("a lag counts anew once the head that was known is reached", async (t) =>
 });
 
 t.test(
-  "who is fed by no voter looks for one ever more rarely, but every ten minutes",
+  "a follower of a non-voter tries a voter with backoff, at least every ten minutes",
   async (t) => {
     const { feed, world, ticksUntilLeft, reasons } = await follow(t, {
       timing: { ...timing, tickMs: 10_000, heartbeatTicks: 100 },
@@ -285,7 +287,7 @@ t.test(
   },
 );
 
-t.test("a relay is kept while all voters lead or are full", async (t) => {
+t.test("a relay is kept while every voter is the leader or full", async (t) => {
   const { feed, world, ticksUntilLeft } = await follow(t);
   await feed({ kind: "redirect", nodes: [d] });
   await feed(heartbeat);

@@ -12,7 +12,7 @@ import {
   whenStatus,
 } from "../runners.ts";
 
-/** Voters and followers of one cluster, all of which know of each other. */
+/** Starts voters and log followers that all know each other. */
 async function startWorld(
   t: Test,
   {
@@ -45,7 +45,7 @@ function numbered(prefix: string, count: number): readonly string[] {
   return Array.from({ length: count }, (_, number) => `${prefix}${number}`);
 }
 
-/** At first a node knows no voters, and is fed by anybody; the leader has enough to do. */
+/** Waits until every follower has moved from its initial source to a non-leader voter. */
 async function whenFedByVoters(followers: readonly TestNode[], leader: TestNode): Promise<void> {
   for (const node of followers) {
     await whenStatus(
@@ -56,7 +56,7 @@ async function whenFedByVoters(followers: readonly TestNode[], leader: TestNode)
   }
 }
 
-/** Until everybody has applied what the first one has. */
+/** Waits until all nodes have applied the highest commit index. */
 async function whenEqual(nodes: readonly TestNode[]): Promise<void> {
   const index = Math.max(...nodes.map(({ runner }) => runner.status.get().commitIndex));
   for (const node of nodes) await whenStatus(node, ({ appliedIndex }) => appliedIndex >= index);
@@ -64,7 +64,7 @@ async function whenEqual(nodes: readonly TestNode[]): Promise<void> {
 
 function first(nodes: readonly TestNode[]): TestNode {
   const [node] = nodes;
-  if (node === undefined) throw new Error("there is a node");
+  if (node === undefined) throw new Error("the list is empty");
   return node;
 }
 
@@ -86,18 +86,18 @@ t.test("followers get every entry once and in order, and are in no configuration
   await whenFedByVoters(others, leader);
 });
 
-t.test("a follower proposes and reads through the leader it is told of", async (t) => {
+t.test("a follower proposes and reads through the hinted leader", async (t) => {
   const { members, others } = await startWorld(t, { voters: ["a", "b", "c"], followers: ["f"] });
   const follower = first(others);
   const index = await follower.runner.propose(bytesOf("from f"), soon());
   t.strictSame(follower.machine.texts, ["from f"], "applied when the proposal resolves");
   await first(members).runner.propose(bytesOf("from a"), soon());
   t.ok((await follower.runner.barrier(soon())) > index);
-  t.strictSame(follower.machine.texts, ["from f", "from a"], "a barrier covers what was before");
+  t.strictSame(follower.machine.texts, ["from f", "from a"], "a barrier covers earlier writes");
 });
 
 t.test(
-  "a feeder that dies is left for another; nothing is lost, nothing comes twice",
+  "a dead source is replaced without losing or repeating entries",
   async (t) => {
     const { network, members, others, all } = await startWorld(t, {
       voters: ["a", "b", "c"],
@@ -108,7 +108,7 @@ t.test(
     await whenEqual(all);
     await whenFedByVoters(others, leader);
     const { feeder } = first(others).runner.status.get();
-    if (feeder === undefined) throw new Error("a follower has a feeder");
+    if (feeder === undefined) throw new Error("the follower has no source");
     const writing = proposeMany(leader, numbered("during", 20));
     network.down.add(feeder);
     await writing;
@@ -125,7 +125,7 @@ t.test(
 );
 
 t.test(
-  "a follower whose entries are compacted gets a snapshot, and goes on from there",
+  "a follower behind the compacted log gets a snapshot and continues from it",
   async (t) => {
     const options = { snapshots: { everyEntries: 20, everyBytes: 1e9, retainedEntries: 2 } };
     const { network, members, overrides } = await startWorld(t, {
@@ -147,7 +147,7 @@ t.test(
   },
 );
 
-t.test("a full feeder names others: followers feed followers", async (t) => {
+t.test("a full source redirects, so that followers relay to followers", async (t) => {
   const names = numbered("f", 9);
   const { members, others, all } = await startWorld(t, {
     voters: ["a"],
@@ -157,17 +157,17 @@ t.test("a full feeder names others: followers feed followers", async (t) => {
   for (const node of others) await whenStatus(node, ({ feeder }) => feeder !== undefined);
   const children = new Map<string, number>();
   for (const { runner } of others) {
-    const feeder = runner.status.get().feeder ?? "nobody";
+    const feeder = runner.status.get().feeder ?? "none";
     children.set(feeder, (children.get(feeder) ?? 0) + 1);
   }
-  for (const [feeder, count] of children) t.ok(count <= 2, `${feeder} feeds ${count}`);
-  t.ok(children.size >= 5, "nine need five feeders");
+  for (const [feeder, count] of children) t.ok(count <= 2, `${feeder} serves ${count}`);
+  t.ok(children.size >= 5, "nine followers need five sources");
   await proposeMany(first(others), numbered("e", 30));
   await whenEqual(all);
   for (const { machine } of others) t.strictSame(machine.texts, first(members).machine.texts);
 });
 
-t.test("who knew only a relay at first moves to a voter that has room", async (t) => {
+t.test("a follower that knew only a relay moves to a voter with capacity", async (t) => {
   const { network, members, others, overrides } = await startWorld(t, {
     voters: ["a", "b", "c"],
     followers: ["f"],
@@ -181,7 +181,7 @@ t.test("who knew only a relay at first moves to a voter that has room", async (t
   t.not(late.runner.status.get().feeder, relay.id);
 });
 
-t.test("a relay that dies is replaced, and its children lose nothing", async (t) => {
+t.test("a dead relay is replaced, and its subscribers lose nothing", async (t) => {
   const { network, members, others, all } = await startWorld(t, {
     voters: ["a"],
     followers: numbered("f", 6),
@@ -191,7 +191,7 @@ t.test("a relay that dies is replaced, and its children lose nothing", async (t)
   const relay = others.find(({ id }) =>
     others.some(({ runner }) => runner.status.get().feeder === id),
   );
-  if (relay === undefined) throw new Error("somebody relays");
+  if (relay === undefined) throw new Error("there is no relay");
   const voter = first(members);
   await proposeMany(voter, numbered("e", 10));
   network.down.add(relay.id);
@@ -219,7 +219,7 @@ t.test("a follower becomes learner, voter, and follower again", async (t) => {
   await leader.runner.changeConfiguration({ voters: next, learners: [] }, soon());
   await whenStatus(follower, (status) => status.isSettled && status.voters.includes(follower.id));
   const former = members.find(({ id }) => id === dropped);
-  if (former === undefined) throw new Error("one voter was dropped");
+  if (former === undefined) throw new Error("no voter was dropped");
   await whenStatus(former, ({ feeder }) => feeder !== undefined);
   await former.runner.propose(bytesOf("by a former voter"), soon());
   await leader.runner.changeConfiguration({ voters, learners: [] }, soon());
@@ -230,7 +230,7 @@ t.test("a follower becomes learner, voter, and follower again", async (t) => {
   t.equal(leader.machine.texts.length, 3);
 });
 
-t.test("a voter that lost its seat while it was away finds out, and follows", async (t) => {
+t.test("a voter that was removed while partitioned detects it and becomes a follower", async (t) => {
   const { network, members, others, all } = await startWorld(t, {
     voters: ["a", "b", "c"],
     followers: ["f"],
@@ -244,27 +244,27 @@ t.test("a voter that lost its seat while it was away finds out, and follows", as
   await leader.runner.changeConfiguration({ voters: [...kept, id], learners: [] }, soon());
   await leader.runner.propose(bytesOf("meanwhile"), soon());
   await whenStatus(gone, ({ hasQuorum }) => !hasQuorum);
-  t.ok(gone.runner.status.get().voters.includes(gone.id), "it takes itself for a voter");
+  t.ok(gone.runner.status.get().voters.includes(gone.id), "it still considers itself a voter");
   const { term } = leader.runner.status.get();
   network.down.delete(gone.id);
   await whenStatus(gone, ({ voters, feeder }) => !voters.includes(gone.id) && feeder !== undefined);
   await whenEqual(all);
   t.strictSame(gone.machine.texts, ["meanwhile"]);
-  t.equal(leader.runner.status.get().term, term, "and nobody was disturbed");
+  t.equal(leader.runner.status.get().term, term, "no election was triggered");
 });
 
 t.test("without a leader the hint is forgotten and proposals fail with no_quorum", async (t) => {
   const { network, members, others } = await startWorld(t, {
     voters: ["a", "b", "c"],
-    // Two that might keep each other believing in a leader.
+    // Two, because they could keep a stale leader hint alive between them.
     followers: ["f", "g"],
   });
   for (const node of others) await whenStatus(node, ({ hasQuorum }) => hasQuorum);
   const [kept, ...lost] = members;
-  if (kept === undefined) throw new Error("there are voters");
+  if (kept === undefined) throw new Error("there are no voters");
   for (const { id } of lost) network.down.add(id);
   const [f, g] = others;
-  if (f === undefined || g === undefined) throw new Error("there are two followers");
+  if (f === undefined || g === undefined) throw new Error("the test needs two followers");
   await t.rejects(f.runner.propose(bytesOf("lost?"), soon()), { code: "no_quorum" });
   for (const node of [f, g]) await whenStatus(node, ({ hasQuorum }) => !hasQuorum);
   await t.rejects(g.runner.barrier(soon()), { code: "no_quorum" });
@@ -274,12 +274,12 @@ t.test("without a leader the hint is forgotten and proposals fail with no_quorum
   t.strictSame(g.machine.texts.at(-1), "works again");
 });
 
-t.test("a feeder that others have left behind is left", async (t) => {
+t.test("a source that lags behind the cluster is dropped", async (t) => {
   const knownHead = new Cell(0);
   const { network, members, all, overrides } = await startWorld(t, {
     voters: ["a"],
     followers: ["f"],
-    // So that the relay is the only one with room.
+    // Leaves the relay as the only source with capacity.
     options: { feedLimits: { member: 1, relay: 2 } },
   });
   await first(members).runner.propose(bytesOf("one"), soon());
@@ -289,13 +289,13 @@ t.test("a feeder that others have left behind is left", async (t) => {
   const follower = await startNode(network, "g", {
     ...overrides,
     knownHead,
-    // Nobody else is known at first, so it is chosen.
+    // The relay is the only known source at first.
     feeders: () => [relay.id],
   });
   t.teardown(() => follower.runner[Symbol.asyncDispose]());
   await whenStatus(follower, ({ feeder }) => feeder !== undefined);
   t.equal(follower.runner.status.get().feeder, relay.id);
-  // To the follower, a feeder that is behind and a head that is far ahead look alike.
+  // Raising the known head is equivalent to a lagging source.
   knownHead.set(follower.runner.status.get().commitIndex + 5);
   await whenStatus(follower, ({ feeder }) => feeder !== relay.id);
   await proposeMany(voter, numbered("more", 5));
@@ -303,7 +303,7 @@ t.test("a feeder that others have left behind is left", async (t) => {
   t.strictSame(follower.machine.texts, voter.machine.texts);
 });
 
-t.test("a restarted follower goes on where its disk ends", async (t) => {
+t.test("a restarted follower resumes from its stored log", async (t) => {
   const { network, members, others, overrides } = await startWorld(t, {
     voters: ["a"],
     followers: ["f"],

@@ -14,7 +14,7 @@ import { matchWhole } from "../../match-whole.ts";
 const [a, b, self] = [nodeId("a"), nodeId("b"), nodeId("self")];
 const defaultTiming: RaftTiming = { tickMs: 10, heartbeatTicks: 1, electionTicks: 10 };
 
-/** An entry whose content says which one it is. */
+/** Creates an entry whose data is its id. */
 function entry(index: number, term: number): Entry {
   return { index, term, kind: "normal", data: Buffer.from(`${index}@${term}`) };
 }
@@ -56,7 +56,7 @@ const cases: readonly {
   readonly commitIndex: number;
 }[] = [
   {
-    name: "an empty node takes a log from its beginning",
+    name: "an empty node accepts a log from its start",
     node: nodeWith([]),
     batch: batch({ entries: log }),
     result: "taken",
@@ -64,7 +64,7 @@ const cases: readonly {
     commitIndex: 3,
   },
   {
-    name: "what is committed here already is skipped",
+    name: "locally committed entries are skipped",
     node: nodeWith(log, { commitIndex: 2 }),
     batch: batch({ entries: [...log, entry(4, 3)] }),
     result: "taken",
@@ -72,7 +72,7 @@ const cases: readonly {
     commitIndex: 4,
   },
   {
-    name: "an uncommitted tail that conflicts is superseded, of a former voter too",
+    name: "a conflicting uncommitted tail is replaced, even on a former voter",
     node: nodeWith(
       [configurationEntry(1, 1, ["a", "self"]), entry(2, 1), entry(3, 1), entry(4, 1)],
       {
@@ -85,7 +85,7 @@ const cases: readonly {
     commitIndex: 3,
   },
   {
-    name: "an uncommitted tail that agrees stays, as far as it is longer too",
+    name: "a matching uncommitted tail is kept, including its later entries",
     node: nodeWith([...log, entry(4, 3)], { commitIndex: 2 }),
     batch: batch({ previous: { index: 2, term: 1 }, entries: [entry(3, 2)] }),
     result: "taken",
@@ -93,7 +93,7 @@ const cases: readonly {
     commitIndex: 3,
   },
   {
-    name: "nothing is committed beyond the entries that came",
+    name: "nothing is committed beyond the received entries",
     node: nodeWith([...log, entry(4, 3)], { commitIndex: 2 }),
     batch: batch({ previous: { index: 2, term: 1 }, entries: [entry(3, 2)], commitIndex: 9 }),
     result: "taken",
@@ -101,7 +101,7 @@ const cases: readonly {
     commitIndex: 3,
   },
   {
-    name: "entries behind a gap are not taken",
+    name: "entries after a gap are rejected",
     node: nodeWith(log, { commitIndex: 2 }),
     batch: batch({ previous: { index: 3, term: 2 }, entries: [entry(4, 3)] }),
     result: "gap",
@@ -109,7 +109,7 @@ const cases: readonly {
     commitIndex: 2,
   },
   {
-    name: "another history is noticed at the entry before",
+    name: "divergence is detected at the previous entry",
     node: nodeWith(log, { commitIndex: 3 }),
     batch: batch({ previous: { index: 3, term: 3 }, entries: [entry(4, 3)] }),
     result: "diverged",
@@ -117,7 +117,7 @@ const cases: readonly {
     commitIndex: 3,
   },
   {
-    name: "another history is noticed at an entry that is committed here",
+    name: "divergence is detected at a locally committed entry",
     node: nodeWith(log, { commitIndex: 3 }),
     batch: batch({ previous: { index: 2, term: 1 }, entries: [entry(3, 3), entry(4, 3)] }),
     result: "diverged",
@@ -126,7 +126,7 @@ const cases: readonly {
   },
 ];
 
-t.test("committed entries from whoever has them", async (t) => {
+t.test("acceptCommitted", async (t) => {
   for (const { name, node, batch, result, terms, commitIndex } of cases) {
     t.test(name, async (t) => {
       t.equal(node.takeCommitted(batch), result);
@@ -136,7 +136,7 @@ t.test("committed entries from whoever has them", async (t) => {
   }
 });
 
-t.test("a newer term is adopted, and the leader named while it is fresh", async (t) => {
+t.test("a newer term and a fresh leader hint are adopted", async (t) => {
   const node = nodeWith(log, { commitIndex: 3 });
   const previous = { index: 3, term: 2 };
   node.takeCommitted(batch({ previous, term: 5, leader: { node: b, ageTicks: 2 } }));
@@ -145,12 +145,12 @@ t.test("a newer term is adopted, and the leader named while it is fresh", async 
   node.tick();
   t.strictSame(node.leaderHint, { node: b, ageTicks: 3 });
   node.takeCommitted(batch({ previous, term: 5, leader: { node: b, ageTicks: 8 } }));
-  t.strictSame(node.leaderHint, { node: b, ageTicks: 3 }, "older news changes nothing");
+  t.strictSame(node.leaderHint, { node: b, ageTicks: 3 }, "an older hint changes nothing");
   node.takeCommitted(batch({ previous, term: 5, leader: { node: a, ageTicks: 20 } }));
-  t.equal(node.leader, b, "nor does a leader that nobody has heard for long");
+  t.equal(node.leader, b, "an expired hint changes nothing");
 });
 
-t.test("a leader that is heard through two others is never lost between heartbeats", async (t) => {
+t.test("a leader hint relayed over two hops does not expire between heartbeats", async (t) => {
   const { heartbeatTicks, electionTicks } = raftTimings.lan;
   const previous = { index: 3, term: 2 };
   for (const seed of Array.from({ length: 20 }, (_, position) => position + 1)) {
@@ -160,7 +160,7 @@ t.test("a leader that is heard through two others is never lost between heartbea
     for (let tick = 0; tick < 10 * electionTicks; tick += 1) {
       for (const node of [relay, follower]) node.tick();
       if (tick % heartbeatTicks === 0) {
-        // Each speaks just before it hears anything new itself.
+        // Worst case: each hop sends just before it receives a fresh hint.
         follower.takeCommitted(batch({ previous, leader: relay.leaderHint }));
         const leader = { node: a, ageTicks: heartbeatTicks };
         relay.takeCommitted(batch({ previous, leader }));
@@ -171,7 +171,7 @@ t.test("a leader that is heard through two others is never lost between heartbea
   }
 });
 
-t.test("two nodes that feed each other do not keep a dead leader's name alive", async (t) => {
+t.test("two followers cannot keep a dead leader alive by relaying hints to each other", async (t) => {
   const [one, two] = [nodeWith(log, { commitIndex: 3 }), nodeWith(log, { commitIndex: 3 })];
   const previous = { index: 3, term: 2 };
   const tell = (from: Raft, to: Raft) =>
@@ -187,7 +187,7 @@ t.test("two nodes that feed each other do not keep a dead leader's name alive", 
   t.strictSame([one.leader, two.leader], [undefined, undefined]);
 });
 
-t.test("a member takes entries, but hears of the leader only from the leader", async (t) => {
+t.test("a member accepts entries but ignores leader hints", async (t) => {
   const node = nodeWith([configurationEntry(1, 1, ["a", "b", "self"])], { commitIndex: 1 });
   const previous = { index: 1, term: 1 };
   const leader = { node: a, ageTicks: 0 };
@@ -200,10 +200,10 @@ t.test("a member takes entries, but hears of the leader only from the leader", a
     leader,
   });
   node.takeCommitted(removal);
-  t.equal(node.leader, a, "as soon as it is no member any more");
+  t.equal(node.leader, a, "it uses hints once it is removed");
 });
 
-t.test("a leader takes nothing from others", async (t) => {
+t.test("a leader refuses committed entries from other nodes", async (t) => {
   const node = nodeWith([configurationEntry(1, 1, ["self"])], { commitIndex: 1, term: 1 });
   node.tick();
   while (node.takeReady() !== undefined) node.persisted();
@@ -212,7 +212,7 @@ t.test("a leader takes nothing from others", async (t) => {
   t.equal(node.role, "leader");
 });
 
-t.test("a snapshot is taken when it is news, and then the entries behind it", async (t) => {
+t.test("a newer snapshot is accepted, followed by the entries after it", async (t) => {
   const node = nodeWith(log, { commitIndex: 3 });
   const configuration = simpleConfiguration({ voters: [a], learners: [] });
   const snapshot = (index: number, term: number) => ({
@@ -230,12 +230,12 @@ t.test("a snapshot is taken when it is news, and then the entries behind it", as
   t.equal(node.commitIndex, 21);
 });
 
-t.test("what a feeder can give depends on where the other one is", async (t) => {
+t.test("readCommitted depends on the subscriber's position", async (t) => {
   const node = nodeWith([...log, entry(4, 3)], { commitIndex: 3 });
   const read = (index: number, term: number) =>
     node.readCommitted({ after: { index, term }, maxBytes: 1e6 });
   matchWhole(t, read(1, 1), { kind: "entries", entries: [{ index: 2 }, { index: 3 }] });
-  t.strictSame(read(3, 2), { kind: "entries", entries: [] }, "what is not committed stays here");
+  t.strictSame(read(3, 2), { kind: "entries", entries: [] }, "uncommitted entries are not returned");
   t.strictSame(read(4, 3), { kind: "behind" });
   t.strictSame(read(2, 2), { kind: "diverged" });
   const storage = new MemoryLogStorage();
@@ -279,7 +279,7 @@ for (const [name, take] of Object.entries({
     node.takeCommitted(batch({ previous: { index: 1, term: 1 }, entries: [entry(2, 2)] })),
   snapshots: (node: Raft) => node.takeSnapshot(snapshotAt(9, 2)),
 })) {
-  t.test(`new ${name} end a pre-vote, and leave a follower its leader`, async (t) => {
+  t.test(`new ${name} end a pre-campaign, but a follower keeps its leader`, async (t) => {
     const [asking, following] = [asVoter(), asVoter()];
     for (let tick = 0; tick < 20; tick += 1) asking.tick();
     asking.takeCommitted(batch({}));
@@ -289,7 +289,7 @@ for (const [name, take] of Object.entries({
     t.strictSame([take(following), following.leader], ["taken", a]);
   });
 
-  t.test(`neither a candidate nor a leader takes ${name}`, async (t) => {
+  t.test(`neither a candidate nor a leader accepts ${name}`, async (t) => {
     const node = asVoter();
     node.step(a, { kind: "timeout_now", term: 3 });
     t.strictSame([take(node), node.role], ["refused", "candidate"]);
@@ -299,7 +299,7 @@ for (const [name, take] of Object.entries({
   });
 }
 
-t.test("a follower believes in another leader whatever its age, but never in itself", async (t) => {
+t.test("a follower adopts a hint for a different leader even if older, but never for itself", async (t) => {
   const node = nodeWith(log);
   for (const [named, ageTicks] of [
     [a, 1],

@@ -12,11 +12,11 @@ import {
   whenStatus,
 } from "../runners.ts";
 
-/** A hundred nodes share two cores here, so their time runs slower than the other tests'. */
+/** Slower than in other tests, because a hundred nodes share two cores. */
 const timing = { tickMs: 50, heartbeatTicks: 2, electionTicks: 20 };
 const valueBytes = 200;
 
-/** Counts what one node sends: messages to members, and frames to whom it feeds. */
+/** Counts the Raft messages and feed frames that each node sends. */
 class CountedNetwork extends MemoryNetwork {
   readonly sent = new Map<NodeId, { messages: number; bytes: number }>();
 
@@ -31,7 +31,7 @@ class CountedNetwork extends MemoryNetwork {
     return {
       ...inner,
       send: (to, messages) => {
-        // Heartbeats go by time: a busy machine sends more of them for each write.
+        // Exclude heartbeats, whose number per write depends on the host's speed.
         const caused = messages.filter(({ kind }) => kind !== "heartbeat");
         if (caused.length > 0) count(encodeFrame(caused.map(encodeMessage)).byteLength);
         inner.send(to, messages);
@@ -51,7 +51,7 @@ class CountedNetwork extends MemoryNetwork {
     };
   }
 
-  /** What a node sends while `run` runs. */
+  /** Returns a node's traffic while `run` runs. */
   async during(node: NodeId, run: () => Promise<void>) {
     const before = { ...(this.sent.get(node) ?? { messages: 0, bytes: 0 }) };
     await run();
@@ -76,7 +76,7 @@ t.test("five voters and a hundred followers", { timeout: 60_000 }, async (t) => 
   const all = [...voters, ...followers];
   t.teardown(() => Promise.all(all.map(({ runner }) => runner[Symbol.asyncDispose]())));
   const leader = leaderAmong(voters);
-  // At first they know no voters, and some are fed by others for a moment.
+  // Followers know no voters at first, so some briefly use other sources.
   const feeders = voters.filter((node) => node !== leader).map(({ id }) => id);
   for (const node of followers) {
     await whenStatus(node, ({ feeder }) => feeder !== undefined && feeders.includes(feeder));
@@ -95,7 +95,7 @@ t.test("five voters and a hundred followers", { timeout: 60_000 }, async (t) => 
     t.comment(`one write was applied by all 105 within ${Math.round(performance.now() - from)} ms`);
   });
 
-  await t.test("a write costs the leader what its voters cost, not its followers", async (t) => {
+  await t.test("the leader's cost per write does not depend on the number of followers", async (t) => {
     const writes = 50;
     const cost = await network.during(leader.id, async () => {
       for (let count = 0; count < writes; count += 1) {
@@ -109,10 +109,10 @@ t.test("five voters and a hundred followers", { timeout: 60_000 }, async (t) => 
         `for a write of ${valueBytes} bytes`,
     );
     // Four voters get the entry and its commit; repeated appends make up the rest.
-    t.ok(messages < 16, `${messages} messages a write`);
+    t.ok(messages < 16, `${messages} messages per write`);
   });
 
-  await t.test("the feeders of half of them die: nothing is lost", async (t) => {
+  await t.test("no write is lost when half of the followers lose their source", async (t) => {
     const byFeeder = Map.groupBy(followers, ({ runner }) => runner.status.get().feeder);
     const dead = [...byFeeder.keys()]
       .filter((node) => node !== undefined && node !== leader.id)
@@ -127,7 +127,7 @@ t.test("five voters and a hundred followers", { timeout: 60_000 }, async (t) => 
     await write();
     await whenAllHave(rest, written);
     t.comment(
-      `${orphans.length} followers lost their feeder; all had every write ` +
+      `${orphans.length} followers lost their source; all had every write ` +
         `${Math.round(performance.now() - from)} ms later`,
     );
     t.ok(orphans.length >= 40);
@@ -136,7 +136,7 @@ t.test("five voters and a hundred followers", { timeout: 60_000 }, async (t) => 
     for (const { machine, id } of rest) t.strictSame(machine.texts, expected, id);
     for (const { runner, id } of orphans) {
       const { feeder } = runner.status.get();
-      t.ok(feeder !== undefined && !dead.includes(feeder), `${id} has another feeder`);
+      t.ok(feeder !== undefined && !dead.includes(feeder), `${id} has a new source`);
     }
   });
 });

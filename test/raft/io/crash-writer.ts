@@ -1,8 +1,8 @@
 import { writeSync } from "node:fs";
 import { entries, openSmall, snapshotMeta } from "./log-fixtures.ts";
 
-// Writes to the log in the directory given until it is killed, and says after each save, on a
-// line of its own, which entry is the last that it was told is durable.
+// Writes to the log in the given directory until it is killed. After each save it prints the last
+// durable index on its own line.
 const storage = await openSmall(process.argv[2] ?? "");
 for (let round = 0; ; round += 1) {
   const first = storage.lastIndex() + 1;

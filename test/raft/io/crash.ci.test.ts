@@ -37,9 +37,9 @@ t.test("kill -9 loses nothing that was acknowledged", async (t) => {
     const last = await writeAndKill(directory, acknowledgements);
     await using storage = await openSmall(directory);
     const snapshotIndex = storage.snapshotMeta()?.index ?? 0;
-    t.ok(storage.lastIndex() >= last, `${last} was acknowledged, ${storage.lastIndex()} is there`);
+    t.ok(storage.lastIndex() >= last, `${last} was acknowledged, ${storage.lastIndex()} was recovered`);
     t.equal(storage.hardState().commitIndex, storage.lastIndex(), "entries and state in one write");
-    t.ok(storage.firstIndex() <= snapshotIndex + 1, "the log goes on from the snapshot");
+    t.ok(storage.firstIndex() <= snapshotIndex + 1, "the log continues from the snapshot");
     t.strictSame(readAll(storage), entries(storage.firstIndex(), storage.lastIndex()));
     if (snapshotIndex > 0) t.equal((await storage.loadSnapshot())?.data.byteLength, 5_000);
   }
@@ -49,12 +49,12 @@ type Written = {
   readonly directory: string;
   readonly path: string;
   readonly good: Buffer;
-  /** Ends of the frames, the first one's start included. */
+  /** Frame boundaries, starting with 0. */
   readonly ends: readonly number[];
   readonly lastOfBatch: readonly number[];
 };
 
-/** A log of one segment with some batches in it, and where they stand. */
+/** Writes several batches to one segment and returns their offsets. */
 async function writeBatches(t: Parameters<typeof makeDirectory>[0]): Promise<Written> {
   const directory = await makeDirectory(t);
   const ends: number[] = [0];
@@ -79,7 +79,7 @@ async function lastIndexOf(directory: string): Promise<number> {
   return storage.lastIndex();
 }
 
-t.test("a torn last batch is cut, wherever it was torn", async (t) => {
+t.test("a torn last batch is discarded, wherever it was torn", async (t) => {
   const { directory, path, good, ends, lastOfBatch } = await writeBatches(t);
   const [start = 0, end = 0] = ends.slice(-2);
   const [before, whole] = lastOfBatch.slice(-2);
@@ -93,7 +93,7 @@ t.test("a torn last batch is cut, wherever it was torn", async (t) => {
   for (let cut = start; cut < end; cut += cut < start + 32 ? 1 : 29) {
     await tryWith(Buffer.from(good).fill(0, cut), `cut at ${cut}`);
   }
-  // At a power loss any of the sectors may be on the disk or not.
+  // A power loss may keep any subset of the sectors.
   const random = seededRandom(7);
   for (let round = 0; round < 60; round += 1) {
     const torn = Buffer.from(good);
@@ -107,7 +107,7 @@ t.test("a torn last batch is cut, wherever it was torn", async (t) => {
   t.strictSame(wrong, []);
 });
 
-t.test("a log goes on after a cut", async (t) => {
+t.test("a log accepts writes after discarding a torn batch", async (t) => {
   const { directory, path, good, ends, lastOfBatch } = await writeBatches(t);
   writeFileSync(path, Buffer.from(good).fill(0, (ends.at(-1) ?? 0) - 10));
   const before = lastOfBatch.at(-2) ?? 0;
@@ -120,13 +120,13 @@ t.test("a log goes on after a cut", async (t) => {
 });
 
 t.test(
-  "a flipped bit in acknowledged data is refused, with the file, the place and the way out",
+  "a flipped bit in acknowledged data is reported with the file, offset and remedy",
   async (t) => {
     const { directory, path, good, ends } = await writeBatches(t);
     const end = ends.at(-1) ?? 0;
     const random = seededRandom(11);
     const undetected: number[] = [];
-    // Every bit of two headers, and bits all over. Nothing stands behind the last write.
+    // Every bit of two headers, plus random bits. No later frame can expose damage to the last.
     const [headerStart = 0, lastStart = 0] = [ends[3], ends.at(-2)];
     const bits = [
       ...Array.from({ length: 24 * 8 }, (_, bit) => headerStart * 8 + bit),
@@ -152,7 +152,7 @@ t.test(
   },
 );
 
-t.test("a last write that is damaged in many places, but whole, is refused", async (t) => {
+t.test("a complete last write with many corrupt bytes is rejected", async (t) => {
   const { directory, path, good, ends } = await writeBatches(t);
   const [start = 0, end = 0] = ends.slice(-2);
   const random = seededRandom(3);
@@ -166,7 +166,7 @@ t.test("a last write that is damaged in many places, but whole, is refused", asy
   }
 });
 
-t.test("zeros at the end of a write do not hide a flipped bit, nor a cut", async (t) => {
+t.test("trailing zeros in a write hide neither a flipped bit nor a tear", async (t) => {
   const directory = await makeDirectory(t);
   const data = new Uint8Array(2_000);
   data.fill(1, 0, 300);
@@ -188,7 +188,7 @@ t.test("zeros at the end of a write do not hide a flipped bit, nor a cut", async
   t.equal(await lastIndexOf(directory), 3);
 });
 
-t.test("segments that are used again hold nothing of before", async (t) => {
+t.test("recycled segments are zeroed", async (t) => {
   const directory = await makeDirectory(t);
   {
     await using storage = await openSmall(directory);
@@ -203,7 +203,7 @@ t.test("segments that are used again hold nothing of before", async (t) => {
   const names = readdirSync(directory);
   t.notOk(
     names.some((name) => name.endsWith(".spare")),
-    "those of earlier versions are not used",
+    "spares of earlier versions are removed",
   );
   const spares = names.filter((name) => name.endsWith(".blank"));
   t.ok(spares.length > 0);
@@ -222,11 +222,10 @@ async function errorOfOpening(directory: string): Promise<unknown> {
 }
 
 t.test(
-  "data that looks like a later write does not make a torn batch look like damage",
+  "user data that resembles a later frame does not make a torn batch look corrupt",
   async (t) => {
     const { directory, path, good, ends, lastOfBatch } = await writeBatches(t);
-    // A user who knows the format stores a whole frame as a value; what they cannot know is the
-    // nonce of the segment that it will stand in.
+    // A user can store a complete frame as data, but cannot know the segment's nonce.
     const [record] = entries(99, 99);
     t.ok(record);
     if (record === undefined) return;
@@ -242,12 +241,12 @@ t.test(
   },
 );
 
-t.test("a byte that rots while the log is open is noticed when it is read", async (t) => {
+t.test("corruption while the log is open is detected on read", async (t) => {
   const { directory, path, good } = await writeBatches(t);
   await using storage = await openSmall(directory);
   const damaged = Buffer.from(good);
   damaged[100] = (damaged[100] ?? 0) ^ 1;
   writeFileSync(path, damaged);
   t.throws(() => readAll(storage), { code: "corrupt_log" });
-  await t.rejects(storage.save({ entries: [] }), { code: "corrupt_log" }, "and final");
+  await t.rejects(storage.save({ entries: [] }), { code: "corrupt_log" }, "the failure is permanent");
 });

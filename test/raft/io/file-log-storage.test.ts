@@ -48,7 +48,7 @@ t.test("a restart finds everything that was saved, over many segments", async (t
   t.strictSame(readAll(storage, 400), entries(400, 520), "some from disk, some from memory");
 });
 
-t.test("every kind of entry and an absent vote come back as they were", async (t) => {
+t.test("every entry kind and an absent vote survive a restart", async (t) => {
   const directory = await makeDirectory(t);
   const saved = [
     { ...entry(1), kind: "configuration" as const },
@@ -121,7 +121,7 @@ t.test("a batch larger than a segment gets a segment of its own", async (t) => {
 });
 
 t.test(
-  "a snapshot makes room: its segments are used again, and a restart finds the rest",
+  "compaction recycles segments, and a restart recovers the rest",
   async (t) => {
     const directory = await makeDirectory(t);
     const data = new Uint8Array(50_000).fill(5);
@@ -192,7 +192,7 @@ t.test("a leader's snapshot replaces a log that does not hold its entry", async 
   }
 });
 
-t.test("a segment for which the disk has no room does not keep what it got", async (t) => {
+t.test("a segment that fails to preallocate on a full disk is removed", async (t) => {
   const directory = await makeDirectory(t);
   let made = 0;
   const full = new Set<number>();
@@ -225,7 +225,7 @@ t.test("a segment for which the disk has no room does not keep what it got", asy
   );
 });
 
-t.test("a snapshot that was not marked before a crash does not count", async (t) => {
+t.test("a snapshot file without a log record is discarded after a crash", async (t) => {
   const directory = await makeDirectory(t);
   {
     await using storage = await openSmall(directory);
@@ -240,7 +240,7 @@ t.test("a snapshot that was not marked before a crash does not count", async (t)
 });
 
 t.test(
-  "an unreadable snapshot is replaced by the one before while the log reaches back",
+  "an unreadable snapshot falls back to the previous one if the log still covers it",
   async (t) => {
     const directory = await makeDirectory(t);
     {
@@ -261,7 +261,7 @@ t.test(
   },
 );
 
-t.test("what is missing is noticed", async (t) => {
+t.test("missing segments are detected", async (t) => {
   const cases: readonly [string, (names: readonly string[]) => readonly string[]][] = [
     ["the first segment", (names) => names.slice(0, 1)],
     ["a segment in the middle", (names) => names.slice(1, 2)],
@@ -288,7 +288,7 @@ t.test("what is missing is noticed", async (t) => {
   }
 });
 
-t.test("a segment that was cut short is no torn write, wherever the cut is", async (t) => {
+t.test("a truncated segment is reported as corrupt, not as a torn write", async (t) => {
   const directory = await makeDirectory(t);
   {
     await using storage = await openSmall(directory);
@@ -304,7 +304,7 @@ t.test("a segment that was cut short is no torn write, wherever the cut is", asy
   }
 });
 
-t.test("a last segment that is all zeros was not always so", async (t) => {
+t.test("a zeroed last segment is reported as corrupt", async (t) => {
   const directory = await makeDirectory(t);
   {
     await using storage = await openSmall(directory);
@@ -318,7 +318,7 @@ t.test("a last segment that is all zeros was not always so", async (t) => {
   await t.rejects(openSmall(directory), { code: "corrupt_log", message: path });
 });
 
-t.test("a log from before full segments were marked is opened, and they are marked", async (t) => {
+t.test("opening an older log marks its full segments", async (t) => {
   const directory = await makeDirectory(t);
   {
     await using storage = await openSmall(directory);
@@ -335,7 +335,7 @@ t.test("a log from before full segments were marked is opened, and they are mark
   t.ok(names.length > 2 && names.slice(0, -1).every((name) => name.includes(".full")));
 });
 
-t.test("a log of format 1 is read, whatever stands behind it, and not written to", async (t) => {
+t.test("a format 1 log is readable despite trailing garbage, and is not appended to", async (t) => {
   const directory = await makeDirectory(t);
   const nonce = 0x1f2e3d4c;
   const segment = Buffer.alloc(smallSegmentBytes, "an earlier use of the file ");
@@ -364,13 +364,13 @@ t.test("a log of format 1 is read, whatever stands behind it, and not written to
   t.strictSame(
     readdirSync(directory).filter((name) => name.endsWith(".segment")),
     [],
-    "a compaction ends it",
+    "compaction removes it",
   );
   await using storage = await openSmall(directory);
   t.strictSame(readAll(storage, 26), entries(26, 30));
 });
 
-t.test("snapshots without a log are not taken for a new node", async (t) => {
+t.test("snapshots without segments are not mistaken for a new node", async (t) => {
   const directory = await makeDirectory(t);
   {
     await using storage = await openSmall(directory);
@@ -381,7 +381,7 @@ t.test("snapshots without a log are not taken for a new node", async (t) => {
   await t.rejects(openSmall(directory), { code: "corrupt_log" });
 });
 
-t.test("a directory belongs to one process", async (t) => {
+t.test("only one process can open a directory", async (t) => {
   const directory = await makeDirectory(t);
   const open = `import { openFileLogStorage } from ${JSON.stringify(new URL("../../../src/raft/io/file-log-storage.ts", import.meta.url))};
     try { await openFileLogStorage({ directory: ${JSON.stringify(directory)}, segmentBytes: 16384 }); process.stdout.write("opened"); }
@@ -401,13 +401,13 @@ t.test("a directory belongs to one process", async (t) => {
   t.ok(storage, "and when the holder was killed");
 });
 
-t.test("a failed write is final", async (t) => {
+t.test("a failed write fails all later calls", async (t) => {
   const directory = await makeDirectory(t);
   const failures: unknown[] = [];
   const onFatal = (error: unknown) => failures.push(error);
   const storage = await openFileLogStorage({ directory, segmentBytes: 16_384, onFatal });
   await storage.save({ entries: entries(1, 3) });
-  // Takes the file away under the log: the next write fails, as on a broken disk.
+  // Closing the descriptor makes the next write fail, as a broken disk would.
   closeSync(await descriptorOf(join(directory, (await segmentNames(directory))[0] ?? "")));
   await t.rejects(storage.save({ entries: entries(4, 5) }), { code: "storage_failed" });
   await t.rejects(storage.save({ entries: entries(4, 5) }), { code: "storage_failed" });
@@ -415,8 +415,8 @@ t.test("a failed write is final", async (t) => {
     code: "storage_failed",
   });
   await t.rejects(storage.loadSnapshot(), { code: "storage_failed" });
-  t.equal(failures.length, 1, "the owner is told once");
-  t.equal(storage.lastIndex(), 3, "nothing of the failed batch counts");
+  t.equal(failures.length, 1, "onFatal is called once");
+  t.equal(storage.lastIndex(), 3, "the failed batch is not visible");
   t.strictSame(readAll(storage), entries(1, 3));
 });
 
@@ -429,7 +429,7 @@ t.test("a closed log refuses every call", async (t) => {
   await t.rejects(storage.loadSnapshot(), { code: "storage_closed" });
 });
 
-/** The number under which this process has a file open. */
+/** Finds this process's descriptor for a file. */
 async function descriptorOf(path: string): Promise<number> {
   const { ino } = await stat(path);
   for (const name of readdirSync("/proc/self/fd")) {

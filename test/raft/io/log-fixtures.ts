@@ -7,7 +7,7 @@ import type { Entry, LogStorage, SnapshotMeta } from "../../../src/raft/log-stor
 
 export const smallSegmentBytes = 16 * 2 ** 10;
 
-/** An entry whose data follows from its id, so that what comes back can be checked. */
+/** Creates an entry whose data is derived from its id, so that reads can be verified. */
 export function entry(index: number, term = 1): Entry {
   return { index, term, kind: "normal", data: dataOf(index, term) };
 }
@@ -30,7 +30,7 @@ export function snapshotMeta(index: number, term = 1): SnapshotMeta {
   return { index, term, configuration };
 }
 
-/** Everything from `from` on, as plain values. */
+/** Reads all entries from `from` on as plain values. */
 export function readAll(storage: LogStorage, from = storage.firstIndex()) {
   return storage
     .entries({ from, to: storage.lastIndex(), maxBytes: Number.MAX_SAFE_INTEGER })
@@ -47,7 +47,7 @@ export async function segmentNames(directory: string): Promise<readonly string[]
 
 type Test = { teardown(undo: () => Promise<void>): void };
 
-/** A directory that is gone when the test is. */
+/** Creates a temporary directory that is removed after the test. */
 export async function makeDirectory(t: Test): Promise<string> {
   const directory = await mkdtemp(join(tmpdir(), "skein-raft-log-"));
   t.teardown(() => rm(directory, { recursive: true, force: true }));

@@ -27,7 +27,7 @@ class KillableDisk {
     });
   }
 
-  /** Runs a process until its wait number `killAt`; says whether it came to an end before. */
+  /** Runs a process and kills it at wait number `killAt`, unless it finishes first. */
   async run(killAt: number, process: () => Promise<void>): Promise<"done" | "killed"> {
     this.#waits = 0;
     this.#killAt = killAt;
@@ -46,12 +46,12 @@ async function append(storage: LogStorage): Promise<void> {
 }
 
 /**
- * Found by the simulator: a process was killed between the renaming of a new segment and the
- * sync of the directory; the next one wrote to that segment; then the power failed, the name
- * was gone, and with it what had been acknowledged.
+ * Regression found by the simulator: a process died between renaming a new segment and syncing the
+ * directory. The next process wrote to that segment, and a power loss then dropped the file with
+ * its acknowledged entries.
  */
 t.test(
-  "what a second process saves survives the loss of power, wherever the first died",
+  "a second process's writes survive a power loss, wherever the first one died",
   async (t) => {
     const seeds = perTier({ gate: 1, full: 4 });
     let kills = 0;
@@ -84,7 +84,7 @@ t.test(
   },
 );
 
-t.test("a newest segment that vanishes is missed, wherever a process died before", async (t) => {
+t.test("loss of the newest segment is detected, wherever an earlier process died", async (t) => {
   let vanished = 0;
   for (let killAt = 1; killAt <= 60; killAt += 1) {
     const killable = new KillableDisk(killAt);

@@ -3,10 +3,10 @@ import t from "tap";
 import { AppliedProposals } from "../../../src/raft/runner/applied-proposals.ts";
 
 t.test(
-  "a snapshot after very many proposals can be read again, and knows the last ones",
+  "a snapshot after many proposals restores the most recent ids",
   async (t) => {
     const applied = new AppliedProposals();
-    // As many as there are between two snapshots of the default policy.
+    // The snapshot interval of the default policy.
     for (let index = 1; index <= 10_000; index += 1) applied.add(`s:${index}`, index);
     const again = new AppliedProposals();
     t.strictSame([...again.restore(applied.encode(Uint8Array.of(1, 2)))], [1, 2]);
@@ -40,7 +40,7 @@ function snapshotWith(table: unknown, version = 2): Uint8Array {
   return Buffer.concat([header, packed, Uint8Array.of(7)]);
 }
 
-t.test("a snapshot of either version replaces what was known", async (t) => {
+t.test("a snapshot of either version replaces the table", async (t) => {
   const present = snapshotWith([
     ["x", "y"],
     [0, 5],

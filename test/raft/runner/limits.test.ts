@@ -12,7 +12,7 @@ import {
   type TestNode,
 } from "../runners.ts";
 
-/** What only size reaches: as much as is allowed, and one more. */
+/** Tests the runner at its size limits and just beyond them. */
 
 async function startWorld(t: { teardown(run: () => unknown): void }) {
   const network = new MemoryNetwork();
@@ -25,14 +25,14 @@ async function startWorld(t: { teardown(run: () => unknown): void }) {
   return { nodes, follower, leader: leaderAmong(voters) };
 }
 
-/** Until a node has applied all that was agreed by now. */
+/** Waits until a node has applied everything committed so far. */
 async function caughtUp({ runner, machine }: TestNode): Promise<readonly string[]> {
   await runner.barrier(soon());
   return machine.texts;
 }
 
 t.test(
-  "the largest entry reaches every node, whoever proposes it; a larger one is refused",
+  "the largest allowed proposal replicates from any node, and a larger one is rejected",
   async (t) => {
     const { nodes, follower, leader } = await startWorld(t);
     const texts = ["f", "l"].map((letter) => letter.repeat(maxProposalBytes));
@@ -51,7 +51,7 @@ t.test(
   },
 );
 
-t.test("as many proposals as may wait are all applied once; the next is refused", async (t) => {
+t.test("the maximum number of pending proposals is applied once each, and the next is rejected", async (t) => {
   const { nodes, follower } = await startWorld(t);
   const texts = Array.from({ length: maxPendingProposals }, (_, index) => `p${index}`);
   const done = Promise.all(texts.map((text) => follower.runner.propose(bytesOf(text), soon())));

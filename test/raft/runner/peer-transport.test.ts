@@ -11,7 +11,7 @@ function heartbeat(term: number): PeerMessage {
   return { kind: "heartbeat", term, commitIndex: 0, readContext: 0 };
 }
 
-/** A message of exactly so many bytes. */
+/** Creates a message with an exact encoded size. */
 function append(term: number, bytes: number): PeerMessage {
   const carrying = (size: number): PeerMessage => ({
     kind: "append_request",
@@ -23,7 +23,7 @@ function append(term: number, bytes: number): PeerMessage {
   return carrying(2 * bytes - encodeMessage(carrying(bytes)).length);
 }
 
-/** `a` sends, and `b` notes the terms of each frame. */
+/** Starts a sender `a` and a receiver `b`, which records the terms in each frame. */
 function start(t: Test, { isListening = true } = {}) {
   const [clock, hub] = [new VirtualClock(), createMemoryNetwork()];
   const { logger, logged } = recordingLogger();
@@ -57,7 +57,7 @@ t.test("messages arrive in order over one stream", async (t) => {
   t.strictSame([frames, openedMs], [[[1, 2], [3]], [0]]);
 });
 
-t.test("the newest 2,048 messages wait, and go in frames of 1,024", async (t) => {
+t.test("the queue keeps the newest 2,048 messages and sends them in frames of 1,024", async (t) => {
   const { send, sender, frames } = start(t);
   await send(...Array.from({ length: 2_050 }, (_, term) => heartbeat(term)));
   t.strictSame(
@@ -70,7 +70,7 @@ t.test("the newest 2,048 messages wait, and go in frames of 1,024", async (t) =>
   t.equal(sender.droppedMessages(), 2);
 });
 
-t.test("the newest 16 MiB wait, and go in frames that the network takes", async (t) => {
+t.test("the queue keeps the newest 16 MiB and sends them in frames within the size limit", async (t) => {
   const { send, sender, frames } = start(t);
   const half = 2 * 2 ** 20;
   const sizes = [half, half - 16, half, half - 15, half, half + 39, 2 * half - 8];
@@ -79,7 +79,7 @@ t.test("the newest 16 MiB wait, and go in frames that the network takes", async 
   t.strictSame([frames, sender.droppedMessages()], [[[1, 2], [3], [4], [5], [6], [7], [8]], 1]);
 });
 
-t.test("a broken stream is opened again, each time after the shortest pause", async (t) => {
+t.test("a broken stream is reopened after the initial backoff each time", async (t) => {
   const { send, network, clock, frames, openedMs } = start(t);
   await send(heartbeat(1));
   for (const term of [2, 3]) {
@@ -97,7 +97,7 @@ t.test("a broken stream is opened again, each time after the shortest pause", as
   );
 });
 
-t.test("an unreachable peer is tried after growing pauses, and logged once", async (t) => {
+t.test("an unreachable peer is retried with backoff and logged once", async (t) => {
   const { send, hub, clock, openedMs, logged } = start(t);
   hub.cut(a, b);
   while (clock.monotonic() < 8_000) {
@@ -109,7 +109,7 @@ t.test("an unreachable peer is tried after growing pauses, and logged once", asy
 });
 
 t.test(
-  "a connection that comes up ends the pause, and what failed before is dropped",
+  "a new connection ends the backoff, and messages from before the failure are dropped",
   async (t) => {
     const { send, sender, hub, clock, frames } = start(t);
     hub.cut(a, b);
@@ -123,7 +123,7 @@ t.test(
   },
 );
 
-t.test("a stream is closed after a whole minute without use, which is no failure", async (t) => {
+t.test("a stream that is idle for a full minute is closed without logging a failure", async (t) => {
   const { send, clock, openedMs, logged, frames } = start(t);
   for (const pauseMs of [119_999, 60_000, 60_001, 0]) {
     await send(heartbeat(1));
@@ -132,7 +132,7 @@ t.test("a stream is closed after a whole minute without use, which is no failure
   t.strictSame([openedMs, frames.length, logged("failed")], [[0, 240_000], 4, []]);
 });
 
-t.test("until somebody listens, the newest stream of each peer is held", async (t) => {
+t.test("before a listener is registered, only each peer's newest stream is kept", async (t) => {
   const { network, clock, listen, frames } = start(t, { isListening: false });
   const open = async (term: number) => {
     const stream = await network.openStream(b, protocol, patiently);
@@ -148,7 +148,7 @@ t.test("until somebody listens, the newest stream of each peer is held", async (
   t.strictSame([await first.end(), await second.end(), frames], ["unreachable", [], [[2], [3]]]);
 });
 
-t.test("a closed transport hears nothing, sends nothing and logs no failure", async (t) => {
+t.test("a closed transport receives nothing, sends nothing and logs no failure", async (t) => {
   const { send, sender, receiver, frames, logged, openedMs } = start(t);
   await receiver[Symbol.asyncDispose]();
   await send(heartbeat(1));
@@ -165,7 +165,7 @@ t.test("requests and feeds reach their handlers", async (t) => {
   t.strictSame(await Array.fromAsync((await sender.openStream(b, patiently)).frames()), []);
 });
 
-t.test("a connection that is gone is told, once and to no closed transport", async (t) => {
+t.test("a lost connection is reported once, and not after closing", async (t) => {
   const { sender, hub } = start(t);
   const gone: string[] = [];
   sender.onDisconnect((node) => gone.push(node));
@@ -184,6 +184,6 @@ t.test("closing waits for a stream that is being opened", async (t) => {
   await send(heartbeat(1));
   const closed = outcomeOf(sender[Symbol.asyncDispose]());
   t.equal(await closed(), "waiting");
-  opening.reject(new Error("given up"));
+  opening.reject(new Error("cancelled"));
   t.equal(await closed(), undefined);
 });

@@ -17,7 +17,7 @@ const [leading, following] = [
 ];
 const answering = (kind: "accepted" | "refused") => async () => encodeExchange({ kind });
 
-/** The proposals of node `a`. */
+/** Creates the pending proposals of node `a`. */
 function start({ answer = answering("accepted"), isDropped = false } = {}) {
   const clock = new VirtualClock();
   const sent: string[] = [];
@@ -83,12 +83,12 @@ t.test(
       [await first(), pending.ids(), getEventListeners(signal, "abort")],
       [7, ["s:2"], []],
     );
-    t.strictSame(givenUp(), [false, false, false], "what was answered is forgotten");
+    t.strictSame(givenUp(), [false, false, false], "completed requests are not aborted");
   },
 );
 
 for (const [name, script, reign] of [
-  ["the own log drops", { isDropped: true }, leading],
+  ["the local log drops", { isDropped: true }, leading],
   ["the leader refuses", { answer: answering("refused") }, following],
   ["does not reach the leader", { answer: () => Promise.reject(new Error("lost")) }, following],
 ] as const) {
@@ -103,7 +103,7 @@ for (const [name, script, reign] of [
 }
 
 t.test(
-  "a request is given up when its time is over, its leader is gone, or the log stops",
+  "a request is aborted on timeout, on a leader change, and when the log stops",
   async (t) => {
     const { pending, propose, flush, tick, givenUp } = start({
       answer: () => new Promise(() => undefined),
@@ -134,7 +134,7 @@ t.test("a proposal fails at its deadline, and at once without a leader", async (
 });
 
 t.test(
-  "a proposal that is withdrawn, nameless, too large or waiting already is not sent",
+  "a proposal that is cancelled, has an empty id, is too large or is already pending is not sent",
   async (t) => {
     const { propose, flush } = start();
     const caller = new AbortController();
@@ -151,7 +151,7 @@ t.test(
 );
 
 t.test(
-  "one request carries up to 1,016 KiB, with 16 bytes to spare for each proposal",
+  "one request carries up to 1,016 KiB, counting 16 bytes of overhead per proposal",
   async (t) => {
     for (const [more, wanted] of [
       [0, ["b x,y", "b z"]],

@@ -23,7 +23,7 @@ function others(nodes: readonly TestNode[], one: TestNode): readonly TestNode[] 
   return nodes.filter((node) => node !== one);
 }
 
-t.test("a single bootstrapped node commits alone and keeps it over a restart", async (t) => {
+t.test("a single bootstrapped node commits alone and keeps its entries across a restart", async (t) => {
   const network = new MemoryNetwork();
   const node = await startNode(network, "a", { bootstrap: true });
   const index = await node.runner.propose(bytesOf("one"), soon());
@@ -37,7 +37,7 @@ t.test("a single bootstrapped node commits alone and keeps it over a restart", a
   await dispose([again]);
 });
 
-t.test("every node takes proposals, and all apply them in the same order", async (t) => {
+t.test("every node accepts proposals, and all apply them in the same order", async (t) => {
   const nodes = await startCluster(new MemoryNetwork(), ["a", "b", "c"]);
   const wanted = 60;
   const indexes = await Promise.all(
@@ -46,7 +46,7 @@ t.test("every node takes proposals, and all apply them in the same order", async
       return node?.runner.propose(bytesOf(`p${number}`), soon());
     }),
   );
-  t.equal(new Set(indexes).size, wanted, "each has an index of its own");
+  t.equal(new Set(indexes).size, wanted, "each has its own index");
   for (const { runner } of nodes) await runner.barrier(soon());
   const [first] = nodes;
   t.equal(first?.machine.texts.length, wanted);
@@ -54,13 +54,13 @@ t.test("every node takes proposals, and all apply them in the same order", async
   await dispose(nodes);
 });
 
-t.test("the others hear of a commit without a wait where the leader announces it", async (t) => {
+t.test("announce sends the commit index without waiting for a timer", async (t) => {
   let isFrozen = false;
   const { promise: thawed, resolve: thaw } = Promise.withResolvers<void>();
   const clock: Clock = {
     ...systemClock,
-    sleep: async (ms, wanted) => {
-      await systemClock.sleep(ms, wanted);
+    sleep: async (ms, options) => {
+      await systemClock.sleep(ms, options);
       if (isFrozen) await thawed;
     },
   };
@@ -78,40 +78,40 @@ t.test("the others hear of a commit without a wait where the leader announces it
   await dispose(nodes);
 });
 
-t.test("a forwarded proposal whose answer is lost is sent again and applied once", async (t) => {
+t.test("a forwarded proposal whose response is lost is resent and applied once", async (t) => {
   const network = new MemoryNetwork();
   const nodes = await startCluster(network, ["a", "b", "c"]);
   const follower = others(nodes, leaderAmong(nodes))[0];
   network.answersToLose = 1;
   await follower?.runner.propose(bytesOf("once"), soon());
   await follower?.runner.barrier(soon());
-  t.equal(network.answersToLose, 0, "the answer was lost");
+  t.equal(network.answersToLose, 0, "the response was dropped");
   t.strictSame(follower?.machine.texts, ["once"]);
   await dispose(nodes);
 });
 
 t.test(
-  "a named proposal is applied once, also when it is made again after a restart",
+  "a proposal with an id is applied once, even if repeated on another node",
   async (t) => {
     const nodes = await startCluster(new MemoryNetwork(), ["a", "b", "c"]);
     const [follower, other] = others(nodes, leaderAmong(nodes));
     const named = { ...soon(), id: "the-one" };
     const index = await follower?.runner.propose(bytesOf("once"), named);
-    t.equal(await follower?.runner.propose(bytesOf("once"), named), index, "where it was applied");
-    t.equal(await other?.runner.propose(bytesOf("once"), named), index, "whoever makes it");
+    t.equal(await follower?.runner.propose(bytesOf("once"), named), index, "returns the original index");
+    t.equal(await other?.runner.propose(bytesOf("once"), named), index, "also on another node");
     await follower?.runner.barrier(soon());
     t.strictSame(follower?.machine.texts, ["once"]);
     await dispose(nodes);
   },
 );
 
-t.test("proposals go on after the leader is lost, and it catches up when it is back", async (t) => {
+t.test("proposals succeed after the leader is lost, and it catches up when it returns", async (t) => {
   const network = new MemoryNetwork();
   const nodes = await startCluster(network, ["a", "b", "c"]);
   const old = leaderAmong(nodes);
   const rest = others(nodes, old);
   const [follower] = rest;
-  if (follower === undefined) throw new Error("there are followers");
+  if (follower === undefined) throw new Error("there is no follower");
   network.down.add(old.id);
   await follower.runner.propose(bytesOf("after"), soon());
   t.not(follower.runner.status.get().leader, old.id);
@@ -122,7 +122,7 @@ t.test("proposals go on after the leader is lost, and it catches up when it is b
   await dispose(nodes);
 });
 
-t.test("a leader whose connections break is replaced before its silence counts", async (t) => {
+t.test("a leader whose connections break is replaced before the election timeout", async (t) => {
   const network = new MemoryNetwork();
   const electionTicks = 400;
   const timing = { tickMs: 5, heartbeatTicks: 2, electionTicks };
@@ -133,11 +133,11 @@ t.test("a leader whose connections break is replaced before its silence counts",
   network.disconnect(old.id);
   await follower?.runner.propose(bytesOf("after"), soon());
   const tookMs = systemClock.monotonic() - startMs;
-  t.ok(tookMs < electionTicks * timing.tickMs, "sooner than by an election timeout");
+  t.ok(tookMs < electionTicks * timing.tickMs, "faster than an election timeout");
   await dispose(nodes);
 });
 
-t.test("writes that come near the election timeout show in the status", async (t) => {
+t.test("write latency close to the election timeout appears in the status", async (t) => {
   const memory = new SlowStorage();
   const timing = { tickMs: 5, heartbeatTicks: 2, electionTicks: 200 };
   const overrides = { memory, timing, bootstrap: true };
@@ -160,7 +160,7 @@ class SlowStorage extends MemoryLogStorage {
   }
 }
 
-t.test("a leader whose disk hangs hands over, and catches up when it works again", async (t) => {
+t.test("a leader with a hung disk transfers leadership and catches up once it recovers", async (t) => {
   const nodes = await startCluster(new MemoryNetwork(), ["a", "b", "c"]);
   const old = leaderAmong(nodes);
   const follower = others(nodes, old)[0];
@@ -182,7 +182,7 @@ t.test("a leader whose disk hangs hands over, and catches up when it works again
   await dispose(nodes);
 });
 
-t.test("without a majority a proposal fails with no_quorum, soon and then at once", async (t) => {
+t.test("without a quorum, proposals and reads fail with no_quorum", async (t) => {
   const network = new MemoryNetwork();
   const nodes = await startCluster(network, ["a", "b", "c"]);
   const leader = leaderAmong(nodes);
@@ -194,21 +194,21 @@ t.test("without a majority a proposal fails with no_quorum, soon and then at onc
   await dispose(nodes);
 });
 
-t.test("a minority keeps what was agreed through a restart without a quorum", async (t) => {
+t.test("a node restarted without a quorum applies its committed entries", async (t) => {
   const network = new MemoryNetwork();
   const nodes = await startCluster(network, ["a", "b", "c"]);
   const [, , last] = nodes;
-  if (last === undefined) throw new Error("there are three nodes");
-  await last.runner.propose(bytesOf("agreed"), soon());
+  if (last === undefined) throw new Error("the test needs three nodes");
+  await last.runner.propose(bytesOf("committed"), soon());
   await last.runner.saveApplied();
   await dispose(nodes);
   const alone = await startNode(network, "c", { memory: last.storage });
-  t.strictSame(alone.machine.texts, ["agreed"], "applied when startRaft resolves");
+  t.strictSame(alone.machine.texts, ["committed"], "applied when startRaft resolves");
   t.equal(alone.runner.status.get().hasQuorum, false);
   await dispose([alone]);
 });
 
-t.test("asked in the midst of an entry, a node saves that entry too, and only once", async (t) => {
+t.test("saveApplied called during apply covers that entry, which is applied only once", async (t) => {
   const network = new MemoryNetwork();
   const snapshots = { everyEntries: 1, everyBytes: 1e9, retainedEntries: 5 };
   const node = await startNode(network, "a", { bootstrap: true, snapshots });
@@ -240,18 +240,18 @@ t.test("leadership moves to another voter on request", async (t) => {
   t.ok(next !== undefined && next !== old.id);
   await old.runner.propose(bytesOf("by the old one, through the new one"), soon());
   const [follower] = others(nodes, old).filter(({ id }) => id !== next);
-  if (follower === undefined) throw new Error("there is a third node");
+  if (follower === undefined) throw new Error("the test needs three nodes");
   await t.rejects(follower.runner.transferLeadership(soon()), { code: "not_leader" });
   await dispose(nodes);
 });
 
 t.test(
-  "members change through a joint configuration, the leader's own seat included",
+  "a joint configuration can demote the leader itself",
   async (t) => {
     const network = new MemoryNetwork();
     const nodes = await startCluster(network, ["a", "b", "c"]);
     const [a, b, c] = nodes;
-    if (a === undefined || b === undefined || c === undefined) throw new Error("three nodes");
+    if (a === undefined || b === undefined || c === undefined) throw new Error("the test needs three nodes");
     const d = await startNode(network, "d");
     const target = { voters: [b.id, c.id, d.id], learners: [a.id] };
     const leader = leaderAmong(nodes);
@@ -279,7 +279,7 @@ t.test("a new member far behind gets a snapshot, deduplication included", async 
   const snapshots = { everyEntries: 20, everyBytes: 1e9, retainedEntries: 2 };
   const nodes = await startCluster(network, ["a"], { snapshots });
   const [a] = nodes;
-  if (a === undefined) throw new Error("there is a node");
+  if (a === undefined) throw new Error("there is no node");
   for (let number = 0; number < 50; number += 1) {
     await a.runner.propose(bytesOf(`e${number}`), soon());
   }
@@ -299,7 +299,7 @@ t.test("a member that fetches more slowly than snapshots are made catches up", a
   const network = new MemoryNetwork();
   const snapshots = { everyEntries: 2, everyBytes: 1e9, retainedEntries: 1 };
   const [a] = await startCluster(network, ["a"], { snapshots });
-  if (a === undefined) throw new Error("there is a node");
+  if (a === undefined) throw new Error("there is no node");
   for (let number = 0; number < 4; number += 1) {
     await a.runner.propose(bytesOf("x".repeat(400_000)), soon());
   }
@@ -325,18 +325,18 @@ t.test("a member that fetches more slowly than snapshots are made catches up", a
   const { texts } = b.machine;
   t.ok(texts.length > 4, `${texts.length} entries`);
   t.strictSame(texts, a.machine.texts.slice(0, texts.length));
-  t.equal(b.machine.restores, 1, "the first snapshot was of use");
+  t.equal(b.machine.restores, 1, "the first snapshot was enough");
   t.ok(chunks > 2, `${chunks} chunks, and a newer snapshot before each`);
   await dispose([a, b]);
 });
 
-t.test("a voter whose answer to a snapshot was lost catches up all the same", async (t) => {
+t.test("a voter catches up even if its snapshot acknowledgement is lost", async (t) => {
   const network = new MemoryNetwork();
   const snapshots = { everyEntries: 20, everyBytes: 1e9, retainedEntries: 2 };
   const nodes = await startCluster(network, ["a", "b", "c"], { snapshots });
   const leader = leaderAmong(nodes);
   const [behind] = others(nodes, leader);
-  if (behind === undefined) throw new Error("there are three nodes");
+  if (behind === undefined) throw new Error("the test needs three nodes");
   network.down.add(behind.id);
   for (let number = 0; number < 50; number += 1) {
     await leader.runner.propose(bytesOf(`e${number}`), soon());
@@ -355,7 +355,7 @@ t.test("a voter whose answer to a snapshot was lost catches up all the same", as
   await dispose(nodes);
 });
 
-t.test("a failed write ends the runner and is never repeated", async (t) => {
+t.test("a failed write stops the runner and is never retried", async (t) => {
   const storage = new MemoryLogStorage();
   const node = await startNode(new MemoryNetwork(), "a", { memory: storage, bootstrap: true });
   await node.runner.barrier(soon());
@@ -377,7 +377,7 @@ t.test("a failed write ends the runner and is never repeated", async (t) => {
   await dispose([broken]);
 });
 
-t.test("a proposal can be withdrawn and may not be too large", async (t) => {
+t.test("a proposal can be cancelled, and an oversized one is rejected", async (t) => {
   const node = await startNode(new MemoryNetwork(), "a");
   const controller = new AbortController();
   const waiting = node.runner.propose(bytesOf("x"), { signal: controller.signal });
@@ -390,7 +390,7 @@ t.test("a proposal can be withdrawn and may not be too large", async (t) => {
   await dispose([node]);
 });
 
-t.test("a proposal's id out of bounds is refused at once, on every node", async (t) => {
+t.test("every node immediately rejects a proposal id of invalid length", async (t) => {
   const nodes = await startCluster(new MemoryNetwork(), ["a", "b", "c"]);
   for (const { runner } of nodes) {
     for (const id of ["", "x".repeat(65), "é".repeat(33)]) {
@@ -403,12 +403,12 @@ t.test("a proposal's id out of bounds is refused at once, on every node", async 
   await dispose(nodes);
 });
 
-t.test("a snapshot that cannot be read is not kept, and ends nothing", async (t) => {
+t.test("an unreadable snapshot is discarded without stopping the log", async (t) => {
   const network = new MemoryNetwork();
   const nodes = await startCluster(network, ["a", "b", "c"]);
   const leader = leaderAmong(nodes);
   const follower = nodes.find((node) => node !== leader);
-  if (follower === undefined) throw new Error("there are three nodes");
+  if (follower === undefined) throw new Error("the test needs three nodes");
   const { term } = follower.runner.status.get();
   const voters = nodes.map(({ id }) => id);
   const configuration = { voters, votersOutgoing: [], learners: [], learnersNext: [] };
@@ -423,7 +423,7 @@ t.test("a snapshot that cannot be read is not kept, and ends nothing", async (t)
   for (const { runner } of nodes) await runner[Symbol.asyncDispose]();
 });
 
-t.test("an offered snapshot that is known already is acknowledged, not ignored", async (t) => {
+t.test("an offer of an already committed snapshot is acknowledged", async (t) => {
   const network = new MemoryNetwork();
   const node = await startNode(network, "a", { bootstrap: true });
   await node.runner.propose(bytesOf("one"), soon());
@@ -437,16 +437,16 @@ t.test("an offered snapshot that is known already is acknowledged, not ignored",
     if (answer?.kind === "append_accepted") accepted.resolve(answer.matchIndex);
   });
   leader.send(node.id, [{ kind: "snapshot_offer", term: term + 1, meta, bytes: 10 }]);
-  t.ok((await accepted.promise) >= commitIndex, "the leader hears how far this node is");
+  t.ok((await accepted.promise) >= commitIndex, "the leader receives the match index");
   await dispose([node]);
 });
 
-t.test("a proposal that got into the log twice is applied once, as it came first", async (t) => {
+t.test("a proposal id that is in the log twice is applied only the first time", async (t) => {
   const network = new MemoryNetwork();
   const nodes = await startCluster(network, ["a", "b", "c"]);
   const leader = leaderAmong(nodes);
   const [follower] = others(nodes, leader);
-  if (follower === undefined) throw new Error("there are three nodes");
+  if (follower === undefined) throw new Error("the test needs three nodes");
   const proposals = ["one", "two"].map((text) => encodeProposal({ id: "x", data: bytesOf(text) }));
   const body = encodeExchange({ kind: "propose", proposals });
   await network.transport(follower.id).request(leader.id, body, soon());
@@ -455,7 +455,7 @@ t.test("a proposal that got into the log twice is applied once, as it came first
   await dispose(nodes);
 });
 
-t.test("a proposal that died with the leader that accepted it is sent to the next", async (t) => {
+t.test("a proposal lost with the leader that accepted it is resent to the next leader", async (t) => {
   const network = new MemoryNetwork();
   const plain = network.transport.bind(network);
   let whenAccepted = (): void => undefined;
@@ -471,9 +471,9 @@ t.test("a proposal that died with the leader that accepted it is sent to the nex
   const nodes = await startCluster(network, ["a", "b", "c"]);
   const leader = leaderAmong(nodes);
   const [follower] = others(nodes, leader);
-  if (follower === undefined) throw new Error("there are three nodes");
+  if (follower === undefined) throw new Error("the test needs three nodes");
   whenAccepted = () => {
-    // Before any of its messages about the entry arrives.
+    // Partition the leader before it can replicate the entry.
     network.down.add(leader.id);
     whenAccepted = () => undefined;
   };

@@ -11,7 +11,7 @@ const c = nodeId("c");
 const { signal } = new AbortController();
 const answerTicks = 20;
 
-/** The reads of node `a`, whose core is played by the test. */
+/** The reads of node `a`, on a stub core. */
 class Reader {
   readonly sent: { readonly to: string; readonly message: ReadRequest | ReadAnswer }[] = [];
   readonly outcomes: (number | string)[] = [];
@@ -47,7 +47,7 @@ class Reader {
     for (let each = 0; each < count; each += 1) this.rounds.tick({ isLeaderless: false });
   }
 
-  /** What this node asked `to`, by the names of the rounds. */
+  /** Returns the ids of the rounds sent to `to`. */
   asked(to: string): readonly string[] {
     return this.sent.flatMap(({ to: node, message }) =>
       node === to && message.kind === "read_request" ? [message.round] : [],
@@ -68,7 +68,7 @@ const answer = (round: string, index: number | null): ReadAnswer => ({
   index,
 });
 
-t.test("reads that come during a round share the next one, and never join it", async (t) => {
+t.test("reads that arrive during a round share the next one", async (t) => {
   const reader = new Reader();
   reader.isLeader = true;
   reader.read();
@@ -76,16 +76,16 @@ t.test("reads that come during a round share the next one, and never join it", a
   t.equal(reader.started, 1);
   for (let count = 0; count < 10; count += 1) reader.read();
   reader.rounds.flush(led);
-  t.equal(reader.started, 1, "the first is under way");
+  t.equal(reader.started, 1, "the first round is still in flight");
   reader.rounds.confirm([{ context: 1, index: 7 }]);
-  t.strictSame(await reader.settled(), [7], "the later ones do not count as covered");
+  t.strictSame(await reader.settled(), [7], "the later reads are not confirmed by it");
   reader.rounds.flush(led);
   t.equal(reader.started, 2);
   reader.rounds.confirm([{ context: 2, index: 9 }]);
   t.strictSame(await reader.settled(), [7, ...Array.from({ length: 10 }, () => 9)]);
 });
 
-t.test("a round that takes long does not hold up later reads", async (t) => {
+t.test("a slow round does not block later reads", async (t) => {
   const reader = new Reader();
   reader.read();
   reader.rounds.flush(following);
@@ -108,7 +108,7 @@ t.test("a read waits until its index is applied", async (t) => {
   t.strictSame(await reader.settled(), [101]);
 });
 
-t.test("only the leader's answer to a round under way counts", async (t) => {
+t.test("only the leader's response to a round in flight counts", async (t) => {
   const reader = new Reader();
   reader.read();
   reader.rounds.flush(following);
@@ -121,7 +121,7 @@ t.test("only the leader's answer to a round under way counts", async (t) => {
   t.strictSame(await reader.settled(), [5]);
 });
 
-t.test("what an old leader did not confirm is asked of the new one at once", async (t) => {
+t.test("an unconfirmed read is sent to a new leader immediately", async (t) => {
   const reader = new Reader();
   reader.isLeader = true;
   reader.read();
@@ -130,15 +130,15 @@ t.test("what an old leader did not confirm is asked of the new one at once", asy
   reader.rounds.flush({ leader: c, term: 2 });
   t.strictSame(reader.asked(c), ["session:2"]);
   reader.isLeader = true;
-  reader.started = 0; // Contexts begin anew with each term.
+  reader.started = 0; // Contexts restart in each term.
   reader.rounds.flush({ leader: a, term: 3 });
   reader.rounds.answered(c, answer("session:2", 4));
-  t.strictSame(await reader.settled(), [], "the answer of the past leader");
+  t.strictSame(await reader.settled(), [], "the former leader's response is ignored");
   reader.rounds.confirm([{ context: 1, index: 6 }]);
   t.strictSame(await reader.settled(), [6]);
 });
 
-t.test("a refused read is asked again, and a lost one too", async (t) => {
+t.test("a rejected or lost read is retried", async (t) => {
   const reader = new Reader();
   reader.read();
   reader.rounds.flush(following);
@@ -154,7 +154,7 @@ t.test("a refused read is asked again, and a lost one too", async (t) => {
 });
 
 t.test(
-  "a read fails when its time is up, without a leader, and when it is abandoned",
+  "a read fails on timeout, without a leader, and when it is cancelled",
   async (t) => {
     const late = new Reader();
     late.read();
@@ -168,21 +168,21 @@ t.test(
     const stop = new AbortController();
     abandoned.read({ signal: stop.signal });
     abandoned.rounds.flush(following);
-    stop.abort(new Error("given up"));
+    stop.abort(new Error("cancelled"));
     t.strictSame(await late.settled(), ["no_quorum"]);
     t.strictSame(await leaderless.settled(), ["no_quorum"]);
-    t.strictSame(await abandoned.settled(), ["given up"]);
+    t.strictSame(await abandoned.settled(), ["cancelled"]);
   },
 );
 
-t.test("another node's read is confirmed by the leader and refused by others", async (t) => {
+t.test("a forwarded read is confirmed by the leader and rejected by other nodes", async (t) => {
   const reader = new Reader();
   reader.rounds.asked(c, { kind: "read_request", round: "of c:1" });
   t.strictSame(reader.sent, [{ to: c, message: answer("of c:1", null) }]);
   reader.isLeader = true;
   reader.rounds.asked(c, { kind: "read_request", round: "of c:2" });
   reader.rounds.flush(led);
-  // Applying it is the asking node's matter.
+  // The requesting node waits for the index to be applied, not the leader.
   reader.rounds.confirm([{ context: 1, index: 1_000 }]);
   t.strictSame(reader.sent[1], { to: c, message: answer("of c:2", 1_000) });
   reader.rounds.asked(c, { kind: "read_request", round: "of c:3" });
@@ -200,7 +200,7 @@ t.test("reads beyond the limit are refused", async (t) => {
   t.equal((await reader.settled()).length, maxWaitingReads + 1);
 });
 
-t.test("one round begins in a tick, and sixteen are under way at most", async (t) => {
+t.test("at most one round starts per tick, and at most sixteen are in flight", async (t) => {
   const reader = new Reader();
   for (let tick = 1; tick <= 17; tick += 1) {
     for (let times = 0; times < 2; times += 1) {
@@ -213,7 +213,7 @@ t.test("one round begins in a tick, and sixteen are under way at most", async (t
 });
 
 t.test(
-  "a round is waited for as long as an answer may take, and a read until its deadline",
+  "a round and its read stay pending until just before their timeouts",
   async (t) => {
     const reader = new Reader();
     reader.read();
@@ -228,7 +228,7 @@ t.test(
   },
 );
 
-t.test("a round that the own core refuses is tried again with the next tick", async (t) => {
+t.test("a round that the local core rejects is retried on the next tick", async (t) => {
   const reader = new Reader();
   reader.read();
   for (const reign of [undefined, led]) reader.rounds.flush(reign);
@@ -240,19 +240,19 @@ t.test("a round that the own core refuses is tried again with the next tick", as
   t.strictSame([reader.started, reader.sent], [1, []]);
 });
 
-t.test("nobody is asked for a read that was abandoned, at whatever stage", async (t) => {
+t.test("a cancelled read is never sent, whenever it was cancelled", async (t) => {
   const reader = new Reader();
   const caller = new AbortController();
   reader.read(caller);
   reader.rounds.flush(following);
   reader.read(caller);
-  caller.abort(new Error("given up"));
+  caller.abort(new Error("cancelled"));
   reader.read(caller);
   reader.rounds.flush({ leader: c, term: 2 });
-  t.strictSame([reader.asked(c), await reader.settled()], [[], new Array(3).fill("given up")]);
+  t.strictSame([reader.asked(c), await reader.settled()], [[], new Array(3).fill("cancelled")]);
 });
 
-t.test("the end of a round wakes the reads that wait, and leaves nothing behind", async (t) => {
+t.test("a completed round wakes the waiting reads and leaks no listeners", async (t) => {
   const reader = new Reader();
   const caller = new AbortController();
   reader.read(caller);
@@ -270,7 +270,7 @@ t.test("the end of a round wakes the reads that wait, and leaves nothing behind"
 });
 
 t.test(
-  "another node gets one answer, whether its read is confirmed in time or too late",
+  "a forwarded read gets exactly one response, even if confirmed too late",
   async (t) => {
     for (const [nowMs, index] of [
       [0, 7],

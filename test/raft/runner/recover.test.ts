@@ -19,7 +19,7 @@ const dispose = async (nodes: readonly TestNode[]) => {
   for (const { runner } of nodes) await runner[Symbol.asyncDispose]();
 };
 
-t.test("the survivors of a lost quorum go on, with all that the chosen one held", async (t) => {
+t.test("after a lost quorum, recovery keeps the survivor's whole log", async (t) => {
   const network = new MemoryNetwork();
   const nodes = await startCluster(network, ["a", "b", "c", "d", "e"]);
   const leader = leaderAmong(nodes);
@@ -28,11 +28,11 @@ t.test("the survivors of a lost quorum go on, with all that the chosen one held"
   }
   const others = nodes.filter((node) => node !== leader);
   const [survivor, second] = others;
-  if (survivor === undefined || second === undefined) throw new Error("there are five nodes");
+  if (survivor === undefined || second === undefined) throw new Error("the test needs five nodes");
   await t.rejects(
     survivor.runner.recover({ learners: [], data: bytesOf("x") }, soon()),
     { code: "has_quorum" },
-    "not while a leader works",
+    "refused while there is a leader",
   );
 
   const lost = nodes.filter((node) => node !== survivor && node !== second);
@@ -42,7 +42,7 @@ t.test("the survivors of a lost quorum go on, with all that the chosen one held"
     nodes.map(({ id }) => id).filter((id) => id !== survivor.id),
     soon(),
   );
-  t.strictSame([...positions.keys()], [second.id], "the lost ones do not answer");
+  t.strictSame([...positions.keys()], [second.id], "the lost nodes do not respond");
 
   await survivor.runner.recover({ learners: [second.id], data: bytesOf("recovered") }, soon());
   await survivor.runner.propose(bytesOf("after"), soon());
@@ -59,7 +59,7 @@ t.test("the survivors of a lost quorum go on, with all that the chosen one held"
 
   const again = await startNode(network, survivor.id, { memory: survivor.storage });
   await again.runner.barrier(soon());
-  t.strictSame(again.machine.texts, texts, "and it is there after a restart");
+  t.strictSame(again.machine.texts, texts, "it survives a restart");
   await dispose([again]);
 });
 
@@ -69,7 +69,7 @@ t.test("survivors that recover at the same time do not mix their histories", asy
   const stop: Pick<RaftRunnerOptions, "onFatal"> = { onFatal: ended.resolve };
   const nodes = await startCluster(network, ["a", "b", "c", "d", "e"], stop);
   const [one, two, ...lost] = nodes.filter((node) => node !== leaderAmong(nodes));
-  if (one === undefined || two === undefined) throw new Error("there are five nodes");
+  if (one === undefined || two === undefined) throw new Error("the test needs five nodes");
   for (const { id } of [leaderAmong(nodes), ...lost]) network.down.add(id);
   const pair = [one, two];
   for (const node of pair) await whenStatus(node, ({ leader }) => leader === undefined);
@@ -81,7 +81,7 @@ t.test("survivors that recover at the same time do not mix their histories", asy
   );
   const winner = one.runner.status.get().term > two.runner.status.get().term ? one : two;
   const loser = winner === one ? two : one;
-  t.not(one.runner.status.get().term, two.runner.status.get().term, "terms tell them apart");
+  t.not(one.runner.status.get().term, two.runner.status.get().term, "their terms differ");
   await winner.runner.propose(bytesOf("after"), soon());
   matchWhole(t, winner.runner.status.get(), { leader: winner.id, voters: [winner.id] });
   t.match(`${await ended.promise}`, /another history of the cluster.* join anew/);
@@ -89,7 +89,7 @@ t.test("survivors that recover at the same time do not mix their histories", asy
   await dispose(nodes);
 });
 
-t.test("what was agreed is never taken for equal to another leader's entry", (t) => {
+t.test("an append that conflicts with a committed entry is fatal", (t) => {
   const data = bytesOf("x");
   const entry = (index: number, term: number): Entry => ({ index, term, kind: "normal", data });
   const own = async () => {
@@ -101,8 +101,8 @@ t.test("what was agreed is never taken for equal to another leader's entry", (t)
   };
   const append = { kind: "append_request", term: 9, commitIndex: 0 } as const;
   const cases = [
-    { name: "the one before", previous: { index: 2, term: 1 }, entries: [] },
-    { name: "one of the new", previous: { index: 1, term: 1 }, entries: [entry(2, 9)] },
+    { name: "conflict in the previous entry", previous: { index: 2, term: 1 }, entries: [] },
+    { name: "conflict in a new entry", previous: { index: 1, term: 1 }, entries: [entry(2, 9)] },
   ];
   return Promise.all(
     cases.map(async ({ name, ...each }) => {

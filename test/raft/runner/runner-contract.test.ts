@@ -19,7 +19,7 @@ import {
 import { startLeader, startLone } from "../lone-runner.ts";
 import { bytesOf } from "../runners.ts";
 
-/** What one runner answers, and exactly when. */
+/** Tests the results and exact timing of one runner against scripted peers. */
 
 const heartbeat = (term: number) =>
   ({ kind: "heartbeat", term, commitIndex: 0, readContext: 0 }) as const;
@@ -38,7 +38,7 @@ const leading: RaftStatus = {
   slowWriteMs: undefined,
 };
 
-t.test("a status differs from another by any of its facts", async (t) => {
+t.test("statuses differ if any field differs", async (t) => {
   t.equal(isSameStatus(leading, { ...leading, voters: [c, b, a] }), true);
   const other = {
     leader: b,
@@ -57,7 +57,7 @@ t.test("a status differs from another by any of its facts", async (t) => {
 });
 
 t.test(
-  "an idle leader wakes for its heartbeats only, and writes, logs and shows nothing new",
+  "an idle leader wakes only for heartbeats and does not write, log or change its status",
   async (t) => {
     const { clock, status, storage, logged, take, askedToFeed, runner } = await startLeader(t);
     await clock.advance(200);
@@ -82,7 +82,7 @@ t.test(
 );
 
 t.test(
-  "a member that hears its leader sleeps through heartbeats, and one without a leader does not",
+  "a member wakes less often with a leader than without one",
   async (t) => {
     for (const [hasLeader, wanted] of [
       [true, 1],
@@ -97,7 +97,7 @@ t.test(
   },
 );
 
-t.test("a cluster is begun only on request, and only on a disk that holds nothing", async (t) => {
+t.test("a cluster is bootstrapped only on request and only on empty storage", async (t) => {
   const holding = (batch: Parameters<MemoryLogStorage["save"]>[0]) => {
     const memory = new MemoryLogStorage();
     memory.saveNow(batch);
@@ -137,25 +137,25 @@ t.test("a long backlog is applied in several turns, without waiting for a tick",
 });
 
 t.test(
-  "after four election timeouts without a leader all fails at once, until there is one",
+  "after four election timeouts without a leader, calls fail immediately until there is one",
   async (t) => {
     const { runner, clock, propose, hear, status } = await startLone(t, "abc");
-    const ask = () => [propose("x"), outcomeOf(runner.barrier(patiently))];
-    const seen = (asked: ReturnType<typeof ask>) => Promise.all(asked.map((outcome) => outcome()));
-    const early = ask();
+    const startCalls = () => [propose("x"), outcomeOf(runner.barrier(patiently))];
+    const seen = (asked: ReturnType<typeof startCalls>) => Promise.all(asked.map((outcome) => outcome()));
+    const early = startCalls();
     await clock.advance(3_999);
     t.strictSame([await seen(early), status().hasQuorum], [["waiting", "waiting"], false]);
     await clock.advance(1);
-    t.strictSame(await seen([...early, ...ask()]), new Array(4).fill("no_quorum"));
+    t.strictSame(await seen([...early, ...startCalls()]), new Array(4).fill("no_quorum"));
     await hear(heartbeat(1));
-    const late = ask();
+    const late = startCalls();
     await clock.advance(2_000);
     t.strictSame(await seen(late), ["waiting", "waiting"]);
   },
 );
 
 t.test(
-  "a proposal or a read has five seconds, or three election timeouts where that is more",
+  "a proposal or read times out after five seconds, or three election timeouts if longer",
   async (t) => {
     for (const [electionTicks, timeoutMs, isRead] of [
       [15, 5_000, false],
@@ -174,7 +174,7 @@ t.test(
 );
 
 t.test(
-  "a member that hears no leader for two election timeouts asks voters, then all others",
+  "after two election timeouts without a leader, a member subscribes to voters, then to other nodes",
   async (t) => {
     const memory = storageWith([configurationEntry(1, "acd", "b")]);
     const timing = { tickMs: 100, heartbeatTicks: 1, electionTicks: 10 };
@@ -193,7 +193,7 @@ t.test(
 );
 
 t.test(
-  "a follower is fed each commit and each new term at once, and heartbeats in between",
+  "a log follower receives each commit and new term immediately, and heartbeats in between",
   async (t) => {
     const { peer, hear, clock } = await startLone(t, "", {
       memory: storageWith([configurationEntry(1, "abc"), entry(2)], 1),
@@ -221,7 +221,7 @@ t.test(
   },
 );
 
-t.test("a member counts as heard, and as leader, until its connection breaks", async (t) => {
+t.test("a broken connection clears the member's contact time and its leadership", async (t) => {
   const { runner, clock, hear, network, status } = await startLone(t, "abc");
   await clock.advance(250);
   await hear(heartbeat(1));
@@ -233,7 +233,7 @@ t.test("a member counts as heard, and as leader, until its connection breaks", a
   t.strictSame([runner.heardMs(b), status().leader], [undefined, undefined]);
 });
 
-t.test("an impossible term is warned of once for each sender", async (t) => {
+t.test("an implausible term is logged once per sender", async (t) => {
   const { hear, logged } = await startLone(t, "abc");
   const term = 2 ** 32 + 3;
   await hear(heartbeat(2));
@@ -261,7 +261,7 @@ t.test(
   },
 );
 
-t.test("reads are answered by a leader, and asked of it by others", async (t) => {
+t.test("the leader serves reads, and other nodes forward them", async (t) => {
   const [leader, member] = [await startLeader(t), await startLone(t, "abc")];
   t.equal(await outcomeOf(leader.runner.barrier(patiently))(), 2);
   for (const [{ hear, take }, index] of [
@@ -279,7 +279,7 @@ t.test("reads are answered by a leader, and asked of it by others", async (t) =>
   t.equal(await read(), 1);
 });
 
-t.test("positions are known of those who tell them", async (t) => {
+t.test("positions includes only the nodes that report one", async (t) => {
   const { runner, peer, network } = await startLone(t, "abc");
   peer.onRequest(async () => encodeExchange({ kind: "position", index: 7, term: 3 }));
   network.transport(c).onRequest(async () => encodeExchange({ kind: "refused" }));
@@ -299,7 +299,7 @@ t.test("a commit is announced after five milliseconds, or at once on request", a
   }
 });
 
-t.test("a change of members ends when it is settled, and no other begins before", async (t) => {
+t.test("a membership change resolves when it is settled and blocks others until then", async (t) => {
   const { runner, agreeing, clock, status } = await startLeader(t);
   const change = (voters: string, learners = "") =>
     outcomeOf(runner.changeConfiguration(configurationOf(voters, learners), patiently));
@@ -321,7 +321,7 @@ t.test("a change of members ends when it is settled, and no other begins before"
 });
 
 t.test(
-  "a change of members fails with the lead, also where the next leader takes it back",
+  "a membership change fails when leadership is lost, including when the next leader reverts it",
   async (t) => {
     for (const [target, isTakenBack] of [
       [configurationOf("ab"), false],
@@ -347,7 +347,7 @@ t.test(
 );
 
 t.test(
-  "a transfer ends with the next leader, or with nobody after two election timeouts",
+  "a transfer resolves to the new leader, or to undefined after two election timeouts",
   async (t) => {
     const { runner, clock, hear, take } = await startLeader(t);
     const transfer = () => outcomeOf(runner.transferLeadership(patiently));
@@ -368,7 +368,7 @@ t.test(
   },
 );
 
-t.test("a recovery ends when its entry is applied, and is refused under a leader", async (t) => {
+t.test("recovery resolves when its entry is applied, and is refused while there is a leader", async (t) => {
   const { runner, machine, logged, status } = await startLone(t, "abc");
   const recover = () =>
     runner
@@ -380,7 +380,7 @@ t.test("a recovery ends when its entry is applied, and is refused under a leader
 });
 
 t.test(
-  "a stop fails all that waits and all that comes, and nothing is heard or sent",
+  "stopping fails pending and later calls and ends all messaging",
   async (t) => {
     const { runner, propose, agreeing, ask, hear, take, fatal } = await startLeader(t);
     await propose("applied")();
@@ -406,7 +406,7 @@ t.test(
   },
 );
 
-t.test("a broken invariant ends the log, once", async (t) => {
+t.test("a violated invariant stops the log and is reported once", async (t) => {
   const { propose, hear, fatal, logged } = await startLone(t, "abc");
   const outcome = propose("x");
   for (let times = 0; times < 2; times += 1) await hear({ ...heartbeat(1), commitIndex: 9 });
@@ -416,7 +416,7 @@ t.test("a broken invariant ends the log, once", async (t) => {
   );
 });
 
-t.test("an answer that was due in the next turn is not sent after a stop", async (t) => {
+t.test("a response due in the next turn is not sent after a stop", async (t) => {
   const { runner, hear, take } = await startLone(t, "abc");
   await Promise.all([hear(heartbeat(1)), runner[Symbol.asyncDispose]()]);
   t.strictSame(take("heartbeat_response"), []);

@@ -14,9 +14,9 @@ import {
 import { startLeader, startLone } from "../lone-runner.ts";
 import { bytesOf } from "../runners.ts";
 
-/** What a runner writes, when it takes snapshots, and what it does while its disk is slow. */
+/** Tests the runner's writes, its snapshots, and its behaviour on a slow disk. */
 
-/** Saves wait for the result, and fail where that is rejected. */
+/** Blocks saves until the returned gate resolves, and fails them if it rejects. */
 function holdSaves(storage: MemoryLogStorage): PromiseWithResolvers<void> {
   const gate = Promise.withResolvers<void>();
   storage.save = async (batch) => {
@@ -37,7 +37,7 @@ t.test("the commit index is written with the next tick, or at once on request", 
 });
 
 t.test(
-  "while a write hangs, a leader tries to hand over every five election timeouts",
+  "while a write hangs, a leader attempts a transfer every five election timeouts",
   async (t) => {
     const timing = { tickMs: 100, heartbeatTicks: 1, electionTicks: 10 };
     const { propose, storage, clock, logged, status, take } = await startLeader(t, { timing });
@@ -62,7 +62,7 @@ t.test(
   },
 );
 
-t.test("the only voter has nobody to hand over to, and ends when its write fails", async (t) => {
+t.test("a sole voter attempts no transfer and stops when its write fails", async (t) => {
   const { propose, storage, clock, logged, fatal } = await startLone(t, "a");
   const gate = holdSaves(storage);
   propose("x");
@@ -73,7 +73,7 @@ t.test("the only voter has nobody to hand over to, and ends when its write fails
 });
 
 t.test(
-  "a stop waits for the write under way, of which nothing follows however it ends",
+  "stopping waits for the write in flight and ignores its outcome",
   async (t) => {
     for (const end of ["resolve", "reject"] as const) {
       const { runner, storage, hear, take, fatal } = await startLone(t, "abc");
@@ -88,7 +88,7 @@ t.test(
 );
 
 t.test(
-  "a snapshot is taken after so many entries or bytes, and some entries are kept",
+  "a snapshot is taken at the entry or byte threshold, and some entries are retained",
   async (t) => {
     // Each of these proposals counts 35 bytes.
     for (const limit of [
@@ -114,7 +114,7 @@ t.test(
   },
 );
 
-t.test("by default 8 MiB of entries bring a snapshot", async (t) => {
+t.test("by default, 8 MiB of entries trigger a snapshot", async (t) => {
   for (const [bytes, index] of [
     [2 ** 23 - 100, undefined],
     [2 ** 23, 2],
@@ -126,7 +126,7 @@ t.test("by default 8 MiB of entries bring a snapshot", async (t) => {
 });
 
 t.test(
-  "the entries behind a snapshot that is fetched outlast only so many newer ones",
+  "a snapshot being fetched defers only a limited number of compactions",
   async (t) => {
     const snapshots = { everyEntries: 1, everyBytes: 1e9, retainedEntries: 2, maxPutOff: 2 };
     const { propose, storage, ask, clock } = await startLone(t, "a", { snapshots });
@@ -160,7 +160,7 @@ const meta = { index: 9, term: 1, configuration: configurationOf("abc") };
 const offer = { kind: "snapshot_offer", term: 2, meta, bytes: data.length } as const;
 const serveSnapshot = async () => encodeExchange({ kind: "chunk", data });
 
-t.test("a leader's snapshot is fetched once, and ends the proposals that it holds", async (t) => {
+t.test("a leader's snapshot is fetched once and resolves the proposals that it contains", async (t) => {
   const { peer, hear, clock, propose, machine, take, logged } = await startLone(t, "abc");
   peer.onRequest(serveSnapshot);
   const [held, other] = [propose("x"), propose("y")];
@@ -176,7 +176,7 @@ t.test("a leader's snapshot is fetched once, and ends the proposals that it hold
 });
 
 t.test(
-  "no snapshot is kept that is of a past leader, too large, or refused by the state machine",
+  "a snapshot is discarded if it is from a former leader, too large, or fails the check",
   async (t) => {
     const { peer, hear, clock, machine, storage, logged, fatal } = await startLone(t, "abc");
     peer.onRequest(serveSnapshot);
@@ -193,7 +193,7 @@ t.test(
   },
 );
 
-t.test("a recovery that waits for the disk ends with its caller, or with a stop", async (t) => {
+t.test("a recovery that waits for the disk fails when it is cancelled or the runner stops", async (t) => {
   for (const end of ["withdrawn", "stopped"]) {
     const { runner, storage } = await startLone(t, "abc");
     holdSaves(storage);

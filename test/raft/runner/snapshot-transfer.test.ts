@@ -19,7 +19,7 @@ const chunkBytes = 512 * 1_024;
 const refused = { kind: "refused" } as const;
 
 function snapshotOf(index: number, bytes = 10, term = 3): Snapshot {
-  // Seven letters: no chunk is like its neighbours.
+  // A period of seven makes adjacent chunks differ.
   return {
     meta: { index, term, configuration: configurationOf("a") },
     data: Buffer.alloc(bytes, "abcdefg"),
@@ -43,7 +43,7 @@ function serve(snapshot: Snapshot | undefined) {
   return { clock, disk, source, offered };
 }
 
-/** A receiver that was just offered a snapshot; `fate` may replace the answer to its n-th request. */
+/** Offers a snapshot to a new receiver. `override` may replace the response to the n-th request. */
 function fetching(
   snapshot: Snapshot,
   fate: (count: number) => LeaderAnswer | "lost" | false = () => false,
@@ -80,7 +80,7 @@ function fetching(
 }
 
 t.test(
-  "a snapshot arrives in chunks at 64 MiB a second; a lost one is asked for again, no other",
+  "a snapshot arrives in chunks at 64 MiB/s, and only lost chunks are requested again",
   async (t) => {
     const snapshot = snapshotOf(70, 3 * chunkBytes + 5);
     const { receiver, clock, chunks, askedMs, outcomes, logged } = fetching(
@@ -97,7 +97,7 @@ t.test(
   },
 );
 
-t.test("a transfer that was given up goes on where it was with the next offer", async (t) => {
+t.test("a failed transfer resumes with the next offer", async (t) => {
   const snapshot = snapshotOf(70, 3 * chunkBytes);
   const { receiver, clock, chunks, outcomes } = fetching(
     snapshot,
@@ -120,7 +120,7 @@ for (const [name, answer, error] of [
   ["is empty", { kind: "chunk", data: new Uint8Array() }, "malformed_message"],
   ["is too long", { kind: "chunk", data: new Uint8Array(11) }, "malformed_message"],
 ] as const) {
-  t.test(`a chunk that ${name} is asked for ten more times, after growing pauses`, async (t) => {
+  t.test(`a chunk that ${name} is retried ten times with backoff`, async (t) => {
     const { clock, askedMs, outcomes, logged } = fetching(snapshotOf(70), () => answer);
     await clock.advance(20_000);
     t.strictSame(askedMs, [0, 50, 150, 350, 750, 1_550, 3_150, 5_150, 7_150, 9_150, 11_150]);
@@ -128,7 +128,7 @@ for (const [name, answer, error] of [
   });
 }
 
-t.test("an offer that differs in anything takes the place of the one under way", async (t) => {
+t.test("any different offer replaces the transfer in progress", async (t) => {
   for (const [from, other] of [
     [b, snapshotOf(70)],
     [a, snapshotOf(90)],
@@ -154,7 +154,7 @@ t.test("a snapshot above 512 MiB is refused before anything is fetched", async (
 });
 
 t.test(
-  "a snapshot that fails its check is not handed on, and is fetched anew next time",
+  "a snapshot that fails its check is discarded and fetched from the start next time",
   async (t) => {
     const check = () => {
       throw new Error("too new");
@@ -172,7 +172,7 @@ t.test(
   },
 );
 
-t.test("after a stop nothing is handed on, and nothing has failed", async (t) => {
+t.test("after a stop, neither a snapshot nor a failure is reported", async (t) => {
   const { receiver, stop, clock, outcomes } = fetching(snapshotOf(70));
   stop.abort();
   receiver.offer(a, offerOf(snapshotOf(80, 0)));
@@ -181,7 +181,7 @@ t.test("after a stop nothing is handed on, and nothing has failed", async (t) =>
 });
 
 t.test(
-  "what is fetched stays on offer while the log goes on from it, whatever else is asked for",
+  "a snapshot being fetched stays on offer while the log continues from it",
   async (t) => {
     const { source, disk, offered } = serve(snapshotOf(70));
     t.equal(await offered(60), 70);
@@ -206,7 +206,7 @@ t.test("a snapshot counts as fetched for ten seconds after its last chunk", asyn
   t.equal(await offered(60), 90);
 });
 
-t.test("a snapshot that nobody asks for is let go of after ten seconds", async (t) => {
+t.test("an unused snapshot is released after ten seconds", async (t) => {
   const { source, disk, clock, offered } = serve(snapshotOf(70));
   for (const [pauseMs, loads] of [
     [5, 1],

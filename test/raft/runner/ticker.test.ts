@@ -4,7 +4,7 @@ import { VirtualClock } from "../../agent/virtual-clock.ts";
 
 const tickMs = 100;
 
-/** A countdown of `every` ticks, as a leader has for its heartbeats; `restart` begins it anew. */
+/** Runs a ticker on a repeating countdown of `every` ticks, like a leader's heartbeat timer. */
 function countdown(t: Test, every: number, { lateTicks = 1 } = {}) {
   const clock = new VirtualClock(0);
   const stop = new AbortController();
@@ -50,7 +50,7 @@ function countdown(t: Test, every: number, { lateTicks = 1 } = {}) {
   };
 }
 
-t.test("sleeps until the tick that is due, and counts the others", async (t) => {
+t.test("Ticker sleeps until the due tick and then delivers the idle ones", async (t) => {
   const { clock, acts, counted, sleeps } = countdown(t, 5);
   await clock.advance(2_000);
   t.strictSame(acts, [0, 500, 1_000, 1_500, 2_000]);
@@ -58,26 +58,26 @@ t.test("sleeps until the tick that is due, and counts the others", async (t) => 
   t.equal(sleeps(), 5);
 });
 
-t.test("measures from now what is begun in between", async (t) => {
+t.test("after catchUp, a new timeout is measured from now", async (t) => {
   const { clock, ticker, acts, restart, counted } = countdown(t, 20);
   await clock.advance(1_000);
   ticker.catchUp();
   t.equal(counted(), 11);
   restart(12);
   await clock.advance(1_100);
-  t.strictSame(acts, [0], "the time before does not count");
+  t.strictSame(acts, [0], "earlier time does not count");
   await clock.advance(100);
   t.strictSame(acts, [0, 2_200]);
 });
 
-t.test("never acts where it only catches up", async (t) => {
+t.test("catchUp never delivers the due tick", async (t) => {
   const { ticker, acts, freeze } = countdown(t, 5);
   freeze(10_000);
   ticker.catchUp();
   t.strictSame(acts, [0]);
 });
 
-t.test("wakes for what falls due sooner than planned", async (t) => {
+t.test("reschedule wakes the ticker for an earlier deadline", async (t) => {
   const { clock, ticker, acts, restart } = countdown(t, 20);
   await clock.advance(300);
   ticker.catchUp();
@@ -87,7 +87,7 @@ t.test("wakes for what falls due sooner than planned", async (t) => {
   t.strictSame(acts, [0, 500]);
 });
 
-t.test("after it stood still, looks at what has come before it acts", async (t) => {
+t.test("after a stall, the due tick waits for pending input unless late ticks are allowed", async (t) => {
   for (const lateTicks of [5, 0]) {
     const { clock, acts, freeze } = countdown(t, 5, { lateTicks });
     await clock.advance(400);
@@ -99,7 +99,7 @@ t.test("after it stood still, looks at what has come before it acts", async (t) 
   }
 });
 
-t.test("does so also where something is read before its timer ends", async (t) => {
+t.test("the due tick also waits if catchUp runs first after a stall", async (t) => {
   const { clock, ticker, acts, freeze } = countdown(t, 5, { lateTicks: 0 });
   await clock.advance(450);
   freeze(7_000);
@@ -110,7 +110,7 @@ t.test("does so also where something is read before its timer ends", async (t) =
   t.strictSame(acts, [0, 7_550]);
 });
 
-t.test("makes up for ticks that come late one by one", async (t) => {
+t.test("Ticker makes up for ticks that are each slightly late", async (t) => {
   const { clock, acts, freeze, counted } = countdown(t, 1, { lateTicks: 5 });
   for (let round = 0; round < 4; round += 1) {
     freeze(150);
@@ -120,14 +120,14 @@ t.test("makes up for ticks that come late one by one", async (t) => {
   t.equal(acts.length, 9);
 });
 
-t.test("sleeps on where nothing falls due sooner", async (t) => {
+t.test("reschedule does not wake the ticker without an earlier deadline", async (t) => {
   const { clock, ticker, sleeps } = countdown(t, 5);
   ticker.replan();
   await clock.advance(100);
   t.equal(sleeps(), 1);
 });
 
-t.test("takes a timer that ends a little early for its tick", async (t) => {
+t.test("a timer that fires slightly early still delivers its tick", async (t) => {
   for (const [earlyMs, atMs] of [
     [5, 495],
     [15, 500],
@@ -140,7 +140,7 @@ t.test("takes a timer that ends a little early for its tick", async (t) => {
 });
 
 t.test(
-  "catching up puts off no tick that is on time, is the next one, or may come late",
+  "catchUp does not delay a tick that is on time, next, or allowed to be late",
   async (t) => {
     for (const [every, lateTicks, frozenMs] of [
       [5, 0, 1],

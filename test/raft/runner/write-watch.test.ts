@@ -12,7 +12,7 @@ t.test("a write is slow above a third of the election timeout", async (t) => {
   t.equal(watch.slowMs(1), 301);
 });
 
-t.test("slow writes are said once a minute, and the slowest is what counts", async (t) => {
+t.test("slow writes are logged once a minute, and the slowest is reported", async (t) => {
   const watch = new WriteWatch({ electionMs });
   t.equal(watch.note(400, 0), true);
   t.equal(watch.note(800, 10), false);
@@ -21,7 +21,7 @@ t.test("slow writes are said once a minute, and the slowest is what counts", asy
   t.equal(watch.note(500, minuteMs), true);
 });
 
-t.test("a disk that is fast again is forgiven after a minute or two", async (t) => {
+t.test("a slow write is forgotten after one to two minutes", async (t) => {
   for (const gapMs of [1_000, 10_000, 45_000]) {
     const watch = new WriteWatch({ electionMs });
     watch.note(400, 0);
@@ -40,7 +40,7 @@ t.test("a disk that is fast again is forgiven after a minute or two", async (t) 
   t.equal(idle.slowMs(10 * minuteMs), undefined, "also when nothing is written");
 });
 
-t.test("a slow write is remembered through the minute after its own", async (t) => {
+t.test("a slow write is remembered through the following window", async (t) => {
   const watch = new WriteWatch({ electionMs });
   watch.note(400, minuteMs);
   const slow = [2 * minuteMs, 3 * minuteMs - 1, 3 * minuteMs].map((nowMs) => watch.slowMs(nowMs));

@@ -3,7 +3,7 @@ import type { RaftLimits } from "../../../src/raft/timing.ts";
 import { type Envelope, ScenarioCluster } from "./scenario-cluster.ts";
 import { type Block, type Command, listOf } from "./script.ts";
 
-/** Runs the blocks of a script on a new cluster and gives the trace of each. */
+/** Runs the blocks of a script on a new cluster and returns the trace of each. */
 export function runScript(blocks: readonly Block[]): readonly string[] {
   const cluster = new ScenarioCluster();
   let isQuiet = false;
@@ -151,7 +151,7 @@ function addNodes(cluster: ScenarioCluster, { words: [count = "1"], options }: C
     const terms = listOf(options.get(`log-${name}`)).map(Number);
     cluster.addNode(name, voters.length === 0 ? undefined : { voters, learners, terms });
   }
-  cluster.takeTrace(); // How a node begins is what the script just said.
+  cluster.takeTrace(); // The initial state would only repeat the script.
 }
 
 /** `1->2 *->3 kind=append_request first=2`: the messages on these links, or on all. */

@@ -2,7 +2,7 @@ import type { NodeId } from "../../../src/lib/index.ts";
 import type { Entry, MemberProgress } from "../../../src/raft/index.ts";
 import { showEntry } from "./trace.ts";
 
-/** The promises that no scenario may show broken, whatever its expected trace says. */
+/** Invariants that every scenario must satisfy, regardless of its expected trace. */
 export class SafetyChecks {
   readonly #leaders = new Map<number, NodeId>();
   readonly #committed = new Map<number, string>();
@@ -26,10 +26,10 @@ export class SafetyChecks {
     this.#committed.set(entry.index, shown);
   }
 
-  /** What is sent next is beyond what matches (raft #149). */
+  /** The next index is always above the match index (raft #149). */
   progresses(members: readonly MemberProgress[]): void {
     for (const { node, matchIndex, nextIndex } of members) {
-      if (nextIndex <= matchIndex) throw new Error(`next ${nextIndex} of node ${node} matches`);
+      if (nextIndex <= matchIndex) throw new Error(`next index ${nextIndex} of node ${node} is not above its match index`);
     }
   }
 }

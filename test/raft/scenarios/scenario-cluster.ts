@@ -17,7 +17,7 @@ type ScenarioNode = {
   raft: Raft;
   readonly timeouts: Timeouts;
   isUp: boolean;
-  /** A write waits for `sync` when held; the applied index for `applied`. */
+  /** Held writes wait for the `sync` command, and held applies for `applied`. */
   holdsWrites: boolean;
   holdsApplies: boolean;
   heldWrite: Ready | undefined;
@@ -41,9 +41,8 @@ export type StartLog = {
 };
 
 /**
- * Cores on disks and a network that do only what a script says, and the trace of what each
- * did. After every step the promises of Raft are checked, so that a wrong trace cannot be
- * recorded by mistake.
+ * Raft cores with scripted disks and network, and a trace of their actions. Safety is checked after
+ * every step, so that an incorrect trace cannot be recorded as expected.
  */
 export class ScenarioCluster {
   readonly #nodes = new Map<NodeId, ScenarioNode>();
@@ -54,7 +53,7 @@ export class ScenarioCluster {
   #parked: Envelope[] = [];
   #trace: string[] = [];
 
-  /** Takes what was traced since the last call. */
+  /** Returns the lines traced since the last call. */
   takeTrace(): readonly string[] {
     return this.#trace.splice(0);
   }
@@ -97,7 +96,7 @@ export class ScenarioCluster {
     return this.#node(name).raft;
   }
 
-  /** Performs a step on one node and traces what follows from it. */
+  /** Performs a step on one node and traces its effects. */
   act(name: string, step: (raft: Raft) => void): void {
     const node = this.#node(name);
     if (!node.isUp) throw new Error(`node ${name} is down`);
@@ -105,7 +104,7 @@ export class ScenarioCluster {
     this.#drain(node);
   }
 
-  /** Ticks until the election timeout; a leader has the one after which it must have heard others. */
+  /** Ticks until the election timeout, or on a leader for one check-quorum period. */
   tickElection(name: string): void {
     const node = this.#node(name);
     const { draws } = node.timeouts;
@@ -116,7 +115,7 @@ export class ScenarioCluster {
     }
   }
 
-  /** One round: what waits now and passes the filter arrives; answers wait for the next. */
+  /** Delivers the queued messages that pass the filter. Their responses wait for the next round. */
   deliver(filter: (envelope: Envelope) => boolean): number {
     const batch = this.#take(filter);
     for (const envelope of batch) this.#arrive(envelope);
@@ -125,7 +124,7 @@ export class ScenarioCluster {
 
   stabilize(filter: (envelope: Envelope) => boolean): void {
     for (let round = 0; this.deliver(filter) > 0; round += 1) {
-      if (round > 200) throw new Error("the cluster does not come to rest");
+      if (round > 200) throw new Error("the cluster does not quiesce");
     }
   }
 
@@ -135,7 +134,7 @@ export class ScenarioCluster {
     }
   }
 
-  /** Lays messages aside, so that they arrive late. */
+  /** Sets messages aside, so that they arrive late. */
   park(filter: (envelope: Envelope) => boolean): void {
     this.#parked.push(...this.#take(filter));
   }
@@ -166,21 +165,21 @@ export class ScenarioCluster {
     else node.holdsApplies = isHeld;
   }
 
-  /** Lets the write that waits become durable. */
+  /** Completes the held write. */
   sync(name: string): void {
     const node = this.#node(name);
     this.#finishWrite(node);
     this.#drain(node);
   }
 
-  /** Lets the state machine finish what it was handed out. */
+  /** Applies the held entries. */
   finishApplies(name: string): void {
     const node = this.#node(name);
     for (const entry of node.handedOut.splice(0)) this.#apply(node, entry);
     this.#drain(node);
   }
 
-  /** What is in memory is lost, and what was not synced. */
+  /** Discards a node's memory and its unsynced write. */
   crash(name: string): void {
     const node = this.#node(name);
     node.isUp = false;
@@ -193,14 +192,14 @@ export class ScenarioCluster {
     this.#start(id, storage);
   }
 
-  /** A snapshot of what is applied at an index; the log keeps its last `keep` entries before it. */
+  /** Takes a snapshot at an applied index and retains `keep` entries before it. */
   compact(name: string, index: number, keep: number): void {
     const { storage, raft, applied } = this.#node(name);
     const term = raft.termAt(index);
     if (term === undefined || raft.appliedIndex < index) throw new Error(`${index} is not applied`);
     const state = JSON.stringify(applied.filter((each) => each.index <= index));
     const configuration = raft.configurationAt(index);
-    if (configuration.voters.length === 0) throw new Error(`the members at ${index} are forgotten`);
+    if (configuration.voters.length === 0) throw new Error(`the configuration at ${index} was pruned`);
     storage.saveSnapshotNow({ index, term, configuration }, Buffer.from(state));
     storage.compactNow(index - keep);
     const meta = `${showId({ index, term })} ${showConfiguration(configuration)}`;
@@ -312,7 +311,7 @@ export class ScenarioCluster {
 
   #finishWrite(node: ScenarioNode): void {
     const { id, heldWrite } = node;
-    if (heldWrite?.persist === undefined) throw new Error(`node ${id} writes nothing`);
+    if (heldWrite?.persist === undefined) throw new Error(`node ${id} has no write in flight`);
     node.heldWrite = undefined;
     if (node.holdsWrites) this.note(`${id} synced ${showPersist(heldWrite.persist)}`);
     this.#save(node, heldWrite.persist);
@@ -366,8 +365,8 @@ function texts(applied: readonly { readonly text: string }[]): string {
 }
 
 /**
- * A fixed election timeout for each node, above the lease of `electionTicks`: 11 ticks for
- * node 1, 13 for 2, 15 for 3, and so on. Counts how often a timeout was drawn, that is, begun.
+ * Gives each node a fixed election timeout above the lease of `electionTicks`: 11 ticks for node 1,
+ * 13 for node 2, and so on. `draws` counts the timer restarts.
  */
 class Timeouts implements Random {
   draws = 0;

@@ -6,7 +6,7 @@ export type Command = {
   readonly options: ReadonlyMap<string, string>;
 };
 
-/** Commands with the trace they must leave. */
+/** Commands and their expected trace. */
 export type Block = {
   /** The lines of the commands, with the comments among them. */
   readonly head: readonly string[];
@@ -37,7 +37,7 @@ export function parseScript(text: string): readonly Block[] {
     });
 }
 
-/** The script again, with what was really traced. */
+/** Formats the script with the actual traces. */
 export function formatScript(
   blocks: readonly { readonly block: Block; readonly actual: string }[],
 ): string {
@@ -59,7 +59,7 @@ function parseCommand(line: string): Command {
   return { line, name, words, options };
 }
 
-/** `(1,2,3)` as its parts; nothing for an option that is not there. */
+/** Parses `(1,2,3)`. An absent option is an empty list. */
 export function listOf(text: string | undefined): readonly string[] {
   const inner = (text ?? "").replace(/^\(|\)$/g, "");
   return inner === "" ? [] : inner.split(",");

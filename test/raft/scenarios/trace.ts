@@ -3,7 +3,7 @@ import type { Configuration, Entry, EntryId, HardState } from "../../../src/raft
 import type { Message } from "../../../src/raft/message.ts";
 import type { Persist } from "../../../src/raft/ready.ts";
 
-/** How the things of the protocol read in a trace: short, and the same every time. */
+/** Compact, deterministic formatting of Raft values for scenario traces. */
 
 const longestText = 16;
 
@@ -11,7 +11,7 @@ export function showId({ index, term }: EntryId): string {
   return `${index}@${term}`;
 }
 
-/** `1,2,3`, with `|1,2` for the outgoing half, `+4` for learners and `>2` for learners to be. */
+/** `1,2,3`, with `|1,2` for the outgoing half, `+4` for learners and `>2` for future learners. */
 export function showConfiguration({
   voters,
   votersOutgoing,
