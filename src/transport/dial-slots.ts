@@ -1,26 +1,27 @@
-/** Dials under way at once. A handshake costs both ends some milliseconds of a core. */
+// Limits and prioritizes concurrent dials to other nodes.
+
+/** Maximum concurrent dials. A handshake costs both ends several milliseconds of CPU. */
 const maxDials = 4;
 /**
- * Of them, dials to nodes that could not be reached the last time: those that are gone, which
- * take all of their time, leave room for the others, and where a crowd starts at once and dials
- * time out for want of a core, fewer are tried.
+ * Maximum concurrent dials to nodes whose last dial failed. Dead nodes use up the full timeout and
+ * must not block the others. This also reduces load when many nodes start at once and dials time
+ * out for lack of CPU.
  */
 const maxDoubtful = 2;
 
 type Waiting = { readonly isDoubtful: boolean; isAwaited: boolean; readonly begin: () => void };
 
-/** A dial's place, from asking for it on. */
+/** A dial's entry in the queue. */
 export type DialPlace = {
-  /** Resolves when the dial may begin, with what to call at its end. */
+  /** Resolves when the dial may start, to the function that releases its permit. */
   readonly begun: Promise<() => void>;
-  /** Somebody waits for this very dial. */
+  /** Marks the dial as one that a caller is waiting for. */
   readonly hurry: () => void;
 };
 
 /**
- * Lets some dials begin at a time. Of those that wait for their turn every second one is one
- * that somebody needs now, as long as there are any: it does not wait for all those that are
- * gone, and the others are not forgotten where needed ones are gone, too.
+ * Admits a few dials at a time, alternating between awaited and background ones. An awaited dial
+ * therefore does not queue behind all dead nodes, and background dials do not starve.
  */
 export class DialSlots {
   #waiting: readonly Waiting[] = [];

@@ -1,13 +1,15 @@
 import { type Abortable, CodedError, isTimeout, type NodeId, raceAbort } from "../lib/index.ts";
 
 /**
- * - `unreachable`: no connection to the peer can be made, or it broke.
- * - `timed_out`: the peer did not answer in time.
- * - `refused`: the peer answered with a failure; `remoteCode` is its code.
- * - `too_large`: a body or frame is over its limit.
- * - `not_admitted`: the peer does not take us for a member.
- * - `no_quorum`: who answers would let us in, but its cluster cannot decide now.
- * - `bad_token`: the join token is unreadable, wrong, expired or used up.
+ * Error codes of the peer network.
+ *
+ * - `unreachable`: the connection failed or broke.
+ * - `timed_out`: the peer did not respond in time.
+ * - `refused`: the peer responded with an error, whose code is `remoteCode`.
+ * - `too_large`: a body or frame exceeds its limit.
+ * - `not_admitted`: the peer does not accept this node as a member.
+ * - `no_quorum`: the cluster cannot commit the join now.
+ * - `bad_token`: the join token is malformed, wrong, expired or used up.
  */
 export type NetworkErrorCode =
   | "unreachable"
@@ -35,11 +37,11 @@ export class NetworkError extends CodedError<NetworkErrorCode> {
 /** The error for an aborted call to `peer`: `timed_out` for a timeout, else the signal's reason. */
 export function interruption({ reason }: AbortSignal, peer: NodeId): unknown {
   return isTimeout(reason)
-    ? new NetworkError("timed_out", `Node ${peer} did not answer in time.`, { cause: reason })
+    ? new NetworkError("timed_out", `Node ${peer} did not respond in time.`, { cause: reason })
     : reason;
 }
 
-/** Waits for a peer: `raceAbort`, with the abort reported as an {@link interruption}. */
+/** Like `raceAbort`, but reports the abort through {@link toAbortError}. */
 export function orInterrupted<T>(
   promise: Promise<T>,
   { signal, peer }: Abortable & { readonly peer: NodeId },

@@ -1,4 +1,4 @@
-/** Everything that daemons say to each other; its adapters are under `io/`. */
+/** The transport for all communication between daemons. Its adapters are under `io/`. */
 export { NetworkError, type NetworkErrorCode, orInterrupted } from "./errors.ts";
 export { createMemoryNetwork, type MemoryLatency, type MemoryNetwork } from "./memory-network.ts";
 export type { NodeSigner } from "./node-signer.ts";

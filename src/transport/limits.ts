@@ -1,11 +1,13 @@
+// Size limits of the peer network.
+
 import type { FrameFormat } from "../lib/frames.ts";
 import { NetworkError } from "./errors.ts";
 
-/** The most that one request or one answer may carry. */
+/** Size limit of one request or response. */
 export const maxBodyBytes = 2 ** 20;
-/** The most that one frame of a stream may carry. */
+/** Size limit of one stream frame. */
 export const maxFrameBytes = 4 * 2 ** 20;
-/** The most that one published message may carry: gossip cuts off whoever sends far more. */
+/** Size limit of one published message. Gossip disconnects a peer that sends much more. */
 export const maxMessageBytes = 16 * 2 ** 10;
 
 /** The framing of peer streams. */
@@ -16,7 +18,7 @@ export const peerFrameFormat: FrameFormat = {
     error: (length) =>
       new NetworkError(
         "too_large",
-        `The peer announces a frame of ${length} bytes; ${maxFrameBytes} is the most.`,
+        `The peer announced a frame of ${length} bytes, but the limit is ${maxFrameBytes}.`,
       ),
   },
 };
@@ -29,6 +31,6 @@ export function checkSize(
   if (bytes.byteLength <= maxBytes) return;
   throw new NetworkError(
     "too_large",
-    `A ${what} of ${bytes.byteLength} bytes is over the limit of ${maxBytes}. Send it in parts.`,
+    `A ${what} of ${bytes.byteLength} bytes exceeds the limit of ${maxBytes}. Send it in parts.`,
   );
 }

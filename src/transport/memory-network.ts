@@ -1,25 +1,27 @@
+// An in-memory peer network with partitions and latency, for tests and the simulator.
+
 import { type Abortable, Cell, type Clock, codeOf, messageOf, type NodeId } from "../lib/index.ts";
 import { interruption, NetworkError, orInterrupted } from "./errors.ts";
 import { checkSize, maxBodyBytes, maxMessageBytes } from "./limits.ts";
 import { type MemoryStreamPair, memoryStreamPair } from "./memory-stream.ts";
 import type { PeerNetwork, PeerStream } from "./peer-network.ts";
 
-/** How long things are under way. Without it they arrive in the next microtasks. */
+/** Simulated latency. Without it, messages arrive within a few microtasks. */
 export type MemoryLatency = {
   readonly clock: Clock;
   readonly delayMs: (from: NodeId, to: NodeId) => number;
 };
 
-/** Nodes in one process that talk like daemons do, for tests and the simulator. */
+/** Connects nodes within one process. */
 export interface MemoryNetwork {
-  /** A node that is connected to all others at once. Disposing its network is its death. */
+  /** Adds a node that is connected to all others. Disposing the result simulates its death. */
   join(node: NodeId): PeerNetwork;
-  /** Breaks what is open between two nodes and keeps them apart until {@link heal}. */
+  /** Breaks all traffic between two nodes and partitions them until {@link heal}. */
   cut(a: NodeId, b: NodeId): void;
   heal(a: NodeId, b: NodeId): void;
 }
 
-/** Nodes that can reach each other until they are cut apart. */
+/** Creates a fully connected network. */
 export function createMemoryNetwork(latency?: MemoryLatency): MemoryNetwork {
   const hub = new Hub(latency);
   return {
@@ -29,7 +31,7 @@ export function createMemoryNetwork(latency?: MemoryLatency): MemoryNetwork {
   };
 }
 
-/** Something between two nodes that breaks with their link. */
+/** A request or stream that fails when its link does. */
 type Traffic = {
   readonly between: ReadonlySet<NodeId>;
   readonly fail: (failure: Error) => void;
@@ -47,7 +49,7 @@ class Hub {
   }
 
   join(id: NodeId): PeerNetwork {
-    if (this.nodes.has(id)) throw new Error(`Node ${id} is on this network already.`);
+    if (this.nodes.has(id)) throw new Error(`Node ${id} is already on this network.`);
     const node = new MemoryNode(id, this);
     this.nodes.set(id, node);
     this.#refresh();
@@ -66,7 +68,7 @@ class Hub {
     this.#refresh();
   }
 
-  /** Breaks what is open between two nodes; they may begin anew at once. */
+  /** Breaks all traffic between two nodes. They may reconnect immediately. */
   drop(a: NodeId, b: NodeId): void {
     this.#failTraffic((between) => between.has(a) && between.has(b));
   }
@@ -76,7 +78,7 @@ class Hub {
     this.#refresh();
   }
 
-  /** The node, where a link leads there. @throws NetworkError `unreachable` */
+  /** Returns the target node if it is reachable. @throws NetworkError `unreachable` */
   reach(from: NodeId, to: NodeId): MemoryNode {
     const node = this.nodes.get(to);
     if (node === undefined || !this.nodes.has(from) || !this.isLinked(from, to)) {
@@ -95,7 +97,7 @@ class Hub {
     return this.#latency.clock.sleep(delayMs, { signal: this.#never.signal });
   }
 
-  /** The work's result, or a failure as soon as the link between the two is gone. */
+  /** Awaits `work`, but rejects as soon as the link fails. */
   async overLink<T>(from: NodeId, to: NodeId, work: Promise<T>): Promise<T> {
     const { promise, reject } = Promise.withResolvers<never>();
     const stop = this.track({ between: new Set([from, to]), fail: reject });
@@ -243,7 +245,7 @@ class MemoryNode implements PeerNetwork {
     return Promise.resolve();
   }
 
-  /** Floods: every node hands a message that is new to it on to those it is linked with. */
+  /** Floods a message: each node forwards it to its neighbours on first receipt. */
   #relay(author: MemoryNode, topic: string, body: Uint8Array, seen: Set<NodeId>): void {
     for (const id of this.connected.get()) {
       if (seen.has(id)) continue;

@@ -1,12 +1,14 @@
+// In-memory peer streams with backpressure, used by the in-memory network.
+
 import type { Abortable, NodeId } from "../lib/index.ts";
 import { interruption, NetworkError, orInterrupted } from "./errors.ts";
 import { checkSize, maxFrameBytes } from "./limits.ts";
 import type { PeerStream } from "./peer-network.ts";
 
-/** What one direction holds before its writer has to wait. A single larger frame still fits. */
+/** Buffer size per direction, above which the writer blocks. A single larger frame still fits. */
 const pipeBytes = 256 * 2 ** 10;
 
-/** Frames on their way in one direction: bounded, in order, each after `transit`. */
+/** One direction of a stream: bounded and ordered, with each frame delayed by `transit`. */
 class MemoryPipe {
   readonly #transit: () => Promise<void>;
   #arrived: Uint8Array[] = [];
@@ -25,7 +27,7 @@ class MemoryPipe {
   async write(frame: Uint8Array): Promise<void> {
     this.#throwFailure();
     if (this.#isEnding) throw new NetworkError("unreachable", "The stream is closed for sending.");
-    // The sender may use its buffer again.
+    // The sender may reuse its buffer.
     const copy = frame.slice();
     this.#heldBytes += copy.byteLength;
     this.#deliver(() => {
@@ -44,14 +46,14 @@ class MemoryPipe {
     });
   }
 
-  /** What is under way is lost; what has arrived is still handed out. */
+  /** Drops the frames in transit. Those that have arrived can still be read. */
   fail(failure: Error): void {
     if (this.#failure !== undefined) return;
     this.#failure = failure;
     this.#changed();
   }
 
-  /** The next frame; undefined at the end. */
+  /** Returns the next frame, or undefined at the end. */
   async read(): Promise<Uint8Array | undefined> {
     for (;;) {
       const frame = this.#arrived.shift();
@@ -66,7 +68,7 @@ class MemoryPipe {
     }
   }
 
-  /** Nobody reads any more: what comes is dropped, so that the writer does not wait for ever. */
+  /** Drops all frames after the reader has left, so that the writer does not block forever. */
   discard(): void {
     this.#isDiscarding = true;
     for (const frame of this.#arrived.splice(0)) this.#heldBytes -= frame.byteLength;

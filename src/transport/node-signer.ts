@@ -1,9 +1,9 @@
 import type { NodeId } from "../lib/index.ts";
 
-/** Says and checks by which node something was written, whichever way it came. */
+/** Signs data and verifies its author, regardless of which node relayed it. */
 export interface NodeSigner {
-  /** With this node's own key. */
+  /** Signs with this node's key. */
   sign(bytes: Uint8Array): Uint8Array;
-  /** Whether the author's key signed just this; false for whatever is no signature. */
+  /** Whether the author signed exactly these bytes. False for a malformed signature. */
   verify(author: NodeId, bytes: Uint8Array, signature: Uint8Array): boolean;
 }

@@ -1,19 +1,21 @@
+// A msgpack codec that bounds the number and nesting of values in untrusted input.
+
 import { Packr } from "msgpackr";
 import { NetworkError } from "./errors.ts";
 
-/** Far more than anything that machines tell each other, long lists aside. */
+/** Far more than any peer message needs, except for long lists. */
 const defaultMaxValues = 2 ** 17;
-/** Lists and maps within each other. */
+/** Maximum nesting of arrays and maps. */
 const maxDepth = 16;
 
-/** How a value's first byte says what follows; the bytes of its own head are `head`. */
+/** A decoded msgpack value header, which is `head` bytes long. */
 type Shape =
   | { readonly kind: "bytes"; readonly head: number; readonly bytes: number }
   | { readonly kind: "list"; readonly head: number; readonly values: number };
 
 /**
- * The msgpack that machines speak to each other. Whoever sends a frame pays one byte for a value
- * that costs its reader an object, and millions fit a frame: they are counted before any is made.
+ * Encodes messages between nodes. A value costs the sender one byte but the receiver an object, and
+ * millions fit in a frame, so values are counted before any is allocated.
  */
 export class PeerCodec {
   readonly #packr = new Packr({ useRecords: false });
@@ -27,17 +29,17 @@ export class PeerCodec {
     return this.#packr.pack(value);
   }
 
-  /** @throws NetworkError `too_large`, or whatever msgpack finds wrong. */
+  /** @throws NetworkError `too_large`, or a msgpack decoding error. */
   unpack(bytes: Uint8Array): unknown {
     assertBounded(bytes, this.#maxValues);
     return this.#packr.unpack(bytes);
   }
 }
 
-/** Goes over the heads of all values; what they hold is passed over. */
+/** Scans the headers of all values and skips their payloads. */
 function assertBounded(bytes: Uint8Array, maxValues: number): void {
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
-  /** How many values each open list still has. */
+  /** Remaining values in each open array or map. */
   const open = [1];
   let values = 1;
   let offset = 0;
@@ -61,12 +63,12 @@ function assertBounded(bytes: Uint8Array, maxValues: number): void {
     }
     open.push(shape.values);
     if (open.length > maxDepth) {
-      throw new NetworkError("too_large", `A peer's message is more than ${maxDepth} lists deep.`);
+      throw new NetworkError("too_large", `A peer's message is nested more than ${maxDepth} levels deep.`);
     }
   }
 }
 
-/** @throws RangeError past the end, NetworkError for what no Skein sends. */
+/** @throws RangeError past the end, NetworkError for a type that Skein never sends. */
 function shapeAt(view: DataView, offset: number): Shape {
   const first = view.getUint8(offset);
   if (first < 0x80 || first >= 0xe0) return scalar(0);
@@ -83,7 +85,7 @@ function longShapeAt(view: DataView, offset: number, first: number): Shape {
     case 0xc2: // false
     case 0xc3: // true
       return scalar(0);
-    case 0xcc: // one byte of a number
+    case 0xcc: // 8-bit integers
     case 0xd0:
       return scalar(1);
     case 0xcd:
@@ -97,7 +99,7 @@ function longShapeAt(view: DataView, offset: number, first: number): Shape {
     case 0xcf:
     case 0xd3:
       return scalar(8);
-    case 0xc4: // bytes and text
+    case 0xc4: // bin and str
     case 0xd9:
       return { kind: "bytes", head: 2, bytes: view.getUint8(offset + 1) };
     case 0xc5:
@@ -106,7 +108,7 @@ function longShapeAt(view: DataView, offset: number, first: number): Shape {
     case 0xc6:
     case 0xdb:
       return { kind: "bytes", head: 5, bytes: view.getUint32(offset + 1) };
-    case 0xdc: // lists
+    case 0xdc: // arrays
       return { kind: "list", head: 3, values: view.getUint16(offset + 1) };
     case 0xdd:
       return { kind: "list", head: 5, values: view.getUint32(offset + 1) };
@@ -114,13 +116,13 @@ function longShapeAt(view: DataView, offset: number, first: number): Shape {
       return { kind: "list", head: 3, values: 2 * view.getUint16(offset + 1) };
     case 0xdf:
       return { kind: "list", head: 5, values: 2 * view.getUint32(offset + 1) };
-    case 0xd4: // an extension of one byte; number 0 is how `undefined` is packed
+    case 0xd4: // fixext 1; type 0 encodes `undefined`
       if (view.getUint8(offset + 1) === 0) return scalar(2);
       break;
     default:
       break;
   }
-  throw new NetworkError("too_large", `A peer's message has a value of the unknown kind ${first}.`);
+  throw new NetworkError("too_large", `A peer's message has a value of unsupported type ${first}.`);
 }
 
 function scalar(bytes: number): Shape {

@@ -181,7 +181,7 @@ async function* pull(
       yield frame.answer;
       await stream.send(encodeMessage("next"), { signal });
     }
-    throw new NetworkError("unreachable", "It broke off.");
+    throw new NetworkError("unreachable", "The stream ended unexpectedly.");
   } finally {
     reset(stream);
   }

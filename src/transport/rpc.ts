@@ -110,7 +110,7 @@ export async function fanOut<Target, Result>(
   return { results, failures };
 }
 
-const notServedText = "is starting, or has to be upgraded.";
+const notServedText = "is still starting, or needs an upgrade.";
 
 /**
  * The peer has no handler for the protocol. The code stays `refused`, so that a handler which
@@ -131,7 +131,7 @@ export function translateFailure(error: unknown): never {
 export function describeFailure(error: unknown, subject: string): string {
   if (error instanceof NotServedError) return `${subject} ${notServedText}`;
   const isUnanswered = error instanceof NetworkError && error.code !== "refused";
-  return isUnanswered ? `${subject} does not answer.` : messageOf(error);
+  return isUnanswered ? `${subject} does not respond.` : messageOf(error);
 }
 
 const codec = new PeerCodec();

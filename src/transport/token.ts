@@ -1,14 +1,18 @@
 import { z } from "zod";
 import { NetworkError } from "./errors.ts";
 
-/** What a token tells its holder: which cluster, and the secret that this cluster knows by hash. */
+/**
+ * A join or API token. It identifies the cluster and holds a secret whose hash the cluster stores.
+ */
 export type ClusterToken = {
   readonly clusterId: string;
-  /** `node` admits a machine, `admin` stands for every role of clients: which, the cluster knows. */
+  /**
+   * `node` lets a node join. `admin` covers all client roles; the cluster stores the actual one.
+   */
   readonly role: "node" | "admin";
   readonly tokenId: string;
   readonly secret: string;
-  /** The cluster's Ed25519 public key, base64url: pins whom the secret may be told. */
+  /** The cluster's Ed25519 public key, base64url. Pins the peers that may receive the secret. */
   readonly clusterPublicKey: string;
   /** SHA-256 of the cluster's CA certificate (DER), hex: pins the API's TLS. */
   readonly caFingerprint: string;
@@ -41,7 +45,7 @@ export function encodeToken(token: ClusterToken): string {
   );
 }
 
-/** @throws NetworkError `bad_token` for anything that {@link encodeToken} did not make. */
+/** @throws NetworkError `bad_token` if the text is not a valid token. */
 export function decodeToken(text: string): ClusterToken {
   const trimmed = text.trim();
   if (!trimmed.startsWith(prefix) || trimmed.length > maxTokenLength) throw unreadable();
@@ -62,7 +66,7 @@ export function decodeToken(text: string): ClusterToken {
 function unreadable(cause?: unknown): NetworkError {
   return new NetworkError(
     "bad_token",
-    "The token cannot be read: it is cut off or altered. Copy it again, or make a new one with: skein token create",
+    "The token cannot be read: it is truncated or altered. Copy it again, or create a new one with: skein token create",
     { cause },
   );
 }

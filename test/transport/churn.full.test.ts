@@ -7,7 +7,7 @@ import { startNodes } from "./real-nodes.ts";
 const { signal } = new AbortController();
 
 t.test(
-  "connections that break at any moment fail what was on them, and nothing else",
+  "randomly broken connections fail only their own calls and cause no unhandled errors",
   async (t) => {
     const unhandled: unknown[] = [];
     const note = (error: unknown) => unhandled.push(error);

@@ -9,7 +9,7 @@ import {
 } from "../../src/transport/io/pki/credentials.ts";
 import { loadOrCreateIdentity } from "../../src/transport/io/pki/identity.ts";
 
-/** A data directory of a member that votes. */
+/** Creates the data directory of a voter. */
 async function memberDirectory(t: Test): Promise<string> {
   const directory = t.testdir();
   const { nodeId } = await loadOrCreateIdentity(directory);
@@ -30,7 +30,7 @@ const files: readonly {
 ];
 
 for (const { name, load, remedy } of files) {
-  t.test(`a damaged ${name} is named, with what to do`, async (t) => {
+  t.test(`a corrupt ${name} is reported with its path and a remedy`, async (t) => {
     const directory = await memberDirectory(t);
     const file = join(directory, name);
     const loaded = async () => await load(directory);
@@ -47,7 +47,7 @@ for (const { name, load, remedy } of files) {
   });
 }
 
-t.test("a member whose identity is gone does not get another one", async (t) => {
+t.test("a member with a missing identity file does not generate a new identity", async (t) => {
   const directory = await memberDirectory(t);
   const file = join(directory, "identity.key");
   rmSync(file);

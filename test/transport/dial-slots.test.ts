@@ -1,12 +1,12 @@
 import t from "tap";
 import { DialSlots } from "../../src/transport/dial-slots.ts";
 
-/** Dials that have begun, by name, and how each ends. */
+/** Tracks the running dials by name. */
 class Dials {
   readonly slots = new DialSlots();
   readonly begun = new Map<string, () => void>();
 
-  /** Gives what hurries it. */
+  /** Queues a dial and returns the function that prioritizes it. */
   add(name: string, isDoubtful: boolean): () => void {
     const { begun, hurry } = this.slots.enter(isDoubtful);
     void begun.then((leave) => this.begun.set(name, leave));
@@ -24,7 +24,7 @@ class Dials {
   }
 }
 
-t.test("some dials begin at a time, the next when one ends, in the order of asking", async (t) => {
+t.test("four dials run at a time, and the rest start in order", async (t) => {
   const dials = new Dials();
   for (const name of ["a", "b", "c", "d", "e", "f"]) dials.add(name, false);
   t.equal(await dials.names(), "a b c d");
@@ -34,21 +34,21 @@ t.test("some dials begin at a time, the next when one ends, in the order of aski
   t.equal(await dials.names(), "f");
 });
 
-t.test("nodes that are gone do not keep others waiting", async (t) => {
+t.test("retries of dead nodes do not block other dials", async (t) => {
   const dials = new Dials();
   for (const name of ["gone1", "gone2", "gone3", "gone4"]) dials.add(name, true);
   dials.add("a", false);
   dials.add("b", false);
   t.equal(await dials.names(), "gone1 gone2 a b");
   dials.end("a");
-  t.equal(await dials.names(), "gone1 gone2 b", "the place is kept for others");
+  t.equal(await dials.names(), "gone1 gone2 b", "the free permit is reserved for a first attempt");
   dials.add("c", false);
   t.equal(await dials.names(), "gone1 gone2 b c");
   dials.end("gone1");
   t.equal(await dials.names(), "gone2 b c gone3");
 });
 
-t.test("all that is free goes to whom nothing is held against", async (t) => {
+t.test("first attempts may use every permit", async (t) => {
   const dials = new Dials();
   for (const name of ["a", "b", "c", "d"]) dials.add(name, false);
   dials.add("gone", true);
@@ -58,7 +58,7 @@ t.test("all that is free goes to whom nothing is held against", async (t) => {
 });
 
 t.test(
-  "what somebody waits for begins with the next end, and no more than every second time",
+  "awaited dials go first, alternating with background dials",
   async (t) => {
     const dials = new Dials();
     for (const name of ["a", "b", "c", "d", "e", "f"]) dials.add(name, false);
@@ -75,7 +75,7 @@ t.test(
   },
 );
 
-t.test("a needed one that is in doubt does not pass the bound of those in doubt", async (t) => {
+t.test("an awaited retry does not exceed the retry limit", async (t) => {
   const dials = new Dials();
   for (const name of ["gone1", "gone2", "gone3"]) dials.add(name, true);
   dials.add("needed", true)();

@@ -7,10 +7,10 @@ import { startLibp2pNetwork } from "../../src/transport/io/libp2p-network.ts";
 import { createCluster } from "../../src/transport/io/pki/credentials.ts";
 import { newIdentity } from "./real-nodes.ts";
 
-/** As many as are dialled at once, and some. */
+/** More than the dial concurrency limit. */
 const mutes = 6;
 
-t.test("a node without an address does not wait for those that are dialled", async (t) => {
+t.test("a request to a node without an address fails without queueing behind dials", async (t) => {
   const sockets = new Set<Socket>();
   const { promise: areDialled, resolve } = Promise.withResolvers<void>();
   const mute = createServer((socket) => {
@@ -27,7 +27,7 @@ t.test("a node without an address does not wait for those that are dialled", asy
   const [identity, ...others] = await Promise.all(
     Array.from({ length: mutes + 1 }, () => newIdentity(t)),
   );
-  if (identity === undefined) throw new Error("there is one");
+  if (identity === undefined) throw new Error("there is no identity");
   const self = identity.nodeId;
   const muted = new Set(others.map((each) => each.nodeId));
   const network = await startLibp2pNetwork({
@@ -51,7 +51,7 @@ t.test("a node without an address does not wait for those that are dialled", asy
   }
 });
 
-t.test("only the machine itself can say that nothing listens there", async (t) => {
+t.test("only errors from the peer's own host count as refusals", async (t) => {
   const cases = [
     ["ECONNREFUSED", false],
     ["ECONNRESET", false],

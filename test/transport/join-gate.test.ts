@@ -3,18 +3,18 @@ import { JoinGate } from "../../src/transport/io/join/join-gate.ts";
 
 const busy = { code: "busy", message: /Try again in a few seconds/ };
 
-t.test("some machines join at a time, the next when one is done", async (t) => {
+t.test("at most eight joins run concurrently", async (t) => {
   const gate = new JoinGate(() => 0);
   const places = Array.from({ length: 8 }, () => gate.enter());
   t.throws(() => gate.enter(), busy);
   places[3]?.[Symbol.dispose]();
   places[3] = gate.enter();
-  t.throws(() => gate.enter(), busy, "the refused one has taken no place, and given none back");
+  t.throws(() => gate.enter(), busy, "a rejected join neither takes nor releases a permit");
   for (const place of places) place[Symbol.dispose]();
   for (const place of Array.from({ length: 8 }, () => gate.enter())) place[Symbol.dispose]();
 });
 
-t.test("and some in a second, however quick they are", async (t) => {
+t.test("at most fifty joins start per second", async (t) => {
   let nowMs = 999;
   const gate = new JoinGate(() => nowMs);
   const enterAll = () => {

@@ -5,7 +5,7 @@ import { multiaddr } from "@multiformats/multiaddr";
 import t, { type Test } from "tap";
 import { newHost } from "./real-nodes.ts";
 
-/** Passes on what comes to `port` octet by octet, each in a turn of its own. */
+/** Starts a relay to `port` that forwards one byte per event loop turn. */
 async function startDripping(t: Test, port: number): Promise<number> {
   const drip = async (from: net.Socket, to: net.Socket) => {
     for await (const chunk of from) {
@@ -31,7 +31,7 @@ async function startDripping(t: Test, port: number): Promise<number> {
   return address.port;
 }
 
-t.test("a message that arrives makes no exception", async (t) => {
+t.test("receiving a message throws no internal exception", async (t) => {
   const [from, to] = [await newHost(t), await newHost(t)];
   const connection = await from.dial(to.getMultiaddrs());
   await from.services.ping.ping(to.peerId);
@@ -52,7 +52,7 @@ t.test("a message that arrives makes no exception", async (t) => {
   t.equal(connection.status, "open");
 });
 
-t.test("a message that arrives octet by octet is put together", async (t) => {
+t.test("a message that arrives byte by byte is reassembled", async (t) => {
   const [from, to] = [await newHost(t), await newHost(t)];
   const port = Number(/\/tcp\/(\d+)/.exec(String(to.getMultiaddrs()[0]))?.[1]);
   const dripping = await startDripping(t, port);

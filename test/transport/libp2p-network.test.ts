@@ -31,7 +31,7 @@ import { openDesk } from "./real-nodes.ts";
 
 const { signal } = new AbortController();
 
-/** What all nodes of a test know: the agreed members and their addresses. */
+/** The committed members and addresses, shared by all nodes of a test. */
 class Cluster {
   readonly members = new Cell<ReadonlySet<NodeId>>(new Set());
   readonly addresses = new Map<NodeId, string>();
@@ -122,7 +122,7 @@ async function join_(t: Test, cluster: Cluster, seeds: string[], token: string) 
   return await cluster.start(t, identity, credentials);
 }
 
-t.test("a machine joins with a token, then both talk in every way", async (t) => {
+t.test("a node that joins with a token can use requests, streams and topics", async (t) => {
   const { cluster, network: first, seed } = await firstNode(t);
   const second = await join_(t, cluster, [seed], cluster.token());
   await whenCell(first.connected, (peers) => peers.has(second.self), { signal });
@@ -166,7 +166,7 @@ t.test("a machine joins with a token, then both talk in every way", async (t) =>
   await t.rejects(second.publish("news", new Uint8Array(20_000)), { code: "too_large" });
 });
 
-t.test("a peer that went away is unreachable, and linked again when it is back", async (t) => {
+t.test("a stopped peer is unreachable and is reconnected when it returns", async (t) => {
   const { cluster, network: first, seed } = await firstNode(t);
   const identity = await newIdentity(t);
   const { credentials } = await joinCluster({
@@ -192,7 +192,7 @@ t.test("a peer that went away is unreachable, and linked again when it is back",
   await whenCell(first.connected, (peers) => peers.has(self), { signal });
 });
 
-t.test("who may not join is told why", async (t) => {
+t.test("a rejected join reports the reason", async (t) => {
   const { cluster, seed } = await firstNode(t);
   const other = await firstNode(t);
   const good = cluster.token();
@@ -203,7 +203,7 @@ t.test("who may not join is told why", async (t) => {
     want: Record<string, unknown>,
   ][] = [
     ["no token", [seed], "", { code: "bad_token" }],
-    ["a cut token", [seed], good.slice(0, -9), { code: "bad_token" }],
+    ["a truncated token", [seed], good.slice(0, -9), { code: "bad_token" }],
     [
       "a wrong secret",
       [seed],
@@ -212,16 +212,16 @@ t.test("who may not join is told why", async (t) => {
     ],
     ["a client's token", [seed], cluster.token({ role: "admin" }), { code: "bad_token" }],
     ["another cluster's seed", [other.seed], good, { code: "not_admitted" }],
-    ["nobody there", ["127.0.0.1:1"], good, { code: "unreachable", message: /127\.0\.0\.1:1/ }],
+    ["an unreachable seed", ["127.0.0.1:1"], good, { code: "unreachable", message: /127\.0\.0\.1:1/ }],
   ];
   for (const [name, seeds, token, want] of cases) {
     const refusal = await join_(t, cluster, seeds, token).catch((error: unknown) => error);
     t.match(refusal, want, name);
   }
-  t.equal(cluster.members.get().size, 1, "nobody was admitted");
+  t.equal(cluster.members.get().size, 1, "no node was admitted");
 });
 
-t.test("a stranger reaches nothing but the join", async (t) => {
+t.test("a peer with a foreign certificate cannot use member protocols", async (t) => {
   const { cluster, network, seed } = await firstNode(t);
   network.handle("/secret/1", async () => new Uint8Array([1]));
   const stranger = await newIdentity(t);
@@ -237,7 +237,7 @@ t.test("a stranger reaches nothing but the join", async (t) => {
   t.equal(network.connected.get().has(stranger.nodeId), false);
 });
 
-t.test("secrets are written for their owner only", async (t) => {
+t.test("key and credential files are readable only by their owner", async (t) => {
   const directory = mkdtempSync(join(tmpdir(), "skein-net-"));
   t.teardown(() => rmSync(directory, { recursive: true }));
   const { nodeId } = await loadOrCreateIdentity(directory);

@@ -7,7 +7,7 @@ import { testPeerNetwork } from "./peer-network.contract.ts";
 const { signal } = new AbortController();
 const names = ["a", "b", "c"].map(nodeId);
 
-t.test("in memory", async (t) => {
+t.test("PeerNetwork contract in memory", async (t) => {
   testPeerNetwork(t, async (_, count) => {
     const network = createMemoryNetwork();
     const nodes = names.slice(0, count).map((name) => network.join(name));
@@ -15,7 +15,7 @@ t.test("in memory", async (t) => {
   });
 });
 
-t.test("in memory, with delay", async (t) => {
+t.test("PeerNetwork contract in memory, with latency", async (t) => {
   testPeerNetwork(t, async (_, count) => {
     const network = createMemoryNetwork({
       clock: systemClock,
@@ -26,7 +26,7 @@ t.test("in memory, with delay", async (t) => {
   });
 });
 
-t.test("delay is the injected clock's, each way", async (t) => {
+t.test("latency uses the injected clock, per direction", async (t) => {
   const slept: number[] = [];
   const clock = { ...systemClock, sleep: async (ms: number) => void slept.push(ms) };
   const delayMs = (from: string) => (from === "a" ? 20 : 30);
@@ -37,7 +37,7 @@ t.test("delay is the injected clock's, each way", async (t) => {
   t.same(slept, [20, 30]);
 });
 
-t.test("a node that left can join again, with a new life", async (t) => {
+t.test("a node that left can join again, without its old handlers", async (t) => {
   const network = createMemoryNetwork();
   const a = network.join(nodeId("a"));
   const first = network.join(nodeId("b"));

@@ -4,7 +4,7 @@ import { PeerCodec } from "../../src/transport/index.ts";
 
 const plain = new Packr({ useRecords: false });
 
-t.test("what machines send comes out as it went in", async (t) => {
+t.test("every supported value survives a round trip", async (t) => {
   const codec = new PeerCodec();
   const values: readonly unknown[] = [
     null,
@@ -31,7 +31,7 @@ t.test("what machines send comes out as it went in", async (t) => {
   t.strictSame(codec.unpack(codec.pack({ absent: undefined })), { absent: undefined });
 });
 
-t.test("as many values pass as are allowed, and no more", async (t) => {
+t.test("unpack enforces the value limit exactly", async (t) => {
   const codec = new PeerCodec({ maxValues: 100 });
   const list = (length: number) => plain.pack(Array.from({ length }, () => 0));
   const map = (length: number) =>
@@ -44,11 +44,11 @@ t.test("as many values pass as are allowed, and no more", async (t) => {
   t.throws(
     () => codec.unpack(Uint8Array.of(0xdd, 0xff, 0xff, 0xff, 0xff)),
     { code: "too_large" },
-    "also where they are only announced",
+    "announced values count too",
   );
 });
 
-t.test("what is deep, cut off or of a kind that no machine sends is refused", async (t) => {
+t.test("unpack rejects deep nesting, truncated input and unsupported types", async (t) => {
   const codec = new PeerCodec();
   const nested = (depth: number): unknown => (depth === 0 ? 0 : [nested(depth - 1)]);
   t.ok(codec.unpack(plain.pack(nested(15))));
@@ -57,10 +57,10 @@ t.test("what is deep, cut off or of a kind that no machine sends is refused", as
   for (let length = 0; length < whole.length; length += 1) {
     t.throws(() => codec.unpack(whole.subarray(0, length)), `cut at ${length}`);
   }
-  t.throws(() => codec.unpack(Uint8Array.of(...whole, 0)), "more behind it");
+  t.throws(() => codec.unpack(Uint8Array.of(...whole, 0)), "trailing bytes");
   const foreign: readonly (readonly [string, readonly number[]])[] = [
-    ["a definition of a record", [0xd4, 0x72, 0x40]],
-    ["a time", [0xd6, 0xff, 0, 0, 0, 0]],
+    ["a record definition", [0xd4, 0x72, 0x40]],
+    ["a timestamp", [0xd6, 0xff, 0, 0, 0, 0]],
     ["a long extension", [0xc7, 1, 5, 0]],
     ["the unused first byte", [0xc1]],
   ];

@@ -3,7 +3,7 @@ import { CodedError, type NodeId, whenCell } from "../../src/lib/index.ts";
 import { systemClock } from "../../src/lib/io/system.ts";
 import type { PeerNetwork, PeerStream } from "../../src/transport/index.ts";
 
-/** Nodes of one cluster, all of them members, and a way to part them. */
+/** The members of one cluster, and a way to partition them. */
 export type ContractNetwork = {
   readonly nodes: readonly PeerNetwork[];
   cut(a: NodeId, b: NodeId): void;
@@ -19,7 +19,10 @@ const echo = async (stream: PeerStream) => {
   await stream.close();
 };
 
-/** What every PeerNetwork has to do. `start` gives connected nodes and tears them down with the test. */
+/**
+ * The contract suite for every PeerNetwork. `start` returns connected nodes and tears them down
+ * with the test.
+ */
 export function testPeerNetwork(
   t: Test,
   start: (t: Test, count: number) => Promise<ContractNetwork>,
@@ -33,7 +36,7 @@ export function testPeerNetwork(
     return { a, b, ...network };
   }
 
-  t.test("a request is answered, and the answerer knows who asks", async (t) => {
+  t.test("a request gets a response, and the handler learns the caller", async (t) => {
     const { a, b } = await pair(t);
     b.handle("/t/1", async (from, body) => bytes(`${from === a.self} ${text(body)}`));
     const asked = ["one", "two", "three"].map((body) =>
@@ -43,10 +46,10 @@ export function testPeerNetwork(
     t.same(text(await a.request(b.self, "/t/1", bytes(""), { signal: soon() })), "true ");
   });
 
-  t.test("a failure of the handler reaches the asker with its code and message", async (t) => {
+  t.test("a handler's error reaches the caller with its code and message", async (t) => {
     const { a, b } = await pair(t);
     b.handle("/t/1", async (_, body) => {
-      if (text(body) === "coded") throw new CodedError("no_leader", "Nobody leads.");
+      if (text(body) === "coded") throw new CodedError("no_leader", "There is no leader.");
       if (text(body) === "big") return new Uint8Array(2 ** 20 + 1);
       throw new Error("something else");
     });
@@ -54,20 +57,20 @@ export function testPeerNetwork(
     await t.rejects(ask("coded"), {
       code: "refused",
       remoteCode: "no_leader",
-      message: "Nobody leads.",
+      message: "There is no leader.",
     });
     await t.rejects(ask("other"), { code: "refused", remoteCode: "failed" });
     await t.rejects(ask("big"), { code: "refused", remoteCode: "too_large" });
   });
 
-  t.test("what nobody serves is refused as not served", async (t) => {
+  t.test("a protocol without a handler is refused as not_served", async (t) => {
     const { a, b } = await pair(t);
     const refused = { code: "refused", remoteCode: "not_served" };
     await t.rejects(a.request(b.self, "/none/1", bytes(""), { signal: soon() }), refused);
     await t.rejects(a.openStream(b.self, "/none/1", { signal: soon() }), refused);
   });
 
-  t.test("what is over its limit is not sent", async (t) => {
+  t.test("oversized requests, frames and messages are rejected", async (t) => {
     const { a, b } = await pair(t);
     b.handleStream("/t/1", (_, stream) => echo(stream));
     b.handle("/t/2", async (_, body) => body);
@@ -85,7 +88,7 @@ export function testPeerNetwork(
     await t.rejects(a.publish("news", new Uint8Array(16 * 2 ** 10 + 1)), over);
   });
 
-  t.test("an asker that gives up is told why", async (t) => {
+  t.test("an aborted request rejects with a timeout or the abort reason", async (t) => {
     const { a, b } = await pair(t);
     // The timers of timeouts do not keep a process alive.
     const alive = setInterval(() => undefined, 1_000);
@@ -105,7 +108,7 @@ export function testPeerNetwork(
     await t.rejects(request, { message: "changed my mind" });
   });
 
-  t.test("a stream carries frames of every size both ways, to its end", async (t) => {
+  t.test("a stream carries frames of every size in both directions until it is closed", async (t) => {
     const { a, b } = await pair(t);
     b.handleStream("/t/1", (_, stream) => echo(stream));
     const stream = await a.openStream(b.self, "/t/1", { signal: soon() });
@@ -122,7 +125,7 @@ export function testPeerNetwork(
     t.equal((await frames.next()).done, true);
   });
 
-  t.test("a reader that does not read makes the sender wait, and misses nothing", async (t) => {
+  t.test("a stalled reader blocks the sender and loses no frames", async (t) => {
     const { a, b } = await pair(t);
     const count = 40;
     const read = Promise.withResolvers<void>();
@@ -157,7 +160,7 @@ export function testPeerNetwork(
     );
   });
 
-  t.test("much that goes both ways at once reaches a slow reader whole", async (t) => {
+  t.test("bulk traffic in both directions reaches a slow reader intact", async (t) => {
     const { a, b } = await pair(t);
     b.handleStream("/t/1", (_, stream) => echo(stream));
     const stream = await a.openStream(b.self, "/t/1", { signal: soon() });
@@ -181,7 +184,7 @@ export function testPeerNetwork(
     );
   });
 
-  t.test("a waiting sender can give up", async (t) => {
+  t.test("a blocked send can be aborted", async (t) => {
     const { a, b } = await pair(t);
     b.handleStream("/t/1", () => new Promise<never>(() => undefined));
     const stream = await a.openStream(b.self, "/t/1", { signal: soon() });
@@ -210,8 +213,8 @@ export function testPeerNetwork(
     const frames = stream.frames()[Symbol.asyncIterator]();
     t.equal(text((await frames.next()).value), "hello");
     const next = frames.next();
-    stream.abort(new Error("no longer wanted"));
-    await t.rejects(next, { message: "no longer wanted" });
+    stream.abort(new Error("cancelled"));
+    await t.rejects(next, { message: "cancelled" });
     t.match(await other.promise, { code: "unreachable" });
   });
 
@@ -224,7 +227,7 @@ export function testPeerNetwork(
     await t.rejects(stream.frames()[Symbol.asyncIterator]().next(), { code: "unreachable" });
   });
 
-  t.test("a message reaches all, also those who are only linked through others", async (t) => {
+  t.test("a published message also reaches indirectly connected nodes", async (t) => {
     const { nodes, cut } = await start(t, 3);
     const [a, b, c] = nodes;
     if (a === undefined || b === undefined || c === undefined) throw new Error("three are needed");
@@ -241,9 +244,9 @@ export function testPeerNetwork(
       node.subscribe("news", (from, body) => resolve([from, text(body)]));
       return promise;
     });
-    a.subscribe("news", () => t.fail("an author does not hear itself"));
+    a.subscribe("news", () => t.fail("the author received its own message"));
     const largest = "snow".repeat(2 ** 12);
-    // There is no guarantee for one message, least of all while topics are still being told.
+    // Delivery is best effort, especially while subscriptions are still propagating.
     const again = setInterval(() => {
       a.publish("news", bytes(largest)).catch((error) => t.error(error));
     }, 50);
@@ -260,7 +263,7 @@ export function testPeerNetwork(
     await t.resolves(async () => await nodes[0]?.publish("news", bytes("anybody?")));
   });
 
-  t.test("a cut peer is unreachable at once, and found again when the cut heals", async (t) => {
+  t.test("a partitioned peer is unreachable immediately and reconnects after healing", async (t) => {
     const { a, b, cut, heal } = await pair(t);
     const asked = Promise.withResolvers<void>();
     b.handle("/slow/1", async () => {
@@ -287,7 +290,7 @@ export function testPeerNetwork(
     t.equal(text(await a.request(b.self, "/t/1", bytes(""), { signal: soon() })), "yes");
   });
 
-  t.test("a closed network is gone for itself and for others", async (t) => {
+  t.test("a closed network can neither send nor be reached", async (t) => {
     const { a, b } = await pair(t);
     b.handle("/t/1", async () => bytes("yes"));
     await b[Symbol.asyncDispose]();

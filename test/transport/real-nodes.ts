@@ -24,7 +24,7 @@ export async function newIdentity(t: Test): Promise<Identity> {
   return await loadOrCreateIdentity(directory);
 }
 
-/** The libp2p host by itself, for which everybody is a member. */
+/** Creates a bare libp2p node that admits every peer. */
 export async function newHost(t: Test) {
   const host = await createHost({
     identity: await newIdentity(t),
@@ -35,7 +35,7 @@ export async function newHost(t: Test) {
   return host;
 }
 
-/** What a machine would have got by joining. */
+/** Issues the credentials that a node would receive by joining. */
 export async function memberOf(
   cluster: Credentials & ClusterKey,
   nodeId: NodeId,
@@ -49,7 +49,7 @@ export async function memberOf(
   return { ...trust, ...issued, tlsKeyPem: tls.privateKeyPem };
 }
 
-/** Lets machines in where the test says so; this node alone votes, where nothing else is said. */
+/** Starts a join service. By default this node is the only voter. */
 export function openDesk(
   network: Libp2pNetwork,
   options: Pick<AdmissionOptions, "identity" | "admit"> &
@@ -79,7 +79,7 @@ export async function startNodes(
 ): Promise<
   ContractNetwork & {
     readonly nodes: readonly Libp2pNetwork[];
-    /** What is open between two nodes carries nothing more, not even its end. New ones do. */
+    /** Silently drops all traffic on the open connections between two nodes. New ones work. */
     readonly swallow: (a: NodeId, b: NodeId) => void;
   }
 > {

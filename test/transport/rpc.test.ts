@@ -113,7 +113,7 @@ t.test("caller and handler each have a deadline", async (t) => {
 });
 
 t.test(
-  "an unserved protocol, a handler's error and an unreachable peer are told apart",
+  "an unserved protocol, a handler's error and an unreachable peer are distinguished",
   async (t) => {
     const { a, b, hub } = twoNodes();
     const protocol = unaryProtocol(numbers);
@@ -234,7 +234,7 @@ t.test("streams over the limit are reset, and a silent caller loses its slot", a
   t.strictSame(await Array.fromAsync(call(n2, 1, options)), [1]);
 });
 
-/** As release 0.2 encodes them. */
+/** Pull stream frames as release 0.2 encodes them. */
 const pullFrames = {
   one: "de0002a46b696e64a6616e73776572a6616e7377657201",
   next: "a46e657874",

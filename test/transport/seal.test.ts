@@ -12,7 +12,7 @@ function ed25519() {
   };
 }
 
-t.test("only the holder of the key opens it, for what it was meant", async (t) => {
+t.test("unseal needs the right key, the right purpose and an unaltered message", async (t) => {
   const plain = randomBytes(1_000);
   for (let round = 0; round < 50; round += 1) {
     const { publicKey, seed } = ed25519();
@@ -23,11 +23,11 @@ t.test("only the holder of the key opens it, for what it was meant", async (t) =
     const altered = Buffer.from(sealed);
     const place = round * 20;
     altered[place] = (altered[place] ?? 0) ^ 1;
-    t.throws(() => unseal(seed, altered, "a"), { message: /cannot be opened/ }, `octet ${place}`);
+    t.throws(() => unseal(seed, altered, "a"), { message: /cannot be opened/ }, `byte ${place}`);
   }
 });
 
-t.test("no two sealed messages are alike, and pieces are refused", async (t) => {
+t.test("sealing is randomized, and truncated messages are rejected", async (t) => {
   const { publicKey, seed } = ed25519();
   const plain = Buffer.from("the same");
   t.notSame(seal(publicKey, plain, "a"), seal(publicKey, plain, "a"));
@@ -38,7 +38,7 @@ t.test("no two sealed messages are alike, and pieces are refused", async (t) => 
   t.same(unseal(seed, seal(publicKey, new Uint8Array(), "a"), "a"), Buffer.alloc(0));
 });
 
-t.test("the identity of a node is such a key", async (t) => {
+t.test("a message can be sealed to a node's identity key", async (t) => {
   const key = await generateKeyPair("Ed25519");
   const sealed = seal(key.publicKey.raw, Buffer.from("hello"), "a");
   t.same(unseal(key.raw.subarray(0, 32), sealed, "a"), Buffer.from("hello"));

@@ -7,9 +7,9 @@ t.test(
     const [from, to] = [await newHost(t), await newHost(t)];
     await to.handle("/test/1", () => undefined);
     const connection = await from.dial(to.getMultiaddrs());
-    // A connection that has carried something: on a fresh one the fault does not show.
+    // The bug appears only on a connection that has already carried traffic.
     await from.services.ping.ping(to.peerId);
-    // What yamux throws in its microtask is an uncaught exception: it fails this test's file.
+    // Without the patch, yamux throws an uncaught exception that fails this file.
     const opening = connection.newStream("/test/1");
     connection.abort(new Error("silent for too long"));
     await t.rejects(opening);

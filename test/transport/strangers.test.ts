@@ -50,7 +50,7 @@ async function startStranger(t: Test) {
   return { identity, host };
 }
 
-/** What a node says to the question of multistream-select that lists its protocols. */
+/** Lists a node's protocols with the `ls` command of multistream-select. */
 async function protocolsAt(connection: Connection): Promise<readonly string[]> {
   const { muxer } = connection as unknown as { readonly muxer: StreamMuxer };
   const lines = lpStream(await muxer.createStream());
@@ -61,7 +61,7 @@ async function protocolsAt(connection: Connection): Promise<readonly string[]> {
   return text.match(/\/[\w./-]+/g) ?? [];
 }
 
-/** A field of a protocol buffer that holds octets. */
+/** Encodes a length-delimited protobuf field. */
 function field(number: number, bytes: Uint8Array): Buffer {
   return Buffer.concat([Buffer.from([(number << 3) | 2]), withLength(bytes)]);
 }
@@ -74,7 +74,7 @@ function withLength(bytes: Uint8Array): Buffer {
   ]);
 }
 
-t.test("of a stranger that was shown out nothing is remembered", async (t) => {
+t.test("an evicted unauthenticated peer is removed from the peer store", async (t) => {
   const network = await startAlone(t);
   const { host, identity } = await startStranger(t);
   await host.unhandle("/ipfs/id/1.0.0");
@@ -87,33 +87,33 @@ t.test("of a stranger that was shown out nothing is remembered", async (t) => {
   const closed = new Promise((resolve) => connection.addEventListener("close", resolve));
   await connection.newStream(hello);
   const others = async () => (await network.host.peerStore.all()).length;
-  t.equal(await others(), 1, "the library takes note of who speaks any protocol");
+  t.equal(await others(), 1, "libp2p stores any peer that opens a stream");
   const [known] = await network.host.peerStore.all();
-  t.strictSame(known?.protocols, [hello], "not of what it says of itself");
+  t.strictSame(known?.protocols, [hello], "its identify data is not stored");
   await closed;
   for (let tries = 0; tries < 100 && (await others()) > 0; tries += 1) await sleep(20);
   t.equal(await others(), 0);
 });
 
-t.test("strangers are told of no protocol but those that could admit them", async (t) => {
+t.test("an unauthenticated peer is offered only the admission protocols", async (t) => {
   const network = await startAlone(t);
   const { host } = await startStranger(t);
   const connection = await host.dial(peerAddress(`127.0.0.1:${network.listenPort}`));
   for (const { type, protocols } of [
-    { type: "who it is", protocols: ["/ipfs/id/1.0.0"] },
-    { type: "a ping", protocols: ["/ipfs/ping/1.0.0"] },
+    { type: "identify", protocols: ["/ipfs/id/1.0.0"] },
+    { type: "ping", protocols: ["/ipfs/ping/1.0.0"] },
     { type: "gossip", protocols: ["/meshsub/1.2.0", "/meshsub/1.1.0"] },
   ]) {
-    // With one protocol alone the library would take the answer for granted.
+    // With a single protocol, libp2p would skip the negotiation.
     const asked = connection.newStream([...protocols, "/none/1"]);
     await t.rejects(asked, { name: "UnsupportedProtocolError" }, type);
   }
   t.strictSame(await protocolsAt(connection), [hello, "/skein/join/2"]);
   network.certify(nodeId(host.peerId.toString()));
-  t.ok((await protocolsAt(connection)).includes("/ipfs/id/1.0.0"), "a member is told all");
+  t.ok((await protocolsAt(connection)).includes("/ipfs/id/1.0.0"), "a member is offered all protocols");
 });
 
-t.test("a stranger that sends without end is shown out at once, a member is not", async (t) => {
+t.test("an unauthenticated peer that exceeds its quota is disconnected, but a member is not", async (t) => {
   const network = await startAlone(t);
   const { host } = await startStranger(t);
   const connection = await host.dial(peerAddress(`127.0.0.1:${network.listenPort}`));
@@ -126,11 +126,11 @@ t.test("a stranger that sends without end is shown out at once, a member is not"
       await sleep(0);
     }
   }
-  t.ok(sent < 2 * strangerAllowanceBytes, `${sent} octets were sent`);
+  t.ok(sent < 2 * strangerAllowanceBytes, `${sent} bytes were sent`);
 
   const { nodes } = await startNodes(t, 2);
   const [first, second] = nodes;
-  if (first === undefined || second === undefined) throw new Error("there are two");
+  if (first === undefined || second === undefined) throw new Error("the test needs two nodes");
   second.handle("/t/1", async (_, body) => body);
   const body = new Uint8Array(2 * strangerAllowanceBytes);
   const { signal } = new AbortController();
@@ -138,7 +138,7 @@ t.test("a stranger that sends without end is shown out at once, a member is not"
   t.equal(reply.length, body.length);
 });
 
-t.test("a stranger that asks again and again takes nobody's place at the join", async (t) => {
+t.test("repeated identity queries do not use up the join rate limit", async (t) => {
   const network = await startAlone(t);
   const { host } = await startStranger(t);
   const { signal } = new AbortController();

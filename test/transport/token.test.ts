@@ -11,7 +11,7 @@ const token: ClusterToken = {
   expiresAtMs: 1_800_000_000_000,
 };
 
-t.test("a token comes back as it was, also with white space around it", async (t) => {
+t.test("a token survives a round trip, also with surrounding whitespace", async (t) => {
   const text = encodeToken(token);
   t.match(text, /^skein1_[\w-]+$/);
   t.same(decodeToken(text), token);
@@ -25,22 +25,22 @@ const { clusterId, role, tokenId, secret, clusterPublicKey, caFingerprint, expir
 const good = [clusterId, role, tokenId, secret, clusterPublicKey, caFingerprint, expiresAtMs];
 
 const unreadable: readonly (readonly [string, string])[] = [
-  ["nothing", ""],
+  ["an empty text", ""],
   ["only the prefix", "skein1_"],
   ["another version", encodeToken(token).replace("skein1_", "skein2_")],
-  ["a token that was cut off", encodeToken(token).slice(0, -10)],
-  ["a token with a strange character", `${encodeToken(token).slice(0, -1)}!`],
-  ["no list", encoded({ clusterId })],
-  ["a field too few", encoded(good.slice(1))],
-  ["a field too many", encoded([...good, 1])],
+  ["a truncated token", encodeToken(token).slice(0, -10)],
+  ["a token with an invalid character", `${encodeToken(token).slice(0, -1)}!`],
+  ["an object instead of a list", encoded({ clusterId })],
+  ["a missing field", encoded(good.slice(1))],
+  ["an extra field", encoded([...good, 1])],
   ["an unknown role", encoded(good.with(1, "root"))],
   ["a secret that is too short", encoded(good.with(3, "short"))],
-  ["a fingerprint that is none", encoded(good.with(5, "x".repeat(64)))],
-  ["a text without end", `skein1_${"A".repeat(100_000)}`],
+  ["an invalid fingerprint", encoded(good.with(5, "x".repeat(64)))],
+  ["an oversized text", `skein1_${"A".repeat(100_000)}`],
 ];
 
 for (const [name, text] of unreadable) {
-  t.test(`${name} is no token, and the message says what to do`, async (t) => {
+  t.test(`decodeToken rejects ${name} with a remedy`, async (t) => {
     t.throws(() => decodeToken(text), {
       code: "bad_token",
       message: /cannot be read.*skein token create/,

@@ -16,7 +16,7 @@ const self = nodeId("n1");
 const yearMs = 365 * 86_400_000;
 const signing = { name: "ECDSA", namedCurve: "P-256", hash: "SHA-256" } as const;
 
-/** How two proxies that hold these credentials greet each other. */
+/** Performs a mutual TLS handshake, as two proxies with these credentials would. */
 async function handshake(
   { tlsKeyPem: key, tlsCertificatePem }: Credentials,
   { caPem, ca = trustAnchor(caPem) }: { readonly caPem: string; readonly ca?: string },
@@ -41,7 +41,7 @@ async function handshake(
   }
 }
 
-/** As clusters had them whose CA was dated by the clock of their first machine. */
+/** Creates a CA with limited validity, as older clusters derived from their first node's clock. */
 async function datedAuthority(
   from: number,
   until: number,
@@ -62,7 +62,7 @@ async function datedAuthority(
   return { caPem: certificate.toString("pem"), caKeyPem, clusterKeyPem: "" };
 }
 
-t.test("what a clock that was ahead issued is trusted at once when it is right", async (t) => {
+t.test("certificates issued by a clock that was ahead are trusted immediately", async (t) => {
   for (const aheadMs of [8 * 3_600_000, 3 * yearMs]) {
     const cluster = await createCluster({ clusterId: "c1", self, nowMs: Date.now() + aheadMs });
     t.equal(await handshake(cluster, cluster), "trusted");
@@ -71,7 +71,7 @@ t.test("what a clock that was ahead issued is trusted at once when it is right",
 });
 
 t.test(
-  "a cluster that began with the clock in the past outlives its first certificates",
+  "a cluster created with a clock in the past works once its certificates are renewed",
   async (t) => {
     const cluster = await createCluster({ clusterId: "c1", self, nowMs: 0 });
     t.equal(await handshake(cluster, cluster), "refused");
@@ -79,7 +79,7 @@ t.test(
   },
 );
 
-t.test("a CA counts by its name and key, whatever dates it has", async (t) => {
+t.test("a trust anchor is matched by name and key, regardless of its dates", async (t) => {
   const cluster = await createCluster({ clusterId: "c1", self, nowMs: Date.now() });
   for (const [from, until] of [
     [2040, 2048],
@@ -93,8 +93,8 @@ t.test("a CA counts by its name and key, whatever dates it has", async (t) => {
       { ...cluster, ...authority, clusterKeyPem: cluster.clusterKeyPem },
       self,
     );
-    t.equal(await handshake(member, { caPem, ca: caPem }), "refused", "by its dates");
+    t.equal(await handshake(member, { caPem, ca: caPem }), "refused", "the unmodified CA is out of date");
     t.equal(await handshake(member, { caPem }), "trusted", `${from} to ${until}`);
-    t.equal(await handshake(cluster, { caPem }), "refused", "signed by another of that name");
+    t.equal(await handshake(cluster, { caPem }), "refused", "signed by another CA with the same name");
   }
 });

@@ -39,7 +39,7 @@ const soon = () => AbortSignal.timeout(20_000);
 const secret = "the-secret-of-the-token";
 const dayMs = 86_400_000;
 
-/** One node with its own idea of who is a member. */
+/** Starts a node with its own view of the membership. */
 async function startNode(
   t: Test,
   { identity, credentials }: { readonly identity: Identity; readonly credentials: Credentials },
@@ -86,7 +86,7 @@ async function startSeed(t: Test, damage: { readonly caKeyPem?: string } = {}) {
     admit: async (admission) => {
       admissions.push(admission);
       if (admission.tokenId === "e0") throw new CodedError("token_invalid", "The token expired.");
-      if (admission.tokenId === "f0") throw new CodedError("no_quorum", "Nobody leads.");
+      if (admission.tokenId === "f0") throw new CodedError("no_quorum", "There is no leader.");
       if (admission.secret !== secret) throw new CodedError("token_invalid", "Wrong secret.");
       return [{ nodeId: self, address: seed.address }];
     },
@@ -134,7 +134,7 @@ async function joinWith(
   return { ...joined, identity };
 }
 
-t.test("who joins gets a certificate for its own key, from the token's cluster", async (t) => {
+t.test("a joining node receives a certificate for its own key from the token's cluster", async (t) => {
   const seed = await startSeed(t);
   const token = tokenFor(seed.credentials, {});
   const silent = net.createServer();
@@ -145,7 +145,7 @@ t.test("who joins gets a certificate for its own key, from the token's cluster",
     seeds: ["127.0.0.1:1", "no address", seed.address],
     token,
   });
-  t.equal(address, "127.0.0.1:7946", "where the seed sees it");
+  t.equal(address, "127.0.0.1:7946", "the address as the seed sees it");
   matchWhole(t, seed.admissions, [
     { nodeId: identity.nodeId, name: "joiner", address, labels: { zone: "a" }, tokenId: "ab" },
   ]);
@@ -184,7 +184,7 @@ t.test("who joins gets a certificate for its own key, from the token's cluster",
   socket.destroy();
 });
 
-t.test("who may not join is refused, and learns why", async (t) => {
+t.test("an invalid join is rejected with the reason", async (t) => {
   const seed = await startSeed(t);
   const other = await startSeed(t);
   const cases: readonly (readonly [
@@ -198,7 +198,7 @@ t.test("who may not join is refused, and learns why", async (t) => {
       { code: "bad_token", message: /Wrong secret/ },
     ],
     ["an expired token", { tokenId: "e0" }, { code: "bad_token", message: /expired/ }],
-    ["no quorum", { tokenId: "f0" }, { code: "no_quorum", message: /Nobody leads/ }],
+    ["no quorum", { tokenId: "f0" }, { code: "no_quorum", message: /There is no leader/ }],
     ["a client's token", { role: "admin" }, { code: "bad_token" }],
     [
       "an altered CA pin",
@@ -217,15 +217,15 @@ t.test("who may not join is refused, and learns why", async (t) => {
     { code: "not_admitted", message: /not a member of the cluster/ },
     "another cluster's seed",
   );
-  t.equal(other.admissions.length, before, "which was not told the secret");
+  t.equal(other.admissions.length, before, "that seed never received the secret");
   await t.rejects(
     joinWith(t, { seeds: ["127.0.0.1:1", "127.0.0.1:2"], token: tokenFor(seed.credentials, {}) }),
     { code: "unreachable", message: /127\.0\.0\.1:1 .*127\.0\.0\.1:2 / },
-    "nobody answers",
+    "no seed is reachable",
   );
 });
 
-t.test("who shows another node's certificate is not told the secret", async (t) => {
+t.test("a seed that presents another node's certificate does not receive the secret", async (t) => {
   const seed = await startSeed(t);
   const impostor = await createHost({
     identity: await newIdentity(t),
@@ -247,7 +247,7 @@ t.test("who shows another node's certificate is not told the secret", async (t) 
   t.same(asked, [{ kind: "who_are_you" }]);
 });
 
-t.test("a stranger is shown nothing, and the door in time", async (t) => {
+t.test("an unauthenticated peer gets no access and is disconnected after a timeout", async (t) => {
   const seed = await startSeed(t);
   seed.network.handle("/secret/1", async () => new Uint8Array([1]));
   let isHeard = false;
@@ -268,7 +268,7 @@ t.test("a stranger is shown nothing, and the door in time", async (t) => {
   const closed = new Promise((resolve) => connection.addEventListener("close", resolve));
   const startedAt = performance.now();
   const asked = ask(connection, "/secret/1", new Uint8Array(), soon());
-  // As if there were no such protocol.
+  // The protocol appears not to exist.
   await t.rejects(asked, { code: "refused", message: /does not serve/ });
   await t.rejects(ask(connection, "/skein/join/2", new Uint8Array(20_000), soon()));
   await t.rejects(ask(connection, "/skein/hello/1", new Uint8Array([0xc1]), soon()), {
@@ -287,7 +287,7 @@ t.test("a stranger is shown nothing, and the door in time", async (t) => {
   t.equal(seed.network.connected.get().size, 0);
 });
 
-t.test("a certificate is enough where the agreed state does not say yet", async (t) => {
+t.test("a certificate admits a node that the replicated state does not list yet", async (t) => {
   const { seed, other } = await startTwo(t);
   seed.network.handle("/t/1", async (_, body) => body);
   const startedAt = performance.now();
@@ -307,10 +307,10 @@ t.test("a certificate is enough where the agreed state does not say yet", async 
   }, 50);
   t.same(await Promise.all(heard), [other.network.self, seed.network.self], "gossip both ways");
   clearInterval(again);
-  t.ok(performance.now() - startedAt < 4_500, "before the look for deaf peers has to mend it");
+  t.ok(performance.now() - startedAt < 4_500, "without needing a reconnect by the connection monitor");
 });
 
-t.test("a removed node's certificate counts for nothing", async (t) => {
+t.test("a removed node's certificate is rejected", async (t) => {
   const { seed, other } = await startTwo(t);
   other.know(seed);
   seed.know(other);
@@ -325,9 +325,9 @@ t.test("a removed node's certificate counts for nothing", async (t) => {
   await whenCell(other.network.connected, (peers) => peers.size === 0, { signal: soon() });
   const afterMs = performance.now() - removedAt;
   t.ok(afterMs < 2_000, `both see the connection closed after ${Math.round(afterMs)} ms`);
-  // A dial that was under way at the removal is cut off like all else; the next one is answered.
+  // A dial in flight at the removal is aborted. The next one gets the reason.
   const teller = await whenCell(other.toldRemovedBy, (by) => by !== undefined, { signal: soon() });
-  t.equal(teller, seed.network.self, "it is told so");
+  t.equal(teller, seed.network.self, "it learns of its removal");
   await t.rejects(
     other.network.request(seed.network.self, "/t/1", new Uint8Array(), { signal: soon() }),
     { code: "not_admitted", message: /was removed from the cluster/ },
@@ -335,7 +335,7 @@ t.test("a removed node's certificate counts for nothing", async (t) => {
   t.equal(seed.network.connected.get().size, 0);
 });
 
-t.test("what a node says that is no member is not heard through a member either", async (t) => {
+t.test("a non-member's gossip is ignored even if a member relays it", async (t) => {
   const { seed, other } = await startTwo(t);
   const identity = await newIdentity(t);
   const foreign = await createCluster({
@@ -345,7 +345,7 @@ t.test("what a node says that is no member is not heard through a member either"
   });
   const forger = await startNode(t, { identity, credentials: foreign });
   other.know(seed);
-  // The relaying member was talked into taking the forger for one.
+  // The relaying member has wrongly admitted the forger.
   other.network.certify(forger.network.self);
   forger.network.certify(other.network.self);
   const { host } = forger.network;
@@ -373,7 +373,7 @@ t.test("what a node says that is no member is not heard through a member either"
   t.same([...authors], [other.network.self]);
 });
 
-t.test("a peer that gossip has dropped is dialled anew", async (t) => {
+t.test("a peer that gossipsub dropped is reconnected", async (t) => {
   const { seed, other } = await startTwo(t);
   other.know(seed);
   seed.know(other);
@@ -385,7 +385,7 @@ t.test("a peer that gossip has dropped is dialled anew", async (t) => {
   }, 100);
   t.teardown(() => clearInterval(again));
   await isHeard.promise;
-  // Round the limit of publish(): receivers drop the author for good.
+  // Bypass the size limit of publish(), so that receivers drop the author.
   const { pubsub } = other.network.host.services;
   await pubsub.publish("news", new Uint8Array(400 * 2 ** 10));
   while (seed.network.host.services.pubsub.getPeers().length > 0) {
@@ -399,7 +399,7 @@ t.test("a peer that gossip has dropped is dialled anew", async (t) => {
 });
 
 t.test(
-  "a machine for which nothing can be signed is not agreed on, and spends no token",
+  "a join whose certificate cannot be signed is not committed and spends no token",
   async (t) => {
     const seed = await startSeed(t, { caKeyPem: "no key" });
     const token = tokenFor(seed.credentials, {});
@@ -408,7 +408,7 @@ t.test(
   },
 );
 
-t.test("a membership certificate is the cluster key's alone", async (t) => {
+t.test("a membership certificate verifies only with its cluster's key", async (t) => {
   const { nodeId: self } = await newIdentity(t);
   const nowMs = Date.now();
   const credentials = await createCluster({ clusterId: "c1", self, nowMs, lifetimeMs: dayMs });
@@ -424,7 +424,7 @@ t.test("a membership certificate is the cluster key's alone", async (t) => {
   });
 });
 
-t.test("a certificate that has ended admits only whom the agreed state names", async (t) => {
+t.test("an expired certificate admits only a node that the replicated state lists", async (t) => {
   const seed = await startSeed(t);
   const identity = await newIdentity(t);
   const long = { nowMs: Date.now() - 200 * dayMs };
@@ -439,7 +439,7 @@ t.test("a certificate that has ended admits only whom the agreed state names", a
   await ask();
 });
 
-t.test("a member that does not vote hands machines on, and cannot read their secret", async (t) => {
+t.test("a non-voter forwards joins without being able to read their secret", async (t) => {
   const { seed, other } = await startTwo(t);
   other.know(seed);
   seed.know(other);
@@ -460,7 +460,7 @@ t.test("a member that does not vote hands machines on, and cannot read their sec
   await t.rejects(
     joinWith(t, { seeds, token: tokenFor(seed.credentials, { tokenId: "e0" }) }),
     { code: "bad_token", message: /expired/ },
-    "refusals are handed on as well",
+    "rejections are forwarded too",
   );
 
   const wanted = { nodeId: joined.identity.nodeId, tokenId: "ab", secret, name: "x", address: "" };
@@ -473,7 +473,7 @@ t.test("a member that does not vote hands machines on, and cannot read their sec
   await t.rejects(
     network.request(seed.network.self, "/skein/admit/1", asAnother, { signal: soon() }),
     { message: /another machine's/ },
-    "nor put itself in the machine's place",
+    "the forwarder cannot substitute itself",
   );
   t.equal(seed.admissions.length, 2);
 
@@ -484,7 +484,7 @@ t.test("a member that does not vote hands machines on, and cannot read their sec
   await t.rejects(desk.renew(publicKeyPem, { signal: soon() }), { code: "not_admitted" });
 });
 
-t.test("the cluster key is given to voters only, and to nobody else's eyes", async (t) => {
+t.test("the cluster key is shared only with voters and is validated on receipt", async (t) => {
   const { seed, other } = await startTwo(t);
   other.know(seed);
   seed.know(other);

@@ -12,7 +12,7 @@ import { createCluster } from "../../src/transport/io/pki/credentials.ts";
 import { shortDirectory } from "../e2e/directory.ts";
 import { newIdentity, openDesk } from "./real-nodes.ts";
 
-t.test("a copy of a node finds the one that runs, which is told where the copy is", async (t) => {
+t.test("a copied node detects the running one and reports its own location to it", async (t) => {
   const identity = await newIdentity(t);
   const { nodeId } = identity;
   const credentials = await createCluster({ clusterId: "c1", self: nodeId, nowMs: Date.now() });
@@ -31,7 +31,7 @@ t.test("a copy of a node finds the one that runs, which is told where the copy i
   openDesk(network, {
     identity,
     holds: credentials,
-    admit: () => Promise.reject(new Error("nobody joins")),
+    admit: () => Promise.reject(new Error("unexpected join")),
     onTwin: (where) => met.push(where),
   });
   const address = `127.0.0.1:${network.listenPort}`;
@@ -41,7 +41,7 @@ t.test("a copy of a node finds the one that runs, which is told where the copy i
   t.strictSame(met, [where]);
   const stranger = await newIdentity(t);
   t.equal(await meetsTwin(stranger, { address, where, signal }), false);
-  t.strictSame(met, [where], "another node is no copy");
+  t.strictSame(met, [where], "a different node is not a duplicate");
   await t.rejects(refuseTwinAt(address, { dataDirectory: "/copy", identity, signal }), {
     code: "forbidden",
   });
@@ -53,11 +53,11 @@ t.test("a copy of a node finds the one that runs, which is told where the copy i
   {
     using _running = lockDirectory(join(data, "raft"));
     await t.rejects(refuseTwin(data, { identity, signal }), { message: /change its flags/ });
-    t.strictSame(met, [], "the directory of the one that runs is no copy");
+    t.strictSame(met, [], "the running daemon's own directory is not reported as a copy");
   }
   await t.rejects(refuseTwin(data, { identity, signal }), { message: /was copied/ });
   t.strictSame(met, [{ directory: data, host: hostname() }]);
 
   await network[Symbol.asyncDispose]();
-  t.equal(await meetsTwin(identity, { address, where, signal }), false, "it may take its place");
+  t.equal(await meetsTwin(identity, { address, where, signal }), false, "not a duplicate once the original has stopped");
 });

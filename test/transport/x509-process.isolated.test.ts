@@ -13,7 +13,7 @@ function signers(): readonly number[] {
   return (children ?? []).filter(isSigner).map(Number);
 }
 
-/** A process has no command line for a moment after its start. No answer is taken meanwhile. */
+/** Waits for a new child to have a command line. Blocks, so that no response is processed. */
 function startedSigners(): readonly number[] {
   const deadlineMs = Date.now() + 5_000;
   let found = signers();
@@ -32,7 +32,7 @@ const request = {
 const isSigned = (pem: string) =>
   new X509Certificate(pem).verify(new X509Certificate(authority.caPem).publicKey);
 
-t.test("one process signs for all who ask, each its own, and then ends", async (t) => {
+t.test("one child process serves concurrent requests and then exits", async (t) => {
   const names = ["n1", "n2", "n3"];
   const asked = names.map((name) =>
     runApart("createNodeCertificate", { ...request, nodeId: nodeId(name) }),
@@ -44,19 +44,19 @@ t.test("one process signs for all who ask, each its own, and then ends", async (
     pems.map((pem) => new X509Certificate(pem).subject),
     names.map((name) => `CN=${name}`),
   );
-  t.notOk("getMetadata" in Reflect, "the library, which brings that along, was not loaded here");
-  // Not by the `until` of the proxy's tests, whose file loads the library.
+  t.notOk("getMetadata" in Reflect, "the library, which adds this polyfill, was not loaded here");
+  // Avoid `until` from the proxy's tests, whose file loads the library.
   while (signers().length > 0) await sleep(50);
 });
 
-t.test("a certificate is made also when that process is killed", async (t) => {
+t.test("a certificate is still created if the child process is killed", async (t) => {
   const asked = runApart("createNodeCertificate", request);
   t.equal(startedSigners().length, 1);
   for (const pid of signers()) process.kill(pid, "SIGKILL");
   t.ok(isSigned(await asked));
 });
 
-t.test("what cannot be signed fails with the cause", async (t) => {
+t.test("a signing failure rejects with its cause", async (t) => {
   const asked = runApart("createNodeCertificate", { ...request, caKeyPem: "none" });
   await t.rejects(asked, { code: /^ERR_OSSL/ });
 });

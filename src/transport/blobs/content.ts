@@ -1,3 +1,5 @@
+// Stores, fetches, replicates and garbage-collects content-addressed blobs on one node.
+
 import { z } from "zod";
 import type { Abortable } from "../../lib/async.ts";
 import { codeOf, messageOf, type NodeId } from "../../lib/index.ts";
@@ -10,25 +12,30 @@ import { servePieces } from "./transfer.ts";
 
 const piecesPerRequest = 1_000;
 
-/** Asks a member to fetch pieces from the asker; answered when it has them. */
+/**
+ * Makes a node fetch blobs (the frozen key `pieces`) from the caller. Responds once it has them.
+ */
 export const takeProtocol = unaryProtocol({
   id: "/skein/content-take/1",
   request: z.object({ pieces: z.array(pieceSchema).max(piecesPerRequest).readonly() }),
   response: z.object({}),
-  // A request may take 30 s, many files longer: the next one goes on where it has ended.
+  // Requests are limited to 30 s. A longer transfer resumes with the next request.
   timeoutMs: 25_000,
 });
 
-/** A line that takes less is given up. */
+/** Minimum average progress per request. A slower transfer is abandoned. */
 const leastBytesPerTurn = 2 ** 20;
 
 const fetchesAtOnce = 8;
-/** From an upload to the change that names it, and from a cut transfer to the next try. */
+/**
+ * How long an unreferenced blob is kept. Covers the time between an upload and the change that
+ * references it, and between an interrupted transfer and its retry.
+ */
 export const unusedForMs = 3_600_000;
 
 type Roots = (wanted: Abortable) => Iterable<Piece> | Promise<Iterable<Piece>>;
 
-/** The pieces of a cluster, as one machine sees them. Failures are {@link ContentError}s. */
+/** One node's access to the cluster's blobs. Failures are {@link ContentError}s. */
 export class Content {
   readonly #options: FetcherOptions;
   readonly #fetcher: Fetcher;
@@ -36,7 +43,7 @@ export class Content {
   readonly #roots: Roots[] = [];
   readonly #holds = new Map<string, number>();
   #lost: ReadonlySet<string> = new Set();
-  /** Monotonic, ms. */
+  /** Monotonic time of each blob's last use. */
   readonly #usedAtMs = new Map<string, number>();
 
   constructor(options: FetcherOptions) {
@@ -54,7 +61,7 @@ export class Content {
     });
   }
 
-  /** Whether it is on this machine. To ask counts as a use. */
+  /** Whether the blob is stored on this node. Counts as a use. */
   has(digest: string): boolean {
     const { store, clock } = this.#options;
     if (store.has(digest)) this.#usedAtMs.set(digest, clock.monotonic());
@@ -67,19 +74,19 @@ export class Content {
     return piece;
   }
 
-  /** Of a piece that is on this machine. It throws at its end where the disk has damaged it. */
+  /** Reads a local blob. Throws at the end if it is corrupt. */
   async *read(digest: string): AsyncIterable<Uint8Array> {
     using _held = this.hold([digest]);
     yield* this.#options.store.read(digest);
   }
 
-  /** Resolves when it is on this machine. What came before a failure does not come again. */
+  /** Resolves once the blob is on this node. An interrupted transfer resumes where it stopped. */
   async fetch(piece: Piece, options: FetchOptions): Promise<void> {
     using _held = this.hold([piece.digest]);
     await this.#fetcher.fetch(piece, options);
   }
 
-  /** Some at a time. One that nobody has does not keep the others from coming. */
+  /** Fetches blobs concurrently. A missing one is reported only after the others are fetched. */
   async fetchAll(
     pieces: Iterable<Piece>,
     options: Omit<FetchOptions, "onProgress">,
@@ -98,7 +105,7 @@ export class Content {
     if (missing !== undefined) throw missing;
   }
 
-  /** Fetches the pieces that this machine must keep, and records those that no node has. */
+  /** Fetches the blobs that this node must keep, and records those that no node has. */
   async replicate(pieces: readonly Piece[], options: Abortable): Promise<void> {
     await this.fetchAll(pieces, options).catch((error: unknown) => {
       if (codeOf(error) !== "not_found") throw error;
@@ -111,7 +118,7 @@ export class Content {
     return this.#lost;
   }
 
-  /** Resolves when they are as safe as what is agreed: on the disks of a majority of the voters. */
+  /** Resolves once a quorum of voters stores the blobs, so they are as durable as a commit. */
   async spread(pieces: readonly Piece[], wanted: Abortable): Promise<void> {
     await this.fetchAll(pieces, wanted);
     const voters = this.#options.voters();
@@ -122,7 +129,7 @@ export class Content {
     const count = () => {
       if (copies >= majority) resolve();
       if (voters.length - failures.length >= majority) return;
-      const what = "The files did not reach a majority of the voters. See: skein status";
+      const what = "Cannot store the files on a quorum of voters. See: skein status";
       reject(new ContentError("no_quorum", [what, ...failures].join("\n")));
     };
     count();
@@ -137,7 +144,7 @@ export class Content {
     await promise.finally(() => wanted.signal.throwIfAborted());
   }
 
-  /** They stay on this machine until the result is disposed of. */
+  /** Protects blobs from removal on this node until the result is disposed. */
   hold(digests: readonly string[]): Disposable {
     const count = (by: number) => {
       for (const digest of digests) {
@@ -153,7 +160,10 @@ export class Content {
     return undo;
   }
 
-  /** Adds to what the agreed state needs: that is never removed, and voters see to having it. */
+  /**
+   * Registers blobs that the desired state references. They are never removed, and voters replicate
+   * them.
+   */
   keep(roots: Roots): void {
     this.#roots.push(roots);
   }
@@ -166,13 +176,13 @@ export class Content {
     return kept;
   }
 
-  /** Frees the room of a piece on this machine now, unless it is held or kept. */
+  /** Removes a local blob immediately, unless it is held or referenced. */
   async drop(digest: string): Promise<void> {
     const kept = await this.kept(this.#options);
     if (!kept.has(digest) && !this.#holds.has(digest)) await this.#options.store.remove(digest);
   }
 
-  /** Removes what has been neither needed nor used for {@link unusedForMs}. */
+  /** Removes blobs that were neither needed nor used for {@link unusedBlobTtlMs}. */
   async sweep(isNeeded: (digest: string) => boolean): Promise<void> {
     const { store, clock } = this.#options;
     const nowMs = clock.monotonic();

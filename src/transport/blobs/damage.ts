@@ -6,8 +6,8 @@ import { type RpcHost, serveUnary, unaryClient, unaryProtocol } from "../index.t
 import type { PieceStore } from "./piece-store.ts";
 
 /**
- * Pieces are sent unchecked, so it is the receiver who finds one damaged. Unless its holder learns
- * of that, it goes on saying that it has the piece, and nobody ever sends it again.
+ * Makes a node verify its copy of a blob. Blobs are sent unverified, so the receiver detects
+ * corruption. Without this call the holder would keep advertising the blob and never replace it.
  */
 export const checkProtocol = unaryProtocol({
   id: "/skein/content-check/1",
@@ -17,13 +17,13 @@ export const checkProtocol = unaryProtocol({
 
 export function serveChecks(store: PieceStore, host: RpcHost): void {
   serveUnary(host, checkProtocol, async (digest, { signal }) => {
-    // A store removes what it finds damaged at the end.
+    // The store removes a corrupt blob at the end of the read.
     for await (const _ of store.read(digest)) signal.throwIfAborted();
     return {};
   });
 }
 
-/** Whatever the holder finds, the asker has to look elsewhere. */
+/** Ignores the outcome, since the caller needs another source either way. */
 export async function askToCheck(
   holder: NodeId,
   digest: string,

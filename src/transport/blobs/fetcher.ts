@@ -1,3 +1,5 @@
+// Finds a node that has a blob and downloads it, with retries and resumption.
+
 import { backoffMs, Cell, type Clock, codeOf, messageOf, type NodeId } from "../../lib/index.ts";
 import type { Piece } from "../../lib/piece.ts";
 import { NetworkError, orInterrupted, type PeerNetwork } from "../index.ts";
@@ -6,7 +8,7 @@ import { ContentError } from "./errors.ts";
 import type { PieceStore } from "./piece-store.ts";
 import { restFrom } from "./transfer.ts";
 
-/** So long after the last byte a member that is known to have a piece is still waited for. */
+/** How long to keep retrying a known holder without receiving any data. */
 const patienceMs = 60_000;
 const retryMaxMs = 4_000;
 
@@ -20,9 +22,9 @@ export type FetcherOptions = {
 };
 
 export type FetchOptions = {
-  /** Members that are known to have it: asked first, and waited for when their line breaks. */
+  /** Known holders. They are tried first, and retried if their connection breaks. */
   readonly from?: readonly NodeId[];
-  /** With the bytes of the piece that are here by now. */
+  /** Called with the number of bytes stored so far. */
   readonly onProgress?: (bytes: number) => void;
   readonly signal: AbortSignal;
 };
@@ -34,11 +36,11 @@ type Search = {
   readonly signal: AbortSignal;
 };
 
-/** Gets pieces from whichever member has them, each once however many wait for it. */
+/** Fetches blobs from any node that has them. Concurrent fetches of one blob share a download. */
 export class Fetcher {
   readonly #options: FetcherOptions;
   readonly #searches = new Map<string, Search & { readonly ended: Promise<void> }>();
-  /** Who had one piece mostly has the next. */
+  /** The source of the last blob usually has the next one too. */
   #lastSource: readonly NodeId[] = [];
 
   constructor(options: FetcherOptions) {
@@ -47,7 +49,7 @@ export class Fetcher {
 
   async fetch(piece: Piece, { from = [], onProgress, signal: own }: FetchOptions): Promise<void> {
     const signal = AbortSignal.any([own, this.#options.signal]);
-    // Where the caller whose search it is gives up, the next goes on from there.
+    // If the caller that started the download cancels, the next waiter resumes it.
     while (!this.#options.store.has(piece.digest)) {
       signal.throwIfAborted();
       const search = this.#searches.getOrInsertComputed(piece.digest, () => {
@@ -81,18 +83,18 @@ export class Fetcher {
       }
       const told = [...failures].slice(0, 3).map(([node, text]) => ` ${nameOf(node)}: ${text}`);
       if (holders.isDisjointFrom(failures)) {
-        const what = `No machine that answers has ${piece.digest}.${told.join("")}`;
+        const what = `No reachable node has ${piece.digest}.${told.join("")}`;
         throw new ContentError("not_found", what);
       }
       if (clock.monotonic() - furthest.atMs > patienceMs) {
-        const what = `${furthest.bytes} of ${piece.size} bytes have come; another try goes on from there.`;
+        const what = `The transfer stalled after ${furthest.bytes} of ${piece.size} bytes. Try again to resume it.`;
         throw new ContentError("unreachable", `${what}${told.join("")}`);
       }
       await clock.sleep(backoffMs(round, { initialMs: 250, maxMs: retryMaxMs }), { signal });
     }
   }
 
-  /** Undefined once it is here; else what went wrong with those who may have it. */
+  /** Tries each candidate. Returns undefined on success, or the errors of possible holders. */
   async #askAround(search: Search): Promise<ReadonlyMap<NodeId, string> | undefined> {
     const failures = new Map<NodeId, string>();
     for (const node of this.#candidates(search)) {
@@ -137,7 +139,7 @@ export class Fetcher {
     }
     await store.resume(piece, rest, { signal }).catch(async (error: unknown) => {
       if (!isResumed || codeOf(error) !== "invalid") throw error;
-      // The fault may have been in the beginning, which is gone now.
+      // The partial file may have been corrupt. It is deleted now, so start over.
       await store.resume(piece, rest, { signal });
     });
   }

@@ -1,5 +1,5 @@
 /**
- * Bytes that machines hand each other, known by their digest: delivered files, configs, layers of
- * images, copies of volumes. The agreed state holds digests only.
+ * Content-addressed blobs that nodes exchange: synced files, configs, image layers and volume
+ * copies. The replicated state holds only their digests.
  */
 export { Content } from "./content.ts";

@@ -1,14 +1,16 @@
+// Delay-based congestion control for blob transfers.
+
 import { type Abortable, Cell, type Clock, whenCell } from "../../lib/index.ts";
 
 const minWindowBytes = 64 * 2 ** 10;
 const maxWindowBytes = 4 * 2 ** 20;
-/** How much longer than on the empty line an answer may take before less is sent. */
+/** Queueing delay above the minimum round trip at which the window shrinks. */
 const delayMs = 40;
 
 /**
- * How many bytes of pieces may be on their way to one member. Heartbeats go over the same
- * connection and wait behind them: on a slow line, unbounded, for seconds. So the window follows
- * the delay that it causes, and not what the line would swallow.
+ * Limits the blob bytes in flight to one node. Heartbeats share the connection, and on a slow link
+ * would queue behind an unbounded transfer for seconds. The window therefore adapts to the delay
+ * that it causes, not to the link's buffer.
  */
 export class Pace {
   readonly #clock: Pick<Clock, "monotonic">;
@@ -21,10 +23,10 @@ export class Pace {
     this.#clock = clock;
   }
 
-  /** Waits for room for some of the bytes. `settle` is for when they have arrived, or are lost. */
+  /** Reserves window space for part of the bytes. Call `settle` when they arrive or are lost. */
   async take(wanted: number, options: Abortable): Promise<Portion> {
     const hasRoom = () => this.#underWay.get() < this.#windowBytes;
-    // In turn: one that never got a word in would be taken for silent.
+    // First come, first served: a starved stream would hit its idle timeout.
     const turn = this.#lastTurn.then(() => whenCell(this.#underWay, hasRoom, options));
     this.#lastTurn = turn.catch(() => undefined);
     await turn;
@@ -38,11 +40,11 @@ export class Pace {
     return { bytes, settle };
   }
 
-  /** In each round trip by half a window up, or a quarter down. */
+  /** Grows the window by half or shrinks it by a quarter per round trip. */
   #learn(bytes: number, tookMs: number): void {
     this.#fastestMs = Math.min(this.#fastestMs, tookMs);
     const isLate = tookMs > this.#fastestMs + delayMs;
-    // A window that is not used has not shown that the line takes it.
+    // Grow only if the window is actually in use.
     if (!isLate && this.#underWay.get() < this.#windowBytes / 2) return;
     const next = this.#windowBytes + (isLate ? -bytes / 4 : bytes / 2);
     this.#windowBytes = Math.min(maxWindowBytes, Math.max(minWindowBytes, next));

@@ -1,21 +1,23 @@
 import type { Abortable } from "../../lib/index.ts";
 import type { Bytes, Piece } from "../../lib/piece.ts";
 
-/** The pieces of one machine. One is there whole and on the disk, or not at all. */
+/** One node's blob storage. A blob is either complete and durable, or absent. */
 export interface PieceStore {
   has(digest: string): boolean;
-  /** Also of those that are only begun. */
+  /** Lists all digests, including those of partial downloads. */
   digests(): readonly string[];
-  /** @throws ContentError `invalid` where it is not what was expected, `too_large`. */
+  /** @throws ContentError `too_large`, or `invalid` if the bytes do not match `expected`. */
   put(bytes: Bytes, options: Abortable & { readonly expected?: Piece }): Promise<Piece>;
   /**
-   * As `put`, but what has come is kept when `rest` fails, and the next call asks from there on.
-   * One call at a time for a piece.
+   * Like `put`, but keeps partial data if `rest` fails, and resumes from it on the next call. Only
+   * one call per blob may run at a time.
    */
   resume(piece: Piece, rest: (offset: number) => Bytes, options: Abortable): Promise<void>;
-  /** @throws ContentError `not_found`; at its end `invalid`, for a damaged one, which is removed. */
+  /**
+   * @throws ContentError `not_found`, or `invalid` at the end of a corrupt blob, which is removed.
+   */
   read(digest: string): AsyncIterable<Uint8Array>;
-  /** Unchecked: for a reader who has the beginning, and checks the whole. */
+  /** Reads without verifying. The caller has the earlier bytes and verifies the whole blob. */
   readFrom(digest: string, offset: number): AsyncIterable<Uint8Array>;
   remove(digest: string): Promise<void>;
 }

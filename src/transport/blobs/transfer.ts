@@ -9,7 +9,10 @@ import { askToCheck } from "./damage.ts";
 import { ContentError } from "./errors.ts";
 import { Pace, type Portion } from "./pace.ts";
 
-/** One piece a stream: the question, whether it is there, then its bytes, each frame for a receipt. */
+/**
+ * Transfers one blob per stream: a request, a response that says whether the blob exists, and then
+ * data frames, each of which is acknowledged.
+ */
 export const transferProtocol = {
   id: "/skein/content/1",
   request: z.object({ digest: digestSchema, offset: z.int().nonnegative() }),
@@ -17,12 +20,12 @@ export const transferProtocol = {
 };
 const receipt = new Uint8Array(1);
 
-/** A line that was cut looks open for minutes. */
+/** Needed because a broken connection can stay half-open for minutes. */
 const silenceMs = 15_000;
 
 type Line = RpcHost & Abortable;
 
-/** Hands pieces to members that ask. `open` gives undefined for one that is not here. */
+/** Serves blobs to other nodes. `open` returns undefined for a blob that is not stored here. */
 export function servePieces(
   open: (digest: string, offset: number) => AsyncIterable<Uint8Array> | undefined,
   line: Line,
@@ -68,7 +71,7 @@ async function sendPaced(
       underWay.shift()?.settle("arrived");
     }
   };
-  // A stream that breaks ends the wait for room, too.
+  // A broken stream also cancels the wait for window space.
   const heard = hear().catch(() => watch[Symbol.dispose]());
   try {
     for await (let rest of chunks) {
@@ -86,7 +89,10 @@ async function sendPaced(
   }
 }
 
-/** The rest of a piece from one member. @throws ContentError `not_found`, NetworkError */
+/**
+ * Downloads a blob from one node, starting at `offset`.
+ * @throws ContentError `not_found`, NetworkError
+ */
 export async function* restFrom(
   node: NodeId,
   { digest, size, offset }: Piece & { readonly offset: number },
@@ -109,13 +115,13 @@ export async function* restFrom(
   }
   await stream.close(watch);
   watch.finish();
-  if (isThere === false) throw new ContentError("not_found", "It does not have it.");
+  if (isThere === false) throw new ContentError("not_found", "The node does not have the blob.");
   if (left <= 0) return;
-  await askToCheck(node, digest, line); // Its file may have been cut short.
-  throw new NetworkError("unreachable", `${left} bytes did not come.`);
+  await askToCheck(node, digest, line); // Its copy may be truncated.
+  throw new NetworkError("unreachable", `The transfer ended ${left} bytes early.`);
 }
 
-/** Breaks a stream on which nothing moves, or that is left before its end. */
+/** Aborts a stream that is idle for too long or abandoned before its end. */
 class SilenceWatch implements Disposable {
   readonly signal: AbortSignal;
   readonly #over = new AbortController();
@@ -144,7 +150,7 @@ class SilenceWatch implements Disposable {
   }
 
   [Symbol.dispose](): void {
-    this.#over.abort(new NetworkError("unreachable", "The transfer was given up."));
+    this.#over.abort(new NetworkError("unreachable", "The transfer was cancelled."));
   }
 
   async #watch(clock: Clock): Promise<never> {
@@ -152,6 +158,6 @@ class SilenceWatch implements Disposable {
       this.#hasMoved = false;
       await clock.sleep(silenceMs, { signal: this.signal });
     }
-    throw new NetworkError("timed_out", `Nothing moved for ${formatSeconds(silenceMs)}.`);
+    throw new NetworkError("timed_out", `The transfer made no progress for ${formatSeconds(silenceMs)}.`);
   }
 }

@@ -1,33 +1,37 @@
+// Evicts unauthenticated peers, and finds connections that gossipsub no longer uses.
+
 import type { GossipSub } from "@chainsafe/libp2p-gossipsub";
 import type { Connection, PeerId } from "@libp2p/interface";
 import type { Clock } from "../../lib/index.ts";
 
-/** How long a stranger may stay connected without anything under way that could admit it. */
+/** How long an unauthenticated peer may stay connected without a handshake or join in progress. */
 const strangerMs = 3_000;
-/** How long it may stay at the most: an admission waits for the cluster's agreement. */
+/** The limit while one is in progress. A join has to wait for a Raft commit. */
 const admissionMs = 30_000;
-/** Strangers at once; one more ends the oldest. Members never have to queue behind them. */
+/**
+ * Beyond this the oldest unauthenticated connection is closed, so members never queue behind them.
+ */
 const maxStrangers = 64;
-/** A peer that gossip lost while its connection stands is hung up after so long. */
+/** Age at which a connection is closed if gossipsub has dropped its peer. */
 const deafMs = 5_000;
-/** A peer that gossip knows but could open no stream to, for instance in a storm of joins. */
+/** The same for a peer to which gossipsub could not open a stream, as in a burst of joins. */
 const muteMs = 15_000;
 
 export type ConnectionWatchOptions = {
   readonly isAdmitted: (peer: string) => boolean;
-  /** Protocols by which a stranger can become a member. */
+  /** Protocols through which an unauthenticated peer can be admitted. */
   readonly admitting: ReadonlySet<string>;
-  /** A stranger's time is over, and it has not been admitted. */
+  /** Called when a peer is disconnected because it was not admitted in time. */
   readonly onShownOut: (peer: PeerId) => void;
   readonly clock: Clock;
   readonly signal: AbortSignal;
 };
 
-/** Knows since when each connection has been open, and shows strangers the door in time. */
+/** Tracks the age of each connection and enforces the deadlines of unauthenticated peers. */
 export class ConnectionWatch {
   readonly #options: ConnectionWatchOptions;
   readonly #openedAtMs = new WeakMap<Connection, number>();
-  /** Opened before the peer was admitted: gossip leaves these connections out for good. */
+  /** Connections opened before their peer was admitted. Gossipsub never uses them. */
   readonly #fromStrangers = new WeakSet<Connection>();
   readonly #strangers = new Set<Connection>();
 
@@ -43,16 +47,16 @@ export class ConnectionWatch {
     this.#strangers.add(connection);
     connection.addEventListener("close", () => this.#strangers.delete(connection));
     const [oldest] = this.#strangers;
-    if (this.#strangers.size > maxStrangers) oldest?.abort(new Error("too many strangers"));
+    if (this.#strangers.size > maxStrangers) oldest?.abort(new Error("too many unauthenticated peers"));
     void this.#watch(connection);
   }
 
-  /** Whether the peer was a member when this connection opened, so that gossip takes part in it. */
+  /** Whether the peer was a member when the connection opened, so that gossipsub uses it. */
   wasKnown(connection: Connection): boolean {
     return !this.#fromStrangers.has(connection);
   }
 
-  /** Connections whose peer gossip has lost. Only a new connection mends that. */
+  /** Returns the connections whose peer gossipsub has lost. Only reconnecting fixes that. */
   deaf(connections: readonly Connection[], pubsub: GossipSub): readonly Connection[] {
     const now = this.#options.clock.monotonic();
     const heard = new Set(pubsub.getPeers().map(String));
@@ -79,13 +83,13 @@ export class ConnectionWatch {
         break;
       }
     } catch {
-      // The network closes, and all connections with it.
+      // The network is closing, which closes all connections.
     }
     this.#strangers.delete(connection);
   }
 }
 
-/** No public field: without it, only the peers that gossip dropped altogether are found. */
+/** Reads a private gossipsub field. Without it, only peers that were dropped entirely are found. */
 function outboundStreams(pubsub: GossipSub): ReadonlyMap<unknown, unknown> | undefined {
   return "streamsOutbound" in pubsub && pubsub.streamsOutbound instanceof Map
     ? pubsub.streamsOutbound

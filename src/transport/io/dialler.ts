@@ -1,3 +1,5 @@
+// Dials other nodes and exchanges membership certificates with them.
+
 import type { Connection, Stream } from "@libp2p/interface";
 import { peerIdFromString } from "@libp2p/peer-id";
 import { z } from "zod";
@@ -22,7 +24,7 @@ import { helloProtocol, strangerLimits } from "./strangers.ts";
 
 const packr = new PeerCodec();
 
-/** Answers the greeting of a node that is no member any more. */
+/** Error code in the hello response to a node that was removed. */
 const removedCode = "removed";
 
 const helloSchema = z.object({ membership: z.string().max(2_048) });
@@ -34,11 +36,13 @@ export type DiallerOptions = {
   readonly credentials: Credentials;
   readonly addressOf: (node: NodeId) => string | undefined;
   readonly isRemoved: (peer: string) => boolean;
-  /** Whether the agreed state names it: then it is a member, however old its certificate. */
+  /**
+   * Whether the replicated state lists the peer, which admits it even with an expired certificate.
+   */
   readonly isAgreed: (peer: string) => boolean;
   readonly now: () => number;
   readonly onRemoved?: (by: NodeId, message: string) => void;
-  /** Told of every peer that has shown a certificate of this cluster. */
+  /** Called for a peer that is admitted by its certificate. */
   readonly certify: (node: NodeId) => void;
   readonly logger: Logger;
   readonly signal: AbortSignal;
@@ -46,14 +50,14 @@ export type DiallerOptions = {
 
 type UnderWay = Pick<DialPlace, "hurry"> & { readonly connection: Promise<Connection> };
 
-/** Opens connections to members. Both sides show their certificates before anything else. */
+/** Opens connections to members. Both sides present their certificates first. */
 export class Dialler {
   readonly #options: DiallerOptions;
   #credentials: Credentials;
-  /** At most one for each member. */
+  /** At most one dial per member. */
   readonly #underWay = new Map<NodeId, UnderWay>();
   readonly #slots = new DialSlots();
-  /** Those whose last dial failed. */
+  /** Members whose last dial failed. */
   readonly #doubtful = new Set<NodeId>();
 
   constructor(options: DiallerOptions) {
@@ -63,11 +67,11 @@ export class Dialler {
     const handler = (stream: Stream, connection: Connection): Promise<void> =>
       answer(stream, (body) => this.#hello(connection, body), strangerLimits);
     host.handle(helloProtocol, handler).catch((error: unknown) => {
-      logger.error({ error: messageOf(error) }, "hello protocol not registered");
+      logger.error({ error: messageOf(error) }, "cannot register the hello protocol");
     });
   }
 
-  /** What is shown to others from now on. */
+  /** Sets the credentials for future handshakes. */
   useCredentials(credentials: Credentials): void {
     this.#credentials = credentials;
   }
@@ -77,15 +81,15 @@ export class Dialler {
   }
 
   /**
-   * A new connection. All who want one to the same peer at once share one attempt.
-   * @param isAwaited Whether something is to be said to the peer now.
-   * @throws NetworkError `unreachable`, `timed_out` when nothing came back at all, `not_admitted`
+   * Opens a connection. Concurrent calls for the same peer share one attempt.
+   * @param isAwaited Whether a caller is waiting to send to the peer.
+   * @throws NetworkError `unreachable`, `not_admitted`, or `timed_out` if there was no response
    */
   dial(
     node: NodeId,
     { isAwaited = false }: { readonly isAwaited?: boolean } = {},
   ): Promise<Connection> {
-    // Anything can be asked for by a member's mistake or malice: it takes no place in the queue.
+    // A faulty or malicious member can name any node, so keep unknown ones out of the queue.
     if (this.#options.addressOf(node) === undefined) return Promise.reject(noAddress(node));
     const underWay = this.#underWay.get(node) ?? this.#begin(node);
     if (isAwaited) underWay.hurry();
@@ -125,7 +129,7 @@ export class Dialler {
       const connection = await host.dial(target, { signal });
       const wasKnown = await this.#greet(connection, signal);
       if (wasKnown && watch.wasKnown(connection)) return connection;
-      // Gossip left a stranger's connection out, on one side or both: begin anew as members.
+      // Gossipsub ignores a connection opened before admission on either side, so reconnect.
       await host.hangUp(peerIdFromString(node), { signal });
       return await host.dial(target, { signal });
     } catch (error) {
@@ -137,7 +141,7 @@ export class Dialler {
     }
   }
 
-  /** Shows both sides' certificates; resolves with whether the other side knew us before. */
+  /** Exchanges certificates. Resolves to whether the peer had already admitted this node. */
   async #greet(connection: Connection, signal: AbortSignal): Promise<boolean> {
     const { membership } = this.#credentials;
     const reply = await this.#askHello(connection, packr.pack({ membership }), signal);
@@ -175,24 +179,24 @@ export class Dialler {
     const { isRemoved, isAgreed, now, certify } = this.#options;
     const membership = readMembership(text, this.#credentials.clusterPublicKey);
     if (membership.nodeId !== peer) {
-      throw new NetworkError("not_admitted", "The membership certificate is another node's.");
+      throw new NetworkError("not_admitted", "The membership certificate belongs to another node.");
     }
     if (isRemoved(peer)) {
       throw new CodedError(removedCode, `Node ${peer} was removed from the cluster.`);
     }
     if (isAgreed(peer)) return;
     if (hasEnded(membership, now())) {
-      throw new NetworkError("not_admitted", `The membership certificate of ${peer} has ended.`);
+      throw new NetworkError("not_admitted", `The membership certificate of ${peer} has expired.`);
     }
     certify(nodeId(peer));
   }
 }
 
 function noAddress(node: NodeId): NetworkError {
-  return new NetworkError("unreachable", `No address of node ${node} is known.`);
+  return new NetworkError("unreachable", `The address of node ${node} is unknown.`);
 }
 
-/** Said by this machine or a router on the way, where the other machine says nothing. */
+/** Errors that come from this host or a router, not from the peer's host. */
 const silentCodes: ReadonlySet<unknown> = new Set([
   "EHOSTUNREACH",
   "EHOSTDOWN",
@@ -201,7 +205,9 @@ const silentCodes: ReadonlySet<unknown> = new Set([
   "ETIMEDOUT",
 ]);
 
-/** Silence is no refusal: whoever watches the node takes only the latter for its end. */
+/**
+ * Whether the peer's host did not respond. Unlike a refusal, this does not prove that it exited.
+ */
 export function isSilence(error: unknown): boolean {
   if (!(error instanceof Error)) return false;
   return ["AbortError", "TimeoutError"].includes(error.name) || silentCodes.has(codeOf(error));

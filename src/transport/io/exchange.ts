@@ -1,3 +1,5 @@
+// Sends and serves one request and its response over a libp2p stream.
+
 import type { Connection, Stream } from "@libp2p/interface";
 import { lpStream } from "@libp2p/utils";
 import { z } from "zod";
@@ -12,9 +14,9 @@ const packr = new PeerCodec();
 const maxEnvelopeBytes = maxBodyBytes + 16 * 2 ** 10;
 const maxCodeLength = 64;
 const maxErrorLength = 2_000;
-/** However patient the asker is. */
+/** Upper limit on a request, regardless of the caller's timeout. */
 const maxWaitMs = 30_000;
-/** How long a request may take to come in, once its stream is open. */
+/** Time allowed for the request to arrive once its stream is open. */
 const maxReceiveMs = 10_000;
 
 const envelopeSchema = z.union([
@@ -30,7 +32,7 @@ type Envelope =
   | { readonly ok: true; readonly body: Uint8Array }
   | { readonly ok: false; readonly code: string; readonly message: string };
 
-/** One request and its answer over a stream of its own. @throws NetworkError */
+/** Sends one request on a new stream and returns the response. @throws NetworkError */
 export async function ask(
   connection: Connection,
   protocol: string,
@@ -64,7 +66,7 @@ export async function ask(
   }
 }
 
-/** What a failure of libp2p's means for whoever wanted to speak a protocol with a peer. */
+/** Converts a libp2p stream failure to a {@link NetworkError}. */
 export function streamFailure(
   error: unknown,
   { peer, protocol }: { readonly peer: string; readonly protocol: string },
@@ -75,14 +77,14 @@ export function streamFailure(
       remoteCode: "not_served",
     });
   }
-  return new NetworkError("unreachable", `Node ${peer} did not answer: ${messageOf(error)}`, {
+  return new NetworkError("unreachable", `Node ${peer} did not respond: ${messageOf(error)}`, {
     cause: error,
   });
 }
 
 /**
- * The other half: reads one request, answers it, whatever the handler does. Never rejects.
- * What a stranger may send is set closer by `limits`.
+ * Reads one request and sends the handler's result or error. Never rejects. `limits` tightens the
+ * defaults for unauthenticated peers.
  */
 export async function answer(
   stream: Stream,
@@ -90,7 +92,7 @@ export async function answer(
   limits?: { readonly maxBytes: number; readonly receiveMs: number },
 ): Promise<void> {
   const gone = new AbortController();
-  stream.addEventListener("close", () => gone.abort(new Error("the asker is gone")));
+  stream.addEventListener("close", () => gone.abort(new Error("the caller disconnected")));
   const frames = lpStream(stream, { maxDataLength: limits?.maxBytes ?? maxBodyBytes });
   const signal = timeoutSignal(maxWaitMs, gone.signal);
   try {

@@ -1,3 +1,5 @@
+// Adapts a libp2p stream to length-prefixed frames with backpressure.
+
 import type { Stream } from "@libp2p/interface";
 import { encodeFrame, FrameReader } from "../../lib/frames.ts";
 import { type Abortable, messageOf, type NodeId } from "../../lib/index.ts";
@@ -6,17 +8,14 @@ import { interruption, NetworkError, orInterrupted } from "../errors.ts";
 import { checkSize, maxFrameBytes, peerFrameFormat } from "../limits.ts";
 import type { PeerStream } from "../peer-network.ts";
 
-/** Complete frames that may wait for their reader before the peer is told to stop. */
+/** Size of unread frames above which the stream is paused. */
 const maxUnreadBytes = 2 ** 20;
-/** What may wait to be sent before a sender has to wait. */
+/** Size of unsent data above which `send` blocks. */
 const maxUnsentBytes = 256 * 2 ** 10;
-/** How long a close may wait for the peer to take what was sent; then it is a reset. */
+/** How long a close waits for unsent data to flush before it resets the stream. */
 const closeTimeoutMs = 10_000;
 
-/**
- * A libp2p stream as frames with a length in front. A slow reader stops the stream, so that
- * the peer's `send` waits, and nothing piles up on either side.
- */
+/** A slow reader pauses the stream, which blocks the peer's `send` and bounds both buffers. */
 export class FramedStream implements PeerStream {
   readonly #stream: Stream;
   readonly #peer: NodeId;
@@ -24,24 +23,23 @@ export class FramedStream implements PeerStream {
   #unread: Uint8Array[] = [];
   #unreadBytes = 0;
   #failure: Error | undefined;
-  /** The peer said so: a lost connection closes a stream too, but is no end. */
+  /** Whether the peer closed its side cleanly, as opposed to a lost connection. */
   #isClosedByPeer: boolean;
   #isDiscarding = false;
   /**
-   * The stream hands out what it held back before it grants credit again. Paused in between,
-   * it would believe that it is paused and still let the peer send, until the library resets
-   * a stream with too much unread.
+   * On resume, libp2p emits buffered data before it grants credit again. Pausing in between would
+   * leave a stream that looks paused but lets the peer send, until it is reset for overflow.
    */
   #isResuming = false;
   #change = Promise.withResolvers<void>();
 
   constructor(stream: Stream, peer: NodeId) {
-    // Long-lived and sometimes silent: whoever uses it decides when that was too long.
+    // Streams are long-lived and may be idle, so their users set their own timeouts.
     stream.inactivityTimeout = 0;
     this.#stream = stream;
     this.#peer = peer;
     this.#isClosedByPeer = stream.status === "open" && stream.remoteWriteStatus === "closed";
-    // It may have ended while it was being opened: no event will tell any more.
+    // If it ended while being opened, no event will report that.
     if (stream.status !== "open") this.#failure = broken(peer, `it is ${stream.status}`);
     const changed = () => this.#changed();
     stream.addEventListener("message", ({ data }) => {
@@ -83,7 +81,7 @@ export class FramedStream implements PeerStream {
         yield frame;
       }
     } finally {
-      // Nobody reads any more: what comes is dropped, so that the peer does not wait for ever.
+      // The reader has left. Discard further data, so that the peer does not block forever.
       this.#isDiscarding = true;
       this.#dropUnread();
       this.#letFlow();
@@ -109,7 +107,9 @@ export class FramedStream implements PeerStream {
     this.#changed();
   }
 
-  /** The next frame; undefined at the end. What came before a failure is still handed out. */
+  /**
+   * Returns the next frame, or undefined at the end. Frames received before a failure come first.
+   */
   async #next(): Promise<Uint8Array | undefined> {
     for (;;) {
       const frame = this.#unread.shift();

@@ -2,11 +2,11 @@ import type { GossipSub, GossipSubComponents } from "@chainsafe/libp2p-gossipsub
 import type { Connection } from "@libp2p/interface";
 
 /**
- * Gossip that strangers have no part in: it neither hears of their connections nor takes
- * their streams. A peer that is admitted later has to connect anew to take part.
+ * Restricts gossipsub to admitted members: it neither sees other peers' connections nor accepts
+ * their streams. A peer that is admitted later must reconnect.
  *
- * Scoring strangers low would do nearly the same, but a score is remembered for a second,
- * so that gossip would go on ignoring a peer that has just been admitted.
+ * A low peer score would have a similar effect, but scores are cached for a second, so gossipsub
+ * would keep ignoring a peer that was just admitted.
  */
 export function amongAdmitted(
   make: (components: GossipSubComponents) => GossipSub,
@@ -34,7 +34,7 @@ export function amongAdmitted(
           registrar.handle(
             protocol,
             (stream, connection) => {
-              if (isStranger(connection)) stream.abort(new Error("gossip is for members"));
+              if (isStranger(connection)) stream.abort(new Error("gossip is restricted to members"));
               else return handler(stream, connection);
             },
             options,

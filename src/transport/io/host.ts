@@ -1,3 +1,5 @@
+// Configures the libp2p instance of a node: TCP, Noise, Yamux and gossipsub.
+
 import { gossipsub, StrictSign } from "@chainsafe/libp2p-gossipsub";
 import { identify } from "@libp2p/identify";
 import { ping } from "@libp2p/ping";
@@ -11,29 +13,29 @@ import { steadyYamux } from "./steady-yamux.ts";
 import { limitingStrangers } from "./stranger-allowance.ts";
 
 /**
- * Of one dial, with what follows it until both know each other. Long enough for a machine on
- * which everything starts at once; who waits for an answer has a shorter time of its own.
+ * Timeout of one dial, including the certificate exchange. It allows for a host under startup load.
+ * Callers that wait for a response have their own shorter timeouts.
  */
 export const dialTimeoutMs = 8_000;
 
 const sockets = { noDelay: true, keepAlive: true };
 
 /**
- * What a peer may have under way to us on one stream. A stream that is not read holds no
- * more than this, which has to stay under libp2p's limit for unread octets (4 MiB).
+ * Receive window per stream, which bounds what an unread stream buffers. It must stay below
+ * libp2p's limit of 4 MiB of unread data.
  */
 const streamWindowBytes = 2 * 2 ** 20;
 
 export type HostOptions = {
   readonly identity: Identity;
   readonly listen: { readonly host: string; readonly port: number } | undefined;
-  /** Others are told nothing, take no part in gossip, and may send little. */
+  /** Peers that are not admitted learn nothing, are excluded from gossip, and may send little. */
   readonly isAdmitted: (peer: string) => boolean;
 };
 
 /**
- * libp2p with the settings of a cluster: connections are few, wanted and for ever, and all
- * inbound ones come from the local proxy, so nothing may be counted per address.
+ * Creates a libp2p node for a cluster's few, permanent connections. All inbound connections come
+ * through the local proxy, so no limit may apply per address.
  */
 export function createHost({ identity, listen, isAdmitted }: HostOptions) {
   return createLibp2p({
@@ -45,7 +47,7 @@ export function createHost({ identity, listen, isAdmitted }: HostOptions) {
     connectionEncrypters: [limitingStrangers(leanNoise(), isAdmitted)],
     streamMuxers: [steadyYamux({ streamOptions: { maxStreamWindowSize: streamWindowBytes } })],
     connectionGater: {
-      // Private and loopback addresses are what clusters are made of.
+      // Clusters commonly use private and loopback addresses.
       denyDialMultiaddr: () => false,
     },
     connectionManager: {
@@ -58,11 +60,11 @@ export function createHost({ identity, listen, isAdmitted }: HostOptions) {
       inboundUpgradeTimeout: 5_000,
       reconnectRetries: 0,
     },
-    // The failure detector does this job, without a ping to everybody.
+    // The failure detector does this without pinging every peer.
     connectionMonitor: { enabled: false },
     services: {
       gate: hidingProtocols(isAdmitted),
-      // What a stranger says of itself would be kept for good: only members are asked.
+      // Identify results are stored permanently, so only members are identified.
       identify: identify({ runOnConnectionOpen: false }),
       ping: ping(),
       pubsub: amongAdmitted(gossipsub(gossipOptions), isAdmitted),
@@ -75,7 +77,7 @@ export type Host = Awaited<ReturnType<typeof createHost>>;
 const gossipOptions: Parameters<typeof gossipsub>[0] = {
   globalSignaturePolicy: StrictSign,
   fallbackToFloodsub: false,
-  // A node that is alone must be able to speak to nobody.
+  // Publishing must succeed on a single-node cluster.
   allowPublishToZeroTopicPeers: true,
   floodPublish: true,
   emitSelf: false,
@@ -84,16 +86,16 @@ const gossipOptions: Parameters<typeof gossipsub>[0] = {
   // Read before the signature is checked, so that a duplicate costs no verification.
   fastMsgIdFn: ({ from, seqno }) =>
     `${Buffer.from(from ?? []).toString("base64")}.${Buffer.from(seqno ?? []).toString("hex")}`,
-  // To tell everybody that a message need not be sent again costs more than to get it again.
+  // For small messages, broadcasting IDONTWANT costs more than receiving a duplicate.
   idontwantMinDataSize: 64 * 1024,
   maxInboundDataLength: 256 * 1024,
   maxOutboundBufferSize: 4 * 1024 * 1024,
-  // All members may share one address, and who is a member is decided by certificates.
+  // Members may share an address, and certificates decide who is trusted.
   scoreParams: {
     IPColocationFactorWeight: 0,
     behaviourPenaltyWeight: 0,
     topics: {},
-    // Nothing is scored that could decay: this only tidies up.
+    // No score decays, so this interval only drives cleanup.
     decayInterval: 10_000,
   },
 };

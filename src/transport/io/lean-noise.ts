@@ -6,13 +6,13 @@ type Encrypter = ReturnType<Encrypters>;
 type RawConnection = Parameters<Encrypter["secureOutbound"]>[0];
 
 /**
- * Noise that costs less for small messages:
+ * Patches libp2p's Noise encryption to be cheaper for small messages.
  *
- * - All that one turn of the event loop sends is handed to the system at once. Left alone, each
- *   encrypted frame is two writes, its length of two octets and its text, which without Nagle's
- *   algorithm are two packets and two wake-ups of the receiver.
- * - The end of what has arrived is no exception. Left alone, each read throws one and catches it,
- *   with a stack trace, which takes as long as to decrypt the message.
+ * It batches the writes of one event loop turn. By default each frame takes two writes, length and
+ * ciphertext, which without Nagle's algorithm means two packets and two receiver wakeups.
+ *
+ * It also avoids the exception that the decoder throws and catches at the end of every read. Its
+ * stack trace costs as much as decrypting the message.
  */
 export function leanNoise(): Encrypters {
   return (components) => {
@@ -27,11 +27,11 @@ export function leanNoise(): Encrypters {
   };
 }
 
-/** Octets of a frame's length (Noise Protocol Framework, revision 34, §3). */
+/** Size of a frame's length prefix (Noise Protocol Framework, revision 34, §3). */
 const lengthBytes = 2;
 const maxLength = 2 ** 16 - 1;
 
-/** The field is not public: a connection without it works as it did before. */
+/** Patches a private field. A connection without that field is left unchanged. */
 function withoutExceptions<Secured extends { readonly connection: object }>(
   secured: Secured,
 ): Secured {
@@ -41,16 +41,16 @@ function withoutExceptions<Secured extends { readonly connection: object }>(
   if (typeof decoder !== "object" || decoder === null || !("lengthDecoder" in decoder)) {
     return secured;
   }
-  // A frame longer than what has arrived is waited for.
+  // Reporting a length beyond the buffered data makes the decoder wait for more.
   decoder.lengthDecoder = (arrived: Arrived) =>
     arrived.byteLength < lengthBytes ? maxLength : (arrived.get(0) << 8) | arrived.get(1);
   return secured;
 }
 
-/** What was read and is no whole frame yet. */
+/** Received bytes that do not yet form a complete frame. */
 type Arrived = { readonly byteLength: number; get(index: number): number };
 
-/** Neither field is public: a connection without them works as it did before. */
+/** Patches private fields. A connection without them is left unchanged. */
 function batched<Connection extends RawConnection>(connection: Connection): Connection {
   if (!("socket" in connection) || !(connection.socket instanceof Socket)) return connection;
   if (!("sendData" in connection) || typeof connection.sendData !== "function") return connection;

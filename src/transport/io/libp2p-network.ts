@@ -1,3 +1,5 @@
+// Implements the peer network on libp2p, restricted to admitted members.
+
 import { TopicValidatorResult } from "@chainsafe/libp2p-gossipsub";
 import type { Connection, PeerId, Stream } from "@libp2p/interface";
 import { peerIdFromString } from "@libp2p/peer-id";
@@ -26,33 +28,33 @@ import type { Credentials } from "./pki/credentials.ts";
 import type { Identity } from "./pki/identity.ts";
 import { admittingProtocols } from "./strangers.ts";
 
-/** How long the negotiation of a stream may take. */
+/** Timeout for negotiating a stream's protocol. */
 const negotiationMs = 4_000;
-/** Two that dial each other at once keep both connections; later than this is no coincidence. */
+/** Connections opened within this time count as simultaneous dials, and both are kept. */
 const crossedDialsMs = 5_000;
 const streamLimits = { maxInboundStreams: 1_000, maxOutboundStreams: 1_000 };
 
-/** For a sign of life on an open connection. */
+/** Timeout for a ping on an open connection. */
 const answerMs = 1_500;
 
 export type NetworkOptions = {
   readonly identity: Identity;
   readonly credentials: Credentials;
   readonly listen: { readonly host: string; readonly port: number };
-  /** `HOST:PORT` of a member, from the agreed state. */
+  /** Returns a member's `HOST:PORT` from the replicated state. */
   readonly addressOf: (node: NodeId) => string | undefined;
-  /** Who is admitted by the agreed state, as far as this node knows it. */
+  /** The members in this node's copy of the replicated state. */
   readonly members: ReadableCell<ReadonlySet<NodeId>>;
-  /** Who was a member and is one no more: its certificate counts for nothing. */
+  /** Removed members, whose certificates are no longer accepted. */
   readonly removed?: ReadableCell<ReadonlySet<NodeId>>;
-  /** A member says that this node was removed from the cluster. */
+  /** Called when a member reports that this node was removed from the cluster. */
   readonly onRemoved?: (by: NodeId, message: string) => void;
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
 };
 
-/** Starts libp2p and links this node to the other members. */
+/** Starts libp2p and connects to the other members. */
 export async function startLibp2pNetwork(options: NetworkOptions): Promise<Libp2pNetwork> {
   const certified = new Set<string>();
   const { identity, listen, members, removed } = options;
@@ -65,7 +67,7 @@ export async function startLibp2pNetwork(options: NetworkOptions): Promise<Libp2
 
 type Parts = {
   readonly host: Host;
-  /** Who has shown a membership certificate. */
+  /** Peers that presented a valid membership certificate. */
   readonly certified: Set<string>;
   readonly isAdmitted: (peer: string) => boolean;
   readonly isRemoved: (peer: string) => boolean;
@@ -135,7 +137,7 @@ export class Libp2pNetwork implements PeerNetwork {
       logger,
       signal,
     });
-    // A look each second, when gossip wakes this process anyway: on an idle machine that counts.
+    // Reconcile on gossipsub's heartbeat, which saves an idle node a separate wakeup.
     this.#host.services.pubsub.addEventListener("gossipsub:heartbeat", () => this.#links.wake());
     this.#unsubscribe = [
       members.subscribe(update),
@@ -147,27 +149,27 @@ export class Libp2pNetwork implements PeerNetwork {
     return this.#connected;
   }
 
-  /** Where libp2p listens on loopback: what the proxy hands connections to. */
+  /** The loopback port to which the proxy forwards libp2p connections. */
   get listenPort(): number {
     for (const address of this.#host.getMultiaddrs()) {
       const match = /\/tcp\/(\d+)/.exec(address.toString());
       if (match?.[1] !== undefined) return Number(match[1]);
     }
-    throw new Error("libp2p listens on no port");
+    throw new Error("libp2p is not listening on any port");
   }
 
-  /** The host below, for the one protocol that strangers may speak: joining. */
+  /** The underlying libp2p node. The join protocol uses it to serve unauthenticated peers. */
   get host(): Host {
     return this.#host;
   }
 
-  /** Takes a machine for a member before the agreed state here says so: it has just been admitted. */
+  /** Admits a node that has just joined, before the local replicated state lists it. */
   certify(node: NodeId): void {
     this.#parts.certified.add(node);
     this.#update();
   }
 
-  /** Renewed certificates: shown from the next connection on; open ones stay. */
+  /** Uses renewed certificates for new connections. Open ones are unaffected. */
   useCredentials(credentials: Credentials): void {
     this.#dialler.useCredentials(credentials);
   }
@@ -221,13 +223,13 @@ export class Libp2pNetwork implements PeerNetwork {
   }
 
   async publish(topic: string, body: Uint8Array): Promise<void> {
-    // A larger one would make receivers drop us from their router for good.
+    // Receivers would permanently drop this node from gossipsub after an oversized message.
     checkSize(body, { what: "message", maxBytes: maxMessageBytes });
     this.#closing.signal.throwIfAborted();
     try {
       await this.#host.services.pubsub.publish(topic, body);
     } catch (error) {
-      throw new NetworkError("unreachable", `Nothing was published: ${messageOf(error)}`, {
+      throw new NetworkError("unreachable", `Cannot publish the message: ${messageOf(error)}`, {
         cause: error,
       });
     }
@@ -263,22 +265,22 @@ export class Libp2pNetwork implements PeerNetwork {
     const handler = async (stream: Stream, { remotePeer }: Connection): Promise<void> => {
       const peer = remotePeer.toString();
       if (this.#parts.isAdmitted(peer)) await serve(stream, nodeId(peer));
-      else stream.abort(new NetworkError("not_admitted", "Only members may speak this protocol."));
+      else stream.abort(new NetworkError("not_admitted", "Only members may use this protocol."));
     };
     this.#host.handle(protocol, handler, streamLimits).catch((error: unknown) => {
-      this.#options.logger.error({ protocol, error: messageOf(error) }, "protocol not registered");
+      this.#options.logger.error({ protocol, error: messageOf(error) }, "cannot register protocol");
     });
   }
 
-  /** Brings `connected` up to date, and shows those out who have been removed. */
+  /** Updates `connected` and disconnects removed nodes. */
   #update(): void {
     const peers = new Set<NodeId>();
-    // Not `getPeers()`, which decodes the name of each anew: this is done once a second.
+    // This runs every second, so avoid `getPeers()`, which decodes every peer id again.
     const names = this.#host.getConnections().map(({ remotePeer }) => remotePeer.toString());
     for (const peer of new Set(names)) {
       const wasMember = this.#connected.get().has(nodeId(peer));
       if (this.#parts.isRemoved(peer)) {
-        // One that comes back is told why it is not let in, so it may connect, as a stranger.
+        // A removed node may reconnect unauthenticated, so that it can learn of its removal.
         if (wasMember) this.drop(nodeId(peer), "The node was removed from the cluster.");
       } else if (this.#parts.isAdmitted(peer)) peers.add(nodeId(peer));
     }
@@ -293,26 +295,26 @@ export class Libp2pNetwork implements PeerNetwork {
       .getConnections()
       .find(({ status, remotePeer }) => status === "open" && remotePeer.toString() === to);
     if (open !== undefined && this.#parts.isAdmitted(to)) {
-      // One of ours may still have to show its certificate.
+      // An outbound connection may still be in its handshake.
       if (!this.#dialler.isDialling(to) || open.direction === "inbound") return open;
     }
     const connection = this.#dialler.dial(to, { isAwaited: true });
     return await orInterrupted(connection, { signal, peer: to });
   }
 
-  /** A peer that gossip dropped (an oversized message, say) stays dropped until it is dialled anew. */
+  /** Disconnects peers that gossipsub dropped, since only a new connection restores them. */
   #hangUpDeaf(): void {
     const connections = this.#host.getConnections();
     for (const { remotePeer } of this.#watch.deaf(connections, this.#host.services.pubsub)) {
       const peer = remotePeer.toString();
-      this.#options.logger.debug({ peer }, "peer deaf to gossip, redialling");
+      this.#options.logger.debug({ peer }, "peer dropped by gossipsub, reconnecting");
       this.#hangUp(peer);
     }
   }
 
   /**
-   * For when this machine's addresses have changed: connections from the former ones are dead, but
-   * only silence would ever tell. Closes those on which no answer comes, and dials at once.
+   * Recovers from a change of this host's addresses, which leaves old connections half-open. Closes
+   * those that fail a ping and redials immediately.
    */
   async reconnect(): Promise<void> {
     const { ping } = this.#host.services;
@@ -324,34 +326,34 @@ export class Libp2pNetwork implements PeerNetwork {
     await Promise.all(tried);
   }
 
-  drop(peer: NodeId, why = "The peer does not answer."): void {
+  drop(peer: NodeId, why = "The peer does not respond."): void {
     const reason = new NetworkError("unreachable", why);
     for (const connection of this.#host.getConnections(peerIdFromString(peer))) {
-      // Not closed in good order: that would wait for the peer.
+      // Abort, because a graceful close would wait for the peer.
       connection.abort(reason);
     }
   }
 
   /**
-   * A peer dials only when it has no connection: what was open to it before is lost, though
-   * nothing may ever say so where a firewall swallows the packets of old connections.
+   * Closes a peer's older connections when it dials in. It dials only when it has none, so they are
+   * dead, even if a firewall that drops their packets hides this.
    */
   #dropLost({ id, direction, remotePeer, timeline }: Connection): void {
     if (direction !== "inbound") return;
-    const reason = new NetworkError("unreachable", "The peer has connected anew.");
+    const reason = new NetworkError("unreachable", "The peer has reconnected.");
     for (const other of this.#host.getConnections(remotePeer)) {
       const isOld = timeline.open - other.timeline.open > crossedDialsMs;
       if (other.id !== id && isOld) other.abort(reason);
     }
   }
 
-  /** Gossip learns from it that the peer takes part. */
+  /** Runs identify, from which gossipsub learns that the peer supports it. */
   #identify(connection: Connection): void {
     if (!this.#parts.isAdmitted(connection.remotePeer.toString())) return;
     this.#host.services.identify.identify(connection).catch(() => undefined);
   }
 
-  /** The library remembers every peer that ever connected, which anybody can be many of. */
+  /** libp2p stores every peer that ever connected, and an attacker can create any number of ids. */
   #forget(peer: PeerId): void {
     this.#host.peerStore.delete(peer).catch(() => undefined);
   }

@@ -1,3 +1,5 @@
+// Maintains this node's connections: a full mesh in small clusters, a random graph in large ones.
+
 import {
   backoffMs,
   type Clock,
@@ -9,20 +11,20 @@ import {
   Wakeup,
 } from "../../lib/index.ts";
 
-/** All members are linked up to here; beyond, a bounded random graph carries gossip. */
+/** Largest cluster with a full mesh. Beyond it, a bounded random graph carries gossip. */
 const fullMeshNodes = 30;
 const maxLinks = 8;
 const redialMinMs = 200;
 const redialMaxMs = 10_000;
-/** The longest time between two looks when nothing wakes the loop. */
+/** Maximum interval between reconciliations. */
 const resyncMs = 5_000;
 
 export type LinkOptions = {
-  /** The other members that could be linked with. */
+  /** Returns the other members. */
   readonly others: () => readonly NodeId[];
   readonly isConnected: (node: NodeId) => boolean;
   readonly dial: (node: NodeId) => Promise<unknown>;
-  /** Called at every look, for what else has to be seen to from time to time. */
+  /** Called on every reconciliation, for other periodic work. */
   readonly onLook: () => void;
   readonly clock: Clock;
   readonly random: Random;
@@ -33,8 +35,8 @@ export type LinkOptions = {
 type Attempt = { failures: number; nextDialMs: number; isDialling: boolean };
 
 /**
- * Keeps this node linked with the other members: dials who is missing, with growing pauses,
- * for as long as it is a member. That is also what heals a partition.
+ * Redials disconnected members with backoff for as long as they are members. This is also how a
+ * partition heals.
  */
 export class Links {
   readonly done: Promise<void>;
@@ -47,12 +49,12 @@ export class Links {
     this.done = this.#run();
   }
 
-  /** Something changed: look at once. */
+  /** Triggers an immediate reconciliation. */
   wake(): void {
     this.#wakeup.wake();
   }
 
-  /** The way to others may be open again: whoever is missing is dialled now. */
+  /** Resets all backoffs and dials immediately. */
   dialNow(): void {
     for (const attempt of this.#attempts.values()) {
       attempt.failures = 0;
@@ -88,7 +90,9 @@ export class Links {
     for (const node of this.#choose(all, missing)) this.#dial(node);
   }
 
-  /** Everybody in a small cluster, and as many as are lacking, at random, in a large one. */
+  /**
+   * Selects all missing peers in a small cluster, or random ones up to `maxLinks` in a large one.
+   */
   #choose(all: readonly NodeId[], missing: readonly NodeId[]): readonly NodeId[] {
     if (all.length < fullMeshNodes) return missing;
     const dialling = [...this.#attempts.values()].filter(({ isDialling }) => isDialling).length;
@@ -116,7 +120,7 @@ export class Links {
           });
           attempt.failures += 1;
           attempt.nextDialMs = clock.monotonic() + delayMs * (0.5 + random.next());
-          logger.debug({ peer: node, error: messageOf(error) }, "peer not reached");
+          logger.debug({ peer: node, error: messageOf(error) }, "dial failed");
         },
       )
       .finally(() => {

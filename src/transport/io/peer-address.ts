@@ -2,17 +2,17 @@ import { isIPv4, isIPv6 } from "node:net";
 import { type Multiaddr, multiaddr } from "@multiformats/multiaddr";
 import { NetworkError } from "../errors.ts";
 
-/** The two halves of `HOST:PORT` or `[V6]:PORT`. @throws NetworkError `unreachable` */
+/** Splits `HOST:PORT` or `[V6]:PORT`. @throws NetworkError `unreachable` */
 export function splitAddress(address: string): { readonly host: string; readonly port: number } {
   const match = /^(?:\[([^\]]+)\]|([^:]+)):(\d{1,5})$/.exec(address);
   const host = match?.[1] ?? match?.[2];
   if (host === undefined) {
-    throw new NetworkError("unreachable", `"${address}" is no address of the form HOST:PORT.`);
+    throw new NetworkError("unreachable", `Invalid address "${address}": expected HOST:PORT.`);
   }
   return { host, port: Number(match?.[3]) };
 }
 
-/** `HOST:PORT` or `[V6]:PORT` as libp2p dials it, with the identity to expect there where known. */
+/** Converts `HOST:PORT` or `[V6]:PORT` to a multiaddr, with the expected peer id if given. */
 export function peerAddress(address: string, peer?: string): Multiaddr {
   const { host, port } = splitAddress(address);
   const kind = isIPv4(host) ? "ip4" : isIPv6(host) ? "ip6" : "dns";

@@ -5,14 +5,14 @@ import { admittingProtocols } from "./strangers.ts";
 type Components = Pick<IdentifyComponents, "events" | "registrar">;
 
 /**
- * A service that offers strangers nothing but what could admit them. Left alone, the library tells
- * everybody all protocols, its version and Node's, and where it listens.
+ * A libp2p service that offers unauthenticated peers only the admission protocols. By default
+ * libp2p reveals all protocols, its own and Node's version, and its listen addresses.
  */
 export function hidingProtocols(
   isAdmitted: (peer: string) => boolean,
 ): (components: Components) => object {
   return ({ events, registrar }) => {
-    // Told of in the turn in which the connection is made: before any stream is.
+    // The event fires in the turn that creates the connection, before any stream opens.
     events.addEventListener("connection:open", ({ detail: connection }) => {
       const getProtocols = () => {
         const all = registrar.getProtocols();
@@ -25,7 +25,9 @@ export function hidingProtocols(
   };
 }
 
-/** The field is not public: `test/transport/strangers.test.ts` would miss it. */
+/**
+ * Patches a private field. `test/transport/unauthenticated-peers.test.ts` fails if it disappears.
+ */
 function offer(connection: Connection, registrar: Components["registrar"]): void {
   if (!("components" in connection) || typeof connection.components !== "object") return;
   connection.components = Object.create(connection.components, { registrar: { value: registrar } });

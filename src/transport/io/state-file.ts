@@ -1,11 +1,13 @@
+// Reads the files that hold a node's identity and credentials, with a remedy if one is corrupt or
+// missing.
+
 import { readFileSync } from "node:fs";
 import { CodedError } from "../../lib/index.ts";
 
-/** What a node does without one of the files that make it a member. */
 const rejoin =
-  "Put the file back as it was; or move the whole data directory away and let this machine join anew under another name (--name), with a new token.";
+  "Restore the file, or move the whole data directory away and join again under a new name (--name), with a new token.";
 
-/** Reads a file that must be whole. @throws CodedError that names it, with what to do. */
+/** Reads and parses a file. @throws CodedError `damaged_file`, with the path and a remedy. */
 export function readWhole<Value>(
   file: string,
   parse: (content: Buffer) => Value,
@@ -16,11 +18,11 @@ export function readWhole<Value>(
     return parse(content);
   } catch (cause) {
     const why = content.byteLength === 0 ? "it is empty" : "its content is unreadable";
-    throw new CodedError("damaged_file", `${file} is damaged: ${why}. ${remedy}`, { cause });
+    throw new CodedError("damaged_file", `${file} is corrupt: ${why}. ${remedy}`, { cause });
   }
 }
 
-/** For a file that is gone although what belongs to it is there. */
+/** Creates the error for a file that is missing although its related files exist. */
 export function lostFile(file: string): CodedError<"damaged_file"> {
-  return new CodedError("damaged_file", `${file} is gone. ${rejoin}`);
+  return new CodedError("damaged_file", `${file} is missing. ${rejoin}`);
 }

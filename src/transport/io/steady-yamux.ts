@@ -6,11 +6,11 @@ type Muxer = ReturnType<ReturnType<Muxers>["createStreamMuxer"]>;
 type Frame = Parameters<Muxer["send"]>[0];
 
 /**
- * Yamux that outlives the loss of its connection, and that grants credit in larger pieces.
+ * Patches Yamux to survive a lost connection and to batch window updates.
  *
- * Yamux sends the first frame of a new stream in a microtask of its own; where the connection
- * is gone by then, the library throws to nobody, which would end the process. The frame is
- * dropped instead: the streams of a connection that is gone are told so anyway.
+ * Yamux sends a new stream's first frame in its own microtask. If the connection is gone by then,
+ * it throws an uncaught exception. The patch drops the frame instead, since the streams are
+ * notified of the lost connection anyway.
  */
 export function steadyYamux(init: Parameters<typeof yamux>[0]): Muxers {
   return () => {
@@ -36,18 +36,17 @@ export function steadyYamux(init: Parameters<typeof yamux>[0]): Muxers {
   };
 }
 
-/** Far below the smallest window, 256 KiB, so that no sender ever waits for what is withheld. */
+/** Far below the smallest window of 256 KiB, so that withheld credit never blocks a sender. */
 const withheldMaxBytes = 64 * 2 ** 10;
 const headerBytes = 12;
 const windowUpdateType = 1;
-/** Streams that ended with credit withheld are forgotten when there are so many. */
+/** Number of entries at which those of ended streams are pruned. */
 const maxForgotten = 256;
 
 /**
- * The library grants credit for every message that it receives, with a frame and a write of
- * its own: for small messages that is as much traffic as the messages themselves. Here
- * credit is withheld until there is enough of it. Frames as in the Yamux specification:
- * version u8 | type u8 | flags u16 | stream id u32 | length u32.
+ * Batches window updates. The library sends one per received message, which doubles the traffic of
+ * small messages. Frame layout, from the Yamux specification:
+ * version u8 | type u8 | flags u16 | stream id u32 | length u32
  */
 class WithheldCredit {
   readonly #liveStreams: () => readonly number[];
@@ -58,7 +57,7 @@ class WithheldCredit {
     this.#liveStreams = liveStreams;
   }
 
-  /** The frame to send in place of this one; undefined when nothing is to be sent now. */
+  /** Returns the frame to send instead, or undefined if it is withheld. */
   pass(frame: Frame): Frame | undefined {
     if (frame.byteLength !== headerBytes) return frame;
     const header = Buffer.from(frame.subarray());

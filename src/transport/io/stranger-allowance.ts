@@ -3,12 +3,12 @@ import type { leanNoise } from "./lean-noise.ts";
 type Encrypters = ReturnType<typeof leanNoise>;
 
 /**
- * What a stranger may send on one connection until it is a member, whatever it is for. A join
- * takes some kilobytes; more than this would only keep the daemon busy.
+ * Total bytes that a peer may send on one connection before it is admitted. A join needs only a few
+ * kilobytes.
  */
 export const strangerAllowanceBytes = 128 * 2 ** 10;
 
-/** Ends connections of others to this node that send too much before they are admitted. */
+/** Aborts inbound connections that exceed the quota before they are admitted. */
 export function limitingStrangers(
   make: Encrypters,
   isAdmitted: (peer: string) => boolean,
@@ -17,7 +17,7 @@ export function limitingStrangers(
     const encrypter = make(components);
     const inbound = encrypter.secureInbound.bind(encrypter);
     encrypter.secureInbound = async (connection, options) => {
-      // Listened to only now: what comes before has to reach the handshake.
+      // Start counting only after the handshake, which must receive the earlier data.
       const secured = await inbound(connection, options);
       const peer = secured.remotePeer.toString();
       if (isAdmitted(peer)) return secured;
@@ -26,7 +26,7 @@ export function limitingStrangers(
         bytes += data.byteLength;
         if (bytes <= strangerAllowanceBytes) return;
         connection.removeEventListener("message", count);
-        if (!isAdmitted(peer)) connection.abort(new Error("a stranger that sends too much"));
+        if (!isAdmitted(peer)) connection.abort(new Error("unauthenticated peer exceeded its quota"));
       };
       connection.addEventListener("message", count);
       return secured;

@@ -1,8 +1,10 @@
-/** Lets machines in; see `join.ts`. */
+// The protocols and limits for peers that are not yet admitted as members.
+
+/** Joins a node to the cluster; see `join/join.ts`. */
 export const joinProtocol = "/skein/join/2";
-/** Shows the membership certificate to members that have not heard of this node yet. */
+/** Presents the membership certificate to members that do not know this node yet. */
 export const helloProtocol = "/skein/hello/1";
-/** All that a stranger may speak, and how it can become a member. */
+/** The only protocols open to unauthenticated peers. */
 export const admittingProtocols: ReadonlySet<string> = new Set([joinProtocol, helloProtocol]);
-/** What a stranger may send in one request, and how long it may take over it. */
+/** Size and time limits for one request from an unauthenticated peer. */
 export const strangerLimits = { maxBytes: 16 * 2 ** 10, receiveMs: 3_000 };

@@ -10,7 +10,7 @@ import { pieceOf, threeMembers } from "./members.ts";
 const large = Buffer.alloc(12 * 2 ** 20, "no power of two");
 const small = Buffer.from("hello");
 
-await t.test("a piece comes from whoever has it, once for all who wait", async (t) => {
+await t.test("concurrent fetches download a blob once from any node that has it", async (t) => {
   const { a, c, signal } = await threeMembers(t);
   for (const bytes of [large, Buffer.alloc(0)]) {
     const piece = await c.content.put([bytes], { signal });
@@ -23,7 +23,7 @@ await t.test("a piece comes from whoever has it, once for all who wait", async (
   await t.rejects(a.content.fetch(pieceOf(small), { signal }), { code: "not_found" });
 });
 
-await t.test("after a cut only the rest comes", async (t) => {
+await t.test("an interrupted fetch resumes at its offset", async (t) => {
   const { a, b, hub, signal } = await threeMembers(t);
   const piece = await b.content.put([large], { signal });
   const onProgress = (bytes: number) => {
@@ -37,7 +37,7 @@ await t.test("after a cut only the rest comes", async (t) => {
   t.ok(large.equals(readFileSync(a.fileOf(piece))));
 });
 
-await t.test("who gives up takes nothing from another who waits", async (t) => {
+await t.test("cancelling one fetch does not fail a concurrent one", async (t) => {
   const { a, b, signal } = await threeMembers(t);
   const piece = await b.content.put([large], { signal });
   const first = new AbortController();
@@ -49,7 +49,7 @@ await t.test("who gives up takes nothing from another who waits", async (t) => {
   t.ok(a.content.has(piece.digest));
 });
 
-await t.test("a holder that stays away is given up, and named", async (t) => {
+await t.test("a fetch from an unreachable holder times out and names it", async (t) => {
   let nowMs = 0;
   const clock = { ...systemClock, monotonic: () => (nowMs += 40_000) };
   const { a, b, hub, signal } = await threeMembers(t, clock);
@@ -60,25 +60,25 @@ await t.test("a holder that stays away is given up, and named", async (t) => {
   });
 });
 
-await t.test("what is damaged is never taken for the piece", async (t) => {
+await t.test("corrupt data is never accepted as the blob", async (t) => {
   const { a, b, c, signal } = await threeMembers(t);
   const piece = await b.content.put([small], { signal });
   writeFileSync(b.fileOf(piece), "hallo");
   await t.rejects(a.content.fetch(piece, { signal }), /b: .*damaged/);
-  t.notOk(b.content.has(piece.digest), "its holder finds out, and so takes it anew");
+  t.notOk(b.content.has(piece.digest), "the holder removes its corrupt copy");
   writeFileSync(b.fileOf(await b.content.put([small], { signal })), "he");
   await t.rejects(a.content.fetch(piece, { signal }), { code: "not_found" });
-  t.notOk(b.content.has(piece.digest), "also of one that is too short");
+  t.notOk(b.content.has(piece.digest), "also a truncated copy");
   writeFileSync(b.fileOf(await b.content.put([small], { signal })), "hallo");
   await t.rejects(buffer(b.content.read(piece.digest)), { code: "invalid" });
   t.notOk(b.content.has(piece.digest));
   await c.content.put([small], { signal });
   writeFileSync(`${a.fileOf(piece)}.part`, "xx");
   await a.content.fetch(piece, { from: [c.id], signal });
-  t.equal(readFileSync(a.fileOf(piece), "utf8"), "hello", "nor a damaged beginning");
+  t.equal(readFileSync(a.fileOf(piece), "utf8"), "hello", "a corrupt partial download is restarted");
 });
 
-await t.test("spreading needs a majority, and no more", async (t) => {
+await t.test("storeOnQuorum needs exactly a quorum", async (t) => {
   const { a, b, c, hub, signal } = await threeMembers(t);
   const piece = await a.content.put([small], { signal });
   hub.cut(a.id, b.id);
@@ -89,23 +89,23 @@ await t.test("spreading needs a majority, and no more", async (t) => {
   t.ok(c.store.has(piece.digest));
 });
 
-await t.test("spreading goes on when a request runs out of time, but not for ever", async (t) => {
+await t.test("storeOnQuorum retries a timed-out request a limited number of times", async (t) => {
   const { a, b, c, hub, signal } = await threeMembers(t);
   const piece = await a.content.put([small], { signal });
   hub.cut(a.id, c.id);
   const request = a.network.request.bind(a.network);
   let slow = Number.POSITIVE_INFINITY;
   a.network.request = async (to, ...rest) => {
-    if (to === b.id && slow-- > 0) throw new NetworkError("timed_out", "No answer in time.");
+    if (to === b.id && slow-- > 0) throw new NetworkError("timed_out", "No response in time.");
     return await request(to, ...rest);
   };
-  await t.rejects(a.content.spread([piece], { signal }), /b: No answer in time/);
+  await t.rejects(a.content.spread([piece], { signal }), /b: No response in time/);
   slow = 1;
   await a.content.spread([piece], { signal });
   t.ok(b.store.has(piece.digest));
 });
 
-await t.test("only what is neither kept, held nor used goes", async (t) => {
+await t.test("only blobs that are not referenced, held or recently used are removed", async (t) => {
   let nowMs = 0;
   const { a, signal } = await threeMembers(t, { ...systemClock, monotonic: () => nowMs });
   const put = (text: string) => a.content.put([Buffer.from(text)], { signal });

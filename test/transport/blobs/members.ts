@@ -14,7 +14,9 @@ export function pieceOf(bytes: Uint8Array) {
   return { digest, size: bytes.byteLength };
 }
 
-/** Three voters with real stores. `served` has the offset of each piece that one has sent. */
+/**
+ * Starts three voters with real stores. `served` records the offset of each blob that one sends.
+ */
 export async function threeMembers(t: Test, clock: Clock = systemClock) {
   const root = mkdtempSync(join(tmpdir(), "skein-content-"));
   const ending = new AbortController();

@@ -10,7 +10,7 @@ for (const [megabits, roundTripMs, transfers] of [
   [100, 100, 1],
   [1_000, 1, 8],
 ] as const) {
-  const name = `${transfers} at a time fill ${megabits} Mbit/s (${roundTripMs} ms), and hold nothing up`;
+  const name = `${transfers} concurrent transfers saturate ${megabits} Mbit/s (${roundTripMs} ms) without delaying heartbeats`;
   await t.test(name, async (t) => {
     const clock = new VirtualClock();
     const pace = new Pace(clock);

@@ -14,7 +14,7 @@ const chunkBytes = 2 ** 19;
 
 type Writing = { readonly expected?: Piece; readonly signal: AbortSignal };
 
-/** A file for each piece, named by its digest; `.part` while it comes from another machine. */
+/** Opens a blob store with one file per blob, named by digest. Partial downloads end in `.part`. */
 export async function openFileStore(directory: string): Promise<PieceStore> {
   createDirectorySync(directory);
   const names = await readdir(directory);
@@ -26,7 +26,7 @@ class FileStore implements PieceStore {
   readonly #directory: string;
   readonly #whole = new Set<string>();
   readonly #begun = new Set<string>();
-  /** A piece that comes again waits, or it would go with the old one. */
+  /** Removals in progress. A new copy waits for them, or it would be deleted too. */
   readonly #removals = new Map<string, Promise<unknown>>();
 
   constructor(directory: string, names: readonly string[]) {
@@ -77,7 +77,7 @@ class FileStore implements PieceStore {
     }
     if (`sha256:${hash.digest("hex")}` === digest) return;
     await this.remove(digest);
-    const what = `${this.#pathOf(digest)} was damaged and is removed. Look at the disk, and try again.`;
+    const what = `${this.#pathOf(digest)} was corrupt and has been removed. Check the disk and try again.`;
     throw new ContentError("invalid", what);
   }
 
@@ -91,7 +91,7 @@ class FileStore implements PieceStore {
     } catch (cause) {
       if (codeOf(cause) !== "ENOENT") throw cause;
       this.#whole.delete(digest);
-      throw new ContentError("not_found", `This machine does not have ${digest}.`, { cause });
+      throw new ContentError("not_found", `This node does not have ${digest}.`, { cause });
     }
   }
 
@@ -106,7 +106,7 @@ class FileStore implements PieceStore {
     );
   }
 
-  /** Adds the rest to a file, and makes a piece of it. */
+  /** Appends the remaining bytes to a file, verifies it and commits it as a blob. */
   async #complete(
     path: string,
     rest: (offset: number) => Bytes,
@@ -131,9 +131,9 @@ class FileStore implements PieceStore {
       await written;
       if (size - lookedAt < lookForRoomEveryBytes) continue;
       lookedAt = size;
-      // Gigabytes that are flushed at once would hold up the writes of the log.
+      // Flush regularly: syncing gigabytes at once would stall the Raft log's writes.
       await Promise.all([requireRoom(this.#directory), flushed]);
-      // The next bytes come meanwhile; a failure shows when it is waited for.
+      // Keep receiving during the sync. A failure surfaces when it is awaited.
       flushed = file.datasync();
       flushed.catch(() => undefined);
     }
@@ -157,6 +157,6 @@ class FileStore implements PieceStore {
 
 function requireSame(piece: Piece, { digest, size }: Piece): void {
   if (piece.digest === digest && piece.size === size) return;
-  const what = `What came as ${digest} is something else: it changed while it was read, or is damaged. Try again.`;
+  const what = `The data received for ${digest} does not match its digest: it changed while being read, or is corrupt. Try again.`;
   throw new ContentError("invalid", what);
 }

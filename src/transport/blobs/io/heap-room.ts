@@ -1,4 +1,6 @@
-/** Less than this is over before it has cost a collection. */
+// Reduces garbage collection during bulk transfers by raising V8's heap growth factor.
+
+/** Smaller transfers finish before they cause a collection. */
 const bulkBytes = 8 * 2 ** 20;
 const quietMs = 5_000;
 
@@ -6,9 +8,10 @@ let movedBytes = 0;
 let quiet: NodeJS.Timeout | undefined;
 
 /**
- * Lets the heap grow further while many bytes pass through this process. V8 counts buffers against
- * the few megabytes that it leaves a small and quiet heap, and so collects all of it some ninety
- * times for 500 MB: half of the CPU time of a transfer. With room they die young.
+ * Records transferred bytes, and lets the heap grow faster during a bulk transfer. V8 counts
+ * buffers against the few megabytes of headroom that it gives a small idle heap. That causes about
+ * ninety full collections per 500 MB, half of a transfer's CPU time. With more headroom, the
+ * buffers die young.
  */
 export function noteMoved(bytes: number): void {
   if (movedBytes < bulkBytes && movedBytes + bytes >= bulkBytes) setGrowth(200);
@@ -20,7 +23,7 @@ export function noteMoved(bytes: number): void {
   quiet.refresh();
 }
 
-/** Read after each full collection; with 0 V8 decides. */
+/** V8 reads the flag after each full collection. 0 restores its default. */
 function setGrowth(percent: number): void {
   process.getBuiltinModule("node:v8").setFlagsFromString(`--heap-growing-percent=${percent}`);
 }

@@ -1,3 +1,6 @@
+// The server side of joining: admits nodes, renews their certificates and shares the cluster key
+// among voters.
+
 import type { Connection, Stream } from "@libp2p/interface";
 import { peerIdFromString } from "@libp2p/peer-id";
 import { z } from "zod";
@@ -37,17 +40,17 @@ import {
 } from "./join-messages.ts";
 import { type CopyLocation, decodeLocation, isTwin } from "./twin.ts";
 
-/** A member that does not vote hands a machine's request on to one that does. */
+/** Forwards a join request from a non-voter to a voter. */
 const admitProtocol = "/skein/admit/1";
 const renewProtocol = "/skein/renew/1";
 const clusterKeyProtocol = "/skein/cluster-key/1";
 
-/** For one voter to answer, the agreement of the cluster included. */
+/** Timeout for one voter, including the Raft commit. */
 const voterMs = 10_000;
 
 /**
- * A machine asks who answers, and to be admitted. With the few connections that one host may
- * open in a second, no host alone can take all the places at the {@link JoinGate}.
+ * A join takes two requests: identify the seed, then ask for admission. Together with the
+ * connection rate limit, this keeps one host from exhausting the {@link JoinLimiter}.
  */
 const maxRequestsPerConnection = 2;
 
@@ -67,27 +70,27 @@ export type AdmissionOptions = {
   readonly network: Libp2pNetwork;
   readonly identity: Identity;
   readonly credentials: () => Credentials;
-  /** Where this node holds it: while it votes. */
+  /** Returns the cluster key if this node holds it, as voters do. */
   readonly clusterKey: () => ClusterKey | undefined;
-  /** Who votes, as far as this node knows. */
+  /** Returns the voters known to this node. */
   readonly voters: () => readonly NodeId[];
-  /** Who votes or is about to: to whom the cluster key may be given. */
+  /** Returns the nodes that may receive the cluster key: voters and those about to be promoted. */
   readonly keyHolders: () => readonly NodeId[];
   readonly isMember: (node: NodeId) => boolean;
   /**
-   * Agrees on it with the cluster and gives the members; throws a CodedError `token_invalid`
-   * (or another) to refuse.
+   * Commits the admission and returns the members. Rejects with a CodedError such as
+   * `token_invalid`.
    */
   readonly admit: (admission: Admission, options: Abortable) => Promise<readonly Member[]>;
-  /** Told of a daemon that holds a copy of this node's own key, and where it was started. */
+  /** Called when a daemon with a copy of this node's key reports where it was started. */
   readonly onTwin?: (where: CopyLocation) => void;
   readonly now: () => number;
   readonly lifetimeMs: number;
 };
 
 /**
- * Lets machines in and keeps their certificates fresh. Any member answers a machine that wants
- * to join; only one that holds the cluster key can read its request and issue certificates.
+ * Any member accepts join requests, but only one that holds the cluster key can decrypt them and
+ * issue certificates.
  */
 export class AdmissionDesk {
   readonly #options: AdmissionOptions;
@@ -105,7 +108,7 @@ export class AdmissionDesk {
       return packr.pack(await this.#admit(nodeId(joiner), sealed, signal));
     });
     network.handle(renewProtocol, async (from, body) => {
-      if (!isMember(from)) throw new CodedError("not_admitted", "Only members are certified.");
+      if (!isMember(from)) throw new CodedError("not_admitted", "Only members can renew certificates.");
       const { publicKeyPem } = renewSchema.parse(packr.unpack(body));
       return packr.pack(await this.#issue(from, publicKeyPem));
     });
@@ -113,7 +116,7 @@ export class AdmissionDesk {
     this.#handleStrangers();
   }
 
-  /** New certificates for this node itself. @throws NetworkError, CodedError `no_quorum` */
+  /** Obtains new certificates for this node. @throws NetworkError, CodedError `no_quorum` */
   async renew(publicKeyPem: string, { signal }: Abortable): Promise<Issued> {
     const { identity, clusterKey } = this.#options;
     if (clusterKey() !== undefined) return await this.#issue(identity.nodeId, publicKeyPem);
@@ -121,7 +124,7 @@ export class AdmissionDesk {
     return await this.#askVoters(renewProtocol, body, { signal, schema: issuedSchema });
   }
 
-  /** The cluster key, from another node that holds it. @throws CodedError `no_quorum` */
+  /** Fetches the cluster key from a voter. @throws CodedError `no_quorum` */
   async fetchClusterKey({ signal }: Abortable): Promise<ClusterKey> {
     const { identity, credentials } = this.#options;
     const schema = keyAnswerSchema.required({ sealed: true });
@@ -132,7 +135,7 @@ export class AdmissionDesk {
     return decodeClusterKey(unseal(seed, sealed, keyPurpose(clusterId)), credentials());
   }
 
-  /** Which of these nodes say that they hold the cluster key. */
+  /** Returns the nodes that report holding the cluster key. */
   async holdersAmong(nodes: readonly NodeId[], { signal }: Abortable): Promise<readonly NodeId[]> {
     const bounded = timeoutSignal(voterMs, signal);
     const asked = nodes.map(async (node): Promise<NodeId | undefined> => {
@@ -153,7 +156,7 @@ export class AdmissionDesk {
       const count = (asked.get(connection) ?? 0) + 1;
       asked.set(connection, count);
       if (count > maxRequestsPerConnection) {
-        connection.abort(new NetworkError("not_admitted", "A stranger asks again and again."));
+        connection.abort(new NetworkError("not_admitted", "Too many join requests on one connection."));
         return Promise.resolve();
       }
       const stranger = nodeId(connection.remotePeer.toString());
@@ -182,7 +185,7 @@ export class AdmissionDesk {
       }
       return packr.pack({});
     }
-    // Not before: whoever only asks who is here must not keep machines with a token out.
+    // Limit only admissions, so that identity queries cannot lock out nodes with a token.
     using _place = this.#gate.enter();
     const { sealed } = request;
     const admitted =
@@ -198,7 +201,7 @@ export class AdmissionDesk {
     return await this.#askVoters(admitProtocol, body, { signal, schema: z.unknown() });
   }
 
-  /** Here the request is opened, by one that holds the cluster key. */
+  /** Decrypts and admits a request. Requires the cluster key. */
   async #admit(stranger: NodeId, sealed: Uint8Array, signal: AbortSignal): Promise<unknown> {
     const { admit, credentials, clusterKey } = this.#options;
     const key = clusterKey();
@@ -206,13 +209,12 @@ export class AdmissionDesk {
     const { clusterId, caPem } = credentials();
     const opened = unseal(clusterKeySeed(key), sealed, joinPurpose(clusterId));
     const { publicKeyPem, ...wanted } = sealedJoinSchema.parse(packr.unpack(opened));
-    // A member that hands a request on cannot put another machine in the place of the one
-    // that wrote it.
+    // Prevents a forwarding member from substituting another node for the request's author.
     if (wanted.nodeId !== stranger) {
-      throw new CodedError("not_admitted", "The request to join is another machine's.");
+      throw new CodedError("not_admitted", "The join request belongs to another node.");
     }
-    // Before the cluster agrees, for signing may fail or be slow: from then on a use of the token is
-    // spent, and the machine is a member that is hung up if it does not answer pings.
+    // Sign before committing, since signing may fail or be slow. The commit spends a use of the
+    // token, and the new member is then disconnected if it does not respond to pings.
     const issued = await this.#issue(stranger, publicKeyPem);
     const members = await admit({ ...wanted, nodeId: stranger }, { signal });
     return { ...issued, clusterId, caPem, members };
@@ -245,7 +247,7 @@ export class AdmissionDesk {
     });
   }
 
-  /** The answer of the first voter that gives one. What one of them decides counts for all. */
+  /** Tries the voters in turn. The first success or definitive rejection is final. */
   async #askVoters<T>(
     protocol: string,
     body: Uint8Array,
@@ -267,11 +269,11 @@ export class AdmissionDesk {
       }
     }
     const reasons = problems.length === 0 ? "" : ` ${problems.join(" ")}`;
-    throw new CodedError("no_quorum", `No voter answers that holds the cluster key.${reasons}`);
+    throw new CodedError("no_quorum", `No voter that holds the cluster key is reachable.${reasons}`);
   }
 }
 
-/** What says nothing about the request itself: another voter may do better. */
+/** Errors that are specific to one voter, so another may succeed. */
 const passing: ReadonlySet<string> = new Set(["no_cluster_key", "not_served", "busy", "failed"]);
 
 function noKey(): CodedError<string> {

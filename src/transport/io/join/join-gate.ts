@@ -1,10 +1,12 @@
 import { CodedError } from "../../../lib/index.ts";
 
-/** Join attempts that a member works on at once: each costs signatures and a log entry. */
+/** Maximum concurrent joins per member. Each costs signatures and a Raft entry. */
 const maxParallelJoins = 8;
 const maxJoinRequestsPerSecond = 50;
 
-/** Keeps strangers from keeping a member busy. */
+/**
+ * Limits the concurrency and rate of joins, so that unauthenticated peers cannot overload a node.
+ */
 export class JoinGate {
   readonly #now: () => number;
   #underWay = 0;
@@ -21,7 +23,7 @@ export class JoinGate {
     if (second !== this.#second) this.#inThisSecond = 0;
     this.#second = second;
     if (this.#underWay >= maxParallelJoins || this.#inThisSecond >= maxJoinRequestsPerSecond) {
-      throw new CodedError("busy", "Too many machines join at once. Try again in a few seconds.");
+      throw new CodedError("busy", "Too many nodes are joining at once. Try again in a few seconds.");
     }
     this.#inThisSecond += 1;
     this.#underWay += 1;

@@ -2,9 +2,9 @@ import { z } from "zod";
 import type { NodeId } from "../../../lib/index.ts";
 
 /**
- * First the seed proves that it is a member of the token's cluster; only then the joiner asks
- * to be admitted. Its request is sealed to the cluster key, which the token names: a member
- * that does not vote hands it on without being able to read the token's secret.
+ * Requests of the join protocol. The seed first proves that it belongs to the token's cluster, and
+ * only then does the new node request admission. That request is sealed to the cluster key in the
+ * token, so a non-voter can forward it without learning the token's secret.
  */
 export const joinRequestSchema = z.discriminatedUnion("kind", [
   z.object({ kind: z.literal("who_are_you") }),
@@ -19,10 +19,10 @@ export const joinRequestSchema = z.discriminatedUnion("kind", [
 export type JoinRequest =
   | { readonly kind: "who_are_you" }
   | { readonly kind: "admit"; readonly sealed: Uint8Array }
-  /** A copy of the answering node itself, which will not run beside it; see `twin.ts`. */
+  /** Sent by a duplicate of the receiver before it refuses to start; see `duplicate-node.ts`. */
   | { readonly kind: "twin"; readonly where: string; readonly signature: Uint8Array };
 
-/** What {@link joinRequestSchema} has sealed. */
+/** The plaintext of a sealed `admit` request. */
 export const sealedJoinSchema = z.object({
   nodeId: z.string().max(128),
   tokenId: z.string().max(64),
@@ -31,7 +31,7 @@ export const sealedJoinSchema = z.object({
   address: z.string().max(300),
   labels: z.record(z.string().max(128), z.string().max(256)),
   publicKeyPem: z.string().max(1_024),
-  /** What of the agreed rules the machine knows; absent: the first ones. */
+  /** The highest cluster version that the node supports. Absent means the first. */
   rules: z.int().positive().optional(),
 });
 
@@ -50,7 +50,7 @@ export const admittedSchema = issuedSchema.extend({
   members: z.array(z.object({ nodeId: z.string(), address: z.string() })).max(10_000),
 });
 
-/** What a machine asks for when it joins. The secret is checked by whoever answers. */
+/** A node's request to join. The receiver verifies the secret. */
 export type Admission = {
   readonly nodeId: NodeId;
   readonly name: string;

@@ -1,3 +1,5 @@
+// The client side of joining: verifies a seed node, presents the token and receives credentials.
+
 import { connect } from "node:net";
 import type { Connection } from "@libp2p/interface";
 import { z } from "zod";
@@ -26,7 +28,7 @@ import {
   seedSchema,
 } from "./join-messages.ts";
 
-/** For all that one seed has to do, the cluster's agreement included. */
+/** Timeout for one seed, including the Raft commit. */
 const seedTimeoutMs = 20_000;
 const packr = new PeerCodec();
 
@@ -36,11 +38,11 @@ export type JoinOptions = {
   readonly seeds: readonly string[];
   readonly token: string;
   readonly name: string;
-  /** Where others will reach this machine; found from the connection to the seed when absent. */
+  /** The address at which peers reach this node. Defaults to the local address towards the seed. */
   readonly advertise: string | undefined;
   readonly port: number;
   readonly labels: Readonly<Record<string, string>>;
-  /** The newest ones that this machine can go by. */
+  /** The highest cluster version that this node supports. */
   readonly rules: number;
   readonly signal: AbortSignal;
 };
@@ -50,16 +52,16 @@ const decisive: ReadonlySet<NetworkErrorCode> = new Set(["bad_token", "not_admit
 export type Joined = { readonly credentials: Credentials; readonly address: string };
 
 /**
- * Joins this machine to a cluster.
- * @throws NetworkError `unreachable` with every address that was tried, `no_quorum`, `bad_token` with the
- *   seed's reason, `not_admitted` when a seed is not of the token's cluster.
+ * Joins this node to a cluster.
+ * @throws NetworkError `unreachable` with every address tried, `no_quorum`, `bad_token` with the
+ * seed's reason, or `not_admitted` if a seed does not belong to the token's cluster.
  */
 export async function joinCluster(options: JoinOptions): Promise<Joined> {
   const token = decodeToken(options.token);
   if (token.role !== "node") {
     throw new NetworkError(
       "bad_token",
-      "This token is for clients, not for machines. Make one with: skein token create",
+      "This token is for API clients and cannot join a node. Create a join token with: skein token create",
     );
   }
   const host = await createHost({
@@ -77,7 +79,7 @@ export async function joinCluster(options: JoinOptions): Promise<Joined> {
         return await joinThrough(connection, { ...options, signal, seed, token });
       } catch (error) {
         options.signal.throwIfAborted();
-        // A seed that answers has decided; one that does not leaves it to the next.
+        // A rejection is final. After any other failure, try the next seed.
         if (error instanceof NetworkError && decisive.has(error.code)) throw error;
         if (error instanceof NetworkError && error.code === "no_quorum") isUndecided = true;
         problems.push(`${seed} (${messageOf(error)})`);
@@ -89,12 +91,12 @@ export async function joinCluster(options: JoinOptions): Promise<Joined> {
   if (isUndecided) {
     throw new NetworkError(
       "no_quorum",
-      `The cluster has no quorum and can let nobody in now: ${problems.join(", ")}. Start its other voters, then try again; or see: skein recover`,
+      `Cannot join, because the cluster has no quorum: ${problems.join(", ")}. Start its other voters, then try again; or see: skein recover`,
     );
   }
   throw new NetworkError(
     "unreachable",
-    `No member answers at ${problems.join(", ")}. Check the address, that its daemon runs, and that the port is open.`,
+    `Cannot reach a cluster member at ${problems.join(", ")}. Check the address, that its daemon is running, and that the port is open.`,
   );
 }
 
@@ -108,7 +110,7 @@ async function joinThrough(
   try {
     const { membership } = seedSchema.parse(await askSeed({ kind: "who_are_you" }));
     if (verifyMembership(membership, token.clusterPublicKey) !== connection.remotePeer.toString()) {
-      throw new NetworkError("not_admitted", "It shows another node's certificate.");
+      throw new NetworkError("not_admitted", "It presented another node's certificate.");
     }
     const address = options.advertise ?? (await localAddressTowards(seed, options.port, signal));
     const tls = newTlsKey();
@@ -123,10 +125,10 @@ async function joinThrough(
     const reply = admittedSchema.parse(await askSeed({ kind: "admit", sealed }));
     const { members, ...admitted } = reply;
     if (caFingerprint(admitted.caPem) !== token.caFingerprint) {
-      throw new NetworkError("not_admitted", "It gave a CA that is not the token's.");
+      throw new NetworkError("not_admitted", "Its CA certificate does not match the token.");
     }
     if (verifyMembership(admitted.membership, token.clusterPublicKey) !== identity.nodeId) {
-      throw new NetworkError("not_admitted", "It gave a certificate for another node.");
+      throw new NetworkError("not_admitted", "It issued a certificate for another node.");
     }
     const { clusterPublicKey } = token;
     const own = { clusterPublicKey, tlsKeyPem: tls.privateKeyPem, seeds: members };
@@ -136,12 +138,12 @@ async function joinThrough(
   }
 }
 
-/** Refusals that say nothing about this machine or its token: another seed may do better. */
+/** Errors unrelated to this node or its token, so another seed may succeed. */
 const passing: ReadonlySet<string | undefined> = new Set(["not_served", "busy"]);
 
 function failed(seed: string, error: unknown): unknown {
   if (error instanceof z.ZodError) {
-    return new NetworkError("not_admitted", `${seed} gives answers that make no sense.`, {
+    return new NetworkError("not_admitted", `${seed} sent an invalid response to the join request. Check the address.`, {
       cause: error,
     });
   }
@@ -158,10 +160,10 @@ function failed(seed: string, error: unknown): unknown {
     : remoteCode === "token_invalid"
       ? "bad_token"
       : "not_admitted";
-  return new NetworkError(meaning, `${seed} refuses this machine: ${message}`, { cause: error });
+  return new NetworkError(meaning, `${seed} rejected the join request: ${message}`, { cause: error });
 }
 
-/** The address of ours that the seed would see: what the system routes by. */
+/** Returns the local address from which this host routes to the seed. */
 async function localAddressTowards(
   seed: string,
   port: number,

@@ -1,3 +1,5 @@
+// Detects a running daemon with this node's identity, as happens when a data directory is copied.
+
 import { once } from "node:events";
 import { connect } from "node:net";
 import { generateKeyPair } from "@libp2p/crypto/keys";
@@ -14,7 +16,7 @@ import { nodeSigner } from "../pki/node-signer.ts";
 import { joinProtocol } from "../strangers.ts";
 import type { JoinRequest } from "./join-messages.ts";
 
-/** For the machine to answer at all, and for the rest. */
+/** Timeouts for the first response from the address, and for the rest of the check. */
 const greetingMs = 2_000;
 const meetingMs = 8_000;
 
@@ -34,7 +36,7 @@ export function decodeLocation(where: string): CopyLocation {
   return { directory, host };
 }
 
-/** What a twin signs of itself, for the one connection over which it speaks. */
+/** Returns the bytes that a duplicate signs, bound to the peer id of its connection. */
 function twinWords(speaker: NodeId, where: string): Uint8Array {
   return Buffer.from(`skein-twin 1\n${speaker}\n${where}`);
 }
@@ -56,9 +58,8 @@ export function isTwin(
 }
 
 /**
- * Whether a daemon with this very identity runs at that address already. It is told `where` its
- * data was copied to, if it was. Nobody connects as itself to itself: this goes under a name that
- * is made up for it.
+ * Whether a daemon with this identity already runs at the address. If `where` is given, reports the
+ * copy's location to it. Dials with a temporary identity, since libp2p cannot dial itself.
  */
 export async function meetsTwin(
   identity: Identity,
@@ -72,7 +73,7 @@ export async function meetsTwin(
     readonly signal: AbortSignal;
   },
 ): Promise<boolean> {
-  // A proxy without its daemon, which is what a restart finds, says nothing.
+  // After a normal restart only the proxy listens there, and it does not respond.
   if (!(await speaksLibp2p(address))) return false;
   const privateKey = await generateKeyPair("Ed25519");
   const speaker = nodeId(peerIdFromPrivateKey(privateKey).toString());
@@ -89,7 +90,7 @@ export async function meetsTwin(
     const encoded = encodeLocation(where);
     const signature = nodeSigner(identity).sign(twinWords(speaker, encoded));
     const request: JoinRequest = { kind: "twin", where: encoded, signature };
-    // A daemon of an earlier version does not understand it; that it is there is what counts.
+    // An older daemon rejects this request, but its presence is all that matters.
     await ask(connection, joinProtocol, packr.pack(request), bounded).catch(() => undefined);
     return true;
   } catch {

@@ -10,8 +10,8 @@ import { readWhole } from "../state-file.ts";
 const packr = new Packr({ useRecords: false });
 
 /**
- * What admits machines: the key that signs membership certificates, and the CA's. Voters hold
- * it, in a file of its own, mode 0600; nobody else does.
+ * The private keys that admit nodes: one signs membership certificates, the other is the CA's. Only
+ * voters hold them, in a separate file with mode 0600.
  */
 const clusterKeySchema = z.object({
   clusterKeyPem: z.string().max(1_024),
@@ -22,11 +22,11 @@ export type ClusterKey = Readonly<z.infer<typeof clusterKeySchema>>;
 
 export const clusterKeyFileName = "cluster-key.json";
 const remedy =
-  "Where other machines vote, remove it and start the node again: it asks them for the key. Else put the file back as it was.";
-/** Where all members held it before it was the voters' alone. */
+  "If the cluster has other voters, delete the file and restart the node, which fetches the key from them. Otherwise restore the file.";
+/** Earlier versions stored the key in this file, on every member. */
 const formerFileName = "credentials.json";
 
-/** The key that this data directory holds, where it does. */
+/** Loads the key from a data directory, if it has one. */
 export function loadClusterKey(directory: string): ClusterKey | undefined {
   const file = join(directory, clusterKeyFileName);
   if (existsSync(file)) {
@@ -54,7 +54,7 @@ export function encodeClusterKey(key: ClusterKey): Uint8Array {
   return packr.pack(key);
 }
 
-/** @throws NetworkError `refused` for what is not the key of these credentials' cluster. */
+/** @throws NetworkError `refused` if the bytes are not this cluster's key. */
 export function decodeClusterKey(
   bytes: Uint8Array,
   { clusterPublicKey, caPem }: { readonly clusterPublicKey: string; readonly caPem: string },
@@ -64,18 +64,18 @@ export function decodeClusterKey(
     const own = createPublicKey(createPrivateKey(key.clusterKeyPem)).export({ format: "jwk" }).x;
     if (own !== clusterPublicKey) throw new Error("it signs for another cluster");
     if (!new X509Certificate(caPem).checkPrivateKey(createPrivateKey(key.caKeyPem))) {
-      throw new Error("its CA is another one");
+      throw new Error("its CA key does not match");
     }
     return key;
   } catch (error) {
-    throw new NetworkError("refused", "What was given as the cluster key is none.", {
+    throw new NetworkError("refused", "The received cluster key is invalid.", {
       cause: error,
       remoteCode: "no_cluster_key",
     });
   }
 }
 
-/** The cluster key's 32 secret bytes, to open what was sealed to it. */
+/** Returns the cluster key's 32-byte seed, for unsealing. */
 export function clusterKeySeed({ clusterKeyPem }: ClusterKey): Uint8Array {
   const { d } = createPrivateKey(clusterKeyPem).export({ format: "jwk" });
   return Buffer.from(d ?? "", "base64url");

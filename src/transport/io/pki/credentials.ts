@@ -1,3 +1,5 @@
+// Issues, stores and verifies a node's membership and TLS certificates.
+
 import {
   createHash,
   createPrivateKey,
@@ -20,17 +22,17 @@ import type { ClusterKey } from "./cluster-key.ts";
 const packr = new Packr({ useRecords: false });
 
 const dayMs = 86_400_000;
-/** How long a node's certificates are good for, where nothing else is wished. */
+/** Default lifetime of a node's certificates. */
 export const certificateLifetimeMs = 90 * dayMs;
-/** What certificates that do not say it themselves were good for. */
+/** Lifetime of older membership certificates, which have no expiry field. */
 const formerLifetimeMs = 365 * dayMs;
-/** Clocks of machines differ: what ends now is taken a little longer. */
+/** Grace period after expiry, to allow for clock skew. */
 const clockSkewMs = 3_600_000;
 
-/** In the certificate of every node, for clients that cannot do without a host name. Nothing resolves it. */
+/** A name in every node's certificate, for clients that require a host name. It never resolves. */
 export const anyNodeName = "node.skein.invalid";
 
-/** What makes a machine a member. Kept in one file, mode 0600. */
+/** A node's membership credentials, stored in one file with mode 0600. */
 const credentialsSchema = z.object({
   clusterId: z.string(),
   /** Ed25519, raw, base64url. */
@@ -40,7 +42,7 @@ const credentialsSchema = z.object({
   membership: z.string(),
   tlsKeyPem: z.string(),
   tlsCertificatePem: z.string(),
-  /** Where other members were when this node joined: whom to dial before the log says more. */
+  /** Member addresses at join time, dialled until the Raft log provides current ones. */
   seeds: z.array(z.object({ nodeId: z.string(), address: z.string() })),
 });
 
@@ -48,7 +50,7 @@ export type Credentials = Readonly<z.infer<typeof credentialsSchema>>;
 
 export const credentialsFileName = "credentials.json";
 
-/** What this data directory belongs to; undefined when it has joined nothing yet. */
+/** Loads the credentials of a data directory. Returns undefined if it has not joined a cluster. */
 export function loadCredentials(directory: string): Credentials | undefined {
   const file = join(directory, credentialsFileName);
   if (!existsSync(file)) return undefined;
@@ -57,16 +59,16 @@ export function loadCredentials(directory: string): Credentials | undefined {
   );
 }
 
-/** Written whole or not at all. */
+/** Writes the credentials atomically. */
 export function saveCredentials(directory: string, credentials: Credentials): void {
   writeFileAtomicSync(
     join(directory, credentialsFileName),
-    // Only what belongs there: the cluster key has a file of its own.
+    // Parsing strips the cluster key, which has its own file.
     JSON.stringify(credentialsSchema.parse(credentials), undefined, 2),
   );
 }
 
-/** A new cluster's keys, and the first member's own credentials. */
+/** Creates a new cluster's keys and the credentials of its first node. */
 export async function createCluster(options: {
   readonly clusterId: string;
   readonly self: NodeId;
@@ -90,14 +92,14 @@ export async function createCluster(options: {
   return { ...trust, ...issued, tlsKeyPem: tls.privateKeyPem, seeds: [] };
 }
 
-/** Loaded late, it is a file of its own in the bundle too, which can be run as a program. */
+/** A dynamic import makes it a separate file in the bundle, which can be forked as a program. */
 async function loadX509() {
   return await import("./x509-process.ts");
 }
 
 type Trust = Pick<Credentials, "clusterId" | "clusterPublicKey" | "caPem"> & ClusterKey;
 
-/** Makes a machine a member: a membership certificate, and an X.509 one for its TLS key. */
+/** Issues a membership certificate for a node, and an X.509 certificate for its TLS key. */
 export async function issue(
   trust: Trust,
   of: {
@@ -132,10 +134,10 @@ export async function issue(
 
 type Validity = { readonly fromMs: number; readonly untilMs: number };
 
-/** Every answer of the API asks for it, and to check a signature takes longer than the rest. */
+/** Cached because every API response needs it, and verifying the signature would dominate. */
 const validities = new WeakMap<Credentials, Validity>();
 
-/** When a node's certificates were issued, and when the first of them ends. */
+/** Returns when a node's certificates were issued and when the first of them expires. */
 export function validityOf(credentials: Credentials): Validity {
   const known = validities.get(credentials);
   if (known !== undefined) return known;
@@ -147,12 +149,12 @@ export function validityOf(credentials: Credentials): Validity {
   return validity;
 }
 
-/** Certificates of earlier versions do not. */
+/** Whether the TLS certificate includes {@link anyNodeName}. Those of earlier versions do not. */
 export function hasAnyNodeName({ tlsCertificatePem }: Credentials): boolean {
   return new NodeX509(tlsCertificatePem).checkHost(anyNodeName) !== undefined;
 }
 
-/** A TLS key of one's own: only its public half leaves the machine. */
+/** Generates a TLS key pair. Only the public key leaves the node. */
 export function newTlsKey(): { readonly privateKeyPem: string; readonly publicKeyPem: string } {
   const { privateKey, publicKey } = generateKeyPairSync("ec", { namedCurve: "P-256" });
   return {
@@ -167,7 +169,7 @@ export function checkTlsKey(publicKeyPem: string): void {
     const { asymmetricKeyDetails } = createPublicKey(publicKeyPem);
     if (asymmetricKeyDetails?.namedCurve !== "prime256v1") throw new Error("it is not on P-256");
   } catch (error) {
-    throw new NetworkError("not_admitted", "The machine's TLS key cannot be used.", {
+    throw new NetworkError("not_admitted", "The node's TLS key is not a valid P-256 public key.", {
       cause: error,
     });
   }
@@ -186,7 +188,10 @@ export type Membership = {
   readonly expiresAtMs: number;
 };
 
-/** What a membership certificate says, however old. @throws NetworkError `not_admitted` */
+/**
+ * Verifies and decodes a membership certificate, ignoring expiry.
+ * @throws NetworkError `not_admitted`
+ */
 export function readMembership(text: string, clusterPublicKey: string): Membership {
   try {
     const { body, signature } = packr.unpack(Buffer.from(text, "base64url")) as {
@@ -197,27 +202,30 @@ export function readMembership(text: string, clusterPublicKey: string): Membersh
       key: { kty: "OKP", crv: "Ed25519", x: clusterPublicKey },
       format: "jwk",
     });
-    if (!verify(null, body, key, signature)) throw new Error("the signature does not fit");
+    if (!verify(null, body, key, signature)) throw new Error("the signature is invalid");
     const { nodeId: node, issuedAtMs, expiresAtMs } = membershipSchema.parse(packr.unpack(body));
     return { nodeId: node, issuedAtMs, expiresAtMs: expiresAtMs ?? issuedAtMs + formerLifetimeMs };
   } catch (error) {
-    throw new NetworkError("not_admitted", "The membership certificate is not of this cluster.", {
+    throw new NetworkError("not_admitted", "The membership certificate was not issued by this cluster.", {
       cause: error,
     });
   }
 }
 
-/** Whom a membership certificate vouches for, however old. @throws NetworkError `not_admitted` */
+/**
+ * Returns the node that a membership certificate names, ignoring expiry.
+ * @throws NetworkError `not_admitted`
+ */
 export function verifyMembership(text: string, clusterPublicKey: string): NodeId {
   return readMembership(text, clusterPublicKey).nodeId;
 }
 
-/** Whether it has ended, also by a clock that runs a little ahead. */
+/** Whether the certificate has expired, allowing for clock skew. */
 export function hasEnded({ expiresAtMs }: Membership, nowMs: number): boolean {
   return expiresAtMs + clockSkewMs < nowMs;
 }
 
-/** SHA-256 of the CA certificate's DER form, hex: what tokens pin. */
+/** Returns the hex SHA-256 of the CA certificate's DER form, which tokens pin. */
 export function caFingerprint(caPem: string): string {
   return createHash("sha256").update(new NodeX509(caPem).raw).digest("hex");
 }

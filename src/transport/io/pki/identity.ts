@@ -8,16 +8,16 @@ import { writeFileAtomicSync } from "../../../lib/io/atomic-file.ts";
 import { lostFile, readWhole } from "../state-file.ts";
 import { credentialsFileName } from "./credentials.ts";
 
-/** Who this machine is: an Ed25519 key that never leaves it. */
+/** A node's identity: an Ed25519 key that never leaves it, and the id derived from that key. */
 export type Identity = { readonly nodeId: NodeId; readonly privateKey: PrivateKey };
 
 export const identityFileName = "identity.key";
 
-/** The identity of this data directory, made at the first call. */
+/** Loads the identity of a data directory, creating it on first use. */
 export async function loadOrCreateIdentity(directory: string): Promise<Identity> {
   const file = join(directory, identityFileName);
   if (existsSync(file)) return identityOf(readWhole(file, privateKeyFromProtobuf));
-  // Another key would make it a stranger to its own log, and to everybody else.
+  // With a new key, neither its own Raft log nor its peers would recognize this node.
   if (existsSync(join(directory, credentialsFileName))) throw lostFile(file);
   const key = await generateKeyPair("Ed25519");
   saveIdentity(directory, key);

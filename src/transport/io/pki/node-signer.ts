@@ -1,3 +1,5 @@
+// Signs and verifies data with the Ed25519 identity keys of nodes.
+
 import { createPrivateKey, createPublicKey, type KeyObject, sign, verify } from "node:crypto";
 import { peerIdFromString } from "@libp2p/peer-id";
 import type { NodeId } from "../../../lib/index.ts";
@@ -6,13 +8,13 @@ import type { Identity } from "./identity.ts";
 
 const seedBytes = 32;
 const signatureBytes = 64;
-/** Far more than a cluster has members; nodes that are gone must not pile up. */
+/** Bounds the key cache, so that removed nodes do not accumulate. */
 const maxKeys = 4_096;
 
 const privatePrefix = Buffer.from("302e020100300506032b657004220420", "hex");
 const publicPrefix = Buffer.from("302a300506032b6570032100", "hex");
 
-/** Ed25519, by the keys that nodes are named after: their ids are all that is needed to check. */
+/** Creates a signer. A node id embeds its public key, so verification needs nothing else. */
 export function nodeSigner({ privateKey }: Pick<Identity, "privateKey">): NodeSigner {
   const seed = privateKey.raw.subarray(0, seedBytes);
   const der = Buffer.concat([privatePrefix, seed]);
@@ -36,7 +38,7 @@ export function nodeSigner({ privateKey }: Pick<Identity, "privateKey">): NodeSi
   };
 }
 
-/** Undefined for an id that holds no such key. */
+/** Returns undefined if the id does not embed an Ed25519 key. */
 function publicKeyOf(node: NodeId): KeyObject | undefined {
   try {
     const { publicKey } = peerIdFromString(node);

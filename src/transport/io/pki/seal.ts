@@ -12,23 +12,23 @@ import { ed25519 } from "@noble/curves/ed25519.js";
 import { NetworkError } from "../../errors.ts";
 
 /**
- * A message that only the holder of an Ed25519 private key can open: X25519 with a key made
- * for the one message, HKDF-SHA-256, AES-256-GCM. The signing keys of nodes and of the cluster
- * serve as they are; the map between the two curves is that of RFC 7748, section 4.1.
+ * Encrypts a message to the holder of an Ed25519 key, using an ephemeral X25519 key, HKDF-SHA-256
+ * and AES-256-GCM. The signing keys of nodes and the cluster are converted with the birational map
+ * of RFC 7748, section 4.1.
  */
 
 const keyBytes = 32;
 const tagBytes = 16;
 const cipherName = "aes-256-gcm";
-/** Each key encrypts one message, so one nonce is enough. */
+/** Each key encrypts only one message, so a fixed nonce is safe. */
 const nonce = Buffer.alloc(12);
 
 const privatePrefix = Buffer.from("302e020100300506032b656e04220420", "hex");
 const publicPrefix = Buffer.from("302a300506032b656e032100", "hex");
 
 /**
- * @param publicKey Ed25519, raw.
- * @param purpose What it is for and between whom; the same has to be said when it is opened.
+ * @param publicKey The recipient's raw Ed25519 key.
+ * @param purpose Domain separator. {@link unseal} must be given the same one.
  */
 export function seal(publicKey: Uint8Array, plain: Uint8Array, purpose: string): Uint8Array {
   const recipient = ed25519.utils.toMontgomery(publicKey);
@@ -41,8 +41,8 @@ export function seal(publicKey: Uint8Array, plain: Uint8Array, purpose: string):
 }
 
 /**
- * @param seed Ed25519 private key, the 32 bytes that it is made from.
- * @throws NetworkError `refused` for whatever was not sealed to this key for this purpose.
+ * @param seed The 32-byte seed of the Ed25519 private key.
+ * @throws NetworkError `refused` if the message was not sealed to this key for this purpose.
  */
 export function unseal(seed: Uint8Array, sealed: Uint8Array, purpose: string): Uint8Array {
   try {
@@ -57,7 +57,7 @@ export function unseal(seed: Uint8Array, sealed: Uint8Array, purpose: string): U
     const body = sealed.subarray(keyBytes + tagBytes);
     return Buffer.concat([decipher.update(body), decipher.final()]);
   } catch (error) {
-    const message = "A sealed message cannot be opened: it is for another key, or was altered.";
+    const message = "Cannot decrypt a sealed message: it is for another key, or was altered.";
     throw new NetworkError("refused", message, { cause: error, remoteCode: "unsealable" });
   }
 }

@@ -1,17 +1,19 @@
+// Makes the cluster's CA certificate usable regardless of clock errors.
+
 import { X509Certificate } from "node:crypto";
 
-/** DER: tags of the two forms of time, with the widest span that each can name. */
+/** The DER tags of UTCTime and GeneralizedTime, with the widest validity for each. */
 const spans: Readonly<Record<number, readonly [from: string, until: string]>> = {
   23: ["700101000000Z", "491231235959Z"],
   24: ["19700101000000Z", "99991231235959Z"],
 };
-/** What stands before a certificate's validity: version, serial number, algorithm, issuer. */
+/** Fields before the validity: version, serial number, algorithm and issuer. */
 const fieldsBefore = 4;
 
 /**
- * A CA certificate as the anchor of trust that it is: a name and a key (RFC 5280 §6.1.1), without
- * the dates, which come from the clock of the machine where the cluster began. TLS does not check
- * the signature of an anchor, so that nobody has to sign it anew.
+ * Widens the validity of a CA certificate, whose dates came from the first node's clock. A trust
+ * anchor is only a name and a key (RFC 5280 §6.1.1), and TLS does not verify its signature, so it
+ * need not be signed again.
  */
 export function trustAnchor(caPem: string): string {
   const der = Buffer.from(new X509Certificate(caPem).raw);
@@ -34,7 +36,7 @@ type Element = { readonly tag: number; readonly contentAt: number; readonly ends
 function elementAt(der: Buffer, at: number): Element {
   const tag = der.readUInt8(at);
   const first = der.readUInt8(at + 1);
-  // From 128 on, the first octet says how many hold the length.
+  // Long form: the low bits of the first byte give the number of length bytes.
   const octets = first < 0x80 ? 0 : first - 0x80;
   const length = octets === 0 ? first : der.readUIntBE(at + 2, octets);
   const contentAt = at + 2 + octets;

@@ -1,24 +1,27 @@
+// Creates X.509 certificates in a short-lived child process, to keep the library out of the
+// daemon's memory.
+
 import { type ChildProcess, fork } from "node:child_process";
 import type * as x509 from "./x509.ts";
 
-/** After its last answer: machines join in groups. */
+/** How long the child stays after its last job, since nodes often join in groups. */
 const idleMs = 3_000;
-/** For the next answer, on a machine that is very busy. */
+/** Timeout for the next response, allowing for a very busy host. */
 const patienceMs = 8_000;
 
 type Works = typeof x509;
 type Result<Name extends keyof Works> = Awaited<ReturnType<Works[Name]>>;
 type Job = { readonly id: number; readonly name: keyof Works; readonly given: unknown };
-/** Without a result where the work has failed. */
+/** `result` is absent if the job failed. */
 type Answer = { readonly id: number; readonly result?: unknown };
 
 let running: X509Process | undefined;
 let jobs = 0;
 
 /**
- * Has a function of `x509.ts` run by a process that ends soon after. Its library takes 7 MiB, which
- * neither a process nor a thread gives back, and a daemon needs it only when a machine joins or
- * renews its certificate. What cannot be done there is done here, and fails with its own error.
+ * Runs a function of `x509.ts` in the child process. The library takes 7 MiB that even a worker
+ * thread does not release, and is needed only for joins and renewals. If the child fails, the
+ * function runs in this process, where it throws its own error.
  */
 export async function runApart<Name extends keyof Works>(
   name: Name,
@@ -39,7 +42,7 @@ async function perform({ name, given }: Job): Promise<unknown> {
   return await (await import("./x509.ts"))[name](given as never);
 }
 
-/** Keeps this process alive only while an answer is due, and ends with it. */
+/** Keeps the parent alive only while a job is pending, and exits with the parent. */
 class X509Process {
   isOver = false;
   readonly #child: ChildProcess;
@@ -48,7 +51,7 @@ class X509Process {
 
   constructor() {
     this.#child = fork(import.meta.filename, {
-      // It is given the cluster's key: no signal may open its debugger.
+      // The child receives the CA key, so no signal may open its debugger.
       execArgv: ["--disable-sigusr1"],
       stdio: ["ignore", "ignore", "ignore", "ipc"],
     });
@@ -59,7 +62,7 @@ class X509Process {
     this.#child.channel?.unref();
   }
 
-  /** Undefined where the work has failed, or the process. */
+  /** Resolves to undefined if the job or the process failed. */
   ask(job: Job): Promise<unknown> {
     if (this.#waiting.size === 0) this.#endIn(patienceMs);
     return new Promise((resolve) => {

@@ -1,3 +1,5 @@
+// Creates the X.509 certificates of the cluster's CA and its nodes.
+
 // Must come before @peculiar/x509, whose dependency injection needs it.
 import "reflect-metadata";
 import { createPrivateKey, createPublicKey, webcrypto } from "node:crypto";
@@ -9,14 +11,14 @@ x509.cryptoProvider.set(webcrypto as Crypto);
 const signing = { name: "ECDSA", namedCurve: "P-256", hash: "SHA-256" } as const;
 
 /**
- * When something was issued is no reason to refuse it, and clocks are wrong most often where a
- * machine has just started. What ends a certificate is its end alone.
+ * Certificates are valid from the epoch, because clocks are often wrong just after boot. Only
+ * expiry limits them.
  */
 const notBefore = new Date(0);
-/** No well-defined end (RFC 5280 §4.1.2.5): a CA cannot be renewed, as tokens name it. */
+/** No well-defined expiry (RFC 5280 §4.1.2.5). Tokens pin the CA, so it cannot be renewed. */
 const never = new Date(Date.UTC(9999, 11, 31, 23, 59, 59));
 
-/** A key on P-256 and the certificate with which it signs those of nodes (RFC 5280). */
+/** Creates a P-256 key and a self-signed CA certificate (RFC 5280). */
 export async function createAuthority(name: string): Promise<{
   readonly caPem: string;
   readonly caKeyPem: string;
@@ -40,7 +42,7 @@ export async function createAuthority(name: string): Promise<{
   return { caPem: certificate.toString("pem"), caKeyPem: await exportPem(keys.privateKey) };
 }
 
-/** The certificate of a node, PEM: for both ends of TLS, and for the node's names only. */
+/** Creates a node's PEM certificate for TLS client and server use, valid only for its own names. */
 export async function createNodeCertificate(of: {
   readonly caPem: string;
   readonly caKeyPem: string;
