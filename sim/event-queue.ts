@@ -1,6 +1,6 @@
 type Event = { readonly at: number; readonly order: number; readonly run: () => void };
 
-/** Virtual time: events in the order of their time, equal times in the order of planning. */
+/** The simulator's event queue, ordered by virtual time and then by insertion. */
 export class EventQueue {
   now = 0;
   readonly #heap: Event[] = [];
@@ -10,7 +10,7 @@ export class EventQueue {
     return this.#heap.length;
   }
 
-  /** When the next event is due; undefined when nothing is planned. */
+  /** When the next event is due, or undefined if the queue is empty. */
   get nextAt(): number | undefined {
     return this.#heap[0]?.at;
   }
@@ -21,7 +21,7 @@ export class EventQueue {
     this.#siftUp(this.#heap.length - 1);
   }
 
-  /** Runs the next event, at its time. */
+  /** Advances time to the next event and runs it. */
   runNext(): void {
     const next = this.#heap[0];
     if (next === undefined) return;

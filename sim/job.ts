@@ -2,13 +2,13 @@ import { getHeapStatistics } from "node:v8";
 import { messageOf } from "../src/lib/index.ts";
 import { named, simulations, type Totals } from "./simulations.ts";
 
-/** Seeds to run one after the other, until the first that fails. */
+/** A range of seeds that one worker runs in order, stopping at the first failure. */
 export type Job = {
   /** The name of the simulation. */
   readonly simulation: string;
   readonly first: number;
   readonly count: number;
-  /** The planted bug to look for, by its name. */
+  /** The name of the bug to plant. */
   readonly bug?: string;
 };
 
@@ -18,7 +18,7 @@ export type JobResult = {
   readonly job: Job;
   readonly runs: number;
   readonly cpuMs: number;
-  /** What its thread holds afterwards. */
+  /** Heap usage of the worker after the job. */
   readonly heapBytes: number;
   readonly totals: Totals;
   readonly failure: Failure | undefined;
@@ -30,7 +30,7 @@ export async function runJob(job: Job): Promise<JobResult> {
   let totals: Totals = {};
   let runs = 0;
   let failure: Failure | undefined;
-  // A bug that cannot be planted is no bug that was found.
+  // Outside the try block, so that a bug that cannot be planted does not count as found.
   if (job.bug !== undefined) await simulation.prepare(job.bug);
   for (let seed = job.first; seed < job.first + job.count && failure === undefined; seed += 1) {
     runs += 1;

@@ -1,3 +1,5 @@
+// The simulated network for whole nodes: gossip traffic plus a Raft transport.
+
 import { type NodeId, type Random, randomBelow } from "../src/lib/index.ts";
 import type { PeerMessage, RaftTransport } from "../src/raft/index.ts";
 import { NetworkError, type PeerNetwork, type PeerStream } from "../src/transport/index.ts";
@@ -7,9 +9,9 @@ import type { Machine } from "./gossip/machine.ts";
 import { SimNetwork, type Weather } from "./gossip/network.ts";
 
 const proposeProtocol = "/skein/propose/1";
-/** How soon TCP sends again what did not arrive. */
+/** Simulated TCP retransmission delay. */
 const resendMs = 300;
-/** After so long TCP gives a silent connection up. */
+/** Simulated TCP timeout of a half-open connection. */
 const brokenAfterMs = 15_000;
 
 type Stream = { readonly ends: readonly [Machine, Machine]; readonly pair: MemoryStreamPair };
@@ -20,7 +22,7 @@ type Sent = {
   readonly messages: readonly PeerMessage[];
 };
 
-/** What one life of a node serves to others. */
+/** The handlers that one process has registered. */
 type Served = {
   readonly machine: Machine;
   onMessages: (from: NodeId, messages: readonly PeerMessage[]) => void;
@@ -34,18 +36,15 @@ export type LinksOptions = {
   readonly note: (text: () => string) => void;
 };
 
-/** What may happen to the log's messages besides loss and delay: nothing, when there is none. */
+/** Duplication and reordering of Raft messages, in addition to loss and delay. */
 export type Disorder = {
   readonly duplicateRate: number;
-  /** How often a message arrives long after those that follow it. */
+  /** Probability that a message arrives long after later ones. */
   readonly lateRate: number;
   readonly maxLateMs: number;
 };
 
-/**
- * The network of the whole ring: requests and published messages as in the simulation of gossip,
- * and beside them the messages and streams of the log.
- */
+/** Extends the gossip simulation's network with Raft messages and streams. */
 export class Links {
   readonly #options: LinksOptions;
   readonly #gossip: SimNetwork;
@@ -115,12 +114,12 @@ export class Links {
     return this.#isCut(a, b) || this.#isCut(b, a);
   }
 
-  /** How the log of this life reaches the others. */
+  /** Creates the Raft transport of one process. */
   transport(machine: Machine, network: PeerNetwork): RaftTransport {
     const served: Served = {
       machine,
       onMessages: () => undefined,
-      onStream: () => Promise.reject(new NetworkError("refused", "Nothing is served yet.")),
+      onStream: () => Promise.reject(new NetworkError("refused", "No handler is registered yet.")),
     };
     this.#served.set(machine.id, served);
     return {
@@ -146,7 +145,7 @@ export class Links {
     };
   }
 
-  /** In the order in which they were sent, without disorder; what meets a cut is lost. */
+  /** Delivers in order unless `disorder` is set. Messages on a cut link are lost. */
   #send(machine: Machine, to: NodeId, messages: readonly PeerMessage[]): void {
     const { queue, random } = this.#options;
     const from = machine.id;
@@ -181,7 +180,7 @@ export class Links {
       const served = this.#served.get(to);
       if (served === undefined || this.isCut(from, to)) {
         queue.after(this.isCut(from, to) ? resendMs * 10 : this.#delayMs(), () =>
-          machine.act(() => reject(new NetworkError("unreachable", `Node ${to} is not there.`))),
+          machine.act(() => reject(new NetworkError("unreachable", `Node ${to} is unreachable.`))),
         );
         return;
       }
@@ -204,7 +203,7 @@ export class Links {
     return promise;
   }
 
-  /** Resolves when a frame has arrived: sent again while the link is cut, in vain when it stays so. */
+  /** Resolves when a frame arrives. It is retransmitted for as long as the link is cut. */
   #transit(from: Machine, to: Machine): Promise<void> {
     const { promise, resolve } = Promise.withResolvers<void>();
     const attempt = () => {

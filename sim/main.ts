@@ -1,3 +1,5 @@
+// The command line of the deterministic simulator (`npm run sim`).
+
 import { randomInt } from "node:crypto";
 import { parseArgs } from "node:util";
 import { messageOf } from "../src/lib/index.ts";
@@ -6,22 +8,22 @@ import { defaultThreads } from "./pool.ts";
 import { runSeeds } from "./seeds.ts";
 import { type Simulation, simulations } from "./simulations.ts";
 
-const help = `Simulates a part of Skein under faults. One seed is one run, always the same.
+const help = `Simulates a part of Skein under faults. Each seed is one deterministic run.
 
 ${simulations.map(({ name, summary }) => `  ${name.padEnd(7)} ${summary}`).join("\n")}
 
   npm run sim -- --seeds N             runs the seeds 1 to N of raft
-  npm run sim -- gossip --seeds N      the same of gossip; so with all that follows
-  npm run sim -- --seeds N --from S    begins at seed S; "random" draws one and prints it
-  npm run sim -- --seed S              runs one seed; prints its story when it fails
-  npm run sim -- --seed S --trace      prints the story whatever happens
+  npm run sim -- gossip --seeds N      selects another simulation; works with every option
+  npm run sim -- --seeds N --from S    starts at seed S; "random" draws one and prints it
+  npm run sim -- --seed S              runs one seed; prints its trace if it fails
+  npm run sim -- --seed S --trace      always prints the trace
   npm run sim -- --planted             plants each known bug and expects to find it
   npm run sim -- --planted --bug TEXT  only those with the text in their name
   npm run sim -- --seed S --bug TEXT   replays a seed with a planted bug
 
-  --threads N   worker threads (default: one a core)`;
+  --threads N   worker threads (default: one per core)`;
 
-/** What led to a failure is near the end of the story. */
+/** Trace lines shown for a failure, whose cause is usually near the end. */
 const shownLines = 80;
 const sayEveryMs = 10_000;
 
@@ -57,15 +59,15 @@ async function main(): Promise<boolean> {
 function naturalOf(name: string, text: string): number {
   const value = Number(text);
   if (Number.isSafeInteger(value) && value > 0) return value;
-  console.error(`--${name} takes a whole number above 0, not ${text}.\n\n${help}`);
+  console.error(`--${name} must be a positive integer, got ${text}.\n\n${help}`);
   process.exit(2);
 }
 
-/** What is asked for by its name; the log when nothing is. */
+/** Finds the named simulation, by default `raft`. */
 function simulationOf([name = "raft", ...rest]: readonly string[]): Simulation {
   const simulation = simulations.find((each) => each.name === name);
   if (simulation !== undefined && rest.length === 0) return simulation;
-  console.error(`There is no simulation ${[name, ...rest].join(" ")}.\n\n${help}`);
+  console.error(`Unknown simulation: ${[name, ...rest].join(" ")}.\n\n${help}`);
   process.exit(2);
 }
 
@@ -91,7 +93,7 @@ async function run(
   if (failure !== undefined) {
     const isRepeated = !(await replay(simulation, failure.seed));
     if (!isRepeated) {
-      console.error(`${name}: seed ${failure.seed} failed only once: ${failure.stack}`);
+      console.error(`${name}: seed ${failure.seed} failed, but passed on replay: ${failure.stack}`);
     }
     return false;
   }
@@ -100,12 +102,12 @@ async function run(
   const counts = Object.entries(totals).map(([what, count]) => `${count} ${what}`);
   console.log(
     `${name}: ${runs} seeds from ${first} passed in ${seconds} s, ` +
-      `${rate} runs a second of CPU time (${counts.join(", ")})`,
+      `${rate} runs per CPU second (${counts.join(", ")})`,
   );
   return true;
 }
 
-/** Runs one seed; where it fails, tells what happened. */
+/** Runs one seed and prints its trace if it fails. */
 async function replay({ name, bugs, run }: Simulation, seed: number): Promise<boolean> {
   const { bug: text } = values;
   const bug = text === undefined ? undefined : bugs.find((each) => each.name.includes(text));
@@ -125,7 +127,7 @@ async function replay({ name, bugs, run }: Simulation, seed: number): Promise<bo
     console.error(error instanceof Error ? error.stack : "");
     const planted = bug === undefined ? "" : ` --bug "${bug.name}"`;
     console.error(
-      `Replay the whole story: npm run sim -- ${name} --seed ${seed}${planted} --trace`,
+      `Print the full trace: npm run sim -- ${name} --seed ${seed}${planted} --trace`,
     );
     return false;
   }

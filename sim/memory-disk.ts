@@ -2,12 +2,12 @@ import { type Random, randomBelow } from "../src/lib/index.ts";
 import { type LogStorage, MemoryLogStorage } from "../src/raft/index.ts";
 import type { Machine } from "./gossip/machine.ts";
 
-/** What a machine keeps while it is without power. */
+/** A simulated node's durable state, which survives crashes and power loss. */
 export class MemoryDisk {
   incarnation = 0;
-  /** Changes that wait for a quorum, as they are stored. */
+  /** The encoded offline queue. */
   intents: Uint8Array | undefined;
-  /** Of a write, in ms; more where the disk is slow. */
+  /** Maximum write latency. Raised to simulate a slow disk. */
   maxWriteMs = 3;
   readonly #log = new MemoryLogStorage();
   readonly #random: Random;
@@ -16,10 +16,7 @@ export class MemoryDisk {
     this.#random = random;
   }
 
-  /**
-   * The log for one life of the daemon: what is not durable when that life ends was never
-   * written.
-   */
+  /** Opens the Raft log for one process. Writes still in flight when it dies are lost. */
   open(machine: Machine): LogStorage {
     const log = this.#log;
     const never = new AbortController().signal;

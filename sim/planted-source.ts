@@ -1,9 +1,9 @@
 import { registerHooks } from "node:module";
 import { fileURLToPath } from "node:url";
 
-/** A mistake, put in on purpose: one text of a production file replaced by another. */
+/** A deliberate bug for mutation testing: a text replacement in a production source file. */
 export type SourceEdit = {
-  /** Below `src/`. */
+  /** Path relative to `src/`. */
   readonly file: string;
   readonly find: string;
   readonly replace: string;
@@ -17,10 +17,9 @@ const planted = new Map<string, Planted>();
 let hasHooks = false;
 
 /**
- * Loads a module again, with everything that it imports and that matches `reloaded`, as if `edit`
- * stood in the source. Production code needs no switch for a mistake that way.
- * @throws when the text is not there exactly once, or its file is not loaded at all: the mistake
- * would not be the one that is meant.
+ * Imports a fresh copy of a module, and of its dependencies that match `reloaded`, with `edit`
+ * applied. Production code therefore needs no switches for planted bugs.
+ * @throws if the text does not occur exactly once or its file is never loaded.
  */
 export async function importWithEdit(
   url: URL,
@@ -39,7 +38,7 @@ export async function importWithEdit(
   return module;
 }
 
-/** The worlds of a simulation with a planted bug, each loaded once. */
+/** Loads and caches a simulation's module for each planted bug. */
 export class BrokenWorlds<World> {
   readonly #options: BrokenWorldsOptions;
   readonly #worlds = new Map<string, World>();
@@ -53,7 +52,7 @@ export class BrokenWorlds<World> {
     if (known !== undefined) return known;
     const { url, bugs, reloaded } = this.#options;
     const edit = bugs.find(({ name }) => name === bug);
-    if (edit === undefined) throw new Error(`there is no ${bug}`);
+    if (edit === undefined) throw new Error(`unknown planted bug: ${bug}`);
     const world = (await importWithEdit(url, edit, reloaded)) as World;
     this.#worlds.set(bug, world);
     return world;
@@ -66,7 +65,7 @@ type BrokenWorldsOptions = {
   readonly reloaded: RegExp;
 };
 
-/** What a marked module imports is marked as well. */
+/** Propagates the marker to a module's imports. */
 const resolveMarked: Parameters<typeof registerHooks>[0]["resolve"] = (
   specifier,
   context,
@@ -91,7 +90,7 @@ const loadEdited: Parameters<typeof registerHooks>[0]["load"] = (url, context, n
   const parts = source.split(edit.find);
   if (parts.length !== 2) {
     throw new Error(
-      `${fileURLToPath(url)} has ${parts.length - 1} times instead of once: ${edit.find}`,
+      `${fileURLToPath(url)} has ${parts.length - 1} matches instead of one for: ${edit.find}`,
     );
   }
   mistake.isPlanted = true;

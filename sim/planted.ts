@@ -13,7 +13,7 @@ export async function findPlantedBugs(
   { name: simulation, bugs }: Pick<Simulation, "name" | "bugs">,
   { threads, onResult }: { readonly threads: number; onResult(search: BugSearch): void },
 ): Promise<void> {
-  // The long searches first, so that the threads end together.
+  // Start the longest searches first, so that the threads finish together.
   const jobs = bugs
     .toSorted((left, right) => right.seeds - left.seeds)
     .map(({ name, seeds }): Job => ({ simulation, first: 1, count: seeds, bug: name }));

@@ -1,21 +1,23 @@
+// Runs simulation jobs on a pool of worker threads.
+
 import { availableParallelism } from "node:os";
 import { Worker } from "node:worker_threads";
 import type { Job, JobResult } from "./job.ts";
 
 /**
- * What waits for the end of a signal holds its world: nobody ends those of a daemon that crashed.
- * A thread that holds more than this by now is replaced.
+ * A worker whose heap exceeds this is replaced. Simulated crashes never abort their signals, so the
+ * listeners keep whole worlds alive.
  */
 const maxHeapBytes = 512 * 2 ** 20;
 
-/** One worker thread a core, and no more than there are jobs. */
+/** One worker thread per core. */
 export function defaultThreads(): number {
   return availableParallelism();
 }
 
 /**
- * Runs jobs on worker threads and tells of each result as it comes. Stops early, with the rest
- * of the jobs not begun, when `onResult` gives false. The order of results is not that of jobs.
+ * Runs jobs and reports each result in completion order. Starts no further jobs once `onResult`
+ * returns false.
  */
 export async function runJobs(
   jobs: Iterable<Job>,

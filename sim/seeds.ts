@@ -1,3 +1,5 @@
+// Runs a range of seeds in parallel and adds up their statistics.
+
 import { addTotals, type Failure } from "./job.ts";
 import { runJobs } from "./pool.ts";
 import type { Totals } from "./simulations.ts";
@@ -8,14 +10,14 @@ export type SeedsResult = {
   readonly runs: number;
   readonly cpuMs: number;
   readonly totals: Totals;
-  /** Ends the search; the others on their way are not waited for. */
+  /** The first failure, which ends the search. */
   readonly failure: Failure | undefined;
 };
 
 type SeedsOptions = {
   readonly count: number;
   readonly threads: number;
-  /** Told now and then how many have passed. */
+  /** Called after each job with the number of seeds passed. */
   readonly onProgress?: (runs: number) => void;
 };
 
@@ -29,7 +31,7 @@ export async function runSeeds(
   let runs = 0;
   let cpuMs = 0;
   let failure: Failure | undefined;
-  // Few seeds are shared out among the threads as well.
+  // Spread even a small number of seeds over all threads.
   const seedsInJob = Math.min(maxSeedsInJob, Math.ceil(count / threads));
   const jobs = Array.from({ length: Math.ceil(count / seedsInJob) }, (_, position) => {
     const begin = first + position * seedsInJob;

@@ -1,3 +1,5 @@
+// The registry of simulations, with their planted bugs and statistics.
+
 import { plantedGossipBugs } from "./gossip/planted-bugs.ts";
 import { runGossipWorld } from "./gossip/world.ts";
 import { BrokenWorlds } from "./planted-source.ts";
@@ -13,34 +15,34 @@ import { runStorageWorld } from "./storage/world.ts";
 export type PlantedBug = {
   readonly name: string;
   readonly section: string;
-  /** The runs within which it must be found. */
+  /** Number of seeds within which it must be found. */
   readonly seeds: number;
 };
 
-/** What the runs of a simulation did, added up. */
+/** Statistics summed over runs. */
 export type Totals = Readonly<Record<string, number>>;
 
 export type Run = {
   readonly seed: number;
-  /** A planted bug, by its name. */
+  /** The name of the bug to plant. */
   readonly bug?: string | undefined;
   readonly print?: ((line: string) => void) | undefined;
 };
 
-/** A world of its own: one seed is one run, always the same. */
+/** A deterministic simulation: a seed always produces the same run. */
 export type Simulation = {
   readonly name: string;
   readonly summary: string;
   readonly bugs: readonly PlantedBug[];
-  /** @throws when the bug is not there to be planted. */
+  /** @throws if the bug cannot be planted. */
   prepare(bug: string): Promise<unknown>;
-  /** @throws whatever promise was broken. */
+  /** @throws if an invariant is violated. */
   run(run: Run): Promise<Totals>;
 };
 
 const raft: Simulation = {
   name: "raft",
-  summary: "the replicated log",
+  summary: "the Raft core",
   bugs: plantedBugs,
   prepare: async (bug) => named(plantedBugs, bug),
   run: async ({ seed, bug, print }) => {
@@ -50,8 +52,8 @@ const raft: Simulation = {
     return {
       steps,
       "entries committed": committed,
-      "writes answered": acknowledged,
-      "reads answered": reads,
+      "writes acknowledged": acknowledged,
+      "reads served": reads,
       "histories undecided": undecided,
       "runs on log files": store === "file" ? 1 : 0,
     };
@@ -59,7 +61,7 @@ const raft: Simulation = {
 };
 
 type GossipWorldModule = typeof import("./gossip/world.ts");
-/** Only what takes part is loaded anew with each planted bug. */
+/** Only the gossip modules are reloaded for each planted bug. */
 const gossipWorlds = new BrokenWorlds<GossipWorldModule>({
   url: new URL("./gossip/world.ts", import.meta.url),
   bugs: plantedGossipBugs,
@@ -83,7 +85,7 @@ const gossip: Simulation = {
       requests,
       frames,
       publications,
-      "changes of belief": changes,
+      "status changes": changes,
       faults: happened,
     };
   },
@@ -98,7 +100,7 @@ const ringWorlds = new BrokenWorlds<RingWorldModule>({
 
 const ring: Simulation = {
   name: "ring",
-  summary: "everything together: log, gossip, scheduler, agents, routes",
+  summary: "whole nodes: Raft, gossip, scheduler, agents, routes",
   bugs: plantedRingBugs,
   prepare: (bug) => ringWorlds.load(bug),
   run: async ({ seed, bug, print }) => {
@@ -107,13 +109,13 @@ const ring: Simulation = {
     return {
       nodes: result.nodes,
       "seconds simulated": result.seconds,
-      "entries agreed": result.entries,
+      "entries committed": result.entries,
       "containers started": result.containers,
       faults: result.faults,
-      "acts of users": result.acts,
-      "runs of jobs": result.runs,
-      "addresses given": result.addresses,
-      "ends of the range": result.wraps,
+      "user actions": result.acts,
+      "job runs": result.runs,
+      "addresses allocated": result.addresses,
+      "address range wraps": result.wraps,
       upgrades: result.isUpgraded ? 1 : 0,
     };
   },
@@ -128,7 +130,7 @@ const runnerWorlds = new BrokenWorlds<RunnerWorldModule>({
 
 const runner: Simulation = {
   name: "runner",
-  summary: "the log as the daemon drives it",
+  summary: "the Raft runner, as the daemon uses it",
   bugs: plantedRunnerBugs,
   prepare: (bug) => runnerWorlds.load(bug),
   run: async ({ seed, bug, print }) => {
@@ -138,9 +140,9 @@ const runner: Simulation = {
       nodes: result.nodes,
       "seconds simulated": result.seconds,
       writes: result.writes,
-      "calls answered": result.answered,
+      "calls completed": result.answered,
       terms: result.terms,
-      "starts of nodes": result.starts,
+      "node starts": result.starts,
       faults: result.happened,
       "runs on log files": result.store === "file" ? 1 : 0,
     };
@@ -172,6 +174,6 @@ export function named<Value extends { readonly name: string }>(
   name: string,
 ): Value {
   const found = values.find((value) => value.name === name);
-  if (found === undefined) throw new Error(`there is no ${name}`);
+  if (found === undefined) throw new Error(`unknown name: ${name}`);
   return found;
 }

@@ -1,26 +1,26 @@
 import { EventQueue } from "./event-queue.ts";
 
 /**
- * The time of a simulated world of promises: events happen in order, and everybody whom one of
- * them woke acts before time goes on.
+ * Virtual time for simulations of async code. Events run in order, and all promises that an event
+ * resolves settle before time advances.
  */
 export class VirtualTime {
   readonly queue = new EventQueue();
   #isStirred = false;
-  /** What the checks found: thrown from the loop, since a listener's error would be lost. */
+  /** The first violation. The loop throws it, since an error in a listener would be lost. */
   #violation: Error | undefined;
 
-  /** Somebody was woken: the promises have to settle before the next event. */
+  /** Marks that promises must settle before the next event. */
   stir(): void {
     this.#isStirred = true;
   }
 
-  /** Ends the run: a promise was broken. */
+  /** Fails the run with an invariant violation. */
   violated(text: string): void {
     this.#violation ??= new Error(text);
   }
 
-  /** Passes time. @throws whatever was {@link violated} */
+  /** Advances time. @throws the error given to {@link reportViolation} */
   async passUntil(endMs: number): Promise<void> {
     await settled();
     for (;;) {
@@ -36,7 +36,7 @@ export class VirtualTime {
     if (this.#violation !== undefined) throw this.#violation;
   }
 
-  /** Passes time until the condition holds: how long it took, undefined past the limit. */
+  /** Advances time until the condition holds. Returns the elapsed time, or undefined on timeout. */
   async until(limitMs: number, test: () => boolean, stepMs = 100): Promise<number | undefined> {
     const fromMs = this.queue.now;
     while (!test()) {
@@ -47,8 +47,8 @@ export class VirtualTime {
   }
 }
 
-/** Lets everything that is ready run, promises that lead to promises included. */
+/** Drains the microtask queue, including chained promises. */
 function settled(): Promise<void> {
-  // Ticks come when no promise is left, as immediates do, without a turn of the event loop.
+  // A tick queued from a microtask runs after all microtasks, without an event loop turn.
   return new Promise((resolve) => process.nextTick(resolve));
 }

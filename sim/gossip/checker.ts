@@ -1,3 +1,5 @@
+// Checks the invariants of gossip during a simulation.
+
 import type { Gossip } from "../../src/gossip/index.ts";
 import type { NodeId } from "../../src/lib/index.ts";
 import type { GossipCluster, SimNode } from "./cluster.ts";
@@ -5,19 +7,19 @@ import type { Swarm } from "./swarm.ts";
 
 type Version = { readonly epoch: number; readonly version: number };
 
-/** A newcomer learns who is there before its word counts, and before others' words on it do. */
+/** Grace period after a start, during which a node's view and status are not checked. */
 const newcomerMs = 10_000;
-/** Loops look from time to time, messages take their time. */
+/** Allowance for polling intervals and message latency. */
 const slackMs = 1_500;
 
-/** From silence until everybody has given a member up, with all that may have to be waited for. */
+/** Returns the worst-case time until every node has marked an unresponsive member failed. */
 export function failedWithinMs({ timing }: Pick<Swarm, "timing">): number {
   const { silenceMs, pingIntervalMs, pingTimeoutMs, indirectTimeoutMs } = timing;
   const noticedMs = silenceMs + 2 * pingIntervalMs + pingTimeoutMs + indirectTimeoutMs;
   return noticedMs + timing.suspicionMaxMs + slackMs;
 }
 
-/** Watches what each node believes, at every change, against what was promised. */
+/** Checks every change in each node's view of members and records. */
 export class Checker {
   changes = 0;
   readonly #cluster: GossipCluster;
@@ -33,17 +35,17 @@ export class Checker {
     this.#note = options.note;
   }
 
-  /** Watches one life of a node. */
+  /** Watches one process of a node. */
   watch(node: SimNode, gossip: Gossip): void {
     const own = gossip.members.get().get(node.id)?.incarnation ?? 0;
     if (own <= node.usedIncarnation) {
-      this.#fail(`${node.id} uses incarnation ${own} in two lives`);
+      this.#fail(`${node.id} reused incarnation ${own} after a restart`);
     }
     this.#watchMembers(node, gossip);
     this.#watchRecords(node, gossip);
   }
 
-  /** Whether all running members believe the same, and the truth. */
+  /** Describes the first wrong or diverging view. Returns undefined once all have converged. */
   difference(): string | undefined {
     const running = this.#members();
     const newest = new Map<NodeId, string>();
@@ -58,7 +60,7 @@ export class Checker {
     return undefined;
   }
 
-  /** In a run without such faults, how a node's end shows with the others, in time. */
+  /** On a healthy network, checks that all members detect a node's exit in time. */
   expectKnownEnd(node: SimNode): void {
     if (this.#swarm.mood !== "calm") return;
     const { queue } = this.#cluster;
@@ -69,12 +71,12 @@ export class Checker {
         const isOld = (on.machine?.startedAtMs ?? 0) < sinceMs - newcomerMs;
         const status = on.gossip?.members.get().get(node.id)?.status;
         if (!isOld || status === undefined || status === "failed" || status === "left") continue;
-        this.#fail(`${on.id} still believes ${node.id} ${status}, which ended at ${sinceMs}`);
+        this.#fail(`${on.id} still sees ${node.id} as ${status}, although it exited at ${sinceMs}`);
       }
     });
   }
 
-  /** In a run without faults, a record reaches everybody at once. */
+  /** On a healthy network, checks that a record promptly reaches all members. */
   expectSpread(node: SimNode): void {
     if (this.#swarm.mood !== "calm") return;
     const { queue } = this.#cluster;
@@ -94,7 +96,7 @@ export class Checker {
           const known = on.gossip?.records.get().get(node.id);
           if (!isThere || on.machine?.isPaused === true || isAtLeast(known, sent)) continue;
           this.#fail(
-            `${on.id} has not heard of record ${sent.epoch}.${sent.version} of ${node.id}`,
+            `${on.id} has not received record ${sent.epoch}.${sent.version} of ${node.id}`,
           );
         }
       });
@@ -110,14 +112,14 @@ export class Checker {
         const was = before.get(of);
         if (was?.status === status && was.incarnation === incarnation) continue;
         this.changes += 1;
-        this.#note(() => `${on.id} believes ${of} ${status} of incarnation ${incarnation}`);
+        this.#note(() => `${on.id} sees ${of} as ${status} at incarnation ${incarnation}`);
         if (was !== undefined && incarnation < was.incarnation) {
           this.#fail(`${on.id} went back from incarnation ${was.incarnation} of ${of}`);
         }
         if (of === on.id) on.usedIncarnation = Math.max(on.usedIncarnation, incarnation);
         const isSame = was?.incarnation === incarnation;
         if (isSame && was.status === "left" && status === "failed") {
-          this.#fail(`${on.id} calls ${of} failed, which said goodbye`);
+          this.#fail(`${on.id} marked ${of} failed after it left`);
         }
         if (status === "failed") this.#checkBlamed(on, of, status);
         const isOneLink = this.#swarm.mood === "one_link";
@@ -159,7 +161,7 @@ export class Checker {
     });
   }
 
-  /** Who is not admitted has no place in any view: a removed node would be a ghost. */
+  /** Checks that a view contains no removed node. */
   #checkAdmitted(on: SimNode, known: Iterable<NodeId>): void {
     const admitted = on.admitted.get();
     for (const of of known) {
@@ -167,7 +169,7 @@ export class Checker {
     }
   }
 
-  /** Nobody who runs and can be reached is blamed. */
+  /** Checks for false positives: a running, reachable node must not be accused. */
   #checkBlamed(on: SimNode, of: NodeId, status: "failed" | "suspect"): void {
     const { queue, nodes } = this.#cluster;
     const accused = nodes.get(of);
@@ -175,7 +177,7 @@ export class Checker {
     const isSettled = (node: SimNode) => queue.now - (node.machine?.startedAtMs ?? 0) > newcomerMs;
     if (!isSettled(on) || !isSettled(accused)) return;
     if (!this.#cluster.admitted.has(of) || !accused.admitted.get().has(on.id)) return;
-    this.#fail(`${on.id} calls ${of} ${status}, which runs and can be reached`);
+    this.#fail(`${on.id} marked ${of} ${status}, although it is running and reachable`);
   }
 
   #differenceOn(on: SimNode, newest: ReadonlyMap<NodeId, string>): string | undefined {
@@ -185,15 +187,14 @@ export class Checker {
     for (const of of this.#cluster.admitted) {
       const node = this.#cluster.nodes.get(of);
       const status = members.get(of)?.status ?? "unknown";
-      // Of one that ended it depends on who heard the goodbye: all must believe the same.
+      // A stopped node may be `left` or `failed`, but all members must agree.
       const first = running[0]?.gossip;
-      const wanted =
-        node?.state === "running" ? "alive" : (first?.members.get().get(of)?.status ?? "unknown");
-      if (status !== wanted) return `${on.id} believes ${of} ${status} instead of ${wanted}`;
-      // Who hears nobody blames nobody: the only one that still runs cannot tell that from a cut.
+      const expectedStatus = node?.state === "running" ? "alive" : (first?.members.get().get(of)?.status ?? "unknown");
+      if (status !== expectedStatus) return `${on.id} sees ${of} as ${status} instead of ${expectedStatus}`;
+      // The last running node cannot rule out a partition, so it marks no peer failed.
       const isOver = status === "failed" || status === "left" || running.length === 1;
       if (node?.state !== "running" && !isOver) {
-        return `${on.id} believes ${of} ${status}, and it does not run`;
+        return `${on.id} sees ${of} as ${status}, although it is not running`;
       }
       const held = records.get(of);
       const version = held === undefined ? "nothing" : `${held.epoch}.${held.version}`;
@@ -205,7 +206,7 @@ export class Checker {
     return undefined;
   }
 
-  /** Those that run and are admitted. */
+  /** Returns the running, admitted nodes. */
   #members(): readonly SimNode[] {
     const { running, admitted } = this.#cluster;
     return running.filter(({ id }) => admitted.has(id));
@@ -216,7 +217,7 @@ export class Checker {
   }
 }
 
-/** Not the production comparison: that is what is checked. */
+/** Independent of the production comparison, which is under test. */
 function isAtLeast(known: Version | undefined, wanted: Version): boolean {
   if (known === undefined) return false;
   if (known.epoch !== wanted.epoch) return known.epoch > wanted.epoch;

@@ -1,3 +1,5 @@
+// A simulated cluster that runs the production gossip code.
+
 import { type Gossip, type GossipTiming, startGossip } from "../../src/gossip/index.ts";
 import { encode } from "../../src/gossip/message.ts";
 import { signedBytes } from "../../src/gossip/record-table.ts";
@@ -17,17 +19,16 @@ import { simSigner } from "./signer.ts";
 
 type Change = { readonly kind: "add" | "remove"; readonly node: NodeId };
 
-/** A node through all of its lives. */
+/** A simulated node, which outlives its processes. */
 export class SimNode {
   readonly id: NodeId;
   readonly clockRate: number;
-  /** What its disk keeps. */
+  /** The incarnation stored on its disk. */
   incarnation = 0;
-  /** How much of what was agreed it has taken over. */
+  /** Number of membership changes that it has applied. */
   applied = 0;
-  /** How it ended, while it does not run. */
   state: "running" | "crashed" | "left" = "crashed";
-  /** Incarnations below were used by an earlier life of the same disk. */
+  /** The highest incarnation used since its disk was last wiped. */
   usedIncarnation = 0;
   machine: Machine | undefined;
   gossip: Gossip | undefined;
@@ -47,18 +48,18 @@ export type ClusterOptions = {
   readonly weather: Weather;
   readonly clockSkew: number;
   readonly maxLagMs: number;
-  /** Called when a node's gossip has begun, before anything is heard. */
+  /** Called when a node's gossip has started, before it receives any message. */
   readonly onStart?: (node: SimNode, gossip: Gossip) => void;
   readonly note?: (text: () => string) => void;
 };
 
-/** Production gossip of many nodes in virtual time, and what can be done to them. */
+/** Runs many gossip nodes in virtual time, with methods to inject faults. */
 export class GossipCluster extends VirtualTime {
   readonly network: SimNetwork;
   readonly nodes = new Map<NodeId, SimNode>();
   checkedSignatures = 0;
   readonly #options: ClusterOptions;
-  /** Who was admitted and removed, in the order of the log. */
+  /** Admissions and removals in commit order. */
   readonly #log: Change[] = [];
   readonly #admittedAt: ReadonlySet<NodeId>[] = [new Set()];
 
@@ -69,7 +70,7 @@ export class GossipCluster extends VirtualTime {
     this.network = new SimNetwork({ ...options, queue: this.queue, note });
   }
 
-  /** Whom the agreed state admits. */
+  /** The members in the committed state. */
   get admitted(): ReadonlySet<NodeId> {
     return this.#admittedAt.at(-1) ?? new Set();
   }
@@ -78,7 +79,7 @@ export class GossipCluster extends VirtualTime {
     return [...this.nodes.values()].filter(({ state }) => state === "running");
   }
 
-  /** A member that the agreed state admits from now on. It does not run yet. */
+  /** Admits a node without starting it. */
   admit(name: string): SimNode {
     const id = nodeId(name);
     const { random, clockSkew } = this.#options;
@@ -133,19 +134,19 @@ export class GossipCluster extends VirtualTime {
         onStart?.(node, gossip);
         this.publish(node);
       },
-      (error: unknown) => this.violated(`${node.id} does not start: ${String(error)}`),
+      (error: unknown) => this.violated(`${node.id} failed to start: ${String(error)}`),
     );
     this.queue.after(this.#lagMs(), () => this.#learn(node, this.#log.length));
   }
 
-  /** Ends a node's process without a word, or the whole machine. */
+  /** Kills a node's process, or powers off its host. */
   crash(node: SimNode, { isDark = false }: { readonly isDark?: boolean } = {}): void {
     if (node.machine !== undefined) node.machine.isUp = false;
     this.network.leave(node.id, isDark);
     Object.assign(node, { state: "crashed", machine: undefined, gossip: undefined });
   }
 
-  /** Says goodbye, and ends a moment later. */
+  /** Announces a graceful leave and exits shortly afterwards. */
   leave(node: SimNode): void {
     const { machine } = node;
     machine?.act(() => void node.gossip?.leave());
@@ -162,7 +163,7 @@ export class GossipCluster extends VirtualTime {
     node.machine?.act(() => node.gossip?.publish(body));
   }
 
-  /** In an exchange, with the liar's own signature under it: the victim's it cannot make. */
+  /** Sends a record in the victim's name, signed with the attacker's own key. */
   forge(
     liar: SimNode,
     { victim, fool }: { readonly victim: SimNode; readonly fool: SimNode },
@@ -177,7 +178,7 @@ export class GossipCluster extends VirtualTime {
     });
   }
 
-  /** Everybody learns all that was agreed, by now. */
+  /** Applies all committed membership changes on every node. */
   tellAll(): void {
     for (const node of this.nodes.values()) this.#learn(node, this.#log.length);
   }
@@ -194,7 +195,7 @@ export class GossipCluster extends VirtualTime {
     }
   }
 
-  /** Entries come in order; several may come at once. */
+  /** Applies the membership changes up to `index` on one node. */
   #learn(node: SimNode, index: number): void {
     const { machine } = node;
     if (machine === undefined) return;
@@ -208,7 +209,7 @@ export class GossipCluster extends VirtualTime {
     });
   }
 
-  /** Before the first entry arrives, only those are known that were there at the join. */
+  /** Before its first entry, a node knows only the seeds from its join. */
   #seenBy(node: SimNode): ReadonlySet<NodeId> {
     if (node.applied > 0) return this.#admittedAt[node.applied] ?? new Set();
     return new Set([node.id, ...[...this.admitted].slice(0, 3)]);

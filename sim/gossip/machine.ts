@@ -1,25 +1,27 @@
 import type { Clock, NodeId } from "../../src/lib/index.ts";
 import type { EventQueue } from "../event-queue.ts";
 
-/** One life of a node's process. It ends without a word: what it waited for never comes. */
+/**
+ * A simulated process with its own clock. It can be paused, and once it dies its timers never fire.
+ */
 export class Machine {
   readonly id: NodeId;
   readonly clock: Clock;
-  /** By how much the clock that people read is wrong. */
+  /** Offset of its wall clock from the true time. */
   wallErrorMs = 0;
   isUp = true;
   isPaused = false;
   readonly startedAtMs: number;
   readonly #queue: EventQueue;
   readonly #onStir: () => void;
-  /** What happened to it while it was paused. */
+  /** Events deferred while it is paused. */
   #backlog: (() => void)[] = [];
 
   constructor(
     id: NodeId,
     options: {
       readonly queue: EventQueue;
-      /** How fast its clock runs: 1 is right. */
+      /** Clock speed relative to true time. */
       readonly clockRate: number;
       readonly onStir: () => void;
     },
@@ -37,7 +39,7 @@ export class Machine {
     };
   }
 
-  /** Lets something happen to it: now, when it goes on again, or never. */
+  /** Runs an event in the process: immediately, on resume if paused, or never if dead. */
   act(run: () => void): void {
     if (!this.isUp) return;
     if (this.isPaused) {
@@ -78,7 +80,7 @@ export class Machine {
   }
 }
 
-/** For what nobody answers any more. */
+/** Returns a promise that never settles. */
 export function never(): Promise<never> {
   return new Promise(() => undefined);
 }

@@ -5,7 +5,7 @@ import type { Happening, Swarm } from "./swarm.ts";
 
 const maxNodes = 220;
 
-/** Makes things happen to a cluster, until it is told to stop and mend everything. */
+/** Injects random faults into a gossip cluster until it is stopped, and then heals them. */
 export class Nemesis {
   happened = 0;
   readonly #cluster: GossipCluster;
@@ -15,9 +15,9 @@ export class Nemesis {
   readonly #note: (text: () => string) => void;
   #isOver = false;
   #names: number;
-  /** In a calm run only one link is cut at a time. */
+  /** Active cuts. The `one_link` profile allows only one at a time. */
   #cuts = 0;
-  /** Lives that are paused, or were a short while ago. */
+  /** Processes that are or were recently paused. */
   readonly #paused = new WeakSet<object>();
 
   constructor(options: {
@@ -43,10 +43,10 @@ export class Nemesis {
     });
   }
 
-  /** From here on everybody must recover. */
+  /** Heals all faults. From here on the cluster must converge. */
   end(): void {
     this.#isOver = true;
-    this.#note(() => "the world HEALS");
+    this.#note(() => "all faults HEALED");
     const { network, nodes, admitted } = this.#cluster;
     network.healAll();
     network.weather = { ...network.weather, lossRate: 0 };
@@ -123,13 +123,13 @@ export class Nemesis {
     }
   }
 
-  /** A third at once, at times. */
+  /** Pauses one node, or sometimes a third of them. */
   #pause(): void {
     const share = this.#one([0, 0.33]) ?? 0;
     const chosen = this.#cluster.running.filter(() => this.#random.next() < share);
     const one = this.#victim();
     const pauseMs = this.#random.next() * this.#swarm.maxPauseMs;
-    // The pauses of a calm run do not follow each other: that would be one long one.
+    // Outside chaos runs, pauses must not follow each other and add up to a long one.
     if (
       this.#swarm.mood !== "stormy" &&
       this.#cluster.running.some((node) => this.#isOrWasPaused(node))
@@ -155,12 +155,12 @@ export class Nemesis {
     this.#cut([from], [to], kind === "cut");
   }
 
-  /** Two cannot hear one that all others hear. */
+  /** Cuts two nodes off from a target that all others can reach. */
   #cutTwoLinks(): void {
     const [target, ...others] = this.#shuffled(this.#cluster.running);
     const [first, second] = others;
     if (target === undefined || first === undefined || second === undefined) return;
-    // In a smaller cluster there may be nobody left who hears it and can be asked.
+    // A smaller cluster might have no helper left that can reach the target.
     if (others.length < 4 || (this.#swarm.mood === "one_link" && this.#cuts > 0)) return;
     this.#cut([first, second], [target], true);
   }
@@ -180,7 +180,7 @@ export class Nemesis {
     this.#note(() =>
       isBothWays
         ? `CUT ${names(left)} from ${names(right)}`
-        : `CUT ${names(right)} hear nothing of ${names(left)}`,
+        : `CUT ${names(right)} receive nothing from ${names(left)}`,
     );
     this.#cuts += 1;
     const each = (change: (from: SimNode, to: SimNode) => void) => {
@@ -195,7 +195,7 @@ export class Nemesis {
     this.#later(this.#random.next() * this.#swarm.maxCutMs, () => {
       this.#note(() => `HEALED ${names(left)} and ${names(right)}`);
       each((from, to) => network.heal(from.id, to.id));
-      // Whoever was nearly given up may hear of the next cut at once.
+      // Let suspicions from this cut clear before the next one starts.
       this.#later(10_000, () => {
         this.#cuts -= 1;
       });
@@ -206,7 +206,7 @@ export class Nemesis {
     const victim = this.#victim();
     const errorMs = (this.#one([-86_400_000, -5_000, 5_000, 3_600_000]) ?? 0) * this.#random.next();
     if (victim?.machine === undefined) return;
-    this.#note(() => `${victim.id} has a clock that is wrong by ${errorMs.toFixed(0)} ms`);
+    this.#note(() => `${victim.id} wall clock JUMPS by ${errorMs.toFixed(0)} ms`);
     victim.machine.wallErrorMs = errorMs;
   }
 
@@ -225,14 +225,14 @@ export class Nemesis {
       );
       const node = this.#one(gone);
       if (node === undefined) return;
-      // What it knew of the cluster went with its removal; its disk may have been kept.
+      // Removal reset its membership view, but it may have kept its disk.
       node.applied = 0;
       if (this.#random.next() < 0.5) this.#wipe(node);
       this.#cluster.admit(node.id);
       this.#note(() => `${node.id} JOINS again`);
       this.#start(node);
     } else if (kind === "leave" && victim !== undefined) {
-      // Half of the others may not hear the goodbye, and find out by themselves.
+      // Some members then miss the leave message and must detect the exit themselves.
       if (this.#swarm.mood === "stormy" && this.#random.next() < 0.5) this.#partition();
       this.#note(() => `${victim.id} LEAVES`);
       this.#cluster.leave(victim);
@@ -245,7 +245,7 @@ export class Nemesis {
       if (ghost === undefined) return;
       this.#note(() => `${ghost.id} is REMOVED`);
       this.#cluster.remove(ghost);
-      // It may go on for a while and talk to whoever listens.
+      // A removed node may keep running and sending for a while.
       this.#later(this.#random.next() * 15_000, () => {
         if (!this.#cluster.admitted.has(ghost.id)) this.#crash(ghost, "crash");
       });
@@ -272,7 +272,7 @@ export class Nemesis {
     this.#checker.expectSpread(node);
   }
 
-  /** A member hands on a record that another one never wrote. */
+  /** Makes a member relay a record that its owner never wrote. */
   #forge(): void {
     const [liar, victim, fool] = this.#shuffled(this.#cluster.running);
     if (liar === undefined || victim === undefined || fool === undefined) return;
@@ -287,13 +287,13 @@ export class Nemesis {
 
   #crash(node: SimNode, kind: "crash" | "power_loss"): void {
     if (node.state !== "running") return;
-    this.#note(() => `${node.id} CRASHES${kind === "power_loss" ? " with its power" : ""}`);
+    this.#note(() => `${node.id} CRASHES${kind === "power_loss" ? " (power loss)" : ""}`);
     this.#cluster.crash(node, { isDark: kind === "power_loss" });
     if (kind === "crash") this.#checker.expectKnownEnd(node);
   }
 
   #goOn(node: SimNode): void {
-    this.#note(() => `${node.id} goes on`);
+    this.#note(() => `${node.id} RESUMES`);
     node.machine?.goOn();
   }
 

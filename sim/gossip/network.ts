@@ -1,3 +1,5 @@
+// A simulated peer network with delay, loss, duplication and partitions.
+
 import {
   Cell,
   codeOf,
@@ -15,23 +17,23 @@ type Handler = Parameters<PeerNetwork["handle"]>[1];
 type StreamHandler = Parameters<PeerNetwork["handleStream"]>[1];
 type Listener = Parameters<PeerNetwork["subscribe"]>[1];
 
-/** As in production: everybody is linked up to here, and beyond a random graph carries gossip. */
+/** Matches production: a full mesh up to this size, and a random graph beyond it. */
 const fullMeshNodes = 30;
 const maxLinks = 8;
 const redialMinMs = 200;
 const redialMaxMs = 10_000;
-/** After so long TCP gives a silent connection up. */
+/** Simulated TCP timeout of a half-open connection. */
 const brokenAfterMs = 15_000;
 
 export type Weather = {
   readonly lossRate: number;
   readonly duplicateRate: number;
   readonly maxDelayMs: number;
-  /** Whether members turn away whom they do not admit, before gossip sees a word of theirs. */
+  /** Whether the transport rejects unadmitted peers before gossip sees their messages. */
   readonly hasGate: boolean;
 };
 
-/** One life of a node on the network. */
+/** One process's attachment to the network. */
 class End implements PeerNetwork {
   readonly self: NodeId;
   readonly machine: Machine;
@@ -40,7 +42,7 @@ class End implements PeerNetwork {
   readonly streamHandlers = new Map<string, StreamHandler>();
   readonly listeners = new Map<string, Listener[]>();
   readonly admits: (node: NodeId) => boolean;
-  /** Who it is linked with, though it may learn of that later. */
+  /** Its actual links. `connected` may reflect them later. */
   readonly links = new Set<NodeId>();
   redials = 0;
   isRedialling = false;
@@ -102,9 +104,9 @@ type Call = {
 type Request = Call & { readonly body: Uint8Array };
 
 /**
- * Requests and published messages between nodes, with delay, loss and links that are cut one way
- * or both. A process that is gone refuses at once, as its kernel does for it; a machine that is
- * gone, or behind a cut, is silent.
+ * Carries requests, streams and published messages. Links can be cut in one or both directions. The
+ * host of a dead process refuses connections immediately, while a powered-off or partitioned host
+ * does not respond.
  */
 export class SimNetwork {
   weather: Weather;
@@ -115,9 +117,9 @@ export class SimNetwork {
   readonly #ends = new Map<NodeId, End>();
   readonly #never = new AbortController();
   readonly #streams = new Set<SimStreamPair>();
-  /** Machines without power: nothing refuses there. */
+  /** Powered-off hosts, which cannot refuse connections. */
   readonly #dark = new Set<NodeId>();
-  /** Of the form `from>to`. */
+  /** Cut links, as `from>to`. */
   readonly #cuts = new Set<string>();
 
   constructor(options: {
@@ -137,12 +139,12 @@ export class SimNetwork {
     this.#ends.set(machine.id, end);
     this.#dark.delete(machine.id);
     this.#redial(end);
-    // The others hear of the newcomer by its own dialling; where that fails, they try too.
+    // The new node dials the others, and they dial it in case that fails.
     for (const other of this.#ends.values()) if (other !== end) this.#redial(other);
     return end;
   }
 
-  /** The end of a life; `isDark` when the machine is gone with its process. */
+  /** Detaches a process that has died, possibly together with its host. */
   leave(id: NodeId, isDark: boolean): void {
     const end = this.#ends.get(id);
     if (end === undefined) return;
@@ -164,7 +166,7 @@ export class SimNetwork {
     }
   }
 
-  /** What `from` says does not reach `to` any more. */
+  /** Drops all traffic from `from` to `to`. */
   cut(from: NodeId, to: NodeId): void {
     this.#cuts.add(`${from}>${to}`);
     this.#queue.after(brokenAfterMs * (0.2 + this.#random.next()), () => {
@@ -183,7 +185,7 @@ export class SimNetwork {
     this.#cuts.clear();
   }
 
-  /** Somebody hangs up: the other side learns of it, where anything reaches it. */
+  /** Closes a connection. The peer notices unless the link is cut. */
   unlink(end: End, peer: NodeId): void {
     const other = this.#ends.get(peer);
     this.#breakStreams(end.self, peer);
@@ -191,7 +193,7 @@ export class SimNetwork {
     if (other !== undefined) this.#forget(end, other);
   }
 
-  /** Whoever is admitted no more is shown out. */
+  /** Disconnects peers that are no longer admitted. */
   admissionChanged(id: NodeId): void {
     const end = this.#ends.get(id);
     if (end === undefined) return;
@@ -234,7 +236,7 @@ export class SimNetwork {
     return pair.opener;
   }
 
-  /** Has something done at another node, and brings back what comes of it. */
+  /** Runs `serve` on another node and returns its result over the network. */
   #call<Result>(
     end: End,
     { to, protocol, signal }: Call,
@@ -248,10 +250,10 @@ export class SimNetwork {
     const from = end.self;
     const abort = () => reject(signal.reason);
     signal.addEventListener("abort", abort, { once: true });
-    /** Whatever comes back has to pass the way back. */
+    /** The response is also subject to cuts, loss and delay. */
     const answer = (settle: () => void) => {
       if (this.#isCut(to, from) || this.#isLost()) {
-        this.#note(() => `${to} -> ${from} answer to ${protocol} LOST`);
+        this.#note(() => `${to} -> ${from} response to ${protocol} LOST`);
         return;
       }
       this.#queue.after(this.#delayMs(), () => {
@@ -269,13 +271,13 @@ export class SimNetwork {
     this.#queue.after(this.#delayMs(), () => {
       const target = this.#ends.get(to);
       if (target === undefined || !this.#lets(target, from)) {
-        const refuse = () => reject(new NetworkError("unreachable", `Node ${to} is not there.`));
+        const refuse = () => reject(new NetworkError("unreachable", `Node ${to} is unreachable.`));
         if (!this.#dark.has(to)) answer(refuse);
         return;
       }
       target.machine.act(() => {
         this.#link(end, target);
-        // What it throws at once is refused, too.
+        // Turns a synchronous throw into a rejection.
         const served = (async () => await serve(target))();
         served.then(
           (reply) => answer(() => resolve(reply)),
@@ -292,7 +294,7 @@ export class SimNetwork {
     this.#relay(end, { author: end.self, topic, body, seen: new Set([end.self]) });
   }
 
-  /** Floods: every node hands a message that is new to it on to those it is linked with. */
+  /** Floods a message: each node forwards it to its neighbours on first receipt. */
   #relay(
     end: End,
     message: {
@@ -374,7 +376,7 @@ export class SimNetwork {
     end.machine.act(() => end.connected.set(new Set(end.links)));
   }
 
-  /** Dials who is missing, with growing pauses, for ever. */
+  /** Redials missing peers indefinitely, with backoff. */
   #redial(end: End): void {
     if (end.isRedialling) return;
     end.isRedialling = true;
@@ -389,7 +391,7 @@ export class SimNetwork {
     });
   }
 
-  /** Whether anybody is still missing. */
+  /** Returns whether any link is still missing. */
   #dialMissing(end: End): boolean {
     const others = [...this.#ends.values()].filter(
       (other) => other !== end && end.admits(other.self),
@@ -410,7 +412,7 @@ export class SimNetwork {
     return lacking > 0;
   }
 
-  /** A connection that somebody needed stays, as in production: watchers link the whole ring. */
+  /** As in production, an on-demand connection stays open, so watchers connect the whole ring. */
   #link(end: End, other: End): void {
     if (end.links.has(other.self) || !this.#canLink(end, other)) return;
     end.links.add(other.self);
@@ -429,7 +431,7 @@ export class SimNetwork {
   }
 }
 
-/** As the asker sees what the other side's handler failed with. */
+/** Converts a handler's error to the one that the caller receives. */
 function refusal(error: unknown): NetworkError {
   return new NetworkError("refused", messageOf(error), { remoteCode: codeOf(error) ?? "failed" });
 }

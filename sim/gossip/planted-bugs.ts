@@ -1,10 +1,10 @@
 import type { SourceEdit } from "../planted-source.ts";
 
-/** A classic mistake, put in on purpose: a simulator that misses it proves nothing. */
+/** A deliberate bug in gossip, which proves that the simulation can detect it. */
 export type PlantedGossipBug = SourceEdit & {
   readonly name: string;
   readonly section: string;
-  /** The runs within which it must be found. */
+  /** Number of seeds within which it must be found. */
   readonly seeds: number;
 };
 
@@ -15,7 +15,7 @@ const detector = "gossip/failure-detector.ts";
 
 export const plantedGossipBugs: readonly PlantedGossipBug[] = [
   {
-    name: "does not persist its incarnation at the start",
+    name: "does not persist its incarnation at startup",
     section: "SWIM §4.2",
     seeds: 10,
     file: runner,
@@ -23,7 +23,7 @@ export const plantedGossipBugs: readonly PlantedGossipBug[] = [
     replace: "",
   },
   {
-    name: "does not persist the incarnation that it refutes with",
+    name: "does not persist its incarnation when refuting",
     section: "SWIM §4.2",
     seeds: 10,
     file: members,
@@ -47,7 +47,7 @@ export const plantedGossipBugs: readonly PlantedGossipBug[] = [
     replace: "this.#incarnation = claim.incarnation;",
   },
   {
-    name: "lets better news win at equal incarnation",
+    name: "lets the better status win at equal incarnations",
     section: "SWIM §4.2",
     seeds: 300,
     file: members,
@@ -63,7 +63,7 @@ export const plantedGossipBugs: readonly PlantedGossipBug[] = [
     replace: "return true;\n  return strength",
   },
   {
-    name: "never ends a suspicion",
+    name: "never expires a suspicion",
     section: "SWIM §4.2",
     seeds: 10,
     file: members,
@@ -103,7 +103,7 @@ export const plantedGossipBugs: readonly PlantedGossipBug[] = [
     replace: "return a.version > b.version;",
   },
   {
-    name: "exchanges nothing from time to time",
+    name: "skips periodic anti-entropy",
     section: "anti-entropy",
     seeds: 10,
     file: "gossip/record-exchange.ts",
@@ -111,7 +111,7 @@ export const plantedGossipBugs: readonly PlantedGossipBug[] = [
     replace: "",
   },
   {
-    name: "takes no claims about others in from an exchange",
+    name: "ignores claims about others in a sync",
     section: "anti-entropy",
     seeds: 10,
     file: runner,
@@ -119,7 +119,7 @@ export const plantedGossipBugs: readonly PlantedGossipBug[] = [
     replace: "claims.filter(({ nodeId }) => nodeId",
   },
   {
-    name: "publishes under numbers that others hold for older ones",
+    name: "publishes below the record ids that peers hold",
     section: "records",
     seeds: 300,
     file: runner,
@@ -136,7 +136,7 @@ export const plantedGossipBugs: readonly PlantedGossipBug[] = [
       "    if (this.#recordTable.records.size > 1) return;\n    this.#isPublishDue = true;\n",
   },
   {
-    name: "suspects on its own word alone",
+    name: "suspects a member despite a successful indirect probe",
     section: "SWIM §4.1",
     seeds: 150,
     file: detector,
@@ -144,7 +144,7 @@ export const plantedGossipBugs: readonly PlantedGossipBug[] = [
     replace: "",
   },
   {
-    name: "lets others forget a goodbye for a failure",
+    name: "lets failed override left",
     section: "SWIM §4.2",
     seeds: 100,
     file: members,
@@ -152,7 +152,7 @@ export const plantedGossipBugs: readonly PlantedGossipBug[] = [
     replace: "  failed: 3,\n  left: 2,",
   },
   {
-    name: "takes a record that its owner has not signed",
+    name: "accepts a record with an invalid signature",
     section: "records",
     seeds: 10,
     file: runner,

@@ -2,7 +2,7 @@ import { crc32 } from "node:zlib";
 import type { NodeId } from "../../src/lib/index.ts";
 import type { NodeSigner } from "../../src/transport/index.ts";
 
-/** Signatures that cost nothing: in the simulated world nobody knows how to make another's. */
+/** A cheap checksum in place of signatures. Simulated nodes never sign as another node. */
 export function simSigner(
   self: NodeId,
   { onVerify }: { readonly onVerify?: () => void } = {},

@@ -1,25 +1,27 @@
+// Simulated TCP streams with retransmission, backpressure and timeouts.
+
 import type { NodeId } from "../../src/lib/index.ts";
 import { NetworkError, orInterrupted, type PeerStream } from "../../src/transport/index.ts";
 import type { EventQueue } from "../event-queue.ts";
 import type { Machine } from "./machine.ts";
 
-/** A side that does not read makes the other wait. */
+/** Unread frames above which the sender blocks. */
 const maxUnreadFrames = 256;
 const resendMinMs = 200;
 const resendMaxMs = 5_000;
 
-/** What happens to what one node sends another, on a connection. */
+/** The behaviour of the connection under a stream. */
 export type Wire = {
   readonly queue: EventQueue;
   readonly delayMs: () => number;
   readonly onSend: (frame: Uint8Array) => void;
-  /** Whether what is sent now does not arrive, so that it has to be sent again. */
+  /** Whether a packet sent now is lost and must be retransmitted. */
   readonly isSwallowed: (from: NodeId, to: NodeId) => boolean;
-  /** After so long without getting anything through, TCP gives a connection up. */
+  /** Time without progress after which the connection fails. */
   readonly givenUpAfterMs: number;
 };
 
-/** A two-way stream between two lives of nodes: in order, whole, or broken. */
+/** A bidirectional stream between two processes. It is reliable and ordered until it breaks. */
 export class SimStreamPair {
   readonly opener: SimStream;
   readonly answerer: SimStream;
@@ -43,7 +45,7 @@ export class SimStreamPair {
     return undefined;
   }
 
-  /** Lets one side know that the connection is gone. */
+  /** Notifies one side that the connection is lost. */
   breakAt(node: NodeId): void {
     this.#ends.get(node)?.fail();
   }
@@ -61,7 +63,7 @@ class SimStream implements PeerStream {
   readonly #peer: Machine;
   readonly #wire: Wire;
   readonly #other: () => SimStream;
-  /** Sent and not got through yet, in order. */
+  /** Frames waiting for transmission, in order. */
   readonly #unsent: Sent[] = [];
   #stuckSinceMs: number | undefined;
   #resendMs = resendMinMs;
@@ -132,7 +134,7 @@ class SimStream implements PeerStream {
     this.#wire.queue.after(this.#wire.delayMs(), () => this.#other().fail());
   }
 
-  /** The connection is gone, as this side sees it. */
+  /** Fails this side of the stream. */
   fail(): void {
     this.#machine.act(() => {
       this.#failure ??= this.#broken();

@@ -1,8 +1,10 @@
+// Swarm testing for gossip: each seed draws its own cluster size, timing and mix of faults.
+
 import { type GossipTiming, gossipTimings } from "../../src/gossip/index.ts";
 import { type Random, randomBelow } from "../../src/lib/index.ts";
 import type { Weather } from "./network.ts";
 
-/** Things that happen to a cluster; each run draws which of them do. */
+/** The faults and events from which each run draws a subset. */
 export const happenings = [
   "crash",
   "power_loss",
@@ -25,33 +27,33 @@ export const happenings = [
 export type Happening = (typeof happenings)[number];
 
 /**
- * - `calm`: nodes may end and begin, and clocks that people read may jump, but the network is
- *   good, nobody stands still for long, and everybody learns soon who is a member. Nobody who runs
- *   may be called failed, not for a moment, and whoever ended is known to have in time.
- * - `one_link`: as calm, but at any time one pair of nodes may not hear each other, or two pairs
- *   with one node in common. As others can hear it, nobody who runs may even be suspected.
- * - `stormy`: anything.
+ * - `calm`: nodes start and stop and wall clocks jump, but the network is healthy, pauses are short
+ * and membership changes arrive promptly. A running node must never be marked failed, and every
+ * exit must be detected in time.
+ * - `one_link`: one link may be cut at a time, or two with a common node. Others can still reach
+ * that node, so no running node may even be suspected.
+ * - `stormy`: any fault.
  */
 export type Mood = "calm" | "one_link" | "stormy";
 
-/** What goes wrong in one run, and how the protocol is set: each seed draws its own mix. */
+/** The faults and protocol settings of one run. */
 export type Swarm = {
   readonly mood: Mood;
   readonly nodes: number;
   readonly timing: GossipTiming;
   readonly weather: Weather;
   readonly happenings: readonly Happening[];
-  /** Between two happenings, on average. */
+  /** Mean interval between faults. */
   readonly gapMs: number;
   readonly faultsMs: number;
   readonly maxDownMs: number;
   readonly maxPauseMs: number;
   readonly maxCutMs: number;
-  /** How late a node learns what was agreed. */
+  /** Maximum delay before a node applies a membership change. */
   readonly maxLagMs: number;
-  /** Of restarts, those that never come. */
+  /** Probability that a crashed node never restarts. */
   readonly goneRate: number;
-  /** How far the machines' clocks run apart. */
+  /** Maximum relative drift of a node's clock. */
   readonly clockSkew: number;
 };
 
@@ -72,7 +74,7 @@ export function drawSwarm(random: Random): Swarm {
   const one = <Value>(values: readonly [Value, ...Value[]]) =>
     values[randomBelow(random, values.length)] ?? values[0];
   const chance = (rate: number) => random.next() < rate;
-  /** Many runs are without one kind of fault at all, so that others come to bear. */
+  /** Many runs disable a fault entirely, so that it does not mask the others. */
   const fault = (share: number, rate: number) => (chance(share) ? rate : 0);
 
   const mood = one<Mood>(["calm", "one_link", "stormy", "stormy", "stormy"]);
@@ -100,14 +102,14 @@ export function drawSwarm(random: Random): Swarm {
     maxDownMs: one([500, 5_000, 20_000]),
     maxPauseMs: isStormy ? one([1_000, 5_000, 20_000]) : forgivenPauseMs(timing),
     maxCutMs: one([2_000, 10_000, 25_000]),
-    // Who learns so late who is a member does not listen to it meanwhile, nor object to it.
+    // A node that lags this much ignores new members and cannot refute their suspicions.
     maxLagMs: isStormy ? one([50, 1_000, 8_000]) : one([50, 1_000]),
     goneRate: one([0, 0.3]),
     clockSkew: one([0, 0.02, 0.05]),
   };
 }
 
-/** A pause that is no fault may lead to a suspicion, but leaves the time to object to it. */
+/** Returns the longest pause that still leaves time to refute the resulting suspicion. */
 function forgivenPauseMs(timing: GossipTiming): number {
   const objectionMs = timing.pingIntervalMs + timing.pingTimeoutMs;
   return timing.silenceMs + timing.suspicionMinMs - objectionMs;
@@ -122,12 +124,12 @@ function drawNodes(random: Random): number {
   return between(100, 200);
 }
 
-/** The presets themselves, or one that is faster in some respects. */
+/** Draws a preset, possibly with more frequent anti-entropy. */
 function drawTiming(random: Random, mood: Mood): GossipTiming {
   const one = <Value>(values: readonly [Value, ...Value[]]) =>
     values[randomBelow(random, values.length)] ?? values[0];
   const preset = one<GossipTiming>([gossipTimings.lan, gossipTimings.local]);
-  // Where nothing is lost nobody has to wait for an exchange that comes by itself.
+  // Without message loss, convergence does not depend on periodic syncs.
   if (mood !== "stormy") return preset;
   return { ...preset, syncIntervalMs: one([3_000, 5_000, 10_000]) };
 }

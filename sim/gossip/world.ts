@@ -1,3 +1,5 @@
+// Runs one seed of the gossip simulation.
+
 import { seededRandom } from "../../src/lib/index.ts";
 import { Trace } from "../raft/trace.ts";
 import { Checker, failedWithinMs } from "./checker.ts";
@@ -7,26 +9,26 @@ import { drawSwarm, type Swarm } from "./swarm.ts";
 
 export type GossipRun = {
   readonly nodes: number;
-  /** Seconds that passed in the simulated world. */
+  /** Simulated seconds. */
   readonly seconds: number;
   readonly requests: number;
-  /** On streams. */
+  /** Frames sent on streams. */
   readonly frames: number;
   readonly publications: number;
   readonly changes: number;
   readonly happened: number;
-  /** How long it took after healing until all views were equal. */
+  /** Time from healing until all views converged. */
   readonly healedMs: number;
 };
 
-/** Views that have become equal stay so. */
+/** How long converged views must stay unchanged. */
 const quietMs = 5_000;
 const settleMs = 15_000;
 
 /**
- * One run: some nodes find each other, things go wrong, the world heals, and everybody must
- * believe the same, and the truth. Whatever happens follows from the seed.
- * @throws whatever promise was broken.
+ * Starts a cluster, injects faults, heals them, and requires all views to converge on the true
+ * state. The seed determines everything.
+ * @throws if an invariant is violated.
  */
 export async function runGossipWorld({
   seed,
@@ -61,16 +63,16 @@ export async function runGossipWorld({
   await cluster.passUntil(500);
   await agree(cluster, checker, {
     within: settleMs + boundMs(swarm),
-    what: "after the start",
+    what: "after startup",
   });
   nemesis.begin();
   await cluster.passUntil(cluster.queue.now + swarm.faultsMs);
   nemesis.end();
-  // What was asked in the storm is answered, or not, and may still lead to a suspicion.
+  // Probes sent during the faults may still time out and raise a suspicion.
   await cluster.passUntil(cluster.queue.now + inFlightMs(swarm));
   const within = boundMs(swarm);
   const healedMs = await agree(cluster, checker, { within, what: "after healing" });
-  note(() => `all views are equal, ${healedMs} ms after healing`);
+  note(() => `views converged ${healedMs} ms after healing`);
   await stayEqual(cluster, checker);
   const { requests, frames, publications } = cluster.network.sent;
   return {
@@ -86,8 +88,8 @@ export async function runGossipWorld({
 }
 
 /**
- * Redialling takes up to 15 s, then the last ones are given up. What a lost message failed to
- * bring spreads by exchanges with random members: to twice as many in each round.
+ * Returns the convergence deadline. Redialling takes up to 15 s, and then the remaining failures
+ * must be detected. Anti-entropy doubles the reach of a lost update in each round.
  */
 function boundMs(swarm: Swarm): number {
   const rounds = 3 + 2 * Math.ceil(Math.log2(swarm.nodes));

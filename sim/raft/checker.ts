@@ -1,3 +1,5 @@
+// Checks Raft's safety properties after every step of a simulation.
+
 import type { NodeId } from "../../src/lib/index.ts";
 import { encodeConfiguration } from "../../src/raft/configuration.ts";
 import type { Entry, HardState } from "../../src/raft/log-storage.ts";
@@ -11,7 +13,7 @@ export class Violation extends Error {}
 type Committed = { readonly term: number; readonly seenInTerm: number; entry?: Entry };
 type Written = { readonly entry: Entry; previousTerm: number | undefined };
 
-/** What must always hold, checked against one log that nobody in the world can see. */
+/** Checks invariants against a reference log that no simulated node can see. */
 export class Checker {
   readonly #committed: Committed[] = [];
   readonly #leaders = new Map<number, NodeId>();
@@ -31,7 +33,7 @@ export class Checker {
     return this.#acknowledged;
   }
 
-  /** After every step of a node: election safety, leader completeness, commit safety. */
+  /** Checks election safety, leader completeness and commit safety after a node's step. */
   checkNode(node: NodeId, raft: Raft): void {
     if (raft.role === "leader") this.#checkLeader(node, raft);
     const { commitIndex } = raft;
@@ -40,19 +42,19 @@ export class Checker {
     if (commitIndex > raft.lastIndex) throw new Violation(`${node} committed beyond its log`);
     for (let index = from + 1; index <= commitIndex; index += 1) {
       const term = raft.termAt(index);
-      if (term === undefined) continue; // In a snapshot, whose digest is checked.
+      if (term === undefined) continue; // Compacted into a snapshot, whose digest is checked.
       const known = this.#committed[index - 1];
       if (known === undefined) {
         if (index !== this.#committed.length + 1) throw new Violation(`commit gap at ${index}`);
         this.#committed.push({ term, seenInTerm: raft.term });
       } else if (known.term !== term) {
-        throw new Violation(`commit safety: ${node} has another entry ${index} than was committed`);
+        throw new Violation(`commit safety: entry ${index} on ${node} differs from the committed one`);
       }
     }
     this.#commitIndexes.set(node, commitIndex);
   }
 
-  /** A node came back from its disk, where the commit index may be older. */
+  /** Records a restart, after which the node's commit index may be lower. */
   restarted(node: NodeId): void {
     this.#commitIndexes.delete(node);
   }
@@ -63,14 +65,14 @@ export class Checker {
     const key = `${from} ${message.term}`;
     const earlier = this.#votes.get(key);
     if (earlier !== undefined && earlier !== to) {
-      throw new Violation(`one vote a term: ${from} voted twice in term ${message.term}`);
+      throw new Violation(`one vote per term: ${from} voted twice in term ${message.term}`);
     }
     this.#votes.set(key, to);
   }
 
   /**
-   * What a node wants written: its term and vote never go back, and where two logs have an
-   * entry of one index and term, it is the same, as is everything before it (log matching).
+   * Checks a pending write. Term and vote never regress, and entries with the same index and term
+   * are identical, as are their predecessors (log matching).
    */
   checkPersist(node: NodeId, { hardState, entries }: Persist, raft: Raft): void {
     if (hardState !== undefined) {
@@ -90,24 +92,24 @@ export class Checker {
     this.#checkConfiguration(node, raft);
   }
 
-  /** The node was told that it is on disk. */
+  /** Records that a write was acknowledged as durable. */
   persisted(node: NodeId, { hardState }: Persist): void {
     if (hardState !== undefined) this.#hardStates.set(node, hardState);
   }
 
-  /** State machine safety: everybody applies the same at the same index. */
+  /** State machine safety: all nodes apply the same entry at each index. */
   checkApplied(node: NodeId, entry: Entry, digest: number): void {
     const { index } = entry;
     const known = this.#committed[index - 1];
-    if (known === undefined) throw new Violation(`${node} applied ${index}, not committed`);
+    if (known === undefined) throw new Violation(`${node} applied uncommitted entry ${index}`);
     known.entry ??= entry;
     if (!isSameEntry(known.entry, entry) || known.term !== entry.term) {
-      throw new Violation(`state machine safety: ${node} applied another entry at ${index}`);
+      throw new Violation(`state machine safety: ${node} applied a different entry at ${index}`);
     }
     this.#checkDigest(node, index, digest);
   }
 
-  /** A proposal changed the state, which it must do once only, at one index for all. */
+  /** Checks that a proposal takes effect exactly once, at the same index on all nodes. */
   checkEffect(node: NodeId, id: string, index: number): void {
     const earlier = this.#effects.get(id) ?? index;
     if (earlier !== index) {
@@ -117,11 +119,11 @@ export class Checker {
   }
 
   checkRestored(node: NodeId, index: number, digest: number): void {
-    if (index > this.#committed.length) throw new Violation(`${node} restored ${index}`);
+    if (index > this.#committed.length) throw new Violation(`${node} restored a snapshot at uncommitted index ${index}`);
     this.#checkDigest(node, index, digest);
   }
 
-  /** A client was told that its proposal is applied at an index. */
+  /** Records that a proposal was acknowledged to its client. */
   acknowledge(node: NodeId, id: string, index: number): void {
     if (index > this.#committed.length) {
       throw new Violation(`${node} acknowledged ${id} at ${index}, which is not committed`);
@@ -133,7 +135,7 @@ export class Checker {
     this.#acknowledged.set(id, index);
   }
 
-  /** At the end: nothing acknowledged is lost, as far as the node has come. */
+  /** Checks that no acknowledged write up to the node's applied index is lost. */
   checkAcknowledged(
     node: NodeId,
     appliedIndex: number,
@@ -141,36 +143,36 @@ export class Checker {
   ): void {
     for (const [id, index] of this.#acknowledged) {
       if (index > appliedIndex || indexOf(id) === index) continue;
-      throw new Violation(`lost: ${id} was acknowledged at ${index}, ${node} has it not`);
+      throw new Violation(`lost write: ${id} was acknowledged at ${index}, but ${node} lacks it`);
     }
   }
 
-  /** A read must cover all that was committed anywhere when it began. */
+  /** Checks that a read covers everything committed anywhere before it started. */
   checkRead(node: NodeId, { index, began }: { readonly index: number; readonly began: number }) {
-    if (index < began) throw new Violation(`stale read: ${node} answered ${index} below ${began}`);
+    if (index < began) throw new Violation(`stale read: ${node} returned index ${index}, below ${began}`);
   }
 
   /**
-   * A candidacy that a crash takes back could be repeated with a shorter log, and count the votes
-   * that were given to the longer one: rare enough to be checked where it begins.
+   * A candidacy lost in a crash could be repeated with a shorter log and count votes granted for
+   * the longer one. That outcome is rare, so its cause is checked directly.
    */
   #checkCandidacy(node: NodeId, term: number): void {
     const durable = this.#hardStates.get(node);
     if (durable?.term === term && durable.vote === node) return;
     if (durable !== undefined && durable.term > term) return;
-    throw new Violation(`figure 2: ${node} asks for votes in term ${term} before that is on disk`);
+    throw new Violation(`figure 2: ${node} requested votes in term ${term} before persisting it`);
   }
 
-  /** The members in force are those of the newest configuration in the log, committed or not. */
+  /** Checks that the active configuration is the newest one in the log, committed or not. */
   #checkConfiguration(node: NodeId, raft: Raft): void {
     for (let index = raft.lastIndex; ; index -= 1) {
       const term = raft.termAt(index);
-      // From there on a snapshot says who they are.
+      // Earlier configurations are in the snapshot.
       if (term === undefined) return;
       const entry = this.#written.get(writtenKey(term, index))?.entry;
       if (entry?.kind !== "configuration") continue;
       if (Buffer.compare(entry.data, encodeConfiguration(raft.configuration)) === 0) return;
-      throw new Violation(`${node} goes by other members than entry ${index} of its log names`);
+      throw new Violation(`the active configuration of ${node} differs from entry ${index} of its log`);
     }
   }
 
@@ -202,7 +204,7 @@ export class Checker {
       previousTerm === known.previousTerm;
     if (!isSameBefore || !isSameEntry(known.entry, entry)) {
       const name = `${entry.index} of term ${entry.term}`;
-      throw new Violation(`log matching: ${node} has another entry ${name} than somebody else`);
+      throw new Violation(`log matching: entry ${name} on ${node} differs from another node's`);
     }
     known.previousTerm ??= previousTerm;
   }

@@ -1,3 +1,5 @@
+// Simulated clients whose reads and writes are checked for linearizability.
+
 import { encodeProposal } from "../../src/raft/proposal.ts";
 import { Violation } from "./checker.ts";
 import type { Context } from "./context.ts";
@@ -7,7 +9,7 @@ import type { Network } from "./network.ts";
 import type { Process } from "./process.ts";
 import { encodeWrite } from "./register-machine.ts";
 
-/** Once healed, clients leave room for members that get one entry a round trip to catch up. */
+/** Client pause after healing, so that members limited to one entry per round trip can catch up. */
 const restTicks = 100;
 
 type Call = {
@@ -19,14 +21,13 @@ type Call = {
   end: number | undefined;
   isOver: boolean;
   readonly whenOver: () => void;
-  /** What was committed anywhere when it began: a read must not answer less. */
+  /** The highest commit index when the call started. A read must cover it. */
   readonly began: number;
 };
 
 /**
- * Clients that write and read registers through any node, one call at a time each. A call that
- * gets no answer is sent again under the same id, perhaps through another node, until the
- * client's patience ends; then nobody knows whether it took effect.
+ * Each client reads and writes registers through any node, one call at a time. It retries with the
+ * same id, possibly on another node, until it times out and the outcome is unknown.
  */
 export class Clients {
   readonly #context: Context;
@@ -44,20 +45,20 @@ export class Clients {
     if (context.swarm.noiseRate > 0) this.#makeNoise();
   }
 
-  /** Begins a write and a read now; says when both are answered. */
+  /** Starts one write and one read, and returns a check for their completion. */
   begin(): { readonly isAnswered: () => boolean } {
     const calls = [this.#newCall("write"), this.#newCall("read")];
     for (const call of calls) this.#attempt(call, undefined);
     return { isAnswered: () => calls.every(({ end }) => end !== undefined) };
   }
 
-  /** A read that a client sends to this very node. */
+  /** Sends a read to a specific node. */
   readFrom(machine: Machine): void {
     const call = this.#newCall("read");
     this.#attempt(call, machine);
   }
 
-  /** At the end: each register's history must be explainable. Gives the undecided ones. */
+  /** Checks that each register's history is linearizable. Returns the number of undecided ones. */
   checkHistory(): number {
     let undecided = 0;
     for (let key = 0; key < this.#context.swarm.keys; key += 1) {
@@ -96,7 +97,7 @@ export class Clients {
     });
   }
 
-  /** Fills logs, of leaders too that are none any more, with what need never be committed. */
+  /** Fills the logs of current and stale leaders with writes that need not commit. */
   #makeNoise(): void {
     const { swarm, queue, random } = this.#context;
     queue.after(-Math.log(1 - random.next()) / swarm.noiseRate, () => {
@@ -131,11 +132,11 @@ export class Clients {
     return call;
   }
 
-  /** Tries through one node, and later again. */
+  /** Sends the call to one node and schedules a retry. */
   #attempt(call: Call, through: Machine | undefined): void {
     const { isFaulty, queue, swarm } = this.#context;
     if (call.isOver) return;
-    // Once healed, somebody must answer: that is what is waited for then.
+    // After healing, calls never time out: the liveness check waits for them.
     if (isFaulty && queue.now - call.begin >= swarm.patienceTicks) {
       call.isOver = true;
       call.whenOver();
@@ -147,7 +148,7 @@ export class Clients {
       if (call.kind === "write") this.#write(call, machine, machine.process);
       else this.#read(call, machine, machine.process);
     });
-    // Mostly the node that a client knows, sometimes another.
+    // Retry on the same node or a random one.
     const next = this.#context.chance(0.5) ? machine : undefined;
     const rest = isFaulty ? 0 : restTicks;
     queue.after(1 + swarm.retryTicks + rest, () => this.#attempt(call, next));
@@ -202,7 +203,7 @@ export class Clients {
     this.#finish(call, machine);
   }
 
-  /** Does something at the leader that this node knows: here, or after a message. */
+  /** Runs `act` on the leader known to this node, locally or through a message. */
   #atLeader(
     machine: Machine,
     process: Process,
@@ -228,7 +229,7 @@ export class Clients {
     call.end = this.#context.queue.now;
     this.#context.trace.line(() => {
       const result = call.kind === "read" ? `reads ${call.value}` : "is written";
-      return `client: ${call.id}: ${result}, says ${machine.id}`;
+      return `client: ${call.id}: ${result}, via ${machine.id}`;
     });
     call.whenOver();
   }

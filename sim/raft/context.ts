@@ -12,7 +12,7 @@ export type ContextOptions = {
   readonly print: ((line: string) => void) | undefined;
 };
 
-/** What all parts of one simulated world share. */
+/** The state shared by all parts of one Raft simulation run. */
 export class Context {
   readonly random: Random;
   readonly swarm: Swarm;
@@ -20,9 +20,9 @@ export class Context {
   readonly queue = new EventQueue();
   readonly checker = new Checker();
   readonly trace: Trace;
-  /** Until the world is healed. */
+  /** True until the faults are healed. */
   isFaulty = true;
-  /** Promises were settled: their users must go on before virtual time does. */
+  /** Whether resolved promises must run before virtual time advances. */
   isSettling = false;
   failure: { readonly error: unknown } | undefined;
   steps = 0;
@@ -46,7 +46,7 @@ export class Context {
     return items[this.below(items.length)];
   }
 
-  /** For work that nobody waits for: its failure fails the run. */
+  /** Fails the run if background work rejects. */
   watch(work: Promise<unknown>): void {
     this.isSettling = true;
     work.catch((error: unknown) => {
@@ -55,5 +55,5 @@ export class Context {
   }
 }
 
-/** Nodes have numbers too, for tables of links. */
+/** A node's id and its index in the link tables. */
 export type Address = { readonly id: NodeId; readonly number: number };

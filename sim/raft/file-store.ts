@@ -7,7 +7,7 @@ import type { AfterDelay } from "./memory-store.ts";
 import { SimDisk } from "./sim-disk.ts";
 import { isNew, isOutdated, type OpenedLog, type SimStore, type StoreTask } from "./store.ts";
 
-/** The production store of segments and snapshot files, over a disk that forgets. */
+/** Runs the production log storage on a simulated disk that loses unsynced data. */
 export class FileStore implements SimStore {
   readonly #context: Context;
   readonly #disk: SimDisk;

@@ -1,3 +1,5 @@
+// Simulates log followers, which pull committed entries from random nodes.
+
 import { assertNever } from "../../src/lib/index.ts";
 import { Violation } from "./checker.ts";
 import type { Context } from "./context.ts";
@@ -5,14 +7,14 @@ import type { Machine } from "./machine.ts";
 import type { Network } from "./network.ts";
 
 /**
- * Little while faults last, so that they meet followers half-way. Afterwards more: a real feeder
- * sends on unasked, and these ask only once in an election timeout.
+ * Batches are small during faults, so that faults hit followers mid-way. They are larger after
+ * healing, because these followers poll once per election timeout where real ones stream.
  */
 const maxFeedBytes = { faulty: 400, healed: 16_000 };
 
 /**
- * Log followers: nodes that no leader sends the log, be it that they are in no configuration or
- * that they were removed and have not heard of it. They ask any other node for what is committed.
+ * Polls on behalf of nodes that no leader replicates to: those outside the configuration, and those
+ * removed without notice.
  */
 export class Followers {
   readonly #context: Context;
@@ -95,7 +97,7 @@ export class Followers {
       const { process } = to;
       if (process === undefined) return;
       const result = take(process.raft);
-      this.#context.trace.line(() => `${to.id} is fed: ${result}`);
+      this.#context.trace.line(() => `${to.id} received a feed: ${result}`);
       if (result === "diverged") throw new Violation(`${to.id} diverged from ${feeder.id}`);
       process.drain();
     };

@@ -1,17 +1,19 @@
-/** One call of a client to a register, and what it was told. Times are of one clock. */
+// A linearizability checker for the history of a read/write register.
+
+/** One client call and its result. All times use the same clock. */
 export type Operation = {
   readonly kind: "write" | "read";
-  /** Written, or read. */
+  /** The value written or read. */
   readonly value: number;
   readonly begin: number;
   /**
-   * When the answer came. Undefined of a write that was never answered: it may take effect at any
-   * time after its beginning, or never. A read without an answer says nothing: leave it out.
+   * When the response arrived. Undefined for a write without one, which may take effect at any
+   * later time or never. Omit reads without a response.
    */
   readonly end: number | undefined;
 };
 
-/** `undecided`: the search was given up at its limit; the history was neither shown good nor bad. */
+/** `undecided` means that the search reached its state limit. */
 export type Verdict = "linearizable" | "not_linearizable" | "undecided";
 
 const defaultMaxStates = 200_000;
@@ -19,14 +21,14 @@ const defaultMaxStates = 200_000;
 type Call = Operation & { readonly latest: number };
 
 /**
- * Whether one register, read and written by all clients at once, can be explained as if every
- * operation happened at one moment between its beginning and its end.
+ * Checks whether every operation on one register can be assigned a single instant between its start
+ * and its end.
  *
- * The search of Wing and Gong ("Testing and verifying concurrent objects", 1993), with Lowe's
- * memory of configurations already tried ("Testing for linearizability", 2017): take any of the
- * operations that began before the first end among those left, see whether the register allows
- * it, go on; go back where nothing fits. A configuration is the set of operations taken and the
- * register's value. Histories are checked key by key, because linearizability is local.
+ * Uses the backtracking search of Wing and Gong ("Testing and verifying concurrent objects", 1993)
+ * with Lowe's memoization ("Testing for linearizability", 2017). Each step linearizes an operation
+ * that started before the earliest remaining end. A search state is the set of linearized
+ * operations plus the register's value. Linearizability is local, so each key can be checked
+ * separately.
  */
 export function checkRegister(
   operations: readonly Operation[],
@@ -40,9 +42,9 @@ export function checkRegister(
 }
 
 /**
- * Orders the calls and says until when each must have happened. A write without an answer is
- * left out where nobody read its value: whether it happened makes no difference then. Where
- * somebody did, and no other write wrote the same, it happened before the first such read ended.
+ * Sorts the calls and assigns each its latest possible time. An unacknowledged write is dropped if
+ * its value was never read. If it was read and has no other writer, the write took effect before
+ * the first such read ended.
  */
 function withLatestEnds(operations: readonly Operation[]): readonly Call[] | undefined {
   const firstReadEnd = new Map<number, number>();
@@ -62,7 +64,7 @@ function withLatestEnds(operations: readonly Operation[]): readonly Call[] | und
     const readEnd = firstReadEnd.get(value);
     if (kind === "read" || readEnd === undefined) continue;
     const isOnlyWriter = writers.get(value) === 1;
-    // It was read before it was written at all.
+    // The value was read before its write started.
     if (isOnlyWriter && readEnd < begin) return undefined;
     calls.push({ ...operation, latest: isOnlyWriter ? readEnd : Number.POSITIVE_INFINITY });
   }
@@ -73,7 +75,7 @@ class Search {
   readonly #calls: readonly Call[];
   readonly #isTaken: Uint8Array;
   readonly #tried = new Set<string>();
-  /** Of each value. */
+  /** Remaining reads and writes per value. */
   readonly #readsLeft = new Map<number, number>();
   readonly #writesLeft = new Map<number, number>();
   #left: number;
@@ -82,7 +84,7 @@ class Search {
   constructor(calls: readonly Call[], maxStates: number) {
     this.#calls = calls;
     this.#isTaken = new Uint8Array(calls.length);
-    // Those that may never have happened need not be taken.
+    // Writes that may never have happened are optional.
     this.#left = calls.filter(({ latest }) => Number.isFinite(latest)).length;
     this.#statesLeft = maxStates;
     for (const call of calls) this.#count(call, 1);
@@ -103,10 +105,10 @@ class Search {
     if (this.#tried.has(key)) return false;
     this.#tried.add(key);
     this.#statesLeft -= 1;
-    // A read of the present value changes nothing, so where it fits it may as well be now.
+    // A read of the current value changes nothing, so it can be linearized greedily.
     const read = candidates.find((at) => this.#isRead(at, value));
     if (read !== undefined) return this.#take(read, from);
-    // What is still to be read and never written again must not be overwritten.
+    // A value with remaining reads and no remaining write must not be overwritten.
     const isNeeded = (this.#readsLeft.get(value) ?? 0) > 0;
     if (isNeeded && (this.#writesLeft.get(value) ?? 0) === 0) return false;
     return candidates.some((at) => this.#calls[at]?.kind === "write" && this.#take(at, from));
@@ -117,7 +119,7 @@ class Search {
     return call?.kind === "read" && call.value === value;
   }
 
-  /** Goes on with a call taken, and puts it back when that leads nowhere. */
+  /** Linearizes a call and continues, backtracking on failure. */
   #take(position: number, from: number): boolean {
     const call = this.#calls[position];
     if (call === undefined) return false;
@@ -137,7 +139,7 @@ class Search {
     counts.set(value, (counts.get(value) ?? 0) + change);
   }
 
-  /** What may come next: everything that began before the first end of what is left. */
+  /** Returns the calls that started before the earliest remaining end. */
   #candidates(value: number, from: number) {
     const candidates: number[] = [];
     let key = `${value}|${from}`;

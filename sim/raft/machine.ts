@@ -1,3 +1,5 @@
+// A node in the Raft simulation, which can crash, restart and pause.
+
 import type { NodeId } from "../../src/lib/index.ts";
 import type { SaveBatch } from "../../src/raft/memory-log-storage.ts";
 import type { Outgoing } from "../../src/raft/message.ts";
@@ -12,12 +14,12 @@ export type MachineOptions = {
   readonly number: number;
   readonly context: Context;
   readonly send: (from: Machine, outgoing: Outgoing) => void;
-  /** Where the cluster begins with this node: its first entry. */
+  /** The bootstrap entry, for an initial member. */
   readonly first: SaveBatch | undefined;
   readonly isDiskSlow: boolean;
 };
 
-/** One machine: a disk, a clock of its own, and at most one process, that dies and comes back. */
+/** Has a disk, its own clock and at most one process. */
 export class Machine {
   readonly id: NodeId;
   readonly number: number;
@@ -48,12 +50,12 @@ export class Machine {
     this.#keepTicking();
   }
 
-  /** Whether the process runs and is not held up. */
+  /** Whether the process exists and is not paused. */
   get isRunning(): boolean {
     return this.#process !== undefined && !this.#isPaused;
   }
 
-  /** Whether there is a process that messages reach, be it later. */
+  /** Whether the process exists, even if paused. */
   get isUp(): boolean {
     return this.#process !== undefined;
   }
@@ -89,7 +91,7 @@ export class Machine {
 
   crash({ losesPower }: { readonly losesPower: boolean }): void {
     if (!this.#isPowered) return;
-    this.#context.trace.line(() => `${this.id} CRASHES${losesPower ? " with its power" : ""}`);
+    this.#context.trace.line(() => `${this.id} CRASHES${losesPower ? " (power loss)" : ""}`);
     this.#process?.end();
     this.#process = undefined;
     this.#isPowered = false;
@@ -98,17 +100,17 @@ export class Machine {
     this.#store.crash({ losesPower });
   }
 
-  /** As by SIGSTOP: what happens meanwhile happens to it afterwards, all at once. */
+  /** Simulates SIGSTOP. Events are queued and delivered together on resume. */
   pause(): void {
     this.#isPaused = true;
     this.#context.trace.line(() => `${this.id} PAUSES`);
   }
 
-  /** Goes on; `first` is what it meets before anything that came meanwhile. */
+  /** Resumes the process, running `first` before the queued events. */
   resume(first: () => void = () => undefined): void {
     if (!this.#isPaused) return;
     this.#isPaused = false;
-    this.#context.trace.line(() => `${this.id} goes on`);
+    this.#context.trace.line(() => `${this.id} RESUMES`);
     first();
     const heldUp = this.#heldUp;
     this.#heldUp = [];

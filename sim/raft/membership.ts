@@ -1,3 +1,5 @@
+// Proposes membership changes in the Raft simulation.
+
 import type { NodeId } from "../../src/lib/index.ts";
 import type { TargetConfiguration } from "../../src/raft/configuration.ts";
 import { planVoters, type VoterCandidate } from "../../src/raft/plan-voters.ts";
@@ -5,17 +7,17 @@ import type { Context } from "./context.ts";
 import type { Machine } from "./machine.ts";
 import type { Network } from "./network.ts";
 
-/** How far behind a learner may be and still become a voter. */
+/** Maximum lag at which a learner can be promoted. */
 const maxLagEntries = 5;
-/** A voter that is gone for so many election timeouts loses its seat. */
+/** Election timeouts after which a dead voter is replaced. */
 const failedElections = 8;
 
-/** Changes of the members: anything at all, or what the daemon's own plan says. */
+/** Changes the membership either at random or with the production `planVoters`. */
 export class Membership {
   readonly #context: Context;
   readonly #network: Network;
   readonly #machines: readonly Machine[];
-  /** Nodes that are drained: they should not vote. */
+  /** Draining nodes, which should not vote. */
   readonly #ineligible = new Set<NodeId>();
   readonly #zones: readonly string[];
 
@@ -27,7 +29,7 @@ export class Membership {
     if (context.swarm.membership !== "fixed") this.#repeat();
   }
 
-  /** Whether the voters are as planned, with everybody's present state known. */
+  /** Whether the voters match the plan, given accurate health information. */
   isAsPlanned(leader: Machine): boolean {
     if (this.#context.swarm.membership !== "planned" || leader.process === undefined) return true;
     return this.#plan(leader, { isUpToDate: true }) === undefined;
@@ -78,13 +80,13 @@ export class Membership {
     const { kind } = process.raft.proposeConfiguration(target);
     this.#context.trace.line(
       () =>
-        `members: ${leader.id} wants voters ${target.voters.join(",")} ` +
+        `members: ${leader.id} proposes voters ${target.voters.join(",")} ` +
         `learners ${target.learners.join(",")}: ${kind}`,
     );
     process.drain();
   }
 
-  /** As the daemon plans, from what the leader sees; during faults some of that is wrong. */
+  /** Plans from the leader's view, as the daemon does. During faults that view is partly wrong. */
   #plan(leader: Machine, { isUpToDate }: { readonly isUpToDate: boolean }) {
     const { process } = leader;
     if (process === undefined) return undefined;

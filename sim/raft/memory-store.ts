@@ -8,8 +8,8 @@ export type AfterDelay = (run: () => void) => void;
 type Write = { readonly tasks: readonly StoreTask[]; readonly done: () => void };
 
 /**
- * The fast store: the memory log, of which a write in progress is there wholly, in part (up to
- * one of its tasks, which are what is atomic on disk) or not at all after a crash.
+ * A fast in-memory store for the Raft simulation. A crash keeps a random prefix of the tasks of the
+ * write in progress, since each task is atomic on a real disk.
  */
 export class MemoryStore implements SimStore {
   readonly #context: Context;

@@ -3,13 +3,13 @@ import type { Context } from "./context.ts";
 import type { Machine } from "./machine.ts";
 import type { Network } from "./network.ts";
 
-/** Crashes, pauses, cuts and unwanted transfers, at the rates that the seed drew. */
+/** Injects crashes, pauses, partitions and leadership transfers at the rates drawn for the seed. */
 export class Nemesis {
   readonly #context: Context;
   readonly #network: Network;
   readonly #machines: readonly Machine[];
   readonly #clients: Clients;
-  /** What each machine was last seen to lead: a term, and whether a change of members. */
+  /** The last leadership phase seen per node: its term, and whether the configuration is joint. */
   readonly #moments = new Map<Machine, number>();
   #partitions = 0;
 
@@ -31,7 +31,7 @@ export class Nemesis {
     if (this.#context.swarm.ambushRate > 0) this.#lieInWait();
   }
 
-  /** At random moments, so many a tick, until the world is healed. */
+  /** Runs `act` at random times, `rate` times per tick on average, until healing. */
   #repeat(rate: number, act: () => void): void {
     if (rate === 0) return;
     const delay = -Math.log(1 - this.#context.random.next()) / rate;
@@ -56,7 +56,7 @@ export class Nemesis {
     if (machine?.isUp !== true) return;
     const losesPower = this.#context.chance(swarm.powerLossRate);
     machine.crash({ losesPower });
-    // A process that ends takes its connections with it; without power a machine falls silent.
+    // A process exit closes its connections, but a power loss leaves them half-open.
     if (!losesPower) this.#disconnect(machine);
     queue.after(1 + this.#context.below(swarm.maxDown), () => machine.start());
   }
@@ -68,7 +68,7 @@ export class Nemesis {
     }
   }
 
-  /** Waits for a new leader, or one that has begun to change the members. */
+  /** Watches for a new leader, or one that has started a membership change. */
   #lieInWait(): void {
     const { swarm, queue } = this.#context;
     queue.after(2, () => {
@@ -88,7 +88,7 @@ export class Nemesis {
   #ambush(machine: Machine): void {
     const { swarm, queue } = this.#context;
     const isCrash = this.#context.chance(swarm.ambushCrashRate);
-    // At once, before anybody heard of it, or when it has begun to do something.
+    // Strike either before its first message arrives, or while it is working.
     const maxDelay = this.#context.chance(0.5) ? 4 : 2 * swarm.timing.electionTicks;
     queue.after(this.#context.below(maxDelay), () => {
       if (!this.#context.isFaulty || !machine.isRunning) return;
@@ -102,7 +102,7 @@ export class Nemesis {
     if (machine?.isRunning !== true) return;
     machine.pause();
     this.#context.queue.after(5 + this.#context.below(this.#context.swarm.maxPause), () => {
-      // A client may ask before it has noticed that time has passed.
+      // A read may arrive before the leader notices that it was paused.
       machine.resume(() => {
         if (machine.isLeader) this.#clients.readFrom(machine);
       });
@@ -130,7 +130,7 @@ export class Nemesis {
     return companion === undefined ? [machine] : [machine, companion];
   }
 
-  /** Cuts some machines off from the rest, one way or both, for a while. */
+  /** Temporarily partitions some nodes from the rest, in one or both directions. */
   #isolate(left: readonly Machine[]): void {
     const { swarm, trace, queue } = this.#context;
     const right = this.#machines.filter((machine) => !left.includes(machine));
@@ -143,12 +143,12 @@ export class Nemesis {
       }
     }
     const name = (machines: readonly Machine[]) => machines.map(({ id }) => id).join(",");
-    trace.line(() => `CUT ${name(left)} ${isOneWay ? "hear nothing of" : "from"} ${name(right)}`);
+    trace.line(() => `CUT ${name(left)} ${isOneWay ? "receive nothing from" : "from"} ${name(right)}`);
     this.#partitions += 1;
     const partition = this.#partitions;
     queue.after(5 + this.#context.below(swarm.maxPartition), () => {
       if (partition !== this.#partitions || !this.#context.isFaulty) return;
-      trace.line(() => "links are mended");
+      trace.line(() => "links HEALED");
       this.#network.mend();
     });
   }

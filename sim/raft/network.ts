@@ -1,21 +1,23 @@
+// The unreliable message network of the Raft simulation.
+
 import type { Address, Context } from "./context.ts";
 
 /** A node as the network sees it. */
 export type Receiver = Address & {
   readonly isUp: boolean;
-  /** Runs it now, or when the process goes on after a pause. */
+  /** Runs the callback now, or on resume if the process is paused. */
   whenRunning(run: () => void): void;
 };
 
 const maxNodes = 16;
-/** A straggler takes up to so many times as long as others. */
+/** Maximum factor by which a straggler is delayed. */
 const stragglerFactor = 8;
 
-/** Links that lose, delay, repeat and reorder, and that can be cut one way or both. */
+/** Loses, delays, duplicates and reorders messages. Links can be cut in one or both directions. */
 export class Network {
   readonly #context: Context;
   readonly #isCut = new Uint8Array(maxNodes * maxNodes);
-  /** When the latest message of a link arrives: what comes later must not overtake it. */
+  /** Arrival time of each link's latest message, used to keep the link in order. */
   readonly #arrivals = new Float64Array(maxNodes * maxNodes);
 
   constructor(context: Context) {

@@ -1,10 +1,12 @@
+// Modified Raft cores that some planted bugs need.
+
 import { type NodeId, type Random, randomBelow } from "../../src/lib/index.ts";
 import type { TargetConfiguration } from "../../src/raft/configuration.ts";
 import type { Message } from "../../src/raft/message.ts";
 import { Raft, type RaftOptions } from "../../src/raft/raft.ts";
 import type { RaftRules } from "../../src/raft/rules.ts";
 
-/** Takes messages of an older term for ones of the present term. */
+/** Treats messages from an older term as current. */
 export class TimelessRaft extends Raft {
   readonly #kinds: readonly Message["kind"][];
 
@@ -20,9 +22,9 @@ export class TimelessRaft extends Raft {
 }
 
 /**
- * Changes one voter at a time, without a joint configuration (dissertation §4.1): safe by itself,
- * but only as long as a leader waits for a commit in its own term before it begins. This one
- * begins one as soon as it leads.
+ * Changes one voter at a time, without joint consensus (dissertation §4.1). That is safe only if a
+ * leader first commits an entry in its own term. This variant proposes a change as soon as it is
+ * elected.
  */
 export class SingleChangeRaft extends Raft {
   readonly #random: Random;
@@ -63,13 +65,13 @@ export class SingleChangeRaft extends Raft {
   }
 }
 
-/** What is new counts alone, from the moment that it is in a log. */
+/** Only the incoming voters count, as soon as their entry is appended. */
 export const singleChangeRules: Partial<RaftRules> = { decidingSets: ({ voters }) => [voters] };
 
 /**
- * Looks for where the logs part from their beginning, instead of where they may part. It costs
- * messages only, but appends then begin before a tail that the leader does not have: where the
- * search is exact, the first append that is taken cuts such a tail off.
+ * Backtracks to the start of the log after a rejection. This is safe, but it produces appends that
+ * end before a follower's conflicting tail. With exact hints, the first accepted append would
+ * truncate that tail.
  */
 export class FarBackRaft extends Raft {
   override step(from: NodeId, message: Message): void {

@@ -1,9 +1,11 @@
+// Deliberate bugs that the Raft simulation must detect.
+
 import type { Disk } from "../../src/raft/io/disk.ts";
 import type { Raft, RaftOptions } from "../../src/raft/raft.ts";
 import { paperRules, type RaftRules } from "../../src/raft/rules.ts";
 import { FarBackRaft, SingleChangeRaft, singleChangeRules, TimelessRaft } from "./other-cores.ts";
 
-/** Mistakes of who drives the core, which its rules cannot make. */
+/** Bugs in the code that drives the core, which a replaced safety rule cannot express. */
 export type DriverMistake =
   | "acknowledges_before_sync"
   | "votes_before_sync"
@@ -20,17 +22,17 @@ export type DriverMistake =
   | "restores_older_snapshot"
   | "answers_from_own_state";
 
-/** A classic mistake, put in on purpose: a simulator that misses it proves nothing. */
+/** A classic bug, injected through a safety rule, the driver, the core or the disk. */
 export type PlantedBug = {
   readonly name: string;
   readonly section: string;
-  /** The runs within which it must be found. */
+  /** Number of seeds within which it must be found. */
   readonly seeds: number;
   readonly rules?: Partial<RaftRules>;
   readonly driver?: DriverMistake;
-  /** A core that takes something in wrongly. */
+  /** A core that mishandles some input. */
   readonly raft?: (options: RaftOptions) => Raft;
-  /** A disk that promises too much, or a log that asks for too little: it runs on files. */
+  /** Weakens the disk's guarantees, as if the log skipped a step. Forces the file store. */
   readonly disk?: (disk: Disk) => Disk;
 };
 
@@ -48,7 +50,7 @@ export const plantedBugs: readonly PlantedBug[] = [
     driver: "votes_before_sync",
   },
   {
-    name: "asks for votes before its candidacy is durable",
+    name: "requests votes before its candidacy is durable",
     section: "paper figure 2",
     seeds: 500,
     driver: "asks_for_votes_before_sync",
@@ -133,7 +135,7 @@ export const plantedBugs: readonly PlantedBug[] = [
     raft: (options) => new FarBackRaft(options),
   },
   {
-    name: "tells followers of commits beyond their match",
+    name: "sends followers a commit index beyond their match index",
     section: "paper §5.3",
     seeds: 500,
     rules: { heartbeatCommitIndex: ({ commitIndex }) => commitIndex },
@@ -145,7 +147,7 @@ export const plantedBugs: readonly PlantedBug[] = [
     rules: { newEntries: (entries) => entries },
   },
   {
-    name: "takes appends of an older term",
+    name: "accepts appends from an older term",
     section: "paper §5.1",
     seeds: 1_500,
     raft: (options) => new TimelessRaft(options, ["append_request"]),
@@ -208,37 +210,37 @@ export const plantedBugs: readonly PlantedBug[] = [
     raft: (options) => new SingleChangeRaft(options),
   },
   {
-    name: "answers a read without asking a majority",
+    name: "serves a read without confirmation by a quorum",
     section: "dissertation §6.4",
     seeds: 1_500,
     rules: { mayAnswerRead: () => true },
   },
   {
-    name: "answers a read by the round before its own",
+    name: "confirms a read with the previous round",
     section: "etcd #20418",
     seeds: 1_500,
     rules: { mayAnswerRead: ({ context, confirmed }) => context <= confirmed + 1 },
   },
   {
-    name: "answers a read before a commit in its own term",
+    name: "serves a read before a commit in its own term",
     section: "dissertation §6.4",
     seeds: 500,
     rules: { mayStartRead: () => true },
   },
   {
-    name: "answers a read before its index is applied",
+    name: "serves a read before its index is applied",
     section: "dissertation §6.4",
     seeds: 500,
     driver: "reads_before_applying",
   },
   {
-    name: "answers a read from a node's own state",
+    name: "serves a read from a node's local state",
     section: "dissertation §6.4",
     seeds: 500,
     driver: "answers_from_own_state",
   },
   {
-    name: "answers a write when it is appended, not when it is committed",
+    name: "acknowledges a write when it is appended, not when it is committed",
     section: "paper §5.3",
     seeds: 500,
     driver: "answers_when_appended",
@@ -262,7 +264,7 @@ export const plantedBugs: readonly PlantedBug[] = [
     driver: "snapshots_under_later_index",
   },
   {
-    name: "takes a snapshot with a configuration of later",
+    name: "takes a snapshot with a later configuration",
     section: "dissertation §5.1",
     seeds: 3_000,
     driver: "snapshots_newest_configuration",
@@ -292,11 +294,11 @@ export const plantedBugs: readonly PlantedBug[] = [
     disk: (disk) => ({ ...wrap(disk), sync: async () => undefined }),
   },
   {
-    name: "trusts names that a killed process did not make durable",
+    name: "trusts directory entries that a killed process did not sync",
     section: "log store",
     seeds: 6_000,
     disk: (disk) => {
-      // A log that is opened begins with a sync of its directory.
+      // Opening the log starts with a directory sync.
       let isOpening = true;
       return {
         ...wrap(disk),
@@ -308,7 +310,7 @@ export const plantedBugs: readonly PlantedBug[] = [
     },
   },
   {
-    name: "writes where something stood without voiding it first",
+    name: "reuses segment space without zeroing it",
     section: "log store",
     seeds: 500,
     disk: (disk) => ({
@@ -320,14 +322,14 @@ export const plantedBugs: readonly PlantedBug[] = [
     }),
   },
   {
-    name: "does not make the names of its files durable",
+    name: "never syncs its directory",
     section: "log store",
     seeds: 500,
     disk: (disk) => ({ ...wrap(disk), syncDirectory: async () => undefined }),
   },
 ];
 
-/** Zeros reach the file only where it had nothing yet. */
+/** Writes zeros only if they extend the file. */
 async function growOnly(
   disk: Disk,
   write: { readonly descriptor: number; readonly data: Uint8Array; readonly offset: number },
@@ -337,10 +339,10 @@ async function growOnly(
   return there === 0 ? await disk.write(descriptor, data, offset) : data.byteLength;
 }
 
-/** Unusual, but safe: the planted bugs that need them are not found by what they do themselves. */
+/** Safe variants. They must pass, to show that the bugs built on them fail for the right reason. */
 export const harmlessVariants: readonly PlantedBug[] = [
   {
-    name: "looks for where logs part from their beginning",
+    name: "backtracks to the start of the log",
     section: "paper §5.3",
     seeds: 0,
     raft: (options) => new FarBackRaft(options),
@@ -365,7 +367,7 @@ export function rulesWith(bug: PlantedBug | undefined): RaftRules {
   return bug?.rules === undefined ? paperRules : { ...paperRules, ...bug.rules };
 }
 
-/** The same disk as an object of functions, some of which a mistake replaces. */
+/** Copies a disk's methods into a plain object, so that a bug can override some. */
 function wrap(disk: Disk): Disk {
   return {
     lock: (directory) => disk.lock(directory),

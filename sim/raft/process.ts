@@ -22,14 +22,14 @@ export type ProcessOptions = {
 
 type WaitingRead = { readonly index: number; readonly done: () => void };
 
-/** One life of a node: the production core, driven as the daemon drives it. */
+/** One process in the Raft simulation: the production core, driven the way the daemon drives it. */
 export class Process {
   readonly raft: Raft;
   readonly proposals = new AppliedProposals();
   readonly registers = new RegisterMachine();
   readonly #options: ProcessOptions;
   readonly #context: Context;
-  /** Clients that wait until their proposal is applied here. */
+  /** Clients waiting for their proposal to be applied here. */
   readonly #waiting = new Map<string, (index: number) => void>();
   readonly #rounds = new Map<number, (index: number) => void>();
   #waitingReads: WaitingRead[] = [];
@@ -58,7 +58,7 @@ export class Process {
     context.checker.restarted(self);
   }
 
-  /** It is dead: nothing that it began is finished. */
+  /** Kills the process. Its pending work never completes. */
   end(): void {
     this.#isOver = true;
   }
@@ -69,13 +69,13 @@ export class Process {
     const ready = this.raft.takeReady();
     if (ready !== undefined) {
       // The daemon sleeps until the tick that is due.
-      assert(ticksUntilDue === 1, "a tick brings something that was not due yet");
+      assert(ticksUntilDue === 1, "a tick produces work only when it is due");
       this.#perform(ready);
     }
     this.drain();
   }
 
-  /** The connection to another process broke, because that one ended. */
+  /** Reports that a peer's exit closed the connection to it. */
   disconnected(from: NodeId): void {
     this.raft.disconnected(from);
     this.drain();
@@ -90,7 +90,7 @@ export class Process {
     this.drain();
   }
 
-  /** Appends a client's proposal as the leader; says whether it did. */
+  /** Appends a client's proposal on the leader. Returns whether it was accepted. */
   propose(id: string, encoded: Uint8Array): boolean {
     const isApplied = this.proposals.indexOf(id) !== undefined;
     const result = this.raft.propose(isApplied ? [] : [encoded]);
@@ -104,14 +104,14 @@ export class Process {
     return isAppended;
   }
 
-  /** Tells when the proposal is applied here. */
+  /** Calls `done` once the proposal is applied here. */
   whenApplied(id: string, done: (index: number) => void): void {
     const index = this.proposals.indexOf(id);
     if (index === undefined) this.#waiting.set(id, done);
     else done(index);
   }
 
-  /** One round of ReadIndex as the leader. */
+  /** Runs one ReadIndex round on the leader. */
   readIndex(done: (index: number) => void): void {
     const context = this.raft.readIndex();
     if (context !== undefined) this.#rounds.set(context, done);
@@ -129,7 +129,7 @@ export class Process {
     });
   }
 
-  /** Does what the core wants until it wants nothing more. */
+  /** Performs the core's pending work until there is none. */
   drain(): void {
     const { raft } = this;
     const { checker } = this.#context;

@@ -3,7 +3,9 @@ import type { Entry } from "../../src/raft/log-storage.ts";
 export const maxKeys = 4;
 const commandBytes = 5;
 
-/** The state machine of the simulated cluster: a few registers, and a digest of all history. */
+/**
+ * The state machine of the Raft simulation: a few registers and a digest of the applied history.
+ */
 export class RegisterMachine {
   #values = new Uint32Array(maxKeys);
   #digest = 0;
@@ -22,7 +24,7 @@ export class RegisterMachine {
     this.#values[bytes.readUInt8(0)] = bytes.readUInt32LE(1);
   }
 
-  /** Every entry counts in the digest, and whether it changed anything. */
+  /** Adds an entry to the digest, including whether it took effect. */
   note({ kind, term, data }: Entry, { hasEffect }: { readonly hasEffect: boolean }): void {
     let digest = Math.imul(this.#digest ^ term, 0x01000193) ^ kind.length;
     for (const byte of data) digest = Math.imul(digest ^ byte, 0x01000193);
@@ -48,8 +50,8 @@ export class RegisterMachine {
 }
 
 /**
- * Most are a few bytes; now and then one is larger than a message may be, and than a segment. By its
- * value and not by chance: it draws no number, so that each seed goes on telling its story.
+ * Encodes a write. Most are a few bytes, but some exceed the message and segment size. The size
+ * depends on the value, so that it consumes no randomness and seeds stay reproducible.
  */
 export function encodeWrite(key: number, value: number): Uint8Array {
   const rest = value % 41 === 0 ? 20_000 : value % 7 === 0 ? 300 : 0;

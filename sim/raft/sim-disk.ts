@@ -1,3 +1,5 @@
+// A simulated disk that loses unsynced data on power loss.
+
 import type { Random } from "../../src/lib/index.ts";
 import { randomBelow } from "../../src/lib/index.ts";
 import type { Disk } from "../../src/raft/io/disk.ts";
@@ -7,9 +9,9 @@ const sectorWords = 64;
 const sectorBytes = sectorWords * wordBytes;
 
 type File = {
-  /** As a process sees it. */
+  /** The contents that a process reads. */
   content: Buffer;
-  /** As it is after the power failed. */
+  /** The contents that survive a power loss. */
   durable: Buffer;
   /** Sectors in which the two may differ. */
   readonly dirty: Set<number>;
@@ -24,18 +26,17 @@ type Open = { readonly file: File; readonly isDurable: boolean };
 
 export type SimDiskOptions = {
   readonly random: Random;
-  /** Does something after the time that the disk takes for one write or sync. */
+  /** Runs the callback after the latency of one write or sync. */
   readonly afterDelay: (run: () => void) => void;
-  /** Told when promises have been settled, so that somebody lets their users go on. */
+  /** Called after resolving a promise, so that the simulator runs its continuations. */
   readonly onSettled: () => void;
 };
 
 /**
- * A disk in virtual time with the promises of POSIX and not one more. Data is durable after a
- * sync or a durable write, a name after the sync of its directory. A loss of power keeps of
- * everything else what it likes: any of the sectors, one of them perhaps half, and of the
- * changes of names a first part, as journals do. The death of the process alone loses nothing,
- * but makes nothing durable either.
+ * Provides only the guarantees of POSIX. Data is durable after a sync or a durable write, and a
+ * directory entry after a directory sync. A power loss keeps an arbitrary subset of the dirty
+ * sectors, some of them torn, and a prefix of the directory changes, as a journal would. A process
+ * crash loses nothing, but makes nothing durable either.
  */
 export class SimDisk implements Disk {
   readonly #options: SimDiskOptions;
@@ -45,14 +46,14 @@ export class SimDisk implements Disk {
   #opened = new Map<number, Open>();
   #nextDescriptor = 3;
   #isLocked = false;
-  /** Counts up with each crash: who waited before it waits for ever. */
+  /** Incremented by each crash. Operations from an earlier generation never complete. */
   #life = 0;
 
   constructor(options: SimDiskOptions) {
     this.#options = options;
   }
 
-  /** The process dies, and with `losesPower` the machine. */
+  /** Kills the process, and with `losesPower` also the host. */
   crash({ losesPower }: { readonly losesPower: boolean }): void {
     this.#life += 1;
     this.#opened = new Map();
@@ -76,7 +77,7 @@ export class SimDisk implements Disk {
   }
 
   async makeDirectory(): Promise<void> {
-    // There is one directory, and it was always there.
+    // The only directory always exists.
   }
 
   async names(directory: string): Promise<readonly string[]> {
@@ -219,7 +220,7 @@ function sectorsOf(start: number, end: number): readonly number[] {
 }
 
 function makeAllDurable(file: File, sectors: readonly number[]): void {
-  // From the end, so that the file grows once.
+  // Start at the end, so that the file grows only once.
   for (const sector of sectors.toSorted((left, right) => right - left)) makeDurable(file, sector);
 }
 

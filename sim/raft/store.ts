@@ -1,3 +1,5 @@
+// The storage interface of a node in the Raft simulation.
+
 import type { LogStorage, SnapshotMeta } from "../../src/raft/log-storage.ts";
 import type { SaveBatch } from "../../src/raft/memory-log-storage.ts";
 import type { RaftOptions } from "../../src/raft/raft.ts";
@@ -8,35 +10,35 @@ export type OpenedLog = {
   readonly snapshot: Snapshot | undefined;
 };
 
-/** A log's work, done one after the other. */
+/** One atomic storage operation. Tasks run in order. */
 export type StoreTask =
   | { readonly kind: "save"; readonly batch: SaveBatch }
   | {
       readonly kind: "snapshot";
       readonly meta: SnapshotMeta;
       readonly data: Uint8Array;
-      /** Entries up to here are dropped; undefined of a snapshot that came from another node. */
+      /** Entries up to this index are dropped. Undefined for a snapshot from another node. */
       readonly compactTo: number | undefined;
     };
 
-/** The disk of one machine with the log on it, in virtual time. */
+/** One node's log storage in virtual time. */
 export interface SimStore {
-  /** The process starts. `first` is saved where there was never anything. */
+  /** Opens the log at process start. Saves `first` if the log is new. */
   open(first: SaveBatch | undefined, done: (log: OpenedLog) => void): void;
-  /** Never done when the process dies first. */
+  /** `done` is never called if the process dies first. */
   write(tasks: readonly StoreTask[], done: () => void): void;
   loadSnapshot(done: (snapshot: Snapshot | undefined) => void): void;
-  /** The process dies; what was being written is there wholly, in part, or not. */
+  /** Simulates a crash. A write in progress may be complete, partial or lost. */
   crash(options: { readonly losesPower: boolean }): void;
 }
 
-/** Whether the node was never started here. */
+/** Whether the storage has never been written to. */
 export function isNew(storage: Pick<LogStorage, "lastIndex" | "hardState" | "snapshotMeta">) {
   const isEmpty = storage.lastIndex() === 0 && storage.snapshotMeta() === undefined;
   return isEmpty && storage.hardState().term === 0;
 }
 
-/** A snapshot of this node's own state is out of date when a newer one came meanwhile. */
+/** Whether a newer snapshot arrived while this local one was queued. */
 export function isOutdated(
   storage: Pick<LogStorage, "snapshotMeta">,
   { meta, compactTo }: Extract<StoreTask, { readonly kind: "snapshot" }>,

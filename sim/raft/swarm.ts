@@ -2,31 +2,31 @@ import { type Random, randomBelow } from "../../src/lib/index.ts";
 import type { CommitAnnouncement } from "../../src/raft/raft-state.ts";
 import type { RaftLimits, RaftTiming } from "../../src/raft/timing.ts";
 
-/** What goes wrong in one run, and how the protocol is set: each seed draws its own mix. */
+/** Swarm testing for the Raft core: the faults and protocol settings that one seed draws. */
 export type Swarm = {
   readonly nodes: number;
   readonly initialVoters: number;
-  /** `random` asks for anything, `planned` for what the daemon's own choice of voters says. */
+  /** `random` proposes arbitrary configurations. `planned` uses the production `planVoters`. */
   readonly membership: "fixed" | "random" | "planned";
   readonly maxVoters: number;
   readonly store: "memory" | "file";
   readonly timing: RaftTiming;
   readonly limits: RaftLimits;
   readonly announcement: CommitAnnouncement;
-  /** Entries between two snapshots, and entries kept behind one. */
+  /** Entries between snapshots, and entries retained before a snapshot. */
   readonly snapshots: { readonly everyEntries: number; readonly retainedEntries: number };
   readonly segmentBytes: number;
   readonly dropRate: number;
   readonly duplicateRate: number;
   readonly maxDelay: number;
-  /** How often a message arrives long after everybody has gone on. */
+  /** Probability that a message is delayed far beyond the usual. */
   readonly stragglerRate: number;
   /** Whether messages of one link may overtake each other. */
   readonly reorders: boolean;
   readonly maxDiskDelay: number;
-  /** One machine whose disk takes so many times as long. */
+  /** Latency multiplier for the disk of one node. */
   readonly slowDiskFactor: number;
-  /** Events per tick of the whole cluster. */
+  /** Cluster-wide events per tick. */
   readonly crashRate: number;
   readonly partitionRate: number;
   readonly pauseRate: number;
@@ -35,25 +35,25 @@ export type Swarm = {
   readonly maxDown: number;
   readonly maxPause: number;
   readonly maxPartition: number;
-  /** Of crashes that also lose what the disk had not made durable. */
+  /** Fraction of crashes that also lose unsynced data. */
   readonly powerLossRate: number;
-  /** How far the machines' clocks run apart: 0.5 lets one tick take between a half and one and a half. */
+  /** Relative clock drift. At 0.5, a tick takes between 0.5 and 1.5 time units. */
   readonly clockSkew: number;
-  /** How often a tick comes late. */
+  /** Probability that a tick is late. */
   readonly lateTickRate: number;
-  /** How often somebody who just came to lead, or to change members, is struck at once. */
+  /** Probability of attacking a leader right after its election or a membership change. */
   readonly ambushRate: number;
-  /** Of ambushes, those that crash it; others cut it off. */
+  /** Fraction of those attacks that crash the leader. The others partition it. */
   readonly ambushCrashRate: number;
   readonly aimsAtLeader: boolean;
   readonly isolatesLeader: boolean;
   readonly oneWayRate: number;
-  /** One machine stays broken for good, and the others must do without. */
+  /** Whether one node stays broken after healing. */
   readonly keepsOneBroken: boolean;
   readonly clients: number;
-  /** Writes per tick that nobody waits for, to whoever believes to lead. */
+  /** Fire-and-forget writes per tick, sent to any node that considers itself leader. */
   readonly noiseRate: number;
-  /** How often a client knows who leads. */
+  /** Probability that a client sends its call directly to a leader. */
   readonly asksLeaderRate: number;
   readonly keys: number;
   readonly maxThinking: number;
@@ -61,7 +61,7 @@ export type Swarm = {
   readonly patienceTicks: number;
 };
 
-/** Of the seeds, those that run on the log store of files; it costs several times as much. */
+/** Fraction of seeds that use the file store, which is several times slower. */
 const fileStoreRate = 0.12;
 
 export function drawSwarm(random: Random): Swarm {
@@ -69,7 +69,7 @@ export function drawSwarm(random: Random): Swarm {
     values[randomBelow(random, values.length)] ?? values[0];
   const chance = (rate: number) => random.next() < rate;
   const squared = () => random.next() * random.next();
-  /** Many runs are without one kind of fault at all, so that others come to bear. */
+  /** Many runs disable a fault entirely, so that it does not mask the others. */
   const fault = (share: number, rate: number) => (chance(share) ? rate : 0);
 
   const membership = one<Swarm["membership"]>(["fixed", "random", "planned"]);

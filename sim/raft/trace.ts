@@ -1,6 +1,6 @@
 import type { Message } from "../../src/raft/message.ts";
 
-/** The story of a run for whoever reads it: lines with their time, or nothing at no cost. */
+/** The timestamped trace of a simulation run. Lines are formatted only if printing is enabled. */
 export class Trace {
   readonly #now: () => number;
   readonly #print: ((line: string) => void) | undefined;
@@ -19,7 +19,7 @@ export class Trace {
   }
 }
 
-/** A message in a few words; entries are named index.term. */
+/** Formats a message briefly, with entries as index.term. */
 export function describeMessage(message: Message): string {
   const { kind, term } = message;
   const name = `${kind} term ${term}`;

@@ -1,3 +1,6 @@
+// Runs one seed of the Raft core simulation: injects faults, heals them, then checks liveness and
+// linearizability.
+
 import { type NodeId, nodeId, seededRandom } from "../../src/lib/index.ts";
 import { encodeConfiguration, simpleConfiguration } from "../../src/raft/configuration.ts";
 import type { Entry } from "../../src/raft/log-storage.ts";
@@ -15,18 +18,18 @@ import type { PlantedBug } from "./planted-bugs.ts";
 import { drawSwarm } from "./swarm.ts";
 import { describeMessage } from "./trace.ts";
 
-/** With faults; then they end. */
+/** Duration of the fault phase. */
 const faultyTicks = 800;
-/** Within so many election timeouts, and the time to send what has piled up, all must be well. */
+/** The cluster must recover within this many election timeouts, plus the time to catch up. */
 const healingElections = 100;
 const catchUpTicks = 3_000;
-/** More at once are a storm of messages that feeds itself. */
+/** More queued events indicate a self-sustaining message storm. */
 const maxEvents = 6_000;
 
 export type RunOptions = {
   readonly seed: number;
   readonly bug?: PlantedBug | undefined;
-  /** Takes the story of the run, line by line. */
+  /** Receives the trace, line by line. */
   readonly print?: (line: string) => void;
 };
 
@@ -40,7 +43,7 @@ export type RunResult = {
   readonly store: "memory" | "file";
 };
 
-/** One run: everything follows from the seed. @throws when a property does not hold. */
+/** The seed determines the whole run. @throws if an invariant is violated. */
 export async function runRaftWorld(options: RunOptions): Promise<RunResult> {
   return await new World(options).run();
 }
@@ -81,7 +84,7 @@ class World {
     await this.#recover(broken);
     const undecided = this.#clients.checkHistory();
     const { size: acknowledged } = checker.acknowledged;
-    trace.line(() => `all is well at ${queue.now.toFixed(0)}`);
+    trace.line(() => `recovered at ${queue.now.toFixed(0)}`);
     return {
       steps: this.#context.steps,
       committed: checker.highestCommit,
@@ -136,7 +139,7 @@ class World {
     queue.now = time;
   }
 
-  /** Ends all faults, but perhaps leaves one machine broken. Gives that one. */
+  /** Ends all faults. May leave one node broken, which it returns. */
   #heal(): Machine | undefined {
     const { trace } = this.#context;
     this.#context.isFaulty = false;
@@ -146,13 +149,13 @@ class World {
       machine.resume();
       if (machine !== broken) machine.start();
     }
-    trace.line(() => `the world HEALS, but for ${broken?.id ?? "nobody"}`);
+    trace.line(() => `faults HEALED, still broken: ${broken?.id ?? "none"}`);
     return broken;
   }
 
   /**
-   * One without which every majority that may count is still there: whatever configuration any
-   * log names is settled, and has at least three voters.
+   * Breaks one node if every quorum survives that: all configurations must be settled and have at
+   * least three voters.
    */
   #chooseBroken(): Machine | undefined {
     if (!this.#context.swarm.keepsOneBroken) return undefined;
@@ -177,7 +180,7 @@ class World {
     return machine;
   }
 
-  /** With the faults gone, there is one leader, commits go on and every node follows. */
+  /** Waits until there is one leader, commits succeed and all healthy nodes have caught up. */
   async #recover(broken: Machine | undefined): Promise<void> {
     const { queue, swarm, checker } = this.#context;
     const { electionTicks } = swarm.timing;
@@ -189,7 +192,7 @@ class World {
       if (queue.now > deadline) throw new Violation(`liveness: ${problem}\n${this.#describe()}`);
       const goal = checker.highestCommit;
       await this.#runUntil(queue.now + electionTicks);
-      problem = calls.isAnswered() ? this.#problemOf(healthy, goal) : "a call is not answered";
+      problem = calls.isAnswered() ? this.#problemOf(healthy, goal) : "a call has not completed";
     }
     for (const { id, process } of healthy) {
       const applied = process?.raft.appliedIndex ?? 0;
@@ -197,14 +200,14 @@ class World {
     }
   }
 
-  /** Everybody must get where the cluster was a moment ago; it goes on meanwhile. */
+  /** Describes what has not recovered. `goal` is a recent commit index, since writes continue. */
   #problemOf(healthy: readonly Machine[], goal: number): string | undefined {
     const leaders = healthy.filter(({ isLeader }) => isLeader);
     const leader = leaders[0];
     if (leader?.process === undefined || leaders.length > 1) return `${leaders.length} leaders`;
     const { raft } = leader.process;
-    if (!raft.isConfigurationSettled) return "a change of members does not end";
-    if (raft.termAt(raft.commitIndex) !== raft.term) return "the leader commits nothing";
+    if (!raft.isConfigurationSettled) return "a membership change has not finished";
+    if (raft.termAt(raft.commitIndex) !== raft.term) return "the leader has not committed in its term";
     if (!this.#membership.isAsPlanned(leader)) return "the voters are not as planned";
     for (const { id, process } of healthy) {
       const applied = process?.raft.appliedIndex ?? 0;
@@ -213,7 +216,7 @@ class World {
     return undefined;
   }
 
-  /** One line a node, for whoever reads a failure. */
+  /** Formats one line per node for a failure report. */
   #describe(): string {
     const lines = this.#machines.map(({ id, process }) => {
       if (process === undefined) return `  ${id} is down`;

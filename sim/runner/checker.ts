@@ -1,3 +1,5 @@
+// Checks the safety invariants of the Raft runner simulation.
+
 import type { NodeId } from "../../src/lib/index.ts";
 import { decodeConfiguration } from "../../src/raft/configuration.ts";
 import type { Configuration, LogStorage, RaftStatus } from "../../src/raft/index.ts";
@@ -5,18 +7,18 @@ import type { Snapshot } from "../../src/raft/raft-log.ts";
 import { AppliedProposals } from "../../src/raft/runner/applied-proposals.ts";
 import { idOf, valueIn, WrittenState } from "./written-state.ts";
 
-/** One write as the first node applied it: all others do the same. */
+/** A write as first applied. Every other node must apply it identically. */
 type Written = { readonly index: number; readonly value: number; readonly digest: number };
 
 const maxRemembered = 8;
 
-/** The log of one node as far as it is durable now. */
+/** The currently durable part of a node's log. */
 export type Durable = Pick<
   LogStorage,
   "hardState" | "firstIndex" | "lastIndex" | "term" | "entries" | "snapshotMeta"
 >;
 
-/** What must always hold of everybody together: it is compared with what was seen first. */
+/** Compares what each node applies, votes and snapshots with the first observation of it. */
 export class Checker {
   readonly #violated: (text: string) => void;
   readonly #snapshotBytes: number;
@@ -25,11 +27,11 @@ export class Checker {
   readonly #positions = new Map<number, number>();
   readonly #votes = new Map<string, NodeId>();
   readonly #leaders = new Map<number, NodeId>();
-  /** In force at the index of a snapshot, as its maker's log says. */
+  /** The configuration at each snapshot index, taken from the log of the node that created it. */
   readonly #configurations = new Map<number, string>();
-  /** Of the snapshots that were right, the last ones: most come again. */
+  /** Recently verified snapshots. Most are checked more than once. */
   readonly #right = new Map<number, Uint8Array>();
-  /** No write that is not known yet stands up to here. */
+  /** All writes up to this index are known. */
   #settledIndex = 0;
 
   constructor(options: {
@@ -40,7 +42,7 @@ export class Checker {
     this.#snapshotBytes = options.snapshotBytes;
   }
 
-  /** Of the newest write that anybody has applied. */
+  /** Index of the newest write that any node has applied. */
   get lastIndex(): number {
     return this.#written.at(-1)?.index ?? 0;
   }
@@ -58,7 +60,7 @@ export class Checker {
     return position === undefined ? undefined : this.#written[position]?.index;
   }
 
-  /** A node's state machine has just applied a write. */
+  /** Checks a write that a node has just applied. */
   applied(node: NodeId, { count, index, digest }: WrittenState, command: Uint8Array): void {
     const value = valueIn(command);
     const position = count - 1;
@@ -66,7 +68,7 @@ export class Checker {
     if (known !== undefined) {
       if (known.index !== index || known.digest !== digest) {
         const was = `write ${known.value} at ${known.index}`;
-        this.#violated(`${node} applies write ${value} at ${index}, another one ${was}`);
+        this.#violated(`${node} applies write ${value} at ${index}, but another node applied ${was}`);
       }
       return;
     }
@@ -75,13 +77,13 @@ export class Checker {
       this.#violated(`${node} applies write ${value} again at ${index}, after ${earlier}`);
     }
     if (index <= Math.max(this.#settledIndex, this.lastIndex)) {
-      this.#violated(`${node} applies write ${value} at ${index}, which others passed without it`);
+      this.#violated(`${node} applies write ${value} at ${index}, where other nodes applied none`);
     }
     this.#positions.set(value, position);
     this.#written.push({ index, value, digest });
   }
 
-  /** A node says that it leads, or acts so. */
+  /** Checks that a term has only one leader. */
   leads(node: NodeId, term: number): void {
     const known = this.#leaders.get(term);
     if (known === node) return;
@@ -98,19 +100,19 @@ export class Checker {
     this.#votes.set(key, candidate);
   }
 
-  /** The status of one life of a node. */
+  /** Checks that the status of one process never regresses. */
   statusChanged(node: NodeId, old: RaftStatus, status: RaftStatus): void {
     if (status.leader === node) this.leads(node, status.term);
     const { term, commitIndex, appliedIndex } = status;
     if (term < old.term || commitIndex < old.commitIndex || appliedIndex < old.appliedIndex) {
       this.#violated(`${node} went back, from ${told(old)} to ${told(status)}`);
     }
-    if (appliedIndex > commitIndex) this.#violated(`${node} applied what is open: ${told(status)}`);
+    if (appliedIndex > commitIndex) this.#violated(`${node} applied uncommitted entries: ${told(status)}`);
   }
 
   /**
-   * The state that a snapshot holds is the one at its index, with the table of what was applied.
-   * Gives what is wrong.
+   * Checks that a snapshot holds the state and deduplication table at its index. Returns the
+   * problem, if any.
    */
   problemOf({ meta, data }: Snapshot): string | undefined {
     const right = this.#right.get(meta.index);
@@ -128,17 +130,17 @@ export class Checker {
     const last = this.#written[count - 1];
     const next = this.#written[count];
     if (count > this.#written.length || (last?.index ?? 0) > meta.index) {
-      return "has writes that are not at or before its index";
+      return "has writes after its index";
     }
     if (next !== undefined && next.index <= meta.index) {
       return `lacks write ${next.value} at ${next.index}`;
     }
-    if ((last?.digest ?? 0) !== state.digest) return "has another state than the one at its index";
-    if (!state.isEncodedAs(bytes)) return "has bytes of another one";
+    if ((last?.digest ?? 0) !== state.digest) return "does not match the state at its index";
+    if (!state.isEncodedAs(bytes)) return "contains bytes of another snapshot";
     const missing = this.#written
       .slice(0, count)
       .find(({ value, index }) => applied.indexOf(idOf(value)) !== index);
-    if (missing !== undefined) return `does not say that write ${missing.value} is applied`;
+    if (missing !== undefined) return `does not list write ${missing.value} as applied`;
     if (count === this.#written.length) {
       this.#settledIndex = Math.max(this.#settledIndex, meta.index);
     }
@@ -152,18 +154,18 @@ export class Checker {
     if (this.#right.size > maxRemembered && oldest !== undefined) this.#right.delete(oldest);
   }
 
-  /** What is wrong with the configuration of a snapshot that a node is about to write. */
+  /** Checks the configuration of a snapshot that a node is about to write. */
   problemOfConfiguration({ meta }: Snapshot, log: Durable): string | undefined {
     const named = nameOf(meta.configuration);
     const known = this.#configurations.get(meta.index);
     const right = known ?? configurationIn(log, meta.index);
-    if (right === undefined) return "comes from nobody who had one";
+    if (right === undefined) return "was not created by any node";
     this.#configurations.set(meta.index, right);
     return right === named ? undefined : `has the members ${named} instead of ${right}`;
   }
 }
 
-/** What the log of a node says of its own index; undefined when it does not reach there. */
+/** Returns the configuration at an index of a node's log, or undefined if the log is shorter. */
 function configurationIn(log: Durable, index: number): string | undefined {
   if (log.lastIndex() < index) return undefined;
   const from = log.firstIndex();

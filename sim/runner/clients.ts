@@ -1,3 +1,5 @@
+// Simulated clients of the Raft runner, whose calls are checked for linearizability.
+
 import { codeOf, messageOf, randomBelow } from "../../src/lib/index.ts";
 import { checkRegister, type Operation } from "../raft/linearizability.ts";
 import { encodeWrite, maxKeys } from "../raft/register-machine.ts";
@@ -5,7 +7,7 @@ import type { RunnerContext } from "./context.ts";
 import type { Host, Life } from "./host.ts";
 import { idOf } from "./written-state.ts";
 
-/** Nobody reads what is written here only to make the log longer. */
+/** The register for filler writes, which is never read. */
 const noiseKey = maxKeys - 1;
 
 type Call = {
@@ -15,15 +17,14 @@ type Call = {
   readonly begin: number;
   end: number | undefined;
   isOver: boolean;
-  /** Of what anybody had applied when it began: a read must cover it. */
+  /** The highest applied index when the call started. A read must cover it. */
   readonly beganIndex: number;
   readonly whenOver: () => void;
 };
 
 /**
- * Clients that write and read registers through any node, one call at a time each. A write that
- * is not answered is made again under its name, perhaps through another node, until the client's
- * patience ends; then nobody knows whether it took effect.
+ * Each client reads and writes registers through any node, one call at a time. It retries a write
+ * with the same id, possibly on another node, until it times out and the outcome is unknown.
  */
 export class Clients {
   readonly #context: RunnerContext;
@@ -44,22 +45,22 @@ export class Clients {
     if (this.#context.swarm.noiseGapMs !== undefined) this.#makeNoise();
   }
 
-  /** From here on nobody begins anything new, and what is under way must be answered. */
+  /** Stops starting calls. Those in flight must now complete. */
   end(): void {
     this.#isFaulty = false;
   }
 
-  /** What is not answered yet; undefined when all is. */
+  /** Describes a call that is still pending, if any. */
   get unanswered(): string | undefined {
     for (const { life } of this.#hosts) {
       const [asked] = life?.asked ?? [];
-      if (asked !== undefined) return `${asked} is neither answered nor refused`;
+      if (asked !== undefined) return `${asked} has neither succeeded nor failed`;
     }
     const call = this.#calls.find(({ isOver }) => !isOver);
-    return call === undefined ? undefined : `a ${call.kind} is not answered`;
+    return call === undefined ? undefined : `a ${call.kind} has not completed`;
   }
 
-  /** A fresh write and a fresh read through each node; says when they are answered. */
+  /** Starts a write and a read on every node, and returns a check for their completion. */
   askAll(): { readonly missing: () => string | undefined } {
     const calls = this.#hosts.flatMap((host) =>
       (["write", "read"] as const).map((kind) => {
@@ -71,12 +72,12 @@ export class Clients {
     return {
       missing: () => {
         const open = calls.find(({ call }) => call.end === undefined);
-        return open && `a fresh ${open.call.kind} through ${open.host.id} is not answered`;
+        return open && `a new ${open.call.kind} through ${open.host.id} has not completed`;
       },
     };
   }
 
-  /** Whether what clients saw can be explained; gives what cannot. */
+  /** Describes a register history that is not linearizable, if any. */
   problem(): string | undefined {
     for (let key = 0; key < this.#context.swarm.keys; key += 1) {
       const operations = this.#calls
@@ -133,7 +134,7 @@ export class Clients {
     return call;
   }
 
-  /** Tries through one node, and later again through any. */
+  /** Sends the call to one node and schedules a retry. */
   #attempt(call: Call, through: Host | undefined = this.#pick()): void {
     const { queue, swarm, random } = this.#context;
     if (call.isOver) return;
@@ -152,7 +153,7 @@ export class Clients {
     queue.after(swarm.retryMs * (0.5 + random.next()), () => {
       if (call.isOver) return;
       const isTold = random.next() < swarm.abortRate;
-      if (isTold) life?.machine.act(() => abort.abort(new Error("The client gave up.")));
+      if (isTold) life?.machine.act(() => abort.abort(new Error("The client cancelled the call.")));
       this.#attempt(call, random.next() < 0.3 ? through : this.#pick());
     });
   }
@@ -162,7 +163,7 @@ export class Clients {
     if (isDone && !call.isOver) this.#finish(call, this.#context.queue.now);
   }
 
-  /** Whether it is applied. */
+  /** Returns whether the write was acknowledged. */
   async #write(
     { key, value }: Pick<Call, "key" | "value">,
     host: Host,
@@ -177,7 +178,7 @@ export class Clients {
     life.asked.add(attempt);
     try {
       const index = await life.runner.propose(encodeWrite(key, value), { id, signal });
-      note(() => `client: ${id} is at ${index}, says ${host.id}`);
+      note(() => `client: ${id} is at ${index}, via ${host.id}`);
       this.#acknowledged(value, index, host, life);
       return true;
     } catch (error) {
@@ -197,7 +198,7 @@ export class Clients {
     this.answered += 1;
     const right = this.#context.checker.indexOf(value);
     if (right !== index || life.state.index < index) {
-      const truth = right === undefined ? "nobody has applied it" : `it is at ${right}`;
+      const truth = right === undefined ? "no node has applied it" : `it is at ${right}`;
       this.#violated(
         `${host.id} acknowledges write ${value} at ${index}: ${truth}, and ${host.id} is at ${life.state.index}`,
       );

@@ -4,7 +4,7 @@ import type { Links } from "../links.ts";
 import type { Checker } from "./checker.ts";
 import type { Swarm } from "./swarm.ts";
 
-/** What all parts of one run share. */
+/** The state shared by all parts of one Raft runner simulation. */
 export type RunnerContext = {
   readonly queue: EventQueue;
   readonly random: Random;
@@ -12,8 +12,8 @@ export type RunnerContext = {
   readonly swarm: Swarm;
   readonly checker: Checker;
   readonly note: (text: () => string) => void;
-  /** Ends the run: a promise was broken. */
+  /** Fails the run with an invariant violation. */
   violated(text: string): void;
-  /** Something happened to a machine: it acts before time goes on. */
+  /** Marks that promises must settle before time advances. */
   stir(): void;
 };

@@ -1,3 +1,5 @@
+// A simulated host that runs the production Raft runner and can crash, stop and pause.
+
 import { Cell, type Logger, messageOf, type NodeId, nodeId } from "../../src/lib/index.ts";
 import type { LogStorage } from "../../src/raft/index.ts";
 import { type RaftRunner, type RaftStateMachine, startRaft } from "../../src/raft/index.ts";
@@ -8,20 +10,20 @@ import { watchedStorage } from "./watched-storage.ts";
 import { type SentEntries, watchedTransport } from "./watched-transport.ts";
 import { WrittenState } from "./written-state.ts";
 
-/** What runs on a machine from its start to its end. */
+/** The components of one running process. */
 export type Life = {
   readonly machine: Machine;
   readonly state: WrittenState;
-  /** How far it had applied before the present moment. */
+  /** Returns the applied index before the current instant. */
   readonly appliedBefore: () => number;
-  /** What was asked of it and is neither answered nor refused. */
+  /** Calls that have neither succeeded nor failed. */
   readonly asked: Set<string>;
   readonly knownHead: Cell<number>;
   readonly storage: LogStorage;
   readonly runner: RaftRunner;
 };
 
-/** Tells what is old from what happens at this very moment, in whatever order. */
+/** Tracks the applied index before the current instant, since simultaneous events have no order. */
 class Moments {
   readonly #queue: RunnerContext["queue"];
   readonly #state: WrittenState;
@@ -37,14 +39,14 @@ class Moments {
     return this.#queue.now > this.#changedAtMs ? this.#state.index : this.#indexBefore;
   }
 
-  /** The state is about to change. */
+  /** Must be called before the state changes. */
   advance(): void {
     this.#indexBefore = this.before;
     this.#changedAtMs = this.#queue.now;
   }
 }
 
-/** A machine through all of its lives: its disk outlives its process. */
+/** A host and its disk, which outlive its processes. */
 export class Host {
   readonly id: NodeId;
   readonly disk: LogDisk;
@@ -85,7 +87,7 @@ export class Host {
     return this.#status === "down";
   }
 
-  /** What clients reach: a process that runs and is not held up. */
+  /** The instance that clients can reach: running and not paused. */
   get awake(): Life | undefined {
     return this.#status === "running" && !this.machine.isPaused ? this.life : undefined;
   }
@@ -107,15 +109,15 @@ export class Host {
         if (this.machine === machine && machine.isUp) this.life = life;
       },
       (error: unknown) => {
-        if (machine.isUp) this.#context.violated(`${this.id} does not start: ${messageOf(error)}`);
+        if (machine.isUp) this.#context.violated(`${this.id} failed to start: ${messageOf(error)}`);
       },
     );
   }
 
-  /** The process ends without a word, or the whole machine does. */
+  /** Kills the process, or powers off the host. */
   crash({ losesPower }: { readonly losesPower: boolean }): void {
     if (this.isDown) return;
-    this.#context.note(() => `${this.id} CRASHES${losesPower ? " with its power" : ""}`);
+    this.#context.note(() => `${this.id} CRASHES${losesPower ? " (power loss)" : ""}`);
     this.machine.isUp = false;
     this.#context.links.leave(this.machine, losesPower);
     this.disk.crash({ losesPower });
@@ -123,7 +125,7 @@ export class Host {
     this.#status = "down";
   }
 
-  /** The process ends as it should: with everything written and closed. */
+  /** Shuts down gracefully, finishing writes and closing the log. */
   stop(): void {
     const { life, machine } = this;
     if (this.#status !== "running" || life === undefined) return;
@@ -134,10 +136,10 @@ export class Host {
       await life.storage[Symbol.asyncDispose]();
       if (!machine.isUp) return;
       this.#context.note(() => `${this.id} has stopped`);
-      // All promises that its end settles are settled before the next event.
+      // All calls that the shutdown rejects settle before the next event.
       this.#context.queue.after(0, () => {
         const [asked] = life.asked;
-        if (asked !== undefined) this.#context.violated(`${this.id} has stopped without ${asked}`);
+        if (asked !== undefined) this.#context.violated(`${this.id} stopped without settling ${asked}`);
       });
       machine.isUp = false;
       this.#context.links.leave(machine, false);
@@ -146,7 +148,7 @@ export class Host {
     };
     machine.act(() => {
       close().catch((error: unknown) =>
-        this.#context.violated(`${this.id} does not stop: ${messageOf(error)}`),
+        this.#context.violated(`${this.id} failed to stop: ${messageOf(error)}`),
       );
     });
   }
@@ -162,7 +164,7 @@ export class Host {
 
   goOn(): void {
     if (!this.machine.isPaused) return;
-    this.#context.note(() => `${this.id} goes on`);
+    this.#context.note(() => `${this.id} RESUMES`);
     this.machine.goOn();
   }
 
@@ -201,7 +203,7 @@ export class Host {
       ...(proposalTimeoutMs === undefined ? {} : { proposalTimeoutMs }),
       ...(feedLimits === undefined ? {} : { feedLimits }),
       onFatal: (error) => {
-        if (machine.isUp) context.violated(`${self} has lost its log: ${messageOf(error)}`);
+        if (machine.isUp) context.violated(`${self} had a fatal Raft error: ${messageOf(error)}`);
       },
       nextTurn: (run) => queue.after(0, () => machine.act(run)),
     });
@@ -224,14 +226,14 @@ export class Host {
       note(() => {
         const { leader, term, commitIndex, voters, votersOutgoing } = now;
         const outgoing = votersOutgoing.length === 0 ? "" : ` (and ${votersOutgoing.join(",")})`;
-        return `${this.id} follows ${leader ?? "nobody"} in term ${term}, commit ${commitIndex}, voters ${voters.join(",")}${outgoing}`;
+        return `${this.id} follows ${leader ?? "no leader"} in term ${term}, commit ${commitIndex}, voters ${voters.join(",")}${outgoing}`;
       });
     };
     status.subscribe(look);
     look();
   }
 
-  /** Applies what is committed and durable here, and says so. */
+  /** Creates a state machine that checks that it applies only durable entries, in order. */
   #stateMachine(state: WrittenState, log: LogStorage, onChange: () => void): RaftStateMachine {
     const { checker, violated, note } = this.#context;
     return {
@@ -259,10 +261,10 @@ export class Host {
     };
   }
 
-  /** What the runner logs is part of the story. */
+  /** Creates a logger that writes to the trace. */
   #logger(): Logger {
     const line = (fields: Readonly<Record<string, unknown>>, message: string) =>
-      this.#context.note(() => `${this.id} says: ${message} ${JSON.stringify(fields)}`);
+      this.#context.note(() => `${this.id} logs: ${message} ${JSON.stringify(fields)}`);
     const logger: Logger = {
       debug: () => undefined,
       info: line,

@@ -22,13 +22,16 @@ type Seen = {
   readonly last: EntryId;
 };
 
-/** The disk of one machine with its log: in memory, or the production files on a simulated disk. */
+/**
+ * One host's log storage, in memory or as production files on a simulated disk. Checks that no
+ * durable state is lost across restarts.
+ */
 export class LogDisk {
   readonly #options: LogDiskOptions;
   readonly #memory: MemoryDisk;
   readonly #files: SimDisk;
   #machine: Machine | undefined;
-  /** What was durable when it was looked at last: it must never be missed. */
+  /** The last known durable state, which must survive a crash. */
   #seen: Seen | undefined;
   #isWriting = false;
 
@@ -51,7 +54,7 @@ export class LogDisk {
     this.#memory.maxWriteMs = ms;
   }
 
-  /** The log for one life. @throws when it is not as it was left. */
+  /** Opens the log for one process. @throws if durable state was lost. */
   async open(machine: Machine): Promise<LogStorage> {
     this.#machine = machine;
     const { store, segmentBytes } = this.#options;
@@ -63,12 +66,12 @@ export class LogDisk {
     return log;
   }
 
-  /** Something is about to be written: whether a crash meanwhile leaves it there is open. */
+  /** Marks a write as in flight. A crash may keep or lose it. */
   begin(): void {
     this.#isWriting = true;
   }
 
-  /** It is durable. */
+  /** Records the durable state after a write. */
   look(log: LogStorage): void {
     this.#isWriting = false;
     this.#seen = seenIn(log);
@@ -79,7 +82,7 @@ export class LogDisk {
     this.#files.crash({ losesPower });
   }
 
-  /** How many snapshots there are, where they are files. */
+  /** Counts the snapshot files. Undefined for the in-memory store. */
   async snapshotFiles(): Promise<number | undefined> {
     if (this.#options.store === "memory") return undefined;
     const names = await this.#files.names(directory);
@@ -99,7 +102,7 @@ export class LogDisk {
       now.snapshotIndex >= old.snapshotIndex;
     const isSame = now.last.index === old.last.index && now.last.term === old.last.term;
     if (!isThere || !(isSame || this.#isWriting)) {
-      throw new Error(`the disk held ${JSON.stringify(old)}, and now ${JSON.stringify(now)}`);
+      throw new Error(`the disk held ${JSON.stringify(old)}, but now holds ${JSON.stringify(now)}`);
     }
     this.#isWriting = false;
     this.#seen = now;

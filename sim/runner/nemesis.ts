@@ -4,7 +4,7 @@ import type { RunnerContext } from "./context.ts";
 import type { Host, Life } from "./host.ts";
 import type { Happening } from "./swarm.ts";
 
-/** Makes things go wrong, and asks the leader for changes, until it is told to mend everything. */
+/** Injects faults, membership changes and leadership transfers until it is stopped. */
 export class Nemesis {
   happened = 0;
   readonly #context: RunnerContext;
@@ -26,10 +26,10 @@ export class Nemesis {
     });
   }
 
-  /** From here on everybody must recover. */
+  /** Heals all faults. From here on the cluster must recover. */
   end(): void {
     this.#isOver = true;
-    this.#context.note(() => "the world HEALS");
+    this.#context.note(() => "all faults HEALED");
     const { links, swarm } = this.#context;
     links.healAll();
     links.weather = { ...links.weather, lossRate: 0 };
@@ -45,7 +45,7 @@ export class Nemesis {
     for (const host of this.#hosts) host.start({ isFirst: false });
   }
 
-  /** Asks whoever leads for these members. */
+  /** Proposes a configuration on the current leader. */
   change(target: TargetConfiguration): void {
     const leader = this.#leader;
     const life = leader?.awake;
@@ -57,7 +57,7 @@ export class Nemesis {
       const { voters, learners, isSettled } = life.runner.status.get();
       const isDone = isSameSet(voters, target.voters) && isSameSet(learners, target.learners);
       if (isDone && isSettled) return "done";
-      this.#context.violated(`the ${what} is called done, with voters ${names(voters)}`);
+      this.#context.violated(`the ${what} resolved early, with voters ${names(voters)}`);
       return "not done";
     });
   }
@@ -136,7 +136,7 @@ export class Nemesis {
     note(() =>
       isBothWays
         ? `CUT ${names(left)} from ${names(right)}`
-        : `CUT ${names(right)} hear nothing of ${names(left)}`,
+        : `CUT ${names(right)} receive nothing from ${names(left)}`,
     );
     const each = (change: (from: NodeId, to: NodeId) => void) => {
       for (const from of left) {
@@ -176,9 +176,9 @@ export class Nemesis {
     const leader = this.#leader;
     const life = leader?.awake;
     if (leader === undefined || life === undefined) return;
-    this.#ask(life, `hand-over of ${leader.id}`, async (signal) => {
+    this.#ask(life, `leadership transfer from ${leader.id}`, async (signal) => {
       const to = await life.runner.transferLeadership({ signal });
-      return `to ${to ?? "nobody"}`;
+      return `to ${to ?? "no node"}`;
     });
   }
 
@@ -186,14 +186,14 @@ export class Nemesis {
     const { note } = this.#context;
     const asked = `${what} (${this.happened})`;
     life.asked.add(asked);
-    note(() => `asked: ${what}`);
+    note(() => `request: ${what}`);
     life.machine.act(() => {
       act(new AbortController().signal)
         .finally(() => life.asked.delete(asked))
         .then(
-          (result) => note(() => `asked: ${what}: ${result}`),
+          (result) => note(() => `request: ${what}: ${result}`),
           (error: unknown) =>
-            note(() => `asked: ${what} fails: ${codeOf(error) ?? messageOf(error)}`),
+            note(() => `request: ${what} fails: ${codeOf(error) ?? messageOf(error)}`),
         );
     });
   }
@@ -220,7 +220,7 @@ export class Nemesis {
     return values[randomBelow(this.#context.random, values.length)];
   }
 
-  /** At some fraction of a time, so that nothing else happens at the very same moment. */
+  /** Uses a fractional delay, so that no other event has the same time. */
   #later(maxMs: number, run: () => void): void {
     this.#context.queue.after(this.#context.random.next() * maxMs, () => {
       if (!this.#isOver) run();

@@ -1,11 +1,11 @@
 import type { SourceEdit } from "../planted-source.ts";
 
-/** A mistake, put in on purpose: a simulator that misses it proves nothing. */
+/** A deliberate bug in the Raft runner, which proves that the simulation can detect it. */
 export type PlantedRunnerBug = SourceEdit & {
   readonly name: string;
-  /** What it breaks. */
+  /** The area that it breaks. */
   readonly section: string;
-  /** The runs within which it must be found. */
+  /** Number of seeds within which it must be found. */
   readonly seeds: number;
 };
 
@@ -41,7 +41,7 @@ const writes: readonly Draft[] = [
     this.#send(sendAfterPersist.filter(({ message }) => isEarly(message.kind)));`,
   },
   {
-    name: "asks for votes before the write",
+    name: "requests votes before the write",
     seeds: 30,
     file: runner,
     find: "const { snapshot, hardState, entries } = persist;",
@@ -50,7 +50,7 @@ const writes: readonly Draft[] = [
     this.#send(sendAfterPersist.filter(({ message }) => isEarly(message.kind)));`,
   },
   {
-    name: "tells the core of a write before it is done",
+    name: "reports a write to the core before it is durable",
     seeds: 30,
     file: runner,
     find: whenWritten,
@@ -88,7 +88,7 @@ const writes: readonly Draft[] = [
       "if (hardState !== undefined && snapshot === undefined) await storage.save({ hardState, entries });",
   },
   {
-    name: "does several writes at a time",
+    name: "runs writes concurrently",
     seeds: 30,
     file: runner,
     find: "this.#writes = this.#writes.then(async () => {",
@@ -98,14 +98,14 @@ const writes: readonly Draft[] = [
 
 const snapshots: readonly Draft[] = [
   {
-    name: "notes the newest members in its snapshot",
+    name: "records the newest configuration in its snapshot",
     seeds: 30,
     file: runner,
     find: "const configuration = this.#raft.configurationAt(appliedIndex);",
     replace: "const { configuration } = this.#raft;",
   },
   {
-    name: "notes the commit index in its snapshot",
+    name: "records the commit index in its snapshot",
     seeds: 30,
     file: runner,
     find: "const { appliedIndex } = this.#raft;\n    const term",
@@ -119,14 +119,14 @@ const snapshots: readonly Draft[] = [
     replace: "const data = new AppliedProposals().encode(",
   },
   {
-    name: "drops all entries behind its snapshot",
+    name: "retains no entries before its snapshot",
     seeds: 30,
     file: runner,
     find: "const usual = Math.max(0, index - retainedEntries);",
     replace: "const usual = index;",
   },
   {
-    name: "never drops entries",
+    name: "never compacts",
     seeds: 30,
     file: runner,
     find: "await storage.compact(this.#compactableIndex(meta.index, policy));",
@@ -143,7 +143,7 @@ const snapshots: readonly Draft[] = [
 
 const files: readonly Draft[] = [
   {
-    name: "keeps no snapshot but the newest",
+    name: "keeps only the newest snapshot",
     seeds: 30,
     file: "raft/io/file-log-storage.ts",
     find: "const keptSnapshots = 2;",
@@ -158,7 +158,7 @@ const files: readonly Draft[] = [
       'const records: LogRecord[] = [{ kind: "hard_state", hardState: { ...hardState, vote: undefined } }];',
   },
   {
-    name: "takes the mark of a snapshot for the end of the entries before it",
+    name: "treats every snapshot record as replacing the log",
     seeds: 150,
     file: "raft/io/log-state.ts",
     find: 'records.push({ kind: "snapshot", id: mark, replacesLog: false });',
@@ -186,7 +186,7 @@ const restoring: readonly Draft[] = [
       this.#send(sendAfterPersist);`,
   },
   {
-    name: "does not answer the proposals that a snapshot brought",
+    name: "does not resolve the proposals that a snapshot contains",
     seeds: 30,
     file: runner,
     find: "for (const id of this.#proposals.ids()) {",
@@ -201,28 +201,28 @@ const restoring: readonly Draft[] = [
       "stateMachine.restore(new AppliedProposals().restore(snapshot.data), snapshot.meta.index);",
   },
   {
-    name: "waits for ever for a snapshot that cannot be fetched",
+    name: "waits forever for a snapshot that cannot be fetched",
     seeds: 400,
     file: "raft/followers/follow-loop.ts",
     find: "onFailed: (error) => this.#fetched?.reject(error),",
     replace: "onFailed: () => undefined,",
   },
   {
-    name: "offers an old snapshot as long as it is asked for",
+    name: "keeps offering an outdated snapshot",
     seeds: 400,
     file: transfer,
     find: "if (index === log.newest?.index) return await pending;",
     replace: "if (index !== undefined) return await pending;",
   },
   {
-    name: "serves a chunk of another snapshot than the one asked for",
+    name: "serves a chunk of the wrong snapshot",
     seeds: 400,
     file: transfer,
     find: "if (snapshot?.meta.index !== id.index || snapshot.meta.term !== id.term) {",
     replace: "if (snapshot === undefined) {",
   },
   {
-    name: "goes on with the bytes of another snapshot",
+    name: "resumes a transfer with a different snapshot",
     seeds: 2_000,
     file: transfer,
     find: `present.offer.meta.index === offer.meta.index &&
@@ -234,14 +234,14 @@ const restoring: readonly Draft[] = [
 
 const clients: readonly Draft[] = [
   {
-    name: "applies again what was proposed again",
+    name: "applies a retried proposal again",
     seeds: 30,
     file: runner,
     find: "if (this.#applied.indexOf(id) === undefined) {",
     replace: "if (id.length > 0) {",
   },
   {
-    name: "answers when a proposal is in the log",
+    name: "resolves a proposal when it is appended",
     seeds: 30,
     file: "raft/runner/pending-proposals.ts",
     find: 'if (result.kind === "dropped") this.#retry(batch);',
@@ -249,14 +249,14 @@ const clients: readonly Draft[] = [
     else for (const { id } of batch) this.applied(id, result.lastIndex);`,
   },
   {
-    name: "leaves proposals open when it stops",
+    name: "leaves proposals pending when it stops",
     seeds: 30,
     file: runner,
     find: "    this.#proposals.failAll(error);\n",
     replace: "",
   },
   {
-    name: "leaves reads open when it stops",
+    name: "leaves reads pending when it stops",
     seeds: 150,
     file: runner,
     find: "    this.#reads.failAll(error);\n",
@@ -270,14 +270,14 @@ const clients: readonly Draft[] = [
     replace: "",
   },
   {
-    name: "answers the reads of others without asking anybody",
+    name: "serves forwarded reads without confirmation by a quorum",
     seeds: 30,
     file: reads,
     find: "else this.#add({ isRemote: true, resolve: answer, reject: () => answer(null) });",
     replace: "else answer(this.#options.appliedIndex());",
   },
   {
-    name: "calls a change of members done that is under way",
+    name: "resolves a membership change that is still in progress",
     seeds: 30,
     file: runner,
     find: "      status.isSettled &&\n      isSameSet(status.voters",
@@ -291,8 +291,8 @@ function of(section: string, drafts: readonly Draft[]): readonly PlantedRunnerBu
 
 export const plantedRunnerBugs: readonly PlantedRunnerBug[] = [
   ...of("writes", writes),
-  ...of("own snapshots", snapshots),
+  ...of("local snapshots", snapshots),
   ...of("log files", files),
-  ...of("snapshots of others", restoring),
+  ...of("received snapshots", restoring),
   ...of("clients", clients),
 ];

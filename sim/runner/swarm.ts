@@ -1,10 +1,12 @@
+// Swarm testing for the Raft runner: each seed draws its own settings and mix of faults.
+
 import { type Random, randomBelow } from "../../src/lib/index.ts";
 import type { FeedLimits } from "../../src/raft/followers/feed-server.ts";
 import { electionMsOf, type RaftTiming, type SnapshotPolicy } from "../../src/raft/index.ts";
 import type { Weather } from "../gossip/network.ts";
 import type { Disorder } from "../links.ts";
 
-/** Things that go wrong, or are asked of the leader; each run draws which of them happen. */
+/** The faults and leader requests from which each run draws a subset. */
 export const happenings = [
   "crash",
   "power_loss",
@@ -23,15 +25,15 @@ const memberHappenings = ["change_members", "change_members", "partition", "cras
 
 export type Happening = (typeof happenings)[number];
 
-/** What one run is made of: each seed draws its own mix. */
+/** The faults and settings of one run. */
 export type Swarm = {
   readonly nodes: number;
   readonly voters: number;
-  /** How likely each other node is a learner; else it follows the log from outside. */
+  /** Probability that a non-voter is a learner instead of a log follower. */
   readonly learnerRate: number;
   readonly timing: RaftTiming;
   readonly snapshots: SnapshotPolicy;
-  /** Of every snapshot of the state machine. */
+  /** Size of every snapshot. */
   readonly snapshotBytes: number;
   readonly feedLimits: FeedLimits | undefined;
   readonly proposalTimeoutMs: number | undefined;
@@ -39,11 +41,11 @@ export type Swarm = {
   readonly segmentBytes: number;
   readonly maxWriteMs: number;
   readonly slowWriteMs: number;
-  /** Whether the disk of one machine is slow all the time. */
+  /** Whether one host's disk is always slow. */
   readonly hasSlowDisk: boolean;
   readonly weather: Weather;
   readonly disorder: Disorder;
-  /** Whether messages are encoded and decoded on their way. */
+  /** Whether messages pass through the wire codec. */
   readonly hasCodec: boolean;
   readonly clockSkew: number;
   readonly happenings: readonly Happening[];
@@ -53,20 +55,20 @@ export type Swarm = {
   readonly maxPauseMs: number;
   readonly maxCutMs: number;
   readonly maxSlowMs: number;
-  /** How often the one that leads is struck. */
+  /** Probability that a fault targets the leader. */
   readonly aimRate: number;
   readonly clients: number;
   readonly keys: number;
   readonly maxThinkMs: number;
   readonly retryMs: number;
   readonly patienceMs: number;
-  /** Of attempts that are given up, those that the node is told of. */
+  /** Fraction of abandoned attempts whose signal is aborted. */
   readonly abortRate: number;
-  /** Between two writes that nobody repeats. */
+  /** Mean interval between fire-and-forget writes. */
   readonly noiseGapMs: number | undefined;
 };
 
-/** The least that tears a snapshot into several chunks. */
+/** A snapshot size that needs more than one chunk. */
 const severalChunks = 700 * 2 ** 10;
 
 export function drawSwarm(random: Random): Swarm {
@@ -74,7 +76,7 @@ export function drawSwarm(random: Random): Swarm {
     values[randomBelow(random, values.length)] ?? values[0];
   const chance = (rate: number) => random.next() < rate;
   const fault = (share: number, rate: number) => (chance(share) ? rate : 0);
-  /** Nodes that become members while others feed them, with hardly an entry kept. */
+  /** Focuses on promoting log followers while almost no entries are retained. */
   const isAboutMembers = chance(0.12);
   const nodes = isAboutMembers ? one([5, 6]) : one([3, 3, 3, 3, 4, 4, 5, 5, 6]);
   const [heartbeatTicks, electionTicks] = one([

@@ -1,9 +1,11 @@
+// Wraps log storage to check every snapshot and compaction in the runner simulation.
+
 import type { NodeId } from "../../src/lib/index.ts";
 import type { LogStorage, SnapshotMeta } from "../../src/raft/index.ts";
 import type { RunnerContext } from "./context.ts";
 import type { LogDisk } from "./log-disk.ts";
 
-/** One before the newest, in case that one becomes unreadable. */
+/** The previous snapshot must be kept in case the newest becomes unreadable. */
 const keptFiles = 2;
 
 export type WatchedStorageOptions = {
@@ -11,11 +13,10 @@ export type WatchedStorageOptions = {
   readonly self: NodeId;
   readonly disk: LogDisk;
   readonly storage: LogStorage;
-  /** How far this life of the node has applied; undefined while it starts. */
+  /** Returns the process's applied index, or undefined during startup. */
   readonly appliedIndex: () => number | undefined;
 };
 
-/** The log of one life, with a look at every snapshot that is written and what is dropped for it. */
 export function watchedStorage(options: WatchedStorageOptions): LogStorage {
   const { storage, disk } = options;
   const watch = new Watch(options);
@@ -50,7 +51,7 @@ export function watchedStorage(options: WatchedStorageOptions): LogStorage {
 class Watch {
   readonly #options: WatchedStorageOptions;
   #saved = 0;
-  /** Of its own, where no entries were dropped for it yet. */
+  /** Index of a local snapshot that no compaction has followed yet. */
   #undropped: number | undefined;
   #newest: number;
 
@@ -70,13 +71,13 @@ class Watch {
     if (problem !== undefined) this.#violated(`snapshot at ${meta.index} ${problem}`);
     const applied = appliedIndex() ?? Number.POSITIVE_INFINITY;
     if (isOwn && meta.index > applied) {
-      this.#violated(`snapshot at ${meta.index} is of what is not applied, only ${applied} is`);
+      this.#violated(`snapshot at ${meta.index} is beyond the applied index ${applied}`);
     }
     this.#mayReplace(meta);
     if (!isOwn) return;
     const undropped = this.#undropped;
     if (undropped !== undefined) {
-      this.#violated(`no entries were dropped for the snapshot at ${undropped}`);
+      this.#violated(`no compaction followed the snapshot at ${undropped}`);
     }
     this.#undropped = meta.index;
   }
@@ -97,7 +98,7 @@ class Watch {
     const newest = storage.snapshotMeta()?.index ?? 0;
     this.#undropped = undefined;
     if (index > Math.max(0, newest - retainedEntries)) {
-      this.#violated(`it drops the entries to ${index} for the snapshot at ${newest}`);
+      this.#violated(`compacted up to ${index} for the snapshot at ${newest}`);
     }
   }
 

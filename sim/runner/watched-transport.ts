@@ -1,3 +1,6 @@
+// Wraps the Raft transport to check that votes and acknowledgements are durable before they are
+// sent.
+
 import type { NodeId } from "../../src/lib/index.ts";
 import type { PeerMessage, RaftTransport } from "../../src/raft/index.ts";
 import { decodeFrame, encodeFrame, encodeMessage } from "../../src/raft/message-codec.ts";
@@ -5,7 +8,7 @@ import { describeMessage } from "../raft/trace.ts";
 import type { Durable } from "./checker.ts";
 import type { RunnerContext } from "./context.ts";
 
-/** What the leaders of each term sent, by term and index: the terms of entries. */
+/** The terms of the entries that each term's leader sent, by leader term and index. */
 export class SentEntries {
   readonly #terms = new Map<number, Map<number, number>>();
 
@@ -23,10 +26,7 @@ export class SentEntries {
   }
 }
 
-/**
- * The way out of one life: whatever a node promises must be on its disk at that moment, so that
- * no crash takes it back.
- */
+/** Checks each outgoing message against the disk, so that no crash could invalidate it. */
 export function watchedTransport(options: {
   readonly context: RunnerContext;
   readonly self: NodeId;
@@ -99,33 +99,33 @@ class Watch {
     this.#seeTerm("append_accepted", term);
     const log = this.#durable;
     if (log.lastIndex() < matchIndex) {
-      this.#early(`entry ${matchIndex}, and ${log.lastIndex()} is the last one on its disk`);
+      this.#early(`entry ${matchIndex}, but its disk ends at ${log.lastIndex()}`);
     }
     // Under a later term the log may have changed since.
     if (log.hardState().term !== term) return;
     const own = log.term(matchIndex);
     const sent = this.#sent.termOf(term, matchIndex);
     if (own !== undefined && sent !== undefined && own !== sent) {
-      this.#early(`entry ${matchIndex} of term ${sent}, and on its disk it is of term ${own}`);
+      this.#early(`entry ${matchIndex} of term ${sent}, but its disk has term ${own}`);
     }
   }
 
   #seeTerm(what: string, term: number): void {
     const written = this.#durable.hardState().term;
-    if (written < term) this.#early(`${what} of term ${term}, and on its disk is term ${written}`);
+    if (written < term) this.#early(`${what} of term ${term}, but its disk has term ${written}`);
   }
 
   #seeVote(term: number, candidate: NodeId): void {
     const { term: written, vote } = this.#durable.hardState();
     if (written < term || (written === term && vote !== candidate)) {
       const onDisk = `${vote ?? "none"} in term ${written}`;
-      this.#early(`its vote for ${candidate} in term ${term}, and on its disk is ${onDisk}`);
+      this.#early(`its vote for ${candidate} in term ${term}, but its disk has ${onDisk}`);
     }
     this.#context.checker.votes(this.#self, term, candidate);
   }
 
   #early(text: string): void {
-    this.#context.violated(`${this.#self} promises too early: ${text}`);
+    this.#context.violated(`${this.#self} sent before persisting: ${text}`);
   }
 }
 

@@ -1,3 +1,5 @@
+// Runs one seed of the Raft runner simulation.
+
 import { randomBelow, seededRandom } from "../../src/lib/index.ts";
 import { electionMsOf } from "../../src/raft/index.ts";
 import { Links } from "../links.ts";
@@ -24,15 +26,16 @@ export type RunnerRun = {
 };
 
 const startMs = 20_000;
-/** Broken connections are given up after 15 s, and a lost chunk of a snapshot after 5 s. */
+/** Covers the 15 s timeout of a broken connection and the 5 s timeout of a snapshot chunk. */
 const healMs = 40_000;
 const healElections = 60;
-/** Gossip tells of the others' heads this often. */
+/** Interval at which nodes learn each other's applied index. */
 const gossipMs = 400;
 
 /**
- * One run: nodes run the log as the daemon does, things go wrong, the world heals, and all must
- * be equal again. Whatever happens follows from the seed. @throws whatever promise was broken.
+ * Runs Raft nodes as the daemon does, injects faults, heals them, and requires all nodes to
+ * converge. The seed determines everything.
+ * @throws if an invariant is violated.
  */
 export async function runRunnerWorld({
   seed,
@@ -95,7 +98,7 @@ class World extends VirtualTime {
     this.#clients.end();
     this.#nemesis.end();
     const healedMs = await this.#recover();
-    note(() => `all is well, ${healedMs} ms after healing`);
+    note(() => `recovered ${healedMs} ms after healing`);
     return {
       nodes: this.#hosts.length,
       seconds: Math.round(this.queue.now / 1_000),
@@ -109,7 +112,7 @@ class World extends VirtualTime {
     };
   }
 
-  /** The first node makes a cluster and takes in the others. */
+  /** Bootstraps the cluster on the first node and adds the others. */
   async #begin(): Promise<void> {
     const [first, ...others] = this.#hosts;
     first?.start({ isFirst: true });
@@ -129,10 +132,12 @@ class World extends VirtualTime {
     await this.passUntil(this.queue.now + 2 * electionMsOf(this.#swarm.timing));
     this.#nemesis.change(target);
     const tookMs = await this.until(startMs, isDone, 20);
-    if (leadsAfter === undefined || tookMs === undefined) throw new Error("nothing begins");
+    if (leadsAfter === undefined || tookMs === undefined) throw new Error("the cluster did not start");
   }
 
-  /** Everybody hears how far the others are, as far as it is not cut off. */
+  /**
+   * Simulates gossip: each node learns the highest applied index among the nodes that it reaches.
+   */
   #gossip(): void {
     this.queue.after(gossipMs, () => {
       const { links } = this.#context;
@@ -168,26 +173,26 @@ class World extends VirtualTime {
     if (tookMs === undefined) throw new Error(`${limitMs} ms after healing ${problem()}`);
   }
 
-  /** In what the nodes differ, or what they have not done; undefined when all is as it should be. */
+  /** Describes what has not converged, or returns undefined. */
   #unequal(): string | undefined {
     const leaders = this.#hosts.filter(({ isLeader }) => isLeader);
     const [leader] = leaders;
     const head = leader?.awake;
     if (head === undefined || leaders.length > 1) return `${leaders.length} nodes lead`;
     const status = head.runner.status.get();
-    if (!status.isSettled) return "a change of members does not end";
+    if (!status.isSettled) return "a membership change has not finished";
     for (const { id, awake } of this.#hosts) {
-      if (awake === undefined) return `${id} is not there`;
+      if (awake === undefined) return `${id} is not running`;
       const { appliedIndex, term } = awake.runner.status.get();
       if (appliedIndex !== status.commitIndex) {
         return `${id} has applied ${appliedIndex} of ${status.commitIndex}`;
       }
-      // One outside may have stood for election before it was left out: it disturbs nobody.
+      // A non-member may have campaigned before its removal, which is harmless.
       const isMember = [...status.voters, ...status.learners].includes(id);
       if (isMember && term !== status.term) return `${id} is in term ${term}, not ${status.term}`;
       const { count, digest } = awake.state;
       if (count !== head.state.count || digest !== head.state.digest) {
-        return `${id} has another state than ${leader?.id}`;
+        return `the state of ${id} differs from that of ${leader?.id}`;
       }
       const { everyEntries } = this.#swarm.snapshots;
       const snapshotIndex = awake.storage.snapshotMeta()?.index ?? 0;

@@ -1,12 +1,14 @@
+// The state machine of the runner simulation, with snapshots that expose mixed-up chunks.
+
 import { maxKeys, RegisterMachine } from "../raft/register-machine.ts";
 
 const fillBytes = 8;
 const headBytes = 2 * fillBytes;
-/** Of the id of each proposal, which stands in the table of a snapshot with its index. */
+/** Length of a proposal id in the snapshot's deduplication table. */
 const idBytes = 7;
 const tableHeadBytes = 5 + 1 + 3 + 3;
 
-/** The name of the proposal that writes a value; no two write the same. */
+/** Returns the id of the proposal that writes a value. Values are unique. */
 export function idOf(value: number): string {
   return `w${String(value).padStart(idBytes - 1, "0")}`;
 }
@@ -16,16 +18,15 @@ export function valueIn(command: Uint8Array): number {
 }
 
 /**
- * What a node has applied: registers, how many writes that were, and a digest of all of them in
- * their order. Snapshots of one run have all the same size, so that nobody can tell one from
- * another by it, and their bytes differ everywhere.
+ * A node's registers, write count and history digest. All snapshots of a run have the same size, so
+ * that the code under test cannot tell them apart by it, and their bytes differ throughout.
  */
 export class WrittenState {
   readonly #registers = new RegisterMachine();
   readonly #snapshotBytes: number;
-  /** Of writes. */
+  /** Number of writes applied. */
   count = 0;
-  /** Of the last one, or of the snapshot. */
+  /** Index of the last write or of the restored snapshot. */
   index = 0;
   #tableBytes = 0;
 
@@ -43,7 +44,7 @@ export class WrittenState {
 
   write(index: number, command: Uint8Array): void {
     this.#registers.write(command);
-    // The index stands where a term would: the state machine is told of no term.
+    // The state machine receives no term, so the index stands in for it.
     const entry = { kind: "normal", index, term: index, data: command } as const;
     this.#registers.note(entry, { hasEffect: true });
     this.count += 1;
@@ -59,12 +60,12 @@ export class WrittenState {
     state.writeUInt32LE(this.count, 0);
     state.writeUInt32LE(this.#tableBytes, 4);
     state.fill(fillOf(this.digest), headBytes, size - end.byteLength);
-    // At the end: what is put together of two snapshots has the head of the one, and this of the other.
+    // Stored last, so that a mix of two snapshots has a header and registers that do not match.
     state.set(end, size - end.byteLength);
     return new Uint8Array(state.buffer, state.byteOffset, size);
   }
 
-  /** @throws when it is no such state. */
+  /** @throws if the bytes are not an encoded state. */
   restore(state: Uint8Array, index: number): void {
     const bytes = Buffer.from(state.buffer, state.byteOffset, state.byteLength);
     const end = bytes.subarray(-4 * (maxKeys + 1));
@@ -75,7 +76,7 @@ export class WrittenState {
     this.#registers.restore(end);
   }
 
-  /** Whether the bytes are the ones that this state has. */
+  /** Whether the bytes are exactly this state's encoding. */
   isEncodedAs(state: Uint8Array): boolean {
     return Buffer.compare(this.encode(), state) === 0;
   }
@@ -87,7 +88,7 @@ function fillOf(digest: number): Buffer {
   return fill;
 }
 
-/** As msgpack writes it. */
+/** Returns the size of an unsigned integer in msgpack. */
 function bytesOf(natural: number): number {
   if (natural < 0x80) return 1;
   if (natural < 0x100) return 2;

@@ -1,3 +1,5 @@
+// The deployments, faults and volume commands from which the storage simulation draws its steps.
+
 import { exportStorage } from "../../src/features/services/storage-backup.ts";
 import {
   type Command,
@@ -151,7 +153,7 @@ export const volumeCommands = {
   },
 } satisfies Record<string, Action>;
 
-/** A line of `skein volume locations` for the operator to overrule. */
+/** Picks a row of `skein volume locations` for the operator to override. */
 function pickLocation(scenario: Scenario) {
   const { state } = scenario.cluster;
   const location = scenario.context.pick(
@@ -171,7 +173,7 @@ function crash(scenario: Scenario, host: Host, how: { readonly losesPower: boole
   return true;
 }
 
-/** A host loses its identity, and sometimes its disk. */
+/** Discards a host's node identity, and sometimes its disk. */
 function retire(scenario: Scenario, host: Host): void {
   const {
     context,
@@ -220,7 +222,7 @@ export function leaveData({ context, cluster, oracle }: Scenario, project: Proje
     directory.writes.add(context.serial());
     if (form === "required") continue;
     oracle.datasets.all.set(`${mount.source}#1`, { form, directory, adopted: [] });
-    // An empty namesake must not attract the task.
+    // An empty volume with the same name must not attract the task.
     if (context.chance(0.3)) context.one(cluster.hosts).engine.disk.ensure(mount.source);
     context.count("data from before the cluster");
   }

@@ -1,6 +1,6 @@
 import { tarEntries } from "../../src/agent/runtime/io/docker/volumes/tar-entries.ts";
 
-/** A tar archive with one empty file for each write. `tar-stream` would leave virtual time. */
+/** Packs a tar archive with one empty file per write. `tar-stream` would escape virtual time. */
 export function packWrites(writes: Iterable<number>): Buffer {
   const headers = [...writes].map((write) => {
     const header = Buffer.alloc(512);

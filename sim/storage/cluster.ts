@@ -1,3 +1,5 @@
+// The hosts of the storage simulation, with simplified models of Raft and gossip.
+
 import { join } from "node:path";
 import type { ContainerRequest } from "../../src/agent/runtime/index.ts";
 import {
@@ -30,7 +32,7 @@ const suspectAfterMs = 1_500;
 const failedAfterMs = 4_000;
 const noQuorumAfterMs = 3_000;
 
-/** A machine. Its name and disk stay when it joins again; its node id does not. */
+/** A host. It keeps its name and disk when it rejoins, but gets a new node id. */
 export type Host = {
   readonly name: string;
   readonly engine: Engine;
@@ -38,7 +40,7 @@ export type Host = {
   daemon?: Daemon | undefined;
   /** The state of the last daemon. */
   store?: ClusterStore | undefined;
-  /** All that it has published, oldest first. */
+  /** Every report that it has published, oldest first. */
   reports: NodeReport[];
   isPartitioned: boolean;
   /** When it last became reachable or unreachable. */
@@ -51,17 +53,17 @@ export function isReachable({ daemon, isPartitioned }: Host): boolean {
 
 export type ClusterObserver = EngineObserver & {
   preparing(host: Host, request: ContainerRequest): Disposable;
-  /** `isOrdered`: the operator has sent it through the API. */
+  /** `isFromOperator` is set for commands sent through the API. */
   committed(command: Command, how: { readonly isOrdered: boolean }): void;
 };
 
 /**
- * Hosts, with models of the log and of gossip. The log is always correct and has a quorum outside
- * of partitions, but proposals, entries and reports arrive late, and at each node at another time.
+ * The log is always correct and has a quorum outside of partitions, but proposals, entries and
+ * reports reach each node with a different delay.
  */
 export class Cluster {
   readonly hosts: readonly Host[];
-  /** Includes those that the state has forgotten. */
+  /** All tasks, including those removed from the state. */
   readonly tasks = new Map<TaskId, Task>();
   readonly #context: Context;
   readonly #observer: ClusterObserver;

@@ -1,3 +1,5 @@
+// The state shared by all parts of one storage simulation run.
+
 import {
   assert,
   type NodeId,

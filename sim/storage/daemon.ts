@@ -1,3 +1,5 @@
+// A daemon in the storage simulation.
+
 import { type Agent, startAgent, startImagesAhead } from "../../src/agent/index.ts";
 import type { ContainerRequest } from "../../src/agent/runtime/index.ts";
 import { runVolumes } from "../../src/features/volumes/io/start-volumes.ts";
@@ -28,7 +30,7 @@ type Options = {
   readonly onPrestart: (request: ContainerRequest) => Disposable;
 };
 
-/** One life of a daemon: the production state machine, scheduler, agent, reports and volumes. */
+/** One daemon process: the production state machine, scheduler, agent, reports and volumes. */
 export class Daemon {
   readonly store = new ClusterStore();
   readonly observations = new Cell(noObservations);
@@ -88,7 +90,7 @@ export class Daemon {
       catchUp,
       dataDirectory,
       content: this.content,
-      tell: (_reason, _volume, message) => context.trace.line(() => `${self} says: ${message}`),
+      tell: (_reason, _volume, message) => context.trace.line(() => `${self} reports: ${message}`),
       beforeFilling: async () => undefined,
     });
     this.#start().catch((error: unknown) => context.time.violated(messageOf(error)));

@@ -1,7 +1,9 @@
 import type { Directory, Disk } from "./disk.ts";
 import type { Form } from "./project.ts";
 
-/** The data of one replica, which each of its containers has to find. */
+/**
+ * The data of one replica, as tracked by the storage oracle. Each of its containers must find it.
+ */
 export type Dataset = {
   readonly form: Form;
   /** Where it was last mounted. */
@@ -10,33 +12,35 @@ export type Dataset = {
   readonly role?: string | undefined;
   /** Directories that the operator has declared to be the data. */
   readonly adopted: Directory[];
-  /** Its node was removed or its cluster replaced, so an import elsewhere may take its place. */
+  /** Its node was removed or its cluster replaced, so an import elsewhere may replace it. */
   isStranded?: boolean;
-  /** Where a restored backup has it. */
+  /** Its location according to a restored backup. */
   backedUp?: Directory | undefined;
-  /** The operator has ordered an empty start. */
+  /** The operator has allowed an empty start. */
   isReleased?: boolean;
 };
 
 type Import = { readonly name: string; readonly writes: ReadonlySet<number> };
 
-/** Tracks which contents are current, from mounts and the operator's orders. Reads no records. */
+/**
+ * Tracks which contents are current, from mounts and operator commands. Reads no storage records.
+ */
 export class Datasets {
   /** By storage name and replica. */
   readonly all = new Map<string, Dataset>();
-  /** Directories that the operator has given up. A task that has not learned it may still use one. */
+  /** Directories that the operator has abandoned. A task on a lagging node may still use one. */
   readonly abandoned = new Set<Directory>();
   /** The archives that the operator has imported, and still has. */
   readonly imports: Import[] = [];
 
-  /** Whether a directory has all of the data, or contents that the operator put in its place. */
+  /** Whether a directory has all of the data, or contents that the operator substituted for it. */
   isHeldBy(
     { directory: last, adopted, role, backedUp, isStranded, isReleased }: Dataset,
     directory: Directory,
   ): boolean {
     const isContained = ({ writes }: Pick<Import, "writes">) => writes.isSubsetOf(directory.writes);
     if ([last, ...adopted].some(isContained)) return true;
-    // Only the newer copy itself tells a restored cluster that the data has moved.
+    // A restored cluster can learn that the data moved only by finding the newer copy.
     if (backedUp !== undefined && last.isDeleted && isContained(backedUp)) return true;
     const mayBeReplaced = !role || isStranded || isReleased || last.isDeleted;
     return (
@@ -65,7 +69,7 @@ export class Datasets {
     return [...this.all.values()].filter(({ directory }) => directory.name === name);
   }
 
-  /** `volume reset`, or a deletion that the operator ordered. */
+  /** Records `volume reset`, or a deletion by the operator. */
   release(name: string, disk: Disk | undefined): void {
     this.forget(({ role, directory }) => role === undefined && directory.name === name);
     if (disk === undefined) return;
@@ -83,7 +87,7 @@ export class Datasets {
     if (from !== undefined) this.#abandon(name, from);
   }
 
-  /** The data on a disk is out of the cluster's reach. */
+  /** Marks the data on a disk as unreachable for the cluster. */
   strand(name: string, disk: Disk): void {
     for (const dataset of this.#on(name, disk)) dataset.isStranded = true;
   }

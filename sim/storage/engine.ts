@@ -1,3 +1,5 @@
+// The container engine of the storage simulation.
+
 import { RuntimeError } from "../../src/agent/runtime/errors.ts";
 import {
   type ContainerRequest,

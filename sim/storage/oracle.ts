@@ -1,3 +1,5 @@
+// Checks the storage invariants against the actual contents of the simulated disks.
+
 import type { ContainerRequest } from "../../src/agent/runtime/index.ts";
 import { noticeSplitStorage } from "../../src/features/services/split-storage.ts";
 import { assert, type NodeId } from "../../src/lib/index.ts";
@@ -20,7 +22,7 @@ const moves: readonly Command["kind"][] = [
   "remove_node",
 ];
 
-/** A command under way that names a volume on a host. */
+/** An operator command in progress for a volume on a host. */
 export type Order = {
   readonly name: string;
   readonly host: Host;
@@ -49,12 +51,12 @@ export class Oracle implements ClusterObserver {
     this.#cluster = cluster;
   }
 
-  /** The cluster has version 7 from here on. */
+  /** Records the upgrade to cluster version 7. */
   upgraded(): void {
     this.#upgrade = { index: this.#cluster().state.index, atMs: this.#context.now };
   }
 
-  /** Invariant 2: each replica has its own storage, which `up` has to say. */
+  /** Invariant 2: `up` must warn when each replica gets its own storage. */
   deploying(specs: readonly ServiceSpec[]): void {
     this.#deployedAtMs = this.#context.now;
     const warnings = this.#splitWarnings(specs);
@@ -64,7 +66,7 @@ export class Oracle implements ClusterObserver {
     for (const { source = "", delivery } of mounts) {
       if (warnings.some((text) => text.includes(delivery?.path ?? source)))
         this.#context.count("split warning");
-      else this.#violated(2, `up does not say that ${source} is split`);
+      else this.#violated(2, `up does not warn that ${source} is split`);
     }
   }
 
@@ -153,9 +155,9 @@ export class Oracle implements ClusterObserver {
       if (kind === "remove") this.datasets.release(name, engine.disk);
       if (kind === "replace") this.datasets.strand(name, engine.disk);
     }
-    const isOrdered = ({ kind }: Order) =>
+    const allowsDeletion = ({ kind }: Order) =>
       kind === "fill" ? !this.#mounted.has(directory) : kind !== "prune";
-    if (orders.some(isOrdered)) return;
+    if (orders.some(allowsDeletion)) return;
     const hasCopy = [
       ...this.#cluster().directories,
       ...this.datasets.imports,
@@ -229,7 +231,7 @@ export class Oracle implements ClusterObserver {
     this.#violated(isSplit ? 2 : 1, `${start} in place of ${describeDirectory(dataset.directory)}`);
   }
 
-  /** Sharers of a host path may be kept apart by their other mounts, if `up` says so. */
+  /** Sharers of a host path may be kept apart by their other mounts, if `up` warns about it. */
   #acceptsSplit({ name, volume }: Directory): boolean {
     const specs = [...this.#cluster().state.services.values()].map(({ spec }) => spec);
     if (volume || !this.#splitWarnings(specs).some((text) => text.includes(name))) return false;

@@ -3,7 +3,7 @@ import type { Bytes } from "../../src/lib/piece.ts";
 import { ContentError } from "../../src/transport/blobs/errors.ts";
 import type { PieceStore } from "../../src/transport/blobs/piece-store.ts";
 
-/** Holds the archives of copies and imports in memory. */
+/** Creates an in-memory blob store for the archives of copies and imports. */
 export function memoryPieceStore(): PieceStore {
   const pieces = new Map<string, Buffer>();
   async function put(bytes: Bytes) {
@@ -14,7 +14,7 @@ export function memoryPieceStore(): PieceStore {
   }
   async function* read(digest: string, offset = 0) {
     const bytes = pieces.get(digest);
-    if (bytes === undefined) throw new ContentError("not_found", `There is no piece ${digest}.`);
+    if (bytes === undefined) throw new ContentError("not_found", `There is no blob ${digest}.`);
     yield bytes.subarray(offset);
   }
   return {

@@ -1,3 +1,5 @@
+// Deliberate bugs that the storage simulation must detect.
+
 import type { SourceEdit } from "../planted-source.ts";
 
 type PlantedStorageBug = SourceEdit & {
@@ -17,7 +19,7 @@ export const plantedStorageBugs: readonly PlantedStorageBug[] = [
     replace: "return [];",
   },
   {
-    name: "takes a recreated directory for the data",
+    name: "mistakes a recreated directory for the data",
     section: "invariant 1",
     seeds: 200,
     file: "features/volumes/storage-guard.ts",

@@ -1,3 +1,5 @@
+// Generates the Compose projects of the storage simulation, with every form of mount.
+
 import type { MountSpec, ServiceSpec } from "../../src/model/spec/index.ts";
 import type { Context } from "./context.ts";
 
@@ -128,7 +130,7 @@ export class Project {
       template: {
         image: "app:1",
         mounts: [...mounts],
-        // The oracle reads the operator's intent from here. A role survives a rename.
+        // The oracle reads the expected behaviour from here. A role survives a rename.
         environment: {
           ROLE: role,
           SHAPE: this.shape,

@@ -1,3 +1,5 @@
+// The liveness check at the end of a storage simulation run.
+
 import { keyOf, locationNodeName, storageOf, tasksOf } from "../../src/model/state/index.ts";
 import type { Host } from "./cluster.ts";
 import type { Project } from "./project.ts";

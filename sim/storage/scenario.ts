@@ -5,7 +5,7 @@ import { Oracle } from "./oracle.ts";
 import { Project } from "./project.ts";
 import { VolumeCommands } from "./volume-commands.ts";
 
-/** The parts of one run. */
+/** The cluster, oracle and projects of one storage simulation run. */
 export class Scenario {
   readonly context: Context;
   readonly cluster: Cluster;
@@ -50,7 +50,7 @@ export class Scenario {
     for (const project of this.projects) if (project.owns(name)) this.damaged.add(project);
   }
 
-  /** Data from before the cluster cannot be found on a node that does not answer. */
+  /** Data from before the cluster cannot be found on an unreachable node. */
   hideUnusedData({ name }: Host, { isForGood }: { readonly isForGood: boolean }): void {
     this.oracle.datasets.forget(({ role, form, directory }) => {
       const isHidden =

@@ -1,3 +1,5 @@
+// Runs the operator's volume commands in the storage simulation.
+
 import { ApiError, type VolumeView } from "../../src/api/contract/index.ts";
 import { planPrune } from "../../src/features/volumes/deletion.ts";
 import { codeOf, messageOf } from "../../src/lib/index.ts";
@@ -8,7 +10,7 @@ import type { Daemon } from "./daemon.ts";
 import type { Directory } from "./disk.ts";
 import type { Oracle, Order } from "./oracle.ts";
 
-/** A fill goes on for a while after its client has gone. */
+/** A copy or import continues for a while after its client disconnects. */
 const lingerMs = 10_000;
 
 type CopyFlags = {

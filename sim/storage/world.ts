@@ -13,12 +13,12 @@ const tickMs = 1_000;
 const steps = 14;
 
 /**
- * One run: projects are deployed, changed and disturbed, and at the end all have to run again.
- * Returns how often each operation and each wait occurred.
+ * Runs one seed of the storage simulation: deploys projects, changes them, injects faults, and
+ * requires all to run again. Returns how often each operation and each wait occurred.
  * @throws if an invariant is violated.
  */
 export async function runStorageWorld(options: RunOptions): Promise<Record<string, number>> {
-  // For the marks of incomplete volumes. They are written synchronously, so runs stay repeatable.
+  // Holds the markers of incomplete volumes. Writes are synchronous, so runs stay deterministic.
   using directory = mkdtempDisposableSync(join(tmpdir(), "skein-sim-"));
   const context = new Context(options);
   const scenario = new Scenario(context, directory.path);
@@ -43,7 +43,7 @@ export async function runStorageWorld(options: RunOptions): Promise<Record<strin
     oracle.upgraded();
     context.count("upgrade");
   }
-  // Swarm testing: leaving some kinds out makes the others meet more often.
+  // Swarm testing: omitting some actions makes the others interact more often.
   const all = Object.entries({ ...changes, ...faults, ...volumeCommands });
   const [favorite, rate] = [context.one(["update", "copy"]), context.one([0.2, 0.5])];
   await act(

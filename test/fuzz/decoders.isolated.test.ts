@@ -54,12 +54,12 @@ import { serviceSpec, task } from "../builders.ts";
 import { freshSeed, perTier } from "../tier.ts";
 
 /**
- * Everything that reads bytes of others, with damaged and with hostile input: it answers or
- * throws an Error, and takes little memory. Seeds are fresh in each run and are printed.
+ * Fuzzes every decoder of untrusted bytes. Each must return or throw an Error, within a memory
+ * limit. Seeds are random and are printed.
  */
 
 const rounds = perTier({ gate: 500, full: 3_000 });
-/** What one call may take beyond its input. */
+/** Memory that one call may allocate beyond its input. */
 const maxGrowthBytes = 32 * 2 ** 20;
 
 const configuration = {
@@ -182,7 +182,7 @@ const cases: readonly Case[] = [
     decode: decodeLeaderRequest,
   },
   {
-    name: "answers of the leader",
+    name: "responses from the leader",
     samples: [
       encodeExchange({ kind: "chunk", data: new Uint8Array(100) }),
       encodeExchange({ kind: "position", index: 9, term: 3 }),
@@ -213,27 +213,27 @@ const cases: readonly Case[] = [
   { name: "pings", samples: [encode({ incarnation: 1, about: claim })], decode: decodePing },
   { name: "indirect pings", samples: [encode({ target: "a" })], decode: decodeIndirect },
   {
-    name: "exchanges of digests",
+    name: "anti-entropy syncs",
     samples: [encode({ claims: [claim], digest: [record], records: [record] })],
     decode: decodeSync,
   },
   {
-    name: "frames of streams",
+    name: "stream frames",
     samples: [Buffer.concat([Buffer.from([0, 0, 0, 3]), Buffer.from("abc")])],
     decode: (bytes) => new FrameReader(peerFrameFormat).push(bytes),
   },
   {
-    name: "frames of consoles",
+    name: "exec frames",
     samples: consoleFrames.map(encodeConsoleFrame),
     decode: decodeConsoleFrame,
   },
   {
-    name: "frames of the proxy's control socket",
+    name: "proxy control frames",
     samples: [encodeControlFrame({ id: 1, body: { kind: "hello" } })],
     decode: (bytes) => new ControlFrameReader().push(bytes),
   },
   {
-    name: "preambles of the data path",
+    name: "data path preambles",
     samples: [undefined, serviceKey("shop", "web")].map((service) =>
       encodePreamble({ taskId: taskId("abcdefghij12"), target: 80, service }),
     ),
@@ -250,7 +250,7 @@ const cases: readonly Case[] = [
     decode: (bytes) => readMembership(bytes.toString("latin1"), cluster.clusterPublicKey),
   },
   {
-    name: "requests to join",
+    name: "join requests",
     samples: [pack({ kind: "who_are_you" }), pack({ kind: "admit", sealed: sealedJoin })],
     decode: (bytes) => joinRequestSchema.parse(unpack(bytes)),
   },
@@ -322,7 +322,7 @@ function usedBytes(): number {
   return heapUsed + external + arrayBuffers;
 }
 
-/** What was wrong with one call; undefined when nothing was. */
+/** Decodes one input and describes any violation. */
 function complaint({ decode }: Case, bytes: Buffer): string | undefined {
   const before = usedBytes();
   try {
@@ -331,11 +331,11 @@ function complaint({ decode }: Case, bytes: Buffer): string | undefined {
     if (!(error instanceof Error)) return `threw ${String(error)}`;
   }
   const grownBytes = usedBytes() - before - bytes.length;
-  return grownBytes > maxGrowthBytes ? `took ${grownBytes} bytes` : undefined;
+  return grownBytes > maxGrowthBytes ? `allocated ${grownBytes} bytes` : undefined;
 }
 
 for (const each of cases) {
-  t.test(`${each.name} of others: an answer or an error, in little memory`, (t) => {
+  t.test(`decoding fuzzed ${each.name} returns or throws an Error within the memory limit`, (t) => {
     const seed = freshSeed();
     t.comment(`seed ${seed}`);
     const random = seededRandom(seed);

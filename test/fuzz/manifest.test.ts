@@ -12,9 +12,9 @@ import { serviceSpecSchema } from "../../src/model/spec/service-spec.ts";
 import { freshSeed, notFull, perTier } from "../tier.ts";
 
 /**
- * Damaged and hostile manifests: the parser says yes, or where what is wrong, and soon. What
- * it accepts is a valid service and can be exported and read again. Seeds are fresh in each
- * full run and are printed.
+ * Fuzzes the manifest parser. It must quickly accept the input or report a located problem.
+ * Accepted manifests are valid and survive an export round trip. Seeds are printed, and are random
+ * in full runs.
  */
 
 const folder = new URL("../compose/corpus/", import.meta.url);
@@ -27,17 +27,17 @@ function pick<Value>(random: Random, values: readonly Value[]): Value {
   return value;
 }
 
-/** Everything that must hold of an answer, whatever the file was. */
+/** Parses a file and checks the properties that hold for any input. */
 function check(text: string, name: string): ParsedManifest {
   const options = {
     files: [{ name: "c.yaml", text }],
     environment: { SET: "1", EMPTY: "" },
-    // A file may name itself.
+    // A file may include itself.
     readFile: (path: string) => (/ya?ml/.test(path) ? text : "A=1"),
   };
   const parsed = parseManifest(options);
   if (parsed.kind === "invalid") {
-    if (parsed.problems.length === 0) throw new Error(`${name}: it was refused without a reason`);
+    if (parsed.problems.length === 0) throw new Error(`${name}: rejected without a reason`);
     for (const problem of parsed.problems) {
       const line = formatProblem(problem);
       if (!/^[^\n]+?:[1-9]\d*:[1-9]\d*: [^\n]+$/.test(line)) throw new Error(`${name}: ${line}`);
@@ -46,7 +46,7 @@ function check(text: string, name: string): ParsedManifest {
           line.replace(/"[^"]*"|`[^`]*`/g, ""),
         )
       ) {
-        throw new Error(`${name}: this is not meant for people: ${line}`);
+        throw new Error(`${name}: internal detail in a message: ${line}`);
       }
     }
     return parsed;
@@ -58,16 +58,16 @@ function check(text: string, name: string): ParsedManifest {
   const again = parseManifest({ files: [{ name: "e.yaml", text: rendered }], environment: {} });
   if (again.kind === "invalid") {
     throw new Error(
-      `${name}: exported, it is refused: ${again.problems.map(formatProblem).join("\n")}\n${rendered}`,
+      `${name}: the export is rejected: ${again.problems.map(formatProblem).join("\n")}\n${rendered}`,
     );
   }
   if (JSON.stringify(sorted(again.manifest.services)) !== JSON.stringify(sorted(services))) {
-    throw new Error(`${name}: exported, it means something else:\n${rendered}`);
+    throw new Error(`${name}: the export changes the meaning:\n${rendered}`);
   }
   return parsed;
 }
 
-/** With keys in one order. */
+/** Sorts object keys recursively. */
 function sorted(value: unknown): unknown {
   if (Array.isArray(value)) return value.map(sorted);
   if (typeof value !== "object" || value === null) return value;
@@ -157,7 +157,7 @@ const fragments = [
   ],
 ];
 
-t.test("Files with letters changed, cut, moved and put in", async (t) => {
+t.test("parseManifest handles files with inserted, deleted and moved characters", async (t) => {
   const seed = freshSeed();
   const { accepted, slowestMs } = run(seed, (random) => {
     let text = pick(random, corpus);
@@ -178,7 +178,7 @@ t.test("Files with letters changed, cut, moved and put in", async (t) => {
   t.ok(accepted > 0 && accepted < rounds);
 });
 
-t.test("Files with values and keys exchanged", async (t) => {
+t.test("parseManifest handles files with replaced keys and values", async (t) => {
   const seed = freshSeed();
   const keys = Object.values(keyTable).flatMap((rules) => Object.keys(rules));
   const values: readonly unknown[] = [
@@ -228,14 +228,14 @@ t.test("Files with values and keys exchanged", async (t) => {
     try {
       return document.toString();
     } catch {
-      return "services: {}"; // What was exchanged was an anchor that is needed.
+      return "services: {}"; // The replaced node held an anchor that is still referenced.
     }
   });
   t.comment(`seed ${seed}: ${accepted} of ${rounds} accepted`);
   t.ok(accepted < rounds);
 });
 
-t.test("Services made of keys at random", async (t) => {
+t.test("parseManifest handles services made of random supported keys", async (t) => {
   const seed = freshSeed();
   const supported = Object.entries(keyTable.service).flatMap(([key, rule]) =>
     rule.status === "supported" ? [{ key, example: rule.example }] : [],
@@ -253,7 +253,7 @@ t.test("Services made of keys at random", async (t) => {
   t.ok(accepted > rounds / 20);
 });
 
-t.test("What is made to take long is refused soon", { skip: notFull ?? false }, async (t) => {
+t.test("parseManifest rejects pathological input quickly", { skip: notFull ?? false }, async (t) => {
   const levels = Array.from(
     { length: 30 },
     (_, n) => `l${n + 1}: &l${n + 1} [${`*l${n}, `.repeat(9)}*l${n}]`,
@@ -274,9 +274,9 @@ t.test("What is made to take long is refused soon", { skip: notFull ?? false }, 
     "a billion laughs": laughs,
     "merges of merges": `x-m0: &m0 {a: 1}\n${merges.join("\n")}\nservices: {a: {image: a}}`,
     "a chain of extends": `services:\n${chain.join("\n")}\n  s5000: {image: a}`,
-    "a circle of extends": `services:\n${chain.join("\n")}\n  s5000: {image: a, extends: s0}`,
-    "a circle of includes": "include: [c.yaml]\nservices: {a: {image: a}}",
-    "ten circles of includes": `include: [${Array.from({ length: 10 }, (_, n) => `c${n}.yaml`).join(", ")}]`,
+    "a cycle of extends": `services:\n${chain.join("\n")}\n  s5000: {image: a, extends: s0}`,
+    "a cycle of includes": "include: [c.yaml]\nservices: {a: {image: a}}",
+    "ten cycles of includes": `include: [${Array.from({ length: 10 }, (_, n) => `c${n}.yaml`).join(", ")}]`,
     "extends of itself in other files":
       "services: {a: {extends: {file: c.yaml, service: b}}, b: {extends: {file: d.yaml, service: a}}}",
     "deep lists": "[".repeat(50_000),
@@ -290,10 +290,10 @@ t.test("What is made to take long is refused soon", { skip: notFull ?? false }, 
     "many ports": `services: {a: {image: a, ports: [${"1-65535, ".repeat(10_000)}]}}`,
     "many services": `services:\n${Array.from({ length: 40_000 }, (_, n) => `  s${n}: {image: a}\n`).join("")}`,
   };
-  // How long a file of ordinary make takes here, so that a slow machine is no failure.
+  // Measure an ordinary file as the baseline, so that a slow host does not fail the test.
   const usual = `services:\n${Array.from({ length: 900 }, (_, n) => `  s${n}: {image: 'a:1', environment: {A: b}, ports: ['${2_000 + n}:80']}\n`).join("")}`;
   const start = performance.now();
-  check(usual, "the usual");
+  check(usual, "baseline");
   const usualMs = performance.now() - start;
   for (const [name, text] of Object.entries(hostile)) {
     const before = performance.now();

@@ -33,7 +33,7 @@ function comparingRing(seed: number): Ring {
 }
 
 for (let seed = 0; seed < perTier({ gate: 1, full: 3, long: 20 }); seed += 1) {
-  t.test(`nodes that lose power agree on every kind of command (seed ${seed})`, async (t) => {
+  t.test(`replicated state stays identical for every command kind despite power loss (seed ${seed})`, async (t) => {
     const ring = comparingRing(seed);
     const { hosts } = ring;
     const until = async (what: string, condition: () => boolean) =>
@@ -48,13 +48,13 @@ for (let seed = 0; seed < perTier({ gate: 1, full: 3, long: 20 }); seed += 1) {
     for (const command of everyCommand(() => ring.agreed)) {
       await until("all nodes catch up", isLevel);
       const [victim, { leader }] = [hosts[randomBelow(ring.context.random, hosts.length)], ring];
-      assert(victim !== undefined && leader !== undefined, "the ring has a leader");
+      assert(victim !== undefined && leader !== undefined, "the cluster has a leader");
       let isAnswered = false;
       const onOutcome = () => {
         isAnswered = true;
       };
       ring.submit(leader, command, { onOutcome });
-      await until(`${command.kind} is answered`, () => isAnswered);
+      await until(`${command.kind} completes`, () => isAnswered);
       victim.crash({ losesPower: true });
       await ring.passUntil(ring.queue.now + 500);
       victim.start({ isFirst: false, seeds: hosts.map(({ id }) => id) });

@@ -9,10 +9,10 @@ import { freshSeed, notFull, perTier } from "../tier.ts";
 
 const knownSeeds = perTier({ gate: 3, full: 15 });
 const freshSeeds = perTier({ gate: 3, full: 15 });
-/** A bug that takes more is looked for by `npm run sim -- gossip --planted` only. */
+/** Bugs that need more seeds are covered only by `npm run sim -- gossip --planted`. */
 const maxSeedsHere = 30;
 
-t.test("gossip keeps its promises in simulated runs, and all of them heal", async (t) => {
+t.test("gossip's invariants hold in simulated runs, and all runs converge", async (t) => {
   const fresh = freshSeed();
   t.comment(`fresh seeds from ${fresh}: SIM_FROM=${fresh} repeats them`);
   for (const [first, count] of [[1, knownSeeds] as const, [fresh, freshSeeds] as const]) {
@@ -23,19 +23,19 @@ t.test("gossip keeps its promises in simulated runs, and all of them heal", asyn
     const replay = `npm run sim -- gossip --seed ${failure?.seed} --trace`;
     t.equal(failure?.why, undefined, `${count} seeds from ${first}; see a failure with: ${replay}`);
     const total = (name: string) => totals[name] ?? 0;
-    t.ok(total("frames") > 500 * count && total("faults") > 3 * count, "something happened");
-    t.ok(total("changes of belief") > 20 * count, "and was noticed");
+    t.ok(total("frames") > 500 * count && total("faults") > 3 * count, "faults were injected");
+    t.ok(total("status changes") > 20 * count, "faults were detected");
   }
 });
 
-t.test("a run follows from its seed alone", async (t) => {
+t.test("a gossip run is determined by its seed", async (t) => {
   const stories: string[][] = [[], []];
   for (const story of stories) await runGossipWorld({ seed: 9, print: (line) => story.push(line) });
   t.ok((stories[0]?.length ?? 0) > 100);
   t.equal(stories[0]?.join("\n") === stories[1]?.join("\n"), true);
 });
 
-t.test("the simulator finds", { skip: notFull ?? false }, async (t) => {
+t.test("the gossip simulation detects its planted bugs", { skip: notFull ?? false }, async (t) => {
   const bugs = plantedGossipBugs.filter(({ seeds }) => seeds <= maxSeedsHere);
   t.ok(plantedGossipBugs.length >= 15 && bugs.length >= 10, `${bugs.length} here`);
   const searches: BugSearch[] = [];
@@ -50,7 +50,7 @@ t.test("the simulator finds", { skip: notFull ?? false }, async (t) => {
   t.equal(searches.length, bugs.length);
 });
 
-t.test("a mistake that is not there to be planted is no mistake that was found", async (t) => {
+t.test("planting a bug fails if its text is not in the source", async (t) => {
   const url = new URL("../../sim/gossip/world.ts", import.meta.url);
   const edit = { file: "gossip/record-table.ts", find: "no such text", replace: "" };
   await t.rejects(importWithEdit(url, edit, /gossip/), /0 times instead of once/);

@@ -8,7 +8,7 @@ import { notLong } from "../tier.ts";
 
 const skip = notLong ?? false;
 
-t.test("[A9] 100 daemons run 2,000 tasks and agree on them within 30 s", { skip }, async (t) => {
+t.test("[A9] 100 daemons converge on 2,000 running tasks within 30 s", { skip }, async (t) => {
   const random = seededRandom(1);
   const swarm = { ...drawSwarm(random), nodes: 100 };
   const ignore = () => undefined;

@@ -5,7 +5,7 @@ import { plantedRingBugs } from "../../sim/ring/planted-bugs.ts";
 import { plantedRunnerBugs } from "../../sim/runner/planted-bugs.ts";
 import { plantedStorageBugs } from "../../sim/storage/planted-bugs.ts";
 
-// Those of the log's core are other rules and drivers, not texts: the compiler checks them.
+// The Raft core's bugs replace safety rules and drivers, not text, so the compiler checks them.
 t.test("the text that a planted bug replaces is in its source exactly once", async (t) => {
   for (const { name, file, find } of [
     ...plantedGossipBugs,

@@ -7,17 +7,17 @@ import { runSeeds } from "../../sim/seeds.ts";
 import { freshSeed, isLong, notFull, perTier } from "../tier.ts";
 
 /**
- * Seeds that found something once: 537 a segment whose name was not durable, 2066517058 a simulated
- * follower that was fed too slowly to catch up with large entries.
+ * Seeds that found bugs. 537: a segment's directory entry was not durable. 2066517058: a simulated
+ * follower replicated too slowly to catch up with large entries.
  */
 const regressionSeeds = [537, 2_066_517_058];
 const knownSeeds = perTier({ gate: 40, full: 150 });
 const freshSeeds = perTier({ gate: 40, full: 850 });
 const variantSeeds = perTier({ gate: 5, full: 50 });
-/** A bug that takes more is looked for by `npm run sim -- --planted` only. */
+/** Bugs that need more seeds are covered only by `npm run sim -- --planted`. */
 const maxSeedsHere = isLong ? 1_500 : 500;
 
-t.test("[A7] nothing unsafe happens in simulated runs, and all of them recover", async (t) => {
+t.test("[A7] Raft's safety properties hold in simulated runs, and all runs recover", async (t) => {
   const fresh = freshSeed();
   t.comment(`fresh seeds from ${fresh}: SIM_FROM=${fresh} repeats them`);
   for (const [first, count] of [
@@ -33,16 +33,16 @@ t.test("[A7] nothing unsafe happens in simulated runs, and all of them recover",
     const total = (name: string) => totals[name] ?? 0;
     t.ok(
       total("entries committed") > 20 * count && total("runs on log files") > 0,
-      "the runs did something",
+      "entries were committed, also on the file store",
     );
     t.ok(
-      total("writes answered") > 5 * count && total("reads answered") > 5 * count,
-      "clients were answered",
+      total("writes acknowledged") > 5 * count && total("reads served") > 5 * count,
+      "client calls completed",
     );
   }
 });
 
-t.test("a run follows from its seed alone, on files too", async (t) => {
+t.test("a Raft run is determined by its seed, on both stores", async (t) => {
   const stores = new Set<string>();
   for (let seed = 1; stores.size < 2; seed += 1) {
     const stories: string[][] = [[], []];
@@ -51,20 +51,20 @@ t.test("a run follows from its seed alone, on files too", async (t) => {
       results.push(await runRaftWorld({ seed, print: (line) => story.push(line) }));
     }
     t.strictSame(results[0], results[1]);
-    t.equal(stories[0]?.join("\n") === stories[1]?.join("\n"), true, `the story of ${seed}`);
+    t.equal(stories[0]?.join("\n") === stories[1]?.join("\n"), true, `the trace of seed ${seed}`);
     stores.add(results[0]?.store ?? "");
   }
 });
 
 for (const variant of harmlessVariants) {
-  t.test(`a node that ${variant.name} (${variant.section}) does no harm`, async (t) => {
+  t.test(`a node that ${variant.name} (${variant.section}) is safe`, async (t) => {
     for (let seed = 1; seed <= variantSeeds; seed += 1) {
       await t.resolves(runRaftWorld({ seed, bug: variant }), `seed ${seed}`);
     }
   });
 }
 
-t.test("the simulator finds", { skip: notFull ?? false }, async (t) => {
+t.test("the Raft simulation detects its planted bugs", { skip: notFull ?? false }, async (t) => {
   const bugs = plantedBugs.filter(({ seeds }) => seeds <= maxSeedsHere);
   t.ok(plantedBugs.length >= 20 && bugs.length >= 20, `${bugs.length} of ${plantedBugs.length}`);
   const searches: BugSearch[] = [];

@@ -8,10 +8,10 @@ import { freshSeed, notFull, perTier } from "../tier.ts";
 
 const knownSeeds = perTier({ gate: 10, full: 40 });
 const freshSeeds = perTier({ gate: 10, full: 100 });
-/** A bug that takes more is looked for by `npm run sim -- runner --planted` only. */
+/** Bugs that need more seeds are covered only by `npm run sim -- runner --planted`. */
 const maxSeedsHere = 30;
 
-t.test("the log keeps its promises as the daemon drives it, and every run heals", async (t) => {
+t.test("the Raft runner's invariants hold in simulated runs, and all runs recover", async (t) => {
   const fresh = freshSeed();
   t.comment(`fresh seeds from ${fresh}: SIM_FROM=${fresh} repeats them`);
   for (const [first, count] of [
@@ -25,13 +25,13 @@ t.test("the log keeps its promises as the daemon drives it, and every run heals"
     const replay = `npm run sim -- runner --seed ${failure?.seed} --trace`;
     t.equal(failure?.why, undefined, `${count} seeds from ${first}; see a failure with: ${replay}`);
     const total = (name: string) => totals[name] ?? 0;
-    t.ok(total("starts of nodes") > total("nodes") && total("faults") > 3 * count, "it was hard");
-    t.ok(total("writes") > 20 * count && total("calls answered") > 20 * count, "and busy");
-    t.ok(total("runs on log files") > 0, "on files too");
+    t.ok(total("node starts") > total("nodes") && total("faults") > 3 * count, "faults were injected");
+    t.ok(total("writes") > 20 * count && total("calls completed") > 20 * count, "client calls completed");
+    t.ok(total("runs on log files") > 0, "some runs used the file store");
   }
 });
 
-t.test("a run follows from its seed alone, on files too", async (t) => {
+t.test("a runner run is determined by its seed, on both stores", async (t) => {
   const stores = new Set<string>();
   for (let seed = 1; stores.size < 2; seed += 1) {
     const stories: string[][] = [[], []];
@@ -40,12 +40,12 @@ t.test("a run follows from its seed alone, on files too", async (t) => {
       results.push(await runRunnerWorld({ seed, print: (line) => story.push(line) }));
     }
     t.strictSame(results[0], results[1]);
-    t.equal(stories[0]?.join("\n") === stories[1]?.join("\n"), true, `the story of ${seed}`);
+    t.equal(stories[0]?.join("\n") === stories[1]?.join("\n"), true, `the trace of seed ${seed}`);
     stores.add(results[0]?.store ?? "");
   }
 });
 
-t.test("the simulator finds", { skip: notFull ?? false }, async (t) => {
+t.test("the runner simulation detects its planted bugs", { skip: notFull ?? false }, async (t) => {
   const bugs = plantedRunnerBugs.filter(({ seeds }) => seeds <= maxSeedsHere);
   t.ok(plantedRunnerBugs.length >= 30 && bugs.length >= 15, `${bugs.length} here`);
   const searches: BugSearch[] = [];

@@ -2,7 +2,7 @@ import t from "tap";
 import { SimDisk } from "../../sim/raft/sim-disk.ts";
 import { seededRandom } from "../../src/lib/index.ts";
 
-/** A disk whose work is done when the test says so. */
+/** Creates a disk whose operations complete on `finish`. */
 function makeDisk(seed: number) {
   const waiting: (() => void)[] = [];
   const disk = new SimDisk({
@@ -35,7 +35,7 @@ async function makeFile({ disk, finish }: ReturnType<typeof makeDisk>): Promise<
   return descriptor;
 }
 
-t.test("a finished durable write survives the loss of power, under its synced name", async (t) => {
+t.test("a completed durable write to a file in a synced directory survives a power loss", async (t) => {
   for (let seed = 1; seed <= 50; seed += 1) {
     const { disk, finish } = makeDisk(seed);
     await makeFile({ disk, finish });
@@ -44,7 +44,7 @@ t.test("a finished durable write survives the loss of power, under its synced na
   }
 });
 
-t.test("a write in progress is there wholly, in part or not at all", async (t) => {
+t.test("after a power loss, a write in progress is complete, torn or lost", async (t) => {
   const found = { whole: 0, torn: 0, none: 0 };
   for (let seed = 1; seed <= 200; seed += 1) {
     const { disk, finish } = makeDisk(seed);
@@ -58,7 +58,7 @@ t.test("a write in progress is there wholly, in part or not at all", async (t) =
   t.ok(found.whole > 10 && found.torn > 10 && found.none > 10, JSON.stringify(found));
 });
 
-t.test("the death of the process alone loses nothing, the power afterwards may", async (t) => {
+t.test("a process crash loses no data, but a later power loss may", async (t) => {
   let lost = 0;
   for (let seed = 1; seed <= 100; seed += 1) {
     const { disk, finish } = makeDisk(seed);
@@ -72,7 +72,7 @@ t.test("the death of the process alone loses nothing, the power afterwards may",
   t.ok(lost > 10, `${lost} of 100`);
 });
 
-t.test("a new name may be lost until its directory is synced, a synced file too", async (t) => {
+t.test("even a synced file may be lost until its directory is synced", async (t) => {
   let lost = 0;
   for (let seed = 1; seed <= 50; seed += 1) {
     const { disk, finish } = makeDisk(seed);
@@ -91,7 +91,7 @@ t.test("a new name may be lost until its directory is synced, a synced file too"
   t.ok(lost > 10, `${lost} of 50`);
 });
 
-t.test("who waited when the process died is never told", async (t) => {
+t.test("operations pending at a crash never complete", async (t) => {
   const { disk, finish } = makeDisk(1);
   const descriptor = await makeFile({ disk, finish });
   let isTold = false;

@@ -38,7 +38,7 @@ t.test("the storage invariants hold in simulated runs, and all services recover"
   }
 });
 
-t.test("a storage run follows from its seed alone", async (t) => {
+t.test("a storage run is determined by its seed", async (t) => {
   const traces: string[][] = [[], []];
   for (const trace of traces) {
     for (const seed of [1, 2, 3])
